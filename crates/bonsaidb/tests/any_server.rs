@@ -48,6 +48,18 @@ async fn run(server: &AnyServerConnection<NoBackend>) -> u64 {
     count
 }
 
+/// Starts a WebSocket listener, and returns its URL.
+pub async fn listen(server: &Server) -> String {
+    let (server, address) = (server.clone(), bonsaidb_testkit::ports::free_address());
+    let listening =
+        tokio::spawn(async move { server.listen_for_websockets_on(address, false).await });
+    while tokio::net::TcpStream::connect(address).await.is_err() {
+        assert!(!listening.is_finished(), "{:?}", listening.await);
+        tokio::task::yield_now().await;
+    }
+    format!("ws://{address}")
+}
+
 #[tokio::test]
 async fn the_same_code_runs_in_process_and_remotely() {
     let folder = tempfile::tempdir().unwrap();
@@ -56,13 +68,7 @@ async fn the_same_code_runs_in_process_and_remotely() {
         .with_schema::<Note>()
         .unwrap();
     let server = Server::open(configuration).await.unwrap();
-    let socket = folder.path().join("socket");
-    let (listening, path) = (server.clone(), socket.clone());
-    tokio::spawn(async move { listening.listen_on_socket(path, 0o600).await });
-    while !socket.exists() {
-        tokio::task::yield_now().await;
-    }
-    let url = Url::parse(&format!("bonsaidb+unix://{}", socket.display())).unwrap();
+    let url = Url::parse(&listen(&server).await).unwrap();
     let here = AnyServerConnection::Local(server);
     let elsewhere = AnyServerConnection::Networked(AsyncClient::new(url).unwrap());
     assert_eq!(run(&here).await, 1);

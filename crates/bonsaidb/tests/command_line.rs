@@ -22,6 +22,8 @@ use bonsaidb::server::api::{Handler, HandlerResult, HandlerSession};
 use bonsaidb::server::{CustomServer, NoBackend, Server, ServerConfiguration};
 use serde::{Deserialize, Serialize};
 
+use crate::any_server::listen;
+
 /// Runs the binary in a folder, with some input.
 fn run(folder: &Path, arguments: &[&str], input: &str) -> Output {
     let mut process = Command::new(env!("CARGO_BIN_EXE_bonsaidb"))
@@ -370,14 +372,8 @@ async fn commands_and_clients_create_and_use_sharded_databases() {
     let server = Server::open(configuration.with_schema::<Note>().unwrap())
         .await
         .unwrap();
-    let socket = folder.path().join("socket");
-    let path = socket.clone();
     server.enable_json_api();
-    let listening = tokio::spawn(async move { server.listen_on_socket(path, 0o600).await });
-    while !socket.exists() && !listening.is_finished() {
-        tokio::task::yield_now().await;
-    }
-    let url = format!("bonsaidb+unix://{}", socket.display());
+    let url = listen(&server).await;
     let command = |words: &str, input: &str| {
         let arguments = ["--url", &url].into_iter().chain(words.split(' '));
         lines(folder.path(), &arguments.collect::<Vec<_>>(), input)
@@ -439,7 +435,7 @@ async fn commands_and_clients_create_and_use_sharded_databases() {
     );
 }
 
-#[cfg(all(feature = "cluster", unix))]
+#[cfg(feature = "cluster")]
 mod cluster {
     use super::*;
 
@@ -584,7 +580,6 @@ fn errors_recommend_commands_instead_of_rust_functions() {
 }
 
 /// Every `Error::Other` of a login counted as a failure to connect, and none of an `admin` command did.
-#[cfg(unix)]
 #[tokio::test(flavor = "multi_thread")]
 async fn only_a_server_without_a_connection_is_unreachable() {
     let folder = tempfile::tempdir().unwrap();
@@ -594,13 +589,7 @@ async fn only_a_server_without_a_connection_is_unreachable() {
     let admin = server.as_blocking().admin();
     let tokens = admin.collection::<AuthenticationToken>();
     tokens.insert_bytes(&1, b"no token".to_vec()).unwrap();
-    let socket = folder.path().join("socket");
-    let url = format!("bonsaidb+unix://{}", socket.display());
-    let path = socket.clone();
-    tokio::spawn(async move { server.listen_on_socket(path, 0o600).await });
-    while !socket.exists() {
-        tokio::time::sleep(std::time::Duration::from_millis(10)).await;
-    }
+    let url = listen(&server).await;
 
     let output = Command::new(env!("CARGO_BIN_EXE_bonsaidb"))
         .args([&url, "--token", "1", "info"])

@@ -4,6 +4,7 @@ mod after_shutdown;
 mod any_server;
 mod cluster_clients;
 mod command_line;
+#[cfg(unix)] // The page that it generates has the paths and system messages of Unix.
 mod error_messages;
 mod index_correctness;
 mod indexes;

@@ -27,7 +27,7 @@ pub enum Command {
     #[command(subcommand)]
     Certificate(certificate::Command),
     /// Manage a cluster: nodes, failover and placement
-    #[cfg(all(feature = "cluster", unix))]
+    #[cfg(feature = "cluster")]
     #[command(subcommand)]
     Cluster(crate::cluster::Command),
     /// Serve clients until the process is stopped
@@ -61,7 +61,7 @@ impl Command {
                 anyhow::bail!("a server has this storage open. {BACKUPS_ADVICE}")
             }
             (Self::Serve(_), _) => "there is a server for this storage already",
-            #[cfg(all(feature = "cluster", unix))]
+            #[cfg(feature = "cluster")]
             (Self::Cluster(_), _) => {
                 "run `cluster` commands on a node, with its storage folder instead of an address"
             }

@@ -69,7 +69,7 @@ impl Invocation {
         } else if certificate.is_some() {
             return Err(certificate_without_url());
         }
-        let address = url.map(|url| Address { url, certificate });
+        let address = url.map(|url| Address::Url { url, certificate });
         Ok(Self { address, login })
     }
 
@@ -115,7 +115,7 @@ impl Invocation {
                 let text = "this command runs as the owner of the folder, and takes no `--username` or `--token`";
                 return Err(failure(USAGE, text));
             }
-            #[cfg(all(feature = "cluster", unix))]
+            #[cfg(feature = "cluster")]
             Command::Cluster(command) => {
                 let configuration = application.storage_configuration().await?;
                 return Ok(command.execute(configuration).await?);

@@ -7,7 +7,7 @@
 #![cfg(all(feature = "client", feature = "server"))]
 
 mod backups;
-#[cfg(all(feature = "cluster", unix))]
+#[cfg(feature = "cluster")]
 mod cluster;
 mod command;
 mod data;
@@ -15,6 +15,7 @@ mod failure;
 mod invocation;
 mod logins;
 mod output;
+mod platform;
 mod program;
 mod serve;
 mod shell;

@@ -14,7 +14,7 @@ use clap::Args;
 use serde::{Deserialize, Serialize};
 
 use crate::failure::{FORBIDDEN, NOT_FOUND, USAGE, failure};
-use crate::target::{TOKEN, Target, Token};
+use crate::target::{Address, TOKEN, Target, Token};
 
 /// Saves the login of `--url` and `--username`.
 #[derive(Args, Clone, Debug)]
@@ -36,11 +36,9 @@ pub(crate) struct SavedLogin {
 
 /// The file, which only its owner may read.
 fn path() -> Result<PathBuf> {
-    let home = || Some(PathBuf::from(std::env::var_os("HOME")?).join(".config"));
-    let configuration = std::env::var_os("XDG_CONFIG_HOME").map(PathBuf::from);
-    let configuration = configuration.or_else(home);
-    let folder = configuration
-        .context("cannot locate saved logins: neither XDG_CONFIG_HOME nor HOME is set")?;
+    let folder = crate::platform::settings_folder().context(
+        "cannot locate saved logins: this user has no home folder, and XDG_CONFIG_HOME is not set",
+    )?;
     Ok(folder.join("bonsaidb").join("logins.json"))
 }
 
@@ -65,7 +63,7 @@ impl LoginCommand {
     pub async fn execute(self, target: &Target) -> Result<()> {
         let Target::Remote {
             client,
-            address,
+            address: Address::Url { url, certificate },
             token,
         } = target
         else {
@@ -77,11 +75,8 @@ impl LoginCommand {
             None => create_token(client).await?,
         };
         let saved = SavedLogin {
-            url: address.url.to_string(),
-            certificate: address
-                .certificate
-                .as_ref()
-                .map(|der| der.as_ref().to_vec()),
+            url: url.to_string(),
+            certificate: certificate.as_ref().map(|der| der.as_ref().to_vec()),
             token: token.id,
             secret: token.secret.as_str().to_owned(),
         };

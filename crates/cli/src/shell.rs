@@ -16,6 +16,7 @@ use serde::de::IgnoredAny;
 use crate::command::Command;
 use crate::data::{Settings, database};
 use crate::failure::{USAGE, failure, format_error};
+use crate::platform::BACKSLASH_IS_SEPARATOR;
 use crate::target::{Target, get, items};
 
 /// The candidates for tab completion.
@@ -84,7 +85,7 @@ pub(crate) async fn run(target: &Target, settings: Settings) -> Result<()> {
             Err(ReadlineError::Interrupted) => continue,
             Err(error) => return Err(error.into()),
         };
-        let Some(words) = split(&line) else {
+        let Some(words) = split(line.trim_start_matches('\u{feff}'), BACKSLASH_IS_SEPARATOR) else {
             eprintln!("error: a quotation mark is missing");
             continue;
         };
@@ -109,14 +110,21 @@ pub(crate) async fn run(target: &Target, settings: Settings) -> Result<()> {
 }
 
 /// Splits a line as a POSIX shell does, but takes an unquoted JSON object or array as one word.
-fn split(line: &str) -> Option<Vec<String>> {
+fn split(line: &str, keeps_backslashes: bool) -> Option<Vec<String>> {
+    let split_words = |text: &str| {
+        if keeps_backslashes {
+            shlex::split(&escape_backslashes(text))
+        } else {
+            shlex::split(text)
+        }
+    };
     let (mut words, mut done) = (Vec::new(), 0);
     for (start, _) in line.match_indices(['{', '[']) {
         let mut values =
             serde_json::Deserializer::from_str(&line[start..]).into_iter::<IgnoredAny>();
         // A placeholder tells whether a word begins here, outside of quotes and comments.
         if let Some(before) = line.get(done..start).filter(|before| before.ends_with(' '))
-            && let Some(mut before) = shlex::split(&format!("{before}json"))
+            && let Some(mut before) = split_words(&format!("{before}json"))
             && before.pop().is_some_and(|last| last == "json")
             && let Some(Ok(_)) = values.next()
         {
@@ -125,8 +133,23 @@ fn split(line: &str) -> Option<Vec<String>> {
             words.push(line[start..done].to_owned());
         }
     }
-    words.extend(shlex::split(&line[done..])?);
+    words.extend(split_words(&line[done..])?);
     Some(words)
+}
+
+/// Doubles the backslashes that a POSIX shell would interpret: those outside of single quotes.
+fn escape_backslashes(text: &str) -> String {
+    let (mut escaped, mut quote) = (String::new(), None);
+    for character in text.chars() {
+        match (character, quote) {
+            ('\\', None | Some('"')) => escaped.push('\\'),
+            ('\'' | '"', None) => quote = Some(character),
+            _ if quote == Some(character) => quote = None,
+            _ => {}
+        }
+        escaped.push(character);
+    }
+    escaped
 }
 
 async fn execute(target: &Target, database: &str, words: Vec<String>) -> Result<()> {
@@ -172,7 +195,22 @@ mod tests {
     use super::split;
 
     #[test]
+    fn windows_paths_keep_their_backslashes() {
+        let line = r#"x C:\new\a.csv "\\host\Ana's files\" 'D:\b c' {"a": "\"\n"}"#;
+        let words = [
+            "x",
+            r"C:\new\a.csv",
+            r"\\host\Ana's files\",
+            r"D:\b c",
+            r#"{"a": "\"\n"}"#,
+        ];
+        assert_eq!(split(line, true).unwrap(), words);
+        assert_eq!(split(r"a\ b", false).unwrap(), ["a b"]);
+    }
+
+    #[test]
     fn json_needs_no_quotes() {
+        let split = |line: &str| split(line, false);
         let json = r#"{"name": "Ana's", "tags": ["a b"]}"#;
         assert_eq!(
             split(&format!("patch people 1 {json} --rev 3")).unwrap(),

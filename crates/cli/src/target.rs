@@ -1,13 +1,14 @@
 //! The connection over which commands send their JSON API requests: to a data directory opened in this process, or to a
 //! remote server after a login.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
 use bonsaidb_client::fabruic::Certificate;
 use bonsaidb_client::url::Url;
-use bonsaidb_client::{AsyncClient, GatewayBody};
+use bonsaidb_client::{AsyncClient, Builder, Connect, GatewayBody, Stream};
 use bonsaidb_core::admin::AuthenticationToken;
 use bonsaidb_core::async_trait::async_trait;
 use bonsaidb_core::connection::{AsyncStorageConnection, Authentication, SensitiveString};
@@ -18,6 +19,7 @@ use bonsaidb_http::gateway::{
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_local::cli::read_password_from_stdin;
 use bonsaidb_server::HOSTED;
+use bonsaidb_server::internal::{admits_clients, connect_to_folder};
 
 use crate::failure::{ApiError, UNREACHABLE, failure};
 
@@ -101,39 +103,49 @@ impl Login {
     }
 }
 
-/// The URL and pinned certificate of a server.
+/// The location of a server.
 #[derive(Clone, Debug)]
-pub(crate) struct Address {
-    pub url: Url,
-    pub certificate: Option<Certificate>,
+pub(crate) enum Address {
+    Url {
+        url: Url,
+        certificate: Option<Certificate>,
+    },
+    /// The control socket in its folder.
+    Folder(PathBuf),
+}
+
+/// The connector for [`Address::Folder`].
+#[derive(Debug)]
+struct ControlSocket(PathBuf);
+
+#[async_trait]
+impl Connect for ControlSocket {
+    async fn connect(&self) -> Result<Box<dyn Stream>, bonsaidb_client::Error> {
+        let stream = connect_to_folder(&self.0).await;
+        Ok(Box::new(stream.map_err(|error| {
+            bonsaidb_client::Error::transport("control socket", error)
+        })?))
+    }
 }
 
 impl Address {
     /// Returns the control socket of the server that has `folder` open, if it accepts commands.
-    #[cfg(unix)]
     pub async fn of_folder(folder: &Path) -> Option<Self> {
-        use bonsaidb_server::internal::{CONTROL_SOCKET, admits_clients};
-
-        let socket = folder.join(CONTROL_SOCKET).canonicalize().ok()?;
-        admits_clients(&socket).await.then_some(())?;
-        let file = Url::from_file_path(socket).ok()?;
-        Some(Self {
-            url: format!("bonsaidb+unix://{}", file.path()).parse().ok()?,
-            certificate: None,
-        })
-    }
-
-    #[cfg(not(unix))]
-    pub async fn of_folder(_: &Path) -> Option<Self> {
-        None
+        admits_clients(folder)
+            .await
+            .then(|| Self::Folder(folder.to_owned()))
     }
 
     pub async fn connect(&self, login: &Login) -> Result<AsyncClient> {
-        let mut client = AsyncClient::build(self.url.clone()).with_connect_timeout(CONNECT_TIMEOUT);
-        if let Some(certificate) = &self.certificate {
-            client = client.with_certificate(certificate.clone());
-        }
-        let client = client.build()?;
+        let client = match self.clone() {
+            Self::Url {
+                url,
+                certificate: Some(pinned),
+            } => AsyncClient::build(url).with_certificate(pinned),
+            Self::Url { url, .. } => AsyncClient::build(url),
+            Self::Folder(folder) => Builder::over(Arc::new(ControlSocket(folder))),
+        };
+        let client = client.with_connect_timeout(CONNECT_TIMEOUT).build()?;
         let logged_in = login.apply(client.clone()).await;
         logged_in.map_err(|error| match error.downcast::<Error>() {
             Ok(error) => self.classify(&client, error),
@@ -148,9 +160,13 @@ impl Address {
         if client.is_connected() {
             return error.into();
         }
+        let address = match self {
+            Self::Url { url, .. } => url.to_string(),
+            Self::Folder(folder) => folder.display().to_string(),
+        };
         failure(
             UNREACHABLE,
-            format!("no server responds at {}: {error}", self.url),
+            format!("no server responds at {address}: {error}"),
         )
     }
 }

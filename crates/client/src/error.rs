@@ -46,7 +46,8 @@ pub enum Error {
 
 impl Error {
     /// An error of the transport.
-    pub(crate) fn transport(origin: &str, error: impl std::fmt::Display) -> Self {
+    #[doc(hidden)] // for custom connectors
+    pub fn transport(origin: &str, error: impl std::fmt::Display) -> Self {
         Self::Core(core::Error::Networking(networking::Error::Connect(
             format!("{origin}: {error}"),
         )))

@@ -58,7 +58,7 @@ mod blocking {
     bonsaidb_testkit::sample!(
         blocking,
         crate::conformance::Blocking(crate::conformance::Remote::by(
-            crate::conformance::TestTransport::Socket
+            crate::conformance::TestTransport::LOCAL
         ))
     );
 }

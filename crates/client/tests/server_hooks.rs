@@ -130,7 +130,7 @@ async fn a_graceful_shutdown_completes_requests_in_flight() {
         TestTransport::Pipe,
         TestTransport::Quic,
         TestTransport::WebSocket,
-        TestTransport::Socket,
+        TestTransport::LOCAL,
     ] {
         let folder = tempfile::tempdir().unwrap();
         let server = start_server(&folder).await;

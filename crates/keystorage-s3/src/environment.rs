@@ -16,9 +16,10 @@ pub(crate) struct Environment {
 
 impl Environment {
     pub fn of_process() -> Self {
-        let variables = env::vars_os().filter_map(|(name, value)| {
-            let name = name.into_string().ok()?;
-            Some((name, value.into_string().ok()?))
+        let variables = env::vars_os().filter_map(|(name, _)| {
+            // The lookup ignores case where the system does, as Windows does.
+            let name = name.to_str()?.to_ascii_uppercase();
+            env::var(&name).ok().map(|value| (name, value))
         });
         Self {
             variables: variables.collect(),
@@ -84,7 +85,8 @@ struct Section {
 
 impl Section {
     fn value(&self, name: &str) -> Option<&str> {
-        let lines = self.text.lines();
+        // Editors on Windows may write a byte order mark.
+        let lines = self.text.trim_start_matches('\u{feff}').lines();
         let mut lines = lines
             .skip_while(|line| heading(line) != Some(&self.heading))
             .skip(1)
@@ -171,12 +173,12 @@ mod tests {
     }
 
     #[test]
-    fn files_may_be_elsewhere() {
+    fn files_may_be_elsewhere_and_in_the_text_format_of_windows() {
         let home = tempfile::tempdir().unwrap();
         let path = home.path().join("secrets");
         fs::write(
             &path,
-            "[default]\naws_access_key_id=a\naws_secret_access_key=b",
+            "\u{feff}[default]\r\naws_access_key_id=a\r\naws_secret_access_key=b",
         )
         .unwrap();
         let variable = ("AWS_SHARED_CREDENTIALS_FILE", path.to_str().unwrap());

@@ -1,4 +1,4 @@
-//! The control socket: a Unix socket in the data directory, through which local command-line tools administer the
+//! The services of the control socket in the data directory, through which local command-line tools administer the
 //! running server.
 //!
 //! It speaks the wire protocol, and the identity in the peer's hello selects the service. Cluster administration is available from
@@ -15,15 +15,15 @@ use bonsaidb_engine::sync::lock;
 use bonsaidb_local::{AsyncStorage, StorageNonBlocking};
 use bonsaidb_wire::{Connection, Event, Identity, Limits, Side};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::UnixStream;
 use tokio::sync::mpsc::{self, UnboundedReceiver, UnboundedSender};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 #[cfg(feature = "cluster")]
 use crate::cluster::{Cluster, admin};
+use crate::control_socket::{self, Listener};
+use crate::half_open::HalfOpen;
 use crate::service::BoxedStream;
-use crate::unix_socket::{CONTROL_SOCKET, bind};
 
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -50,7 +50,7 @@ impl ControlSocket {
         #[cfg(feature = "cluster")] cluster: &Arc<Cluster>,
     ) {
         let (storage, clients) = (storage.clone(), Arc::clone(&self.clients));
-        let path = storage.path().join(CONTROL_SOCKET);
+        let path = storage.path().to_owned();
         #[cfg(feature = "cluster")]
         let cluster = Arc::clone(cluster);
         let serve = move |stream| async move {
@@ -64,11 +64,19 @@ impl ControlSocket {
             Some(())
         };
         let accept = async move {
-            let (listener, mut connections) = (bind(&path, 0o600).await?, JoinSet::new());
+            let (listener, mut connections) = (Listener::bind(&path).await?, JoinSet::new());
+            let (half_open, (sender, mut authenticated)) =
+                (HalfOpen::default(), mpsc::unbounded_channel());
             loop {
-                match listener.accept().await {
-                    Ok((stream, _)) => _ = connections.spawn(serve.clone()(stream)),
-                    Err(_) => tokio::time::sleep(ACCEPT_RETRY_DELAY).await,
+                let sender = sender.clone();
+                tokio::select! {
+                    accepted = listener.accept() => match accepted {
+                        Ok(handshake) => half_open.begin(|_| async move {
+                            let _ = handshake.await.map(|stream| sender.send(stream));
+                        }),
+                        Err(_) => tokio::time::sleep(ACCEPT_RETRY_DELAY).await,
+                    },
+                    Some(stream) = authenticated.recv() => drop(connections.spawn(serve.clone()(stream))),
                 }
                 while connections.try_join_next().is_some() {}
             }
@@ -89,8 +97,8 @@ fn protocol(side: Side) -> Connection {
 }
 
 /// Returns the peer's identity, and a stream that starts with its hello again.
-async fn read_hello(stream: UnixStream) -> Option<(Identity, BoxedStream)> {
-    let ((mut reader, writer), mut head) = (stream.into_split(), Vec::new());
+async fn read_hello(stream: BoxedStream) -> Option<(Identity, BoxedStream)> {
+    let ((mut reader, writer), mut head) = (tokio::io::split(stream), Vec::new());
     while reader.read_buf(&mut head).await.ok()? > 0 {
         let mut parser = protocol(Side::Server);
         parser.receive(&head, Duration::ZERO).ok()?;
@@ -102,12 +110,17 @@ async fn read_hello(stream: UnixStream) -> Option<(Identity, BoxedStream)> {
     None
 }
 
-/// Whether a server listens at `socket` and admits ordinary clients. A paused server counts, so that the command reports a timeout.
-pub async fn admits_clients(socket: &Path) -> bool {
+/// Whether the server of `folder` listens and admits ordinary clients. A silent one counts once the connection is
+/// established, so that the command reports a timeout.
+pub async fn admits_clients(folder: &Path) -> bool {
+    let Ok(mut stream) = control_socket::connect(folder).await else {
+        return false;
+    };
     let probe = async {
-        let (mut stream, mut hello) = (UnixStream::connect(socket).await?, Vec::new());
+        let mut hello = Vec::new();
         protocol(Side::Client).transmit(&mut hello);
         stream.write_all(&hello).await?;
+        stream.flush().await?;
         stream.read_u8().await
     };
     !matches!(timeout(PROBE_TIMEOUT, probe).await, Ok(Err(_)))

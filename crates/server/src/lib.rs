@@ -23,13 +23,16 @@ mod cluster_sync;
 mod configuration;
 mod connected_client;
 mod connection;
-#[cfg(all(feature = "cli", unix))]
+#[cfg(feature = "cli")]
 mod control;
+#[cfg(feature = "cli")]
+mod control_socket;
 mod database;
 mod detached;
 mod error;
 mod format;
 mod gateway;
+mod half_open;
 #[doc(hidden)]
 mod handle;
 mod hosted;
@@ -37,6 +40,7 @@ mod listen;
 mod login_limiter;
 #[doc(hidden)]
 mod metrics;
+mod platform;
 #[doc(hidden)]
 mod quota;
 mod registry;
@@ -49,10 +53,6 @@ mod shutdown;
 mod signals;
 #[doc(hidden)]
 mod state;
-#[doc(hidden)]
-#[cfg(unix)]
-mod unix_socket;
-
 mod write_alarm;
 
 #[cfg(feature = "acme")]
@@ -85,9 +85,9 @@ pub mod internal {
     pub use crate::client::Client;
     pub use crate::format::Format;
     pub use crate::gateway::{Admission, Body, BodyStream, Caller, Gateway};
+    pub use crate::half_open::{ActivityFlag, HalfOpen};
     pub use crate::handle::{ApiCall, ServerHandle};
     pub use crate::hosted::HOSTED;
-    pub use crate::listen::half_open::{ActivityFlag, HalfOpen};
     #[cfg(all(feature = "hyper", feature = "websockets"))]
     pub use crate::listen::upgrade::upgrade;
     pub use crate::login_limiter::rate_limit_address;
@@ -97,8 +97,8 @@ pub mod internal {
     pub use crate::sessions::{BearerSession, WEB_SESSION_LIFETIME, fingerprint};
     pub use crate::shutdown::Shutdown;
     pub use crate::state::ServerState;
-    #[cfg(all(feature = "cli", unix))]
-    pub use crate::{control::admits_clients, unix_socket::CONTROL_SOCKET};
+    #[cfg(feature = "cli")]
+    pub use crate::{control::admits_clients, control_socket::connect as connect_to_folder};
     pub use bonsaidb_engine::sync::lock;
 }
 

@@ -4,9 +4,8 @@ use std::io;
 use std::time::Duration;
 
 use bonsaidb_core::boxed;
-#[cfg(unix)]
-use tokio::signal::unix::{SignalKind, signal};
 
+use crate::platform;
 use crate::shutdown::Shutdown;
 
 /// The time that clients get to finish after an interrupt.
@@ -15,21 +14,7 @@ const GRACE_PERIOD: Duration = Duration::from_secs(30);
 /// Waits for a signal and shuts down, or returns when the server has shut down otherwise.
 #[boxed]
 pub(crate) async fn listen(shutdown: &Shutdown) -> io::Result<()> {
-    #[cfg(unix)]
-    let (mut interrupt, mut terminate, mut quit) = (
-        signal(SignalKind::interrupt())?,
-        signal(SignalKind::terminate())?,
-        signal(SignalKind::quit())?,
-    );
-    #[cfg(unix)]
-    let terminated = async {
-        tokio::select! {
-            _ = terminate.recv() => {}
-            _ = quit.recv() => {}
-        }
-    };
-    #[cfg(windows)]
-    let (mut interrupt, terminated) = (tokio::signal::windows::ctrl_c()?, std::future::pending());
+    let mut interrupt = platform::interrupts()?;
     let interrupted = async {
         tokio::select! {
             _ = interrupt.recv() => {}
@@ -43,7 +28,10 @@ pub(crate) async fn listen(shutdown: &Shutdown) -> io::Result<()> {
     };
     tokio::select! {
         () = interrupted => {}
-        () = terminated => shutdown.end(None).await,
+        terminated = platform::terminated() => {
+            terminated?;
+            shutdown.end(None).await;
+        }
     }
     Ok(())
 }

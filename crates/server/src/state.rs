@@ -54,7 +54,7 @@ pub struct ServerState {
     pub(crate) acme: Acme,
     #[cfg(feature = "cluster")]
     pub cluster: Arc<Cluster>,
-    #[cfg(all(feature = "cli", unix))]
+    #[cfg(feature = "cli")]
     pub(crate) control: crate::control::ControlSocket,
     #[cfg(feature = "cluster")]
     pub(crate) hosted: bonsaidb_local::AsyncDatabase,
@@ -87,13 +87,18 @@ impl ServerState {
         let storage =
             storage.map_err(|error| crate::cluster::add_recovery_advice(folder.as_deref(), error));
         let storage = storage?;
+        #[cfg(feature = "cli")]
+        if !storage.as_blocking().is_memory_only() && !storage.as_blocking().is_read_only() {
+            // This process has the lock, so the file is stale.
+            crate::control_socket::remove(bonsaidb_local::StorageNonBlocking::path(&storage));
+        }
         #[cfg(feature = "cluster")]
         let cluster = Cluster::open(&storage, options.selector, has_external_vault_key).await?;
-        #[cfg(all(feature = "cli", unix))]
+        #[cfg(feature = "cli")]
         let control = crate::control::ControlSocket::default();
         #[cfg(feature = "cluster")]
         if cluster.node().is_some() {
-            #[cfg(all(feature = "cli", unix))]
+            #[cfg(feature = "cli")]
             control.listen(&storage, &cluster);
             cluster.wait_until_readable(&storage).await?;
         }
@@ -129,7 +134,7 @@ impl ServerState {
             acme,
             #[cfg(feature = "cluster")]
             cluster,
-            #[cfg(all(feature = "cli", unix))]
+            #[cfg(feature = "cli")]
             control,
             #[cfg(feature = "cluster")]
             hosted,

@@ -1,7 +1,7 @@
 //! Tests of ACME certificate orders against `pebble`, the test CA of Let's Encrypt, with real TLS-ALPN-01 validation.
-//! `.ci/run` installs it.
+//! `.ci/run` installs it. Each instance takes its own loopback address, and gets Unix paths.
 
-#![cfg(feature = "acme")]
+#![cfg(all(feature = "acme", target_os = "linux"))]
 
 use std::fmt::{Debug, Write as _};
 use std::future::Future;

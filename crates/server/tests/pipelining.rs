@@ -1,5 +1,4 @@
 //! Tests of flush pipelining: a response that is computed before its commit is sent only if that commit succeeds.
-#![cfg(unix)]
 
 use std::path::Path;
 use std::sync::Arc;
@@ -44,20 +43,15 @@ async fn acknowledged_and_stored(faults: Faults, seed: u64) -> (Vec<u32>, Vec<u3
             .await
             .unwrap();
     }
-    let socket = path.path().join("socket");
+    let address = bonsaidb_testkit::ports::free_address();
     let listening = tokio::spawn({
-        let (server, socket) = (server.clone(), socket.clone());
-        async move { server.listen_on_socket(socket, 0o600).await }
+        let server = server.clone();
+        async move { server.listen_for_websockets_on(address, false).await }
     });
-    while !socket.exists() {
+    while tokio::net::TcpStream::connect(address).await.is_err() {
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
-    let client = &AsyncClient::new(
-        format!("bonsaidb+unix://{}", socket.display())
-            .parse()
-            .unwrap(),
-    )
-    .unwrap();
+    let client = &AsyncClient::new(format!("ws://{address}").parse().unwrap()).unwrap();
     folder.set_faults(faults);
     let writers = (0..16).map(|writer| async move {
         let database = client
@@ -78,7 +72,6 @@ async fn acknowledged_and_stored(faults: Faults, seed: u64) -> (Vec<u32>, Vec<u3
     listening.abort();
 
     let copy = tempfile::tempdir().unwrap();
-    std::fs::remove_file(&socket).ok();
     bonsaidb_testkit::disk::copy_folder(path.path(), copy.path()).unwrap();
     let (server, mut stored) = (
         open(&Arc::new(folder.restart(seed)), copy.path()).await,

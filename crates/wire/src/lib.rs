@@ -13,6 +13,8 @@ mod frame;
 #[cfg(feature = "quic")]
 pub mod quic;
 pub mod runtime;
+#[cfg(feature = "quic")]
+pub mod socket;
 
 #[cfg(feature = "tls")]
 pub mod tls;

@@ -8,6 +8,8 @@ pub mod files;
 #[cfg(not(target_family = "wasm"))]
 pub mod hooked;
 #[cfg(not(target_family = "wasm"))]
+pub mod ports;
+#[cfg(not(target_family = "wasm"))]
 pub mod process;
 pub mod seeds;
 #[cfg(not(target_family = "wasm"))]

@@ -46,17 +46,14 @@ impl Console {
         }
         let host = match (self, serve.domain()) {
             (Console::Off, _) => return Ok(()),
-            (Console::At(address), _) => format!("http://{address}"),
+            (Console::At(address), _) => origin(address),
             (Console::On, Some(domain)) => match serve.https().map(|address| address.port()) {
                 None | Some(443) => format!("https://{domain}"),
                 Some(port) => format!("https://{domain}:{port}"),
             },
             (Console::On, None) => match serve.http_port {
-                Some(address) if !address.ip().is_unspecified() => format!("http://{address}"),
-                address => {
-                    let port = address.map_or(default_port(server), |address| address.port());
-                    format!("http://localhost:{port}")
-                }
+                Some(address) => origin(address),
+                None => format!("http://localhost:{}", default_port(server)),
             },
         };
 
@@ -79,6 +76,15 @@ impl Console {
             ),
         }
         Ok(())
+    }
+}
+
+/// Returns the URL of a listener for a browser on this machine. Windows cannot connect to `0.0.0.0`.
+fn origin(address: SocketAddr) -> String {
+    if address.ip().is_unspecified() {
+        format!("http://localhost:{}", address.port())
+    } else {
+        format!("http://{address}")
     }
 }
 

@@ -63,7 +63,7 @@ struct Options {
     )]
     allow_origin: Vec<String>,
     /// Allow `cluster init` and `cluster add` although the vault key is kept elsewhere. The owner of the folder can then copy all data
-    #[cfg(all(feature = "cluster", unix))]
+    #[cfg(feature = "cluster")]
     #[arg(long, env = "BONSAIDB_ALLOW_INVITATIONS")]
     allow_invitations: bool,
     /// The backup schedule.
@@ -78,7 +78,7 @@ impl Extension for Options {
         serve: &Serve,
         server: &Server,
     ) -> Result<(Arc<dyn AnyTcpService>, Task), Error> {
-        #[cfg(all(feature = "cluster", unix))]
+        #[cfg(feature = "cluster")]
         if self.allow_invitations {
             let allowed = &server.state().cluster.allows_invitations;
             allowed.store(true, std::sync::atomic::Ordering::Relaxed);
@@ -127,5 +127,5 @@ async fn listen(
     };
     tracing::info!(%address, "serving {name} over HTTP");
     let result = server.listen_for_tcp_on(address, http).await;
-    result.map_err(|error| with_address(error, &address.to_string()))
+    result.map_err(|error| with_address(error, address))
 }

@@ -1,7 +1,6 @@
 //! A test fixture: a server and its clients in one process, over each transport.
 
-use std::net::{Ipv4Addr, SocketAddr};
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::net::Ipv4Addr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -28,12 +27,13 @@ pub enum TestTransport {
     Socket,
 }
 
-/// An address of this machine that no other test has.
-fn address() -> SocketAddr {
-    static PORT: AtomicU32 = AtomicU32::new(5_645);
-    let port = u16::try_from(PORT.fetch_add(1, Ordering::Relaxed)).unwrap();
-    let [_, a, b, c] = std::process::id().to_be_bytes();
-    (Ipv4Addr::new(127, a, b, c), port).into()
+impl TestTransport {
+    /// The usual transport within one machine. Windows has no Unix sockets.
+    pub const LOCAL: Self = if cfg!(unix) {
+        Self::Socket
+    } else {
+        Self::WebSocket
+    };
 }
 
 #[derive(Debug)]
@@ -55,7 +55,7 @@ pub async fn start_listener(
     server: &Server,
     transport: TestTransport,
 ) -> Builder<bonsaidb_client::Async> {
-    let (address, listening) = (address(), server.clone());
+    let (address, listening) = (bonsaidb_testkit::ports::free_address(), server.clone());
     match transport {
         TestTransport::Pipe => Builder::over(Arc::new(Pipe(server.clone()))),
         TestTransport::Quic => {
@@ -81,7 +81,7 @@ pub async fn start_listener(
         TestTransport::Socket => {
             let path = std::env::temp_dir().join(format!("bonsaidb-{address}.socket"));
             let url = format!("bonsaidb+unix://{}", path.display());
-            let _ = std::fs::remove_file(&path); // of a former process with the same number
+            let _ = std::fs::remove_file(&path); // of a former process with the same port
             let socket = path.clone();
             tokio::spawn(async move {
                 let listening = listening.listen_on_socket(socket, 0o600);

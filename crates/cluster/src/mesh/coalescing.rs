@@ -28,7 +28,7 @@ impl Runtime for Coalescing {
     }
 
     fn wrap_udp_socket(&self, socket: UdpSocket) -> io::Result<Arc<dyn AsyncUdpSocket>> {
-        TokioRuntime.wrap_udp_socket(socket)
+        bonsaidb_wire::socket::register_udp(socket)
     }
 
     fn now(&self) -> Instant {

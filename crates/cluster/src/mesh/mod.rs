@@ -13,11 +13,12 @@ mod tls;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::io;
-use std::net::{Ipv6Addr, SocketAddr, UdpSocket};
+use std::net::{Ipv6Addr, SocketAddr};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use bonsaidb_wire::socket::bind_udp;
 use quinn::{Connection, ConnectionError, Endpoint, EndpointConfig, VarInt};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -90,7 +91,7 @@ impl Mesh {
     /// Binds the endpoint.
     pub fn listen(identity: &Identity, address: SocketAddr) -> io::Result<Self> {
         let (server, client) = identity.configurations()?;
-        let (socket, runtime) = (UdpSocket::bind(address)?, Arc::new(Coalescing));
+        let (socket, runtime) = (bind_udp(address, false)?, Arc::new(Coalescing));
         let mut endpoint = Endpoint::new(EndpointConfig::default(), Some(server), socket, runtime)?;
         endpoint.set_default_client_config(client);
         Ok(Self {
@@ -348,7 +349,7 @@ impl Mesh {
         let _ = timeout(CLOSE_TIMEOUT, self.endpoint.wait_idle()).await;
         // The endpoint is dropped later, with its last user. It retains its previous socket, so this rebinds twice.
         for _ in 0..2 {
-            if let Ok(other) = UdpSocket::bind((Ipv6Addr::UNSPECIFIED, 0)) {
+            if let Ok(other) = bind_udp((Ipv6Addr::UNSPECIFIED, 0).into(), false) {
                 let _ = self.endpoint.rebind(other);
             }
         }

@@ -58,6 +58,7 @@ fn split(path: &Path) -> Option<(&str, &str)> {
     // A mistyped `s3:/bucket` must not become a folder.
     let text = path.to_str()?;
     text.split_once("://")
+        .filter(|(scheme, _)| scheme.len() != 1) // One letter is a drive of Windows.
         .or_else(|| text.starts_with("s3:").then_some(("", text)))
 }
 

@@ -1,6 +1,6 @@
 //! The logger of `serve`: text or JSON on standard error.
 
-use std::io::{self, IsTerminal};
+use std::io;
 
 use clap::ValueEnum;
 use tracing::level_filters::LevelFilter;
@@ -31,7 +31,8 @@ impl Log {
         let all = tracing_subscriber::registry();
         let _ = match self {
             Self::Text => {
-                let log = log.with_ansi(io::stderr().is_terminal());
+                // This also turns on escape sequences in a Windows console.
+                let log = log.with_ansi(console::colors_enabled_stderr());
                 all.with(log.with_filter(targets)).try_init()
             }
             Self::Json => {

@@ -2,18 +2,16 @@
 
 use std::io;
 use std::marker::PhantomData;
-use std::net::{Ipv6Addr, SocketAddr, ToSocketAddrs};
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
 use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
 use bonsaidb_core::boxed;
-#[cfg(unix)]
 use bonsaidb_core::permissions::{Statement, bonsai::SCAN_BUDGET};
-#[cfg(unix)]
 use bonsaidb_local::StorageNonBlocking;
+use bonsaidb_wire::socket::bind_tcp;
 use clap::Args;
-use tokio::net::TcpListener;
 use tokio::time::sleep;
 
 use super::log::Log;
@@ -23,6 +21,7 @@ use crate::certificates::Origin;
 use crate::service::{AnyTcpService, BoxedStream};
 use crate::{
     Backend, BonsaiListenConfig, CustomServer, Error, NoBackend, Result, Server, TcpService,
+    control_socket, platform,
 };
 
 /// The default client port.
@@ -183,13 +182,11 @@ impl Serve {
         quic.address = self.listen_on.unwrap_or(quic.address);
         tracing::info!(address = %quic.address, "serving over QUIC");
         raise_open_file_limit();
-        #[cfg(unix)]
         open_control_socket(server);
         if self.domain().is_none() {
             // Check the port before announcing it, since another server may have it.
             let address = self.http_address(server);
-            let bound = TcpListener::bind(&*address).await;
-            bound.map_err(|error| with_address(error.into(), &address))?;
+            bind_tcp([address]).map_err(|error| with_address(error.into(), address))?;
         }
         let mut extension: Task = Box::pin(async { Ok(()) });
         if let Some(options) = &self.extension {
@@ -202,6 +199,7 @@ impl Serve {
                 self.listen_http(server, service.clone()),
                 self.listen_https(server, service),
                 extension,
+                close_control_socket(server),
                 server.listen_for_shutdown()
             )
         };
@@ -245,11 +243,10 @@ impl Serve {
         None
     }
 
-    /// Returns the HTTP address of a server without a domain.
-    fn http_address(&self, server: &Server) -> String {
-        let default_address = || format!("localhost:{}", default_port(server));
+    /// Returns the HTTP address of a server without a domain. The default is IPv4, like `localhost` in [`parse_address`].
+    fn http_address(&self, server: &Server) -> SocketAddr {
         self.http_port
-            .map_or_else(default_address, |address| address.to_string())
+            .unwrap_or_else(|| (Ipv4Addr::LOCALHOST, default_port(server)).into())
     }
 
     /// Returns the HTTPS address, if there is one.
@@ -283,14 +280,12 @@ impl Serve {
             tracing::info!(%address, "redirecting from HTTP to HTTPS");
             let redirect = Redirect::new(domain, https.port());
             let listened = server.listen_for_tcp_on(address, redirect).await;
-            return listened.map_err(|error| with_address(error, &address.to_string()));
+            return listened.map_err(|error| with_address(error, address));
         }
         let address = self.http_address(server);
-        tracing::info!(address, "serving over HTTP");
-        let listened = server
-            .listen_for_streams_on(&*address, service, false)
-            .await;
-        listened.map_err(|error| with_address(error, &address))
+        tracing::info!(%address, "serving over HTTP");
+        let listened = server.listen_for_streams_on(address, service, false).await;
+        listened.map_err(|error| with_address(error, address))
     }
 
     async fn listen_https(&self, server: &Server, service: Arc<dyn AnyTcpService>) -> Result<()> {
@@ -299,15 +294,15 @@ impl Serve {
         };
         tracing::info!(%address, "serving over HTTPS");
         let listened = server.listen_for_streams_on(address, service, true).await;
-        listened.map_err(|error| with_address(error, &address.to_string()))
+        listened.map_err(|error| with_address(error, address))
     }
 }
 
 /// Returns the default client port, which differs between nodes on one machine.
-#[cfg_attr(not(all(feature = "cluster", unix)), allow(unused_variables))]
+#[cfg_attr(not(feature = "cluster"), allow(unused_variables))]
 #[doc(hidden)]
 pub fn default_port(server: &Server) -> u16 {
-    #[cfg(all(feature = "cluster", unix))]
+    #[cfg(feature = "cluster")]
     if let Some(node) = server.state().cluster.node() {
         return crate::cluster::addresses::client_port(&node.address());
     }
@@ -330,10 +325,7 @@ fn raise_open_file_limit() {
 }
 
 /// Opens the control socket. With an external vault key, the folder alone must not give access to data, so no clients are admitted.
-#[cfg(unix)]
 fn open_control_socket(server: &Server) {
-    use std::os::unix::fs::FileTypeExt;
-
     let state = server.state();
     if server.as_blocking().is_memory_only() {
         return;
@@ -350,15 +342,8 @@ fn open_control_socket(server: &Server) {
                 }
             };
             tokio::select! {
-                () = accept => return,
+                () = accept => {}
                 () = owner.state().shutdown.closed() => {}
-            }
-            let socket = owner.path().join(crate::unix_socket::CONTROL_SOCKET);
-            if socket
-                .metadata()
-                .is_ok_and(|file| file.file_type().is_socket())
-            {
-                let _ = std::fs::remove_file(socket);
             }
         });
     }
@@ -369,18 +354,24 @@ fn open_control_socket(server: &Server) {
     );
 }
 
+/// Removes the file of the control socket at shutdown.
+async fn close_control_socket(server: &Server) -> Result<()> {
+    server.state().shutdown.closed().await;
+    if !server.as_blocking().is_memory_only() {
+        control_socket::remove(server.path());
+    }
+    Ok(())
+}
+
 /// Adds the address to a bind error.
 #[doc(hidden)]
-pub fn with_address(error: Error, address: &str) -> Error {
+pub fn with_address(error: Error, address: SocketAddr) -> Error {
     match error {
         Error::Io(error) => {
-            let help = match error.kind() {
-                io::ErrorKind::PermissionDenied => {
-                    ": ports below 1024 require a privilege, which `setcap cap_net_bind_service=ep PROGRAM` grants"
-                }
-                _ => "",
-            };
-            let text = format!("cannot listen on {address}: {error}{help}");
+            let mut text = format!("cannot listen on {address}: {error}");
+            if error.kind() == io::ErrorKind::PermissionDenied {
+                text.extend([": ", platform::FORBIDDEN_PORT_ADVICE]);
+            }
             Error::Io(io::Error::new(error.kind(), text))
         }
         error => error,

@@ -3,6 +3,8 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
 use std::ops::Range;
 
+use bonsaidb_wire::socket::bind_udp;
+
 use crate::cluster::NodeError;
 
 /// The peer ports. A node takes the first free one.
@@ -40,7 +42,7 @@ pub fn candidates(address: &str) -> Vec<String> {
     if port(address).is_some() {
         return vec![address.to_owned()];
     }
-    let free = PORTS.filter(|port| UdpSocket::bind((Ipv6Addr::UNSPECIFIED, *port)).is_ok());
+    let free = PORTS.filter(|port| bind_udp((Ipv6Addr::UNSPECIFIED, *port).into(), false).is_ok());
     free.map(|port| format!("{address}:{port}")).collect()
 }
 

@@ -1,5 +1,5 @@
 //! The RPC by which the `cluster` commands, such as status, node removal and failover, reach the running server over
-//! its local Unix socket.
+//! its control socket.
 //!
 //! It bypasses sessions, backend hooks and request quotas, which all stall without a leader. Bodies are JSON, because during an
 //! upgrade the command line is newer than the running server.
@@ -14,12 +14,11 @@ use bonsaidb_local::AsyncStorage;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use tokio::net::UnixStream;
 
 use super::{Cluster, Labels, Mode, NodeError, NodeId, PlacementPolicy, Plan, Settings, addresses};
 use crate::Result;
+use crate::control_socket;
 use crate::service::BoxedStream;
-use crate::unix_socket::CONTROL_SOCKET;
 
 /// A request to the node. Unless noted, the response is the result of the [`Node`](super::Node) method that it calls.
 #[derive(Serialize, Deserialize)]
@@ -45,11 +44,15 @@ pub enum AdminRequest {
 
 /// Sends a request to the server that has `folder` open.
 pub async fn call<T: DeserializeOwned>(folder: &Path, request: &AdminRequest) -> Result<T> {
-    let Ok(stream) = UnixStream::connect(folder.join(CONTROL_SOCKET)).await else {
+    let stream = control_socket::connect(folder).await.map_err(|error| {
         let folder = folder.display();
-        let text = format!("no server runs on {folder}: start it with `serve`");
-        return Err(NodeError::Refused(text).into());
-    };
+        NodeError::Refused(match error.kind() {
+            io::ErrorKind::TimedOut | io::ErrorKind::PermissionDenied => {
+                format!("cannot reach the server of {folder}: {error}")
+            }
+            _ => format!("no server runs on {folder}: start it with `serve`"),
+        })
+    })?;
     let exchange = async {
         let client = rpc::Client::connect(stream).await?;
         let mut call = client.send(serde_json::to_vec(request)?)?;

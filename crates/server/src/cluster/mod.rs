@@ -5,10 +5,10 @@
 //! [`Node::invite`] on the first server, and on each other machine [`Node::join`] and [`Node::stop`] with a new storage, before it opens its
 //! server on that folder.
 
-#[cfg(all(feature = "cli", unix))]
+#[cfg(feature = "cli")]
 #[doc(hidden)]
 pub mod addresses;
-#[cfg(all(feature = "cli", unix))]
+#[cfg(feature = "cli")]
 #[doc(hidden)]
 pub mod admin;
 

@@ -1,9 +1,7 @@
 //! Listeners for QUIC, TCP, WebSockets and Unix sockets.
 
-pub(crate) mod half_open;
 pub(crate) mod quic;
 pub(crate) mod tcp;
-#[cfg(unix)]
 pub(crate) mod unix;
 #[cfg(all(feature = "hyper", feature = "websockets"))]
 pub(crate) mod upgrade;

@@ -1,6 +1,5 @@
 //! The QUIC listener.
 
-use std::net::UdpSocket;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,15 +7,15 @@ use aws_lc_rs::hmac;
 use bonsaidb_core::boxed;
 use bonsaidb_core::networking::CURRENT_PROTOCOL_VERSION;
 use bonsaidb_wire::quic::{QuicStream, transport};
+use bonsaidb_wire::socket::{bind_udp, quic_endpoint};
 use quinn::crypto::rustls::QuicServerConfig;
-use quinn::{Endpoint, EndpointConfig, Incoming, ServerConfig, TokioRuntime};
+use quinn::{Endpoint, EndpointConfig, Incoming, ServerConfig};
 use quinn_proto::HashedConnectionIdGenerator;
 use rustls::crypto::aws_lc_rs::default_provider;
-use socket2::{Domain, Protocol, Socket, Type};
 use tokio::time::timeout;
 
-use super::half_open::HalfOpen;
 use super::{BonsaiListenConfig, HANDSHAKE_TIMEOUT};
+use crate::half_open::HalfOpen;
 use crate::handle::ServerHandle;
 use crate::{Error, Result, Transport, connection};
 
@@ -92,27 +91,8 @@ fn endpoint(
     let ids = ids.map_or(0, u64::from_le_bytes);
     let mut endpoint = EndpointConfig::new(Arc::new(secret));
     endpoint.cid_generator(move || Box::new(HashedConnectionIdGenerator::from_key(ids)));
-    let (socket, runtime) = (socket(config)?, Arc::new(TokioRuntime));
-    Ok(Endpoint::new(endpoint, Some(server), socket, runtime)?)
-}
-
-fn socket(config: BonsaiListenConfig) -> std::io::Result<UdpSocket> {
-    let address = config.address;
-    let socket = Socket::new(
-        Domain::for_address(address),
-        Type::DGRAM,
-        Some(Protocol::UDP),
-    )?;
-    if address.is_ipv6() {
-        socket.set_only_v6(false)?;
-    }
-    if config.reuse_address {
-        socket.set_reuse_address(true)?;
-        #[cfg(unix)]
-        socket.set_reuse_port(true)?;
-    }
-    socket.bind(&address.into())?;
-    Ok(socket.into())
+    let socket = bind_udp(config.address, config.reuse_address)?;
+    Ok(quic_endpoint(socket, endpoint, Some(server))?)
 }
 
 async fn handshake(incoming: Incoming) -> Result<QuicStream, quinn::ConnectionError> {

@@ -14,8 +14,8 @@ use tokio::time::{sleep, timeout};
 use tokio_rustls::LazyConfigAcceptor;
 
 use super::HANDSHAKE_TIMEOUT;
-use super::half_open::{ActivityFlag, HalfOpen};
 use crate::certificates::tls_configuration;
+use crate::half_open::{ActivityFlag, HalfOpen};
 use crate::handle::ServerHandle;
 use crate::service::{AnyTcpService, BoxedStream};
 use crate::{Error, Result};

@@ -1,6 +1,5 @@
 //! The Unix socket listener.
 
-use std::fs;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
@@ -8,14 +7,14 @@ use std::path::PathBuf;
 use bonsaidb_core::boxed;
 
 use crate::handle::ServerHandle;
+use crate::platform::UnixListener;
 use crate::service::BoxedStream;
-use crate::unix_socket::bind;
 use crate::{Result, Transport, connection};
 
 #[boxed]
 pub(crate) async fn listen(server: &ServerHandle, path: PathBuf, mode: u32) -> Result<()> {
     server.state.check_serving()?;
-    let listener = bind(&path, mode)
+    let listener = UnixListener::bind(&path, mode)
         .await
         .map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", path.display())))?;
 
@@ -24,13 +23,13 @@ pub(crate) async fn listen(server: &ServerHandle, path: PathBuf, mode: u32) -> R
             accepted = listener.accept() => accepted,
             () = server.state.shutdown.begun() => break,
         };
-        if let Ok((stream, _)) = accepted {
+        if let Ok(stream) = accepted {
             spawn_connection(server, Box::pin(stream));
         }
     }
     drop(listener);
     server.state.shutdown.closed().await;
-    Ok(fs::remove_file(&path)?)
+    Ok(UnixListener::unlink(&path)?)
 }
 
 pub(crate) fn spawn_connection(server: &ServerHandle, stream: BoxedStream) {

@@ -11,7 +11,7 @@ use tokio_tungstenite::tungstenite::http::{HeaderMap, HeaderValue, StatusCode};
 use tokio_tungstenite::{WebSocketStream, accept_hdr_async_with_config};
 
 use super::HANDSHAKE_TIMEOUT;
-use super::half_open::ActivityFlag;
+use crate::half_open::ActivityFlag;
 use crate::handle::ServerHandle;
 use crate::service::BoxedStream;
 use crate::{Transport, connection};

@@ -3,9 +3,10 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use bonsaidb_wire::socket::bind_tcp;
 #[cfg(feature = "websockets")]
 use bonsaidb_wire::websocket::{Message, MessageStream};
-use tokio::net::{TcpListener, ToSocketAddrs};
+use tokio::net::{ToSocketAddrs, lookup_host};
 
 use crate::service::{AnyTcpService, ByteStream};
 use crate::{
@@ -73,7 +74,7 @@ impl<B: Backend> CustomServer<B> {
         with_tls: bool,
     ) -> Result<()> {
         self.state().check_serving()?;
-        let listener = TcpListener::bind(address).await?;
+        let listener = bind_tcp(lookup_host(address).await?)?;
         listen::tcp::listen(&self.handle, listener, service, with_tls).await
     }
 
@@ -82,8 +83,7 @@ impl<B: Backend> CustomServer<B> {
     ///
     /// # Errors
     ///
-    /// [`Error::Io`](crate::Error::Io) if there is another file, or another process listens there.
-    #[cfg(unix)]
+    /// [`Error::Io`](crate::Error::Io) if there is another file, if another process listens there, and on Windows.
     pub async fn listen_on_socket(
         &self,
         path: impl AsRef<std::path::Path> + Send,

@@ -174,7 +174,8 @@ impl<B: Backend> CustomServer<B> {
     }
 
     /// Waits for a signal or for [`shutdown`](Self::shutdown). SIGINT (Ctrl+C) starts a graceful shutdown of up to 30
-    /// seconds. A second signal, SIGTERM or SIGQUIT forces it.
+    /// seconds. A second signal, SIGTERM or SIGQUIT forces it. On Windows, so do Ctrl+Break, closing the console, and the
+    /// shutdown of the system.
     ///
     /// # Errors
     ///

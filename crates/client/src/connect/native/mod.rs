@@ -28,6 +28,10 @@ pub(crate) fn connector(url: &Url, pinned: Option<&PinnedCertificate>) -> Result
         "ws" | "wss" => Ok(Arc::new(websocket::WebSocket::new(url)?)),
         #[cfg(unix)]
         "bonsaidb+unix" => Ok(Arc::new(unix::Unix::new(url)?)),
+        #[cfg(not(unix))]
+        "bonsaidb+unix" => Err(Error::InvalidUrl(format!(
+            "{url} needs Unix sockets: on this system, use `bonsaidb://` or `ws://`"
+        ))),
         scheme => {
             let known = if cfg!(feature = "websockets") {
                 "`bonsaidb://`, `bonsaidb+unix://`, `ws://` or `wss://`"

@@ -6,9 +6,10 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use bonsaidb_core::networking::CURRENT_PROTOCOL_VERSION;
 use bonsaidb_wire::quic::{QuicStream, transport};
+use bonsaidb_wire::socket::{bind_udp, quic_endpoint};
 use bonsaidb_wire::tls::Certificate;
 use quinn::crypto::rustls::QuicClientConfig;
-use quinn::{ClientConfig, ConnectionError, Endpoint};
+use quinn::{ClientConfig, ConnectionError, EndpointConfig};
 use url::Url;
 
 use super::{Connect, Stream, connect_to_host, host, tls};
@@ -57,7 +58,8 @@ async fn connect_to(
         SocketAddr::V4(_) => (Ipv4Addr::UNSPECIFIED, 0).into(),
         SocketAddr::V6(_) => (Ipv6Addr::UNSPECIFIED, 0).into(),
     };
-    let endpoint = Endpoint::client(any).map_err(Error::quic)?;
+    let socket = bind_udp(any, false).map_err(Error::quic)?;
+    let endpoint = quic_endpoint(socket, EndpointConfig::default(), None).map_err(Error::quic)?;
     let connecting = endpoint.connect_with(configuration, address, &host);
     let connection = connecting.map_err(Error::quic)?.await?;
     let stream = connection.open_bi().await?;

@@ -1,0 +1,6 @@
+//! End-to-end tests of servers, clients and commands in real processes, for every supported system.
+
+mod application;
+mod cluster;
+mod machine;
+mod server;
