@@ -3,9 +3,7 @@
 use std::time::Duration;
 use std::{env, process, thread};
 
-use bonsaidb::core::connection::Connection;
 use bonsaidb::core::keyvalue::{KeyTransaction, KeyValue};
-use bonsaidb::core::pubsub::{PubSub, Subscriber};
 use bonsaidb::local::Database;
 use bonsaidb::local::config::{Builder, StorageConfiguration};
 use bonsaidb::server::{Server, ServerConfiguration};
@@ -53,6 +51,9 @@ fn a_late_request_of_a_rate_limiter_leaves_no_counter_without_expiry() {
 #[test]
 #[cfg(unix)]
 fn a_forked_child_gets_errors_and_does_not_hang() {
+    use bonsaidb::core::connection::Connection;
+    use bonsaidb::core::pubsub::{PubSub, Subscriber};
+
     bonsaidb_testkit::process::isolated(|| {
         let folder = tempdir().unwrap();
         let db = Database::open::<()>(StorageConfiguration::new(folder.path())).unwrap();

@@ -122,7 +122,7 @@ impl Invocation {
             }
             _ => {
                 if let Command::Serve(ServeCommand(serve)) = &command {
-                    serve.log.install(); // A cluster node logs while it opens.
+                    serve.prepare_process(); // A cluster node logs and runs its replicas while it opens.
                 }
                 match application.open_server().await {
                     Ok(server) => return run_on_server(server, command).await,

@@ -1,15 +1,13 @@
 //! Saved logins: named pairs of a server address and a token, used as `bonsaidb NAME COMMAND`.
 
 use std::collections::BTreeMap;
-use std::fs;
-use std::io::Write;
-use std::path::PathBuf;
 
 use anyhow::{Context, Result};
 use bonsaidb_client::AsyncClient;
 use bonsaidb_core::Error;
 use bonsaidb_core::admin::AuthenticationToken;
 use bonsaidb_core::connection::{AsyncStorageConnection, HasSession, Identity, IdentityReference};
+use bonsaidb_local::vfs::{DiskFolder, Folder};
 use clap::Args;
 use serde::{Deserialize, Serialize};
 
@@ -35,21 +33,24 @@ pub(crate) struct SavedLogin {
 }
 
 /// The file, which only its owner may read.
-fn path() -> Result<PathBuf> {
+const FILE_NAME: &str = "logins.json";
+
+fn folder() -> Result<Box<dyn Folder>> {
     let folder = crate::platform::settings_folder().context(
         "cannot locate saved logins: this user has no home folder, and XDG_CONFIG_HOME is not set",
     )?;
-    Ok(folder.join("bonsaidb").join("logins.json"))
+    Ok(Box::new(DiskFolder::new(folder.join("bonsaidb"))))
 }
 
 fn read() -> Result<BTreeMap<String, SavedLogin>> {
-    let path = path()?;
-    match fs::read(&path) {
-        Ok(logins) => {
+    let folder = folder()?;
+    let path = folder.locate(FILE_NAME);
+    match folder.read_start(FILE_NAME, u64::MAX) {
+        Ok(Some(logins)) => {
             let logins = serde_json::from_slice(&logins);
             logins.with_context(|| format!("{} is not a valid login file", path.display()))
         }
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(BTreeMap::new()),
+        Ok(None) => Ok(BTreeMap::new()),
         Err(error) => Err(error).with_context(|| format!("cannot read {}", path.display())),
     }
 }
@@ -118,12 +119,11 @@ async fn create_token(client: &AsyncClient) -> Result<Token> {
 }
 
 fn write(logins: &BTreeMap<String, SavedLogin>) -> Result<()> {
-    let path = path()?;
-    let folder = path.parent().unwrap_or(&path);
-    fs::create_dir_all(folder).with_context(|| format!("cannot create {}", folder.display()))?;
-    let json = serde_json::to_vec_pretty(logins)?;
-    bonsaidb_local::write_secret(&path, |file| file.write_all(&json))
-        .with_context(|| format!("cannot write {}", path.display()))
+    let (folder, json) = (folder()?, serde_json::to_vec_pretty(logins)?);
+    folder
+        .create_folder("")
+        .and_then(|()| folder.replace_file(FILE_NAME, &json))
+        .with_context(|| format!("cannot write {}", folder.locate(FILE_NAME).display()))
 }
 
 /// The login that a name stands for, or an error.

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
-use bonsaidb_local::{Storage, StorageNonBlocking};
+use bonsaidb_local::Storage;
 use bonsaidb_store::Store;
 use serde::de::DeserializeOwned;
 use tokio::runtime::Handle;
@@ -107,7 +107,7 @@ impl LocalNode {
         let _writing = lock(&self.writing_file);
         let mut file = self.file().clone();
         change(&mut file.state);
-        file.write(self.storage.path())?;
+        file.write(&self.storage)?;
         *lock(&self.file) = file;
         self.configure_mesh();
         Ok(())

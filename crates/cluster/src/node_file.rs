@@ -2,16 +2,15 @@
 //! failovers, and the Raft groups that it belongs to.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
-use std::io::{self, Write};
+use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
 use aws_lc_rs::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use aws_lc_rs::digest::{SHA256, SHA256_OUTPUT_LEN, digest};
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
-use bonsaidb_local::{Storage, StorageNonBlocking};
-use bonsaidb_store::write_secret;
+use bonsaidb_local::Storage;
+use bonsaidb_store::{DiskFolder, Folder};
 use serde::{Deserialize, Serialize};
 
 use crate::epoch::{EpochId, Lineage};
@@ -76,7 +75,7 @@ pub(crate) enum Transition {
 /// Whether a storage is part of a cluster.
 #[must_use]
 pub fn is_node(folder: &Path) -> bool {
-    folder.join(FILE_NAME).exists()
+    DiskFolder::new(folder).exists(FILE_NAME).unwrap_or(false)
 }
 
 impl NodeState {
@@ -136,12 +135,12 @@ impl NodeFile {
             && let Some(sealed) = seal(storage, &self.identity)?
         {
             self.sealed_key = Some(sealed);
-            self.write(storage.path())?;
+            self.write(storage)?;
         }
         Ok(())
     }
 
-    pub fn write(&self, folder: &Path) -> io::Result<()> {
+    pub fn write(&self, storage: &Storage) -> io::Result<()> {
         let (certificate, plain) = self.identity.to_bytes();
         let (format, key) = match &self.sealed_key {
             Some(sealed) => (MAGIC_SEALED, sealed),
@@ -149,11 +148,12 @@ impl NodeFile {
         };
         let stored = encode(&((certificate, key), &self.state))?;
         let bytes = [format, digest(&SHA256, &stored).as_ref(), &stored].concat();
-        write_secret(&folder.join(FILE_NAME), |file| file.write_all(&bytes))
+        storage.store().folder().replace_file(FILE_NAME, &bytes)
     }
 
     pub fn read(storage: &Storage) -> io::Result<Option<Self>> {
-        let path = storage.path().join(FILE_NAME);
+        let folder = storage.store().folder();
+        let path = folder.locate(FILE_NAME);
         let unusable = |what| {
             let text = format!(
                 "{} {what}: `cluster remove` this node, and join with a new folder",
@@ -161,8 +161,8 @@ impl NodeFile {
             );
             io::Error::new(io::ErrorKind::InvalidData, text)
         };
-        let bytes = match fs::read(&path) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+        let bytes = match folder.read_start(FILE_NAME, u64::MAX)? {
+            None => {
                 let is_replicated = storage.store().replica(ADMIN_DATABASE_NAME).is_ok();
                 return if is_replicated {
                     Err(unusable("is missing"))
@@ -170,12 +170,12 @@ impl NodeFile {
                     Ok(None)
                 };
             }
-            Ok(bytes) if bytes == QUARANTINE_MARKER => {
+            Some(bytes) if bytes == QUARANTINE_MARKER => {
                 return Err(io::Error::other(
                     "this data was quarantined by a node: `list`, `export` and `backup` read it",
                 ));
             }
-            read => read?,
+            Some(bytes) => bytes,
         };
         let stored = bytes
             .strip_prefix(MAGIC)
@@ -230,10 +230,8 @@ pub(crate) async fn check_address(address: &str) -> Result<()> {
 }
 
 /// Marks a folder so that offline commands read it like a stopped node, and no server starts on it.
-pub(crate) fn mark_as_quarantined(folder: &Path) -> io::Result<()> {
-    write_secret(&folder.join(FILE_NAME), |file| {
-        file.write_all(QUARANTINE_MARKER)
-    })
+pub(crate) fn mark_as_quarantined(files: &dyn Folder, folder: &str) -> io::Result<()> {
+    files.replace_file(&format!("{folder}/{FILE_NAME}"), QUARANTINE_MARKER)
 }
 
 fn cipher(secret: &[u8]) -> Option<LessSafeKey> {
@@ -269,6 +267,8 @@ fn unseal(storage: &Storage, sealed: &[u8]) -> Option<Vec<u8>> {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use bonsaidb_local::config::{Builder, StorageConfiguration};
 
     use super::*;

@@ -95,8 +95,11 @@ pub use bonsaidb_core as core;
 /// ```
 pub use bonsaidb_engine::Watch;
 pub use bonsaidb_engine::{Error, Position, UnknownItem};
+/// The virtual file system, for the files of the server and the command line.
 #[doc(hidden)]
-pub use bonsaidb_store::write_secret;
+pub mod vfs {
+    pub use bonsaidb_store::{DiskFolder, Folder, OpenMode, platform};
+}
 pub use database::{Database, DatabaseNonBlocking, Subscriber};
 #[cfg(feature = "async")]
 #[doc(hidden)] // for servers

@@ -1,6 +1,5 @@
 //! The certificate store: the server's TLS certificate and private key, in its internal database.
 
-use std::path::PathBuf;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::SystemTime;
 
@@ -10,7 +9,7 @@ use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::schema::upgrade::{Upgrade, Upgraded};
 use bonsaidb_core::schema::{Collection, CollectionName, Qualified, SerializedCollection};
 use bonsaidb_engine::sync::lock;
-use bonsaidb_local::{AsyncDatabase, AsyncStorage, StorageNonBlocking};
+use bonsaidb_local::{AsyncDatabase, AsyncStorage};
 use bonsaidb_wire::tls::{Certificate, CertificateChain, KeyPair, PrivateKey};
 use rustls::crypto::aws_lc_rs::default_provider;
 #[cfg(feature = "pem")]
@@ -21,6 +20,7 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 use zeroize::Zeroizing;
 
+use crate::pinned_file::PinnedFile;
 use crate::{Error, Result};
 
 /// The certificate of a host. It is not `Debug`, since it has a private key.
@@ -111,10 +111,8 @@ pub struct Certificates {
     configured_host: String,
     /// The domain given to `serve`, which overrides it.
     host_override: OnceLock<String>,
-    /// The file to which a self-signed certificate is exported for local clients.
-    pub pinned: PathBuf,
+    pub(crate) pinned: PinnedFile,
     is_read_only: bool,
-    is_memory_only: bool,
     pub(crate) active: Arc<CertificateSlot>,
     /// Notified when the application installs or removes a certificate.
     pub installed: Notify,
@@ -127,9 +125,8 @@ impl Certificates {
             database,
             configured_host: host.to_owned(),
             host_override: OnceLock::new(),
-            pinned: storage.path().join("pinned-certificate.der"),
+            pinned: PinnedFile(storage.to_blocking()),
             is_read_only: storage.as_blocking().is_read_only(),
-            is_memory_only: storage.as_blocking().is_memory_only(),
             active: Arc::default(),
             installed: Notify::new(),
         };
@@ -141,7 +138,7 @@ impl Certificates {
     #[boxed]
     pub async fn load_and_export(&self) -> Result<()> {
         self.load().await?;
-        if !self.pinned.exists() {
+        if !self.pinned.exists().await? {
             self.export_stored().await?;
         }
         Ok(())
@@ -246,20 +243,9 @@ impl Certificates {
             certificates.delete(&stored).await?;
         }
         self.active.set(None);
-        self.remove_pinned().await?;
+        self.pinned.remove().await?;
         self.installed.notify_one();
         Ok(())
-    }
-
-    async fn remove_pinned(&self) -> Result<()> {
-        if self.is_memory_only {
-            return Ok(());
-        }
-
-        match tokio::fs::remove_file(&self.pinned).await {
-            Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(error.into()),
-            _ => Ok(()),
-        }
     }
 
     /// Stores and activates a certificate.
@@ -281,7 +267,7 @@ impl Certificates {
             .overwrite_into_async(&self.host().to_owned(), &self.database)
             .await?;
         self.active.set(Some(certified));
-        self.remove_pinned().await
+        self.pinned.remove().await
     }
 
     /// Generates a self-signed certificate, and exports it for local clients.
@@ -295,7 +281,7 @@ impl Certificates {
         let certificate: Certificate = pair.end_entity_certificate().clone();
         self.replace(pair, origin).await?;
         self.installed.notify_one();
-        self.export(&certificate).await
+        self.pinned.write(certificate.as_ref().to_vec()).await
     }
 
     /// Writes the stored certificate for clients, if it is self-signed: a backup has the certificate, but not the file.
@@ -309,20 +295,10 @@ impl Certificates {
             return Ok(());
         }
         // The server works without the file, also on a full disk.
-        if let Err(error) = self.export(certificate).await {
-            tracing::warn!(%error, path = %self.pinned.display(), "cannot write the certificate for clients");
+        if let Err(error) = self.pinned.write(certificate.as_ref().to_vec()).await {
+            tracing::warn!(%error, path = %self.pinned.path().display(), "cannot write the certificate for clients");
         }
         Ok(())
-    }
-
-    async fn export(&self, certificate: &Certificate) -> Result<()> {
-        if self.is_memory_only {
-            return Ok(());
-        }
-        // Replace the file atomically: a client may read it at any time.
-        let new = self.pinned.with_extension("der.new");
-        tokio::fs::write(&new, certificate).await?;
-        Ok(tokio::fs::rename(&new, &self.pinned).await?)
     }
 }
 

@@ -40,6 +40,7 @@ mod listen;
 mod login_limiter;
 #[doc(hidden)]
 mod metrics;
+mod pinned_file;
 mod platform;
 #[doc(hidden)]
 mod quota;

@@ -55,7 +55,7 @@ impl Default for Options {
         Self {
             read_only: false,
             memory_bytes: 512 << 20,
-            open_databases_max: 256,
+            open_databases_max: crate::platform::OPEN_DATABASES_MAX,
             group_bytes_max: 1 << 20,
             transaction_bytes_max: 1 << 30,
             memtable_bytes_max: 128 << 20,

@@ -1,12 +1,10 @@
 //! The `serve` option for the web admin console, and the startup message with its URL and first-run setup link.
 
-use std::fs;
-use std::io::{self, IsTerminal, Write};
+use std::io::{self, IsTerminal};
 use std::net::SocketAddr;
 use std::str::FromStr;
 
 use bonsaidb_http::HttpExt;
-use bonsaidb_local::StorageNonBlocking;
 use bonsaidb_server::cli::serve::{Serve, default_port, parse_address};
 use bonsaidb_server::{Error, Server};
 
@@ -39,11 +37,9 @@ impl FromStr for Console {
 impl Console {
     /// Prints the console's URL, or for a new storage the setup link for the first administrator.
     pub(super) async fn announce(self, serve: &Serve, server: &Server) -> Result<(), Error> {
-        let file = (!server.as_blocking().is_memory_only()).then(|| server.path().join(LINK_FILE));
-        if let Some(file) = &file {
-            // The link of an earlier start does not work any more.
-            let _ = fs::remove_file(file);
-        }
+        let folder = server.as_blocking().store().folder();
+        // The link of an earlier start does not work any more.
+        let _ = folder.remove(LINK_FILE);
         let host = match (self, serve.domain()) {
             (Console::Off, _) => return Ok(()),
             (Console::At(address), _) => origin(address),
@@ -63,17 +59,16 @@ impl Console {
         };
         let link = format!("{host}/admin/#first={secret}");
         // Without a terminal, standard error is a log that others may read.
-        match file.filter(|_| !io::stderr().is_terminal()) {
-            Some(file) => {
-                bonsaidb_local::write_secret(&file, |file| writeln!(file, "{link}"))?;
-                eprintln!(
-                    "To become the first administrator, open the link in the file {}. It works once, for 30 minutes.",
-                    file.display()
-                );
-            }
-            None => eprintln!(
+        if !io::stderr().is_terminal() && !server.as_blocking().is_memory_only() {
+            folder.replace_file(LINK_FILE, format!("{link}\n").as_bytes())?;
+            eprintln!(
+                "To become the first administrator, open the link in the file {}. It works once, for 30 minutes.",
+                folder.locate(LINK_FILE).display()
+            );
+        } else {
+            eprintln!(
                 "\nOpen this link to become the first administrator. It works once, for 30 minutes:\n\n    {link}\n"
-            ),
+            );
         }
         Ok(())
     }

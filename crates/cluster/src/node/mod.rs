@@ -14,7 +14,7 @@ use std::time::Instant;
 
 use bonsaidb_core::boxed;
 use bonsaidb_core::opaque::Opaque;
-use bonsaidb_local::{Storage, StorageNonBlocking};
+use bonsaidb_local::Storage;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use tokio::runtime::{Builder, Runtime};
@@ -47,7 +47,7 @@ impl Node {
         file.state.lineage = file.state.lineage.next(id);
         file.state.members.list.insert(id, file.member());
         let node = Self::listen(storage, file)?;
-        node.services.node.file().write(storage.path())?;
+        node.services.node.file().write(storage)?;
         node.run(Services::start).await?;
         // The storage needs its node from here on, also if one database cannot be replicated.
         if let Err(error) = node.wait_converged().await {

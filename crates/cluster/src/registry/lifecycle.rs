@@ -1,15 +1,13 @@
 //! The starting and stopping of this node's Raft groups to match the cluster catalog. A node starts a group that it
 //! bootstraps or that a leader contacts, and runs it until the replica is evicted or the database is deleted.
 
-use std::io::Write;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
-use bonsaidb_local::StorageNonBlocking;
 use bonsaidb_local::node_support::ELSEWHERE_FILE;
-use bonsaidb_store::{EntryId, write_secret};
+use bonsaidb_store::EntryId;
 use tokio::time::sleep;
 
 use super::running_group::RunningGroup;
@@ -254,9 +252,10 @@ impl GroupRegistry {
                 names.extend([&database.name, "\n"]);
             }
         }
-        let path = self.node.storage.path().join(ELSEWHERE_FILE);
-        if catalog.index > 0 && std::fs::read_to_string(&path).unwrap_or_default() != names {
-            write_secret(&path, |file| file.write_all(names.as_bytes()))?;
+        let folder = self.node.store().folder();
+        let stored = folder.read_start(ELSEWHERE_FILE, u64::MAX).ok().flatten();
+        if catalog.index > 0 && stored.unwrap_or_default() != names.as_bytes() {
+            folder.replace_file(ELSEWHERE_FILE, names.as_bytes())?;
         }
         Ok(())
     }

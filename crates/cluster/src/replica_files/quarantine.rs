@@ -1,12 +1,10 @@
 //! The quarantine for replicas that have diverged from the cluster, usually after a forced failover. They are never
 //! deleted, but moved below the folder `_lost`, where an operator can read them.
 
-use std::io::{BufWriter, Write};
-use std::path::{Path, PathBuf};
-use std::{fs, io};
+use std::io::{self, BufWriter, Write};
+use std::path::PathBuf;
 
-use bonsaidb_local::StorageNonBlocking;
-use bonsaidb_store::{DiskFolder, Folder, RaftSnapshotMeta, Replica, write_secret};
+use bonsaidb_store::{EntryKind, FileCursor, Folder, OpenMode, RaftSnapshotMeta, Replica};
 
 use super::ReplicaFiles;
 use crate::Result;
@@ -14,8 +12,8 @@ use crate::node_file::mark_as_quarantined;
 
 const LOST: &str = "_lost";
 const DATA_FILE: &str = "data.redb";
-/// The files that a storage needs apart from its databases. Older versions have their id in `server-id`.
-const STORAGE_FILES: [&str; 4] = ["storage-id", "server-id", "master-keys", "vault-keys"];
+/// The files that a storage needs apart from its id and its databases.
+const KEY_FILES: [&str; 2] = ["master-keys", "vault-keys"];
 /// The file with the transactions that the new epoch lacks.
 const LOST_WRITES: &str = "lost-writes.jsonl";
 
@@ -23,15 +21,18 @@ impl ReplicaFiles {
     /// Exports the transactions of each group after `last_common`, the last one that the cluster also has.
     pub fn export_lost(
         &self,
-        folder: &Path,
+        folder: &str,
         replicas: &[(u64, String, Replica)],
         last_common: impl Fn(u64) -> u64,
     ) -> Result<()> {
-        let path = folder.join(LOST_WRITES);
-        if path.exists() {
+        let (files, path) = (
+            self.node.store().folder(),
+            format!("{folder}/{LOST_WRITES}"),
+        );
+        if files.exists(&path)? {
             return Ok(());
         }
-        write_secret(&path, |file| {
+        files.replace_with(&path, |file| {
             let (mut file, mut transactions) = (BufWriter::new(file), 0);
             for (id, name, replica) in replicas {
                 Self::apply_all(replica)?;
@@ -40,42 +41,57 @@ impl ReplicaFiles {
                         .storage
                         .export_after(name, last_common(*id), &mut file)?;
             }
-            tracing::warn!(transactions, path = %path.display(), "this node has writes that the cluster has lost");
+            tracing::warn!(transactions, path = %files.locate(&path).display(), "this node has writes that the cluster has lost");
             Ok(file.flush()?)
         })
     }
 
-    pub fn quarantine_folder(&self, name: &str) -> io::Result<PathBuf> {
-        let storage = self.node.storage.path();
-        let folder = storage.join(LOST).join(name);
-        // Accessible only to its owner, like the source folders.
-        DiskFolder::new(&folder).create_folder("")?;
-        for file in STORAGE_FILES {
-            copy(&storage.join(file), &folder.join(file))?;
+    /// Creates a private storage without databases, and returns its path in the node's folder.
+    pub fn quarantine_folder(&self, name: &str) -> io::Result<String> {
+        let (files, folder) = (self.node.store().folder(), format!("{LOST}/{name}"));
+        files.create_folder(&folder)?;
+        // The lock may forbid reading the original.
+        let id = self.node.storage.unique_id().as_u64().to_string();
+        files.replace_file(&format!("{folder}/storage-id"), id.as_bytes())?;
+        for file in KEY_FILES {
+            copy(files, file, &format!("{folder}/{file}"))?;
         }
-        mark_as_quarantined(&folder)?;
-        sync_upwards(&folder, 3)?;
+        mark_as_quarantined(files, &folder)?;
+        // An interrupted attempt may have created the folders without a sync.
+        files.sync(LOST)?;
+        files.sync("")?;
         Ok(folder)
     }
 
     pub fn quarantine_folders(&self) -> Vec<PathBuf> {
-        let folders = fs::read_dir(self.node.storage.path().join(LOST))
+        let files = self.node.store().folder();
+        let paths = files
+            .list(LOST)
             .into_iter()
-            .flatten();
-        folders.flatten().map(|folder| folder.path()).collect()
+            .flatten()
+            .map(|name| format!("{LOST}/{name}"));
+        // File managers leave files such as `.DS_Store`.
+        paths
+            .filter(|path| matches!(files.kind(path), Ok(Some(EntryKind::Folder))))
+            .map(|path| files.locate(&path))
+            .collect()
     }
 
-    /// Moves a database to a folder, and leaves an empty replica. It needs no disk space, and is idempotent.
-    pub fn quarantine(&self, name: &str, folder: &Path) -> Result<()> {
+    /// Moves a database to a folder, and leaves an empty replica. It is idempotent, and needs disk space only on a file
+    /// system without hard links.
+    pub fn quarantine(&self, name: &str, folder: &str) -> Result<()> {
         self.node.store().replicate(name, None)?;
         self.node.store().replica(name)?.complete_file()?;
-        let target = folder.join(name).join(DATA_FILE);
-        fs::create_dir_all(folder.join(name))?;
-        if !target.exists() {
-            fs::hard_link(self.node.storage.path().join(name).join(DATA_FILE), &target)?;
+        let files = self.node.store().folder();
+        let (source, parent) = (format!("{name}/{DATA_FILE}"), format!("{folder}/{name}"));
+        let target = format!("{folder}/{source}");
+        files.create_folder(&parent)?;
+        if !files.exists(&target)? && files.hard_link(&source, &target).is_err() {
+            copy_file(files, &source, &target)?;
         }
-        sync_upwards(&folder.join(name), 2)?;
-        tracing::warn!(db.namespace = name, path = %target.display(), "quarantined a database");
+        files.sync(&parent)?;
+        files.sync(folder)?;
+        tracing::warn!(db.namespace = name, path = %files.locate(&target).display(), "quarantined a database");
         self.reset(name)
     }
 
@@ -88,24 +104,23 @@ impl ReplicaFiles {
     }
 }
 
-/// Syncs a folder and its parents, `levels` folders in all.
-fn sync_upwards(folder: &Path, levels: usize) -> io::Result<()> {
-    let mut folders = folder.ancestors().take(levels);
-    folders.try_for_each(|path| DiskFolder::new(path).sync(""))
+/// Copies a file or a folder, if it exists. It follows symbolic links, by which keys may be on another disk.
+fn copy(files: &dyn Folder, from: &str, to: &str) -> io::Result<()> {
+    if !files.exists(from)? {
+        return Ok(());
+    }
+    let names = match (files.kind(from)?, files.list(from)) {
+        (Some(EntryKind::Folder), names) => names?,
+        (Some(EntryKind::Other), Ok(names)) => names,
+        _ => return copy_file(files, from, to),
+    };
+    files.create_folder(to)?;
+    names
+        .iter()
+        .try_for_each(|name| copy(files, &format!("{from}/{name}"), &format!("{to}/{name}")))
 }
 
-/// Copies a file or a folder, if it exists.
-fn copy(from: &Path, to: &Path) -> io::Result<()> {
-    if from.is_dir() {
-        fs::create_dir_all(to)?;
-        for file in fs::read_dir(from)? {
-            let name = file?.file_name();
-            copy(&from.join(&name), &to.join(&name))?;
-        }
-    } else if from.exists() {
-        write_secret(to, |file| {
-            io::copy(&mut fs::File::open(from)?, file).map(drop)
-        })?;
-    }
-    Ok(())
+fn copy_file(files: &dyn Folder, from: &str, to: &str) -> io::Result<()> {
+    let mut source = FileCursor::new(files.open(from, OpenMode::Read)?);
+    files.replace_with(to, |target| io::copy(&mut source, target).map(drop))
 }

@@ -1,6 +1,7 @@
 //! Tests of forced failover.
 
 use std::fs;
+use std::sync::Arc;
 
 use bonsaidb_cluster::{Error, Mode, PlacementPolicy};
 use bonsaidb_core::connection::StorageConnection;
@@ -8,6 +9,8 @@ use bonsaidb_core::keyvalue::KeyValue;
 use bonsaidb_core::schema::SerializedCollection;
 use bonsaidb_local::Storage;
 use bonsaidb_local::config::Builder;
+use bonsaidb_store::{DiskFolder, Folder};
+use bonsaidb_testkit::strict::StrictFolder;
 
 use crate::machines::{Machine, Note, cluster, configuration, note, run, wait};
 
@@ -27,6 +30,16 @@ fn lost_writes(machine: &Machine) -> String {
 
 #[test]
 fn an_old_leader_quarantines_its_lost_writes_and_follows() {
+    quarantine_on(|disk| Arc::new(disk));
+}
+
+/// It has no hard links, so the databases are copied.
+#[test]
+fn a_node_quarantines_on_the_strict_file_system() {
+    quarantine_on(|disk| Arc::new(StrictFolder::new(disk).with_scanner(1)));
+}
+
+fn quarantine_on(file_system: fn(DiskFolder) -> Arc<dyn Folder>) {
     let [mut old, mut new] = cluster(Mode::Leader);
     assert!(matches!(
         run(new.node().force_failover()),
@@ -44,7 +57,9 @@ fn an_old_leader_quarantines_its_lost_writes_and_follows() {
 
     // The old leader continues, since it reaches no node of the new epoch.
     new.kill();
-    old.start().unwrap();
+    let files = file_system(DiskFolder::new(old.path()));
+    old.start_with(configuration(old.path()).on_folder(files))
+        .unwrap();
     let handle = old.notes();
     note(101).push_into(&handle).unwrap();
     new.start().unwrap();

@@ -1,6 +1,6 @@
 //! The test harness: clusters of real nodes in one process.
 
-use std::net::{Ipv6Addr, UdpSocket};
+use std::net::Ipv6Addr;
 use std::path::PathBuf;
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -73,17 +73,12 @@ impl Machine {
     }
 
     pub fn with(configure: impl FnOnce(StorageConfiguration) -> StorageConfiguration) -> Self {
-        let port = UdpSocket::bind((Ipv6Addr::UNSPECIFIED, 0))
-            .unwrap()
-            .local_addr()
-            .unwrap()
-            .port();
         let folder = tempfile::tempdir().unwrap();
         let storage = Storage::open(configure(configuration(folder.path()))).unwrap();
         Self {
             node: None,
             storage,
-            address: format!("127.0.0.1:{port}"),
+            address: bonsaidb_testkit::ports::free_address().to_string(),
             folder,
         }
     }
@@ -125,11 +120,15 @@ impl Machine {
         self.node = None;
         self.storage.clone().close().unwrap();
         let port = self.address.rsplit_once(':').unwrap().1.parse().unwrap();
-        wait(|| UdpSocket::bind((Ipv6Addr::UNSPECIFIED, port)));
+        wait(|| bonsaidb_wire::socket::bind_udp((Ipv6Addr::UNSPECIFIED, port).into(), false));
     }
 
     pub fn start(&mut self) -> Result<(), Error> {
-        self.storage = Storage::open(configuration(self.path()))?;
+        self.start_with(configuration(self.path()))
+    }
+
+    pub fn start_with(&mut self, configuration: StorageConfiguration) -> Result<(), Error> {
+        self.storage = Storage::open(configuration)?;
         self.node = run(Node::open(&self.storage))?;
         Ok(())
     }

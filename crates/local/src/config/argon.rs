@@ -1,6 +1,5 @@
 //! The configuration of password hashing with Argon2 (RFC 9106).
 
-use std::fs;
 use std::thread;
 use std::time::Duration;
 
@@ -86,12 +85,6 @@ impl Default for TimedArgonParams {
 
 /// Returns the machine's memory in bytes, up to 4 GiB. Assumes 1 GiB if it is unknown.
 fn total_ram() -> u32 {
-    let total = fs::read_to_string("/proc/meminfo").ok().and_then(|text| {
-        let line = text
-            .lines()
-            .find_map(|line| line.strip_prefix("MemTotal:"))?;
-        let kilobytes: u64 = line.trim().strip_suffix("kB")?.trim().parse().ok()?;
-        Some(u32::try_from(kilobytes * 1024).unwrap_or(u32::MAX))
-    });
-    total.unwrap_or(1 << 30)
+    let total = bonsaidb_store::platform::machine::memory_bytes().unwrap_or(1 << 30);
+    u32::try_from(total).unwrap_or(u32::MAX)
 }

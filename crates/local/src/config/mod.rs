@@ -92,7 +92,7 @@ pub struct StorageConfiguration {
     /// in-memory storage.
     pub memory_bytes: usize,
     /// The most database files that stay open, unless more are in use at once. Others reopen on demand, and their
-    /// handles stay valid. Default: 256.
+    /// handles stay valid. Default: 256, and 64 on macOS and iOS.
     pub open_databases_max: usize,
     /// The part of the budget for memtables: writes that are in the WAL and not yet checkpointed. Writers get
     /// back-pressure when it is full, and crash recovery takes longer the larger it is. Default: about a fifth.
@@ -261,7 +261,7 @@ impl Default for StorageConfiguration {
             unique_id: None,
             lock_wait: Duration::from_secs(5),
             memory_bytes: 192 << 20,
-            open_databases_max: 256,
+            open_databases_max: bonsaidb_store::platform::OPEN_DATABASES_MAX,
             memtable_bytes: None,
             log_segment_bytes: None,
             accept_missing_log: false,

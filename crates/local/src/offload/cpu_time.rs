@@ -5,6 +5,8 @@ use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use bonsaidb_store::platform::machine::{CPU_TIME_RESOLUTION, thread_cpu_time};
+
 /// Receives the processor time of blocking work.
 pub trait CpuMeter: Send + Sync {
     /// Adds time that was spent.
@@ -44,9 +46,7 @@ pub fn with_cpu_meter<T>(meter: &Arc<dyn CpuMeter>, poll: impl FnOnce() -> T) ->
     let done = poll();
     let elapsed = start.elapsed();
     // A long poll may have been preempted.
-    let spent = (elapsed > SAMPLE_INTERVAL)
-        .then(thread_cpu_time)
-        .filter(|now| !now.is_zero());
+    let spent = (elapsed > SAMPLE_INTERVAL.max(CPU_TIME_RESOLUTION)).then(thread_cpu_time);
     meter.add(spent.map_or(elapsed, |now| elapsed.min(now.saturating_sub(before))));
     done
 }
@@ -70,14 +70,4 @@ pub(crate) fn metered_task<F: Future>(future: F) -> impl Future<Output = F::Outp
         Some(meter) => with_cpu_meter(meter, || future.as_mut().poll(context)),
         None => future.as_mut().poll(context),
     })
-}
-
-/// Returns the processor time of this thread. It is zero on systems that do not report it.
-fn thread_cpu_time() -> Duration {
-    #[cfg(any(target_os = "linux", target_os = "macos"))]
-    return rustix::time::clock_gettime(rustix::time::ClockId::ThreadCPUTime)
-        .try_into()
-        .unwrap_or_default();
-    #[cfg(not(any(target_os = "linux", target_os = "macos")))]
-    Duration::ZERO
 }

@@ -137,7 +137,7 @@ impl Passwords {
                 address.is_some_and(|address| this.attempts.failures_of(address) > tolerated);
             let passwords = Arc::clone(&this);
             let job = move || {
-                lower_priority(if is_suspect {
+                bonsaidb_store::platform::machine::lower_thread_priority(if is_suspect {
                     SUSPECT_NICENESS
                 } else {
                     NICENESS
@@ -253,15 +253,6 @@ fn pause(jobs: &Jobs, time: Duration) {
         && let Some(left) = end.checked_duration_since(Instant::now())
     {
         std::thread::sleep(left.min(Duration::from_millis(50)));
-    }
-}
-
-/// Lowers the priority of this thread. Only Linux has a niceness for each thread.
-#[cfg_attr(not(target_os = "linux"), allow(unused_variables))]
-fn lower_priority(niceness: i32) {
-    #[cfg(target_os = "linux")]
-    if rustix::process::getpriority_process(None).is_ok_and(|present| present < niceness) {
-        let _ = rustix::process::setpriority_process(None, niceness);
     }
 }
 

@@ -169,9 +169,18 @@ impl<B: Backend> Serve<B> {
 }
 
 impl Serve {
+    /// Installs the logger, and raises the limit of open files, since each connection takes one.
+    #[doc(hidden)]
+    pub fn prepare_process(&self) {
+        self.log.install();
+        if let Err(error) = bonsaidb_local::vfs::platform::machine::raise_open_file_limit() {
+            tracing::warn!(%error, "failed to raise the open-file limit");
+        }
+    }
+
     #[boxed]
     async fn run(&self, server: &Server, mut service: Arc<dyn AnyTcpService>) -> Result<()> {
-        self.log.install();
+        self.prepare_process();
         server
             .state()
             .retry_until_available(|| self.prepare_certificate(server))
@@ -181,7 +190,6 @@ impl Serve {
         quic.address.set_port(default_port(server));
         quic.address = self.listen_on.unwrap_or(quic.address);
         tracing::info!(address = %quic.address, "serving over QUIC");
-        raise_open_file_limit();
         open_control_socket(server);
         if self.domain().is_none() {
             // Check the port before announcing it, since another server may have it.
@@ -307,21 +315,6 @@ pub fn default_port(server: &Server) -> u16 {
         return crate::cluster::addresses::client_port(&node.address());
     }
     PORT
-}
-
-/// Raises the open-file limit to its maximum, since each connection takes a descriptor.
-fn raise_open_file_limit() {
-    #[cfg(target_os = "linux")]
-    {
-        use rustix::process::{Resource, getrlimit, setrlimit};
-
-        let limit = getrlimit(Resource::Nofile);
-        let mut raised = limit;
-        raised.current = limit.maximum;
-        if let Err(error) = setrlimit(Resource::Nofile, raised) {
-            tracing::warn!(%error, limit = ?limit.current, "failed to raise the open-file limit");
-        }
-    }
 }
 
 /// Opens the control socket. With an external vault key, the folder alone must not give access to data, so no clients are admitted.

@@ -10,7 +10,7 @@ mod tests;
 use std::io;
 use std::path::Path;
 
-use bonsaidb_store::{DiskFolder, Folder};
+use bonsaidb_local::vfs::{DiskFolder, Folder};
 use futures_util::future::BoxFuture;
 
 use crate::platform::{UnixListener, connect_unix};
@@ -27,15 +27,18 @@ impl Listener {
     /// Creates the file in `folder`, and replaces a stale one.
     pub async fn bind(folder: &Path) -> io::Result<Self> {
         // Commands may run in another working directory, so the full path has to fit.
-        match UnixListener::bind(&folder.canonicalize()?.join(FILE_NAME), 0o600).await {
+        match UnixListener::bind(
+            &bonsaidb_local::vfs::platform::resolve(folder).join(FILE_NAME),
+            0o600,
+        )
+        .await
+        {
             Ok(listener) => Ok(Self::Unix(listener)),
             Err(error) if error.kind() == io::ErrorKind::AddrInUse => Err(error),
             Err(error) => {
                 tracing::debug!(%error, "the control socket uses the loopback interface");
                 let (listener, ticket) = loopback::Listener::bind()?;
-                bonsaidb_store::write_secret(&folder.join(FILE_NAME), |file| {
-                    io::Write::write_all(file, &ticket)
-                })?;
+                <dyn Folder>::replace_file(&DiskFolder::new(folder), FILE_NAME, &ticket)?;
                 Ok(Self::Loopback(listener))
             }
         }

@@ -21,7 +21,7 @@ impl<B: Backend> CustomServer<B> {
     /// Returns the path to which [`install_self_signed_certificate`](Self::install_self_signed_certificate) exports the
     /// certificate, in DER format.
     pub fn pinned_certificate_path(&self) -> PathBuf {
-        self.state().certificates.pinned.clone()
+        self.state().certificates.pinned.path()
     }
 
     /// Generates and installs a self-signed certificate. Clients must pin it.

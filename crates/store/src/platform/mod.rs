@@ -1,5 +1,7 @@
 //! The differences between operating systems. `unix` and `windows` define the same functions.
 
+#[cfg(feature = "machine")]
+pub mod machine;
 mod names;
 #[cfg(unix)]
 mod unix;
@@ -20,6 +22,14 @@ pub(crate) const IS_GLIBC_64: bool = cfg!(all(
     target_env = "gnu",
     target_pointer_width = "64"
 ));
+
+/// The default for the most open database files: a quarter of the usual limit of a process, which is 256 on Apple's
+/// systems and 1,024 on Linux.
+pub const OPEN_DATABASES_MAX: usize = if cfg!(target_vendor = "apple") {
+    64
+} else {
+    256
+};
 
 /// Returns the absolute path, with symbolic links resolved in the part that exists.
 pub fn resolve(path: &Path) -> PathBuf {

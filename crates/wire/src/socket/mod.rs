@@ -47,9 +47,11 @@ pub fn bind_tcp(addresses: impl IntoIterator<Item = SocketAddr>) -> io::Result<T
         TcpListener::from_std(socket.into())
     };
     let none = io::Error::new(io::ErrorKind::InvalidInput, "the host has no address");
-    addresses.into_iter().fold(Err(none), |bound, address| {
-        bound.or_else(|_| listen(address))
-    })
+    let mut bound = Err(none);
+    for address in addresses {
+        bound = bound.or_else(|_| listen(address));
+    }
+    bound
 }
 
 /// Returns an unbound socket, and the address to bind it to.
