@@ -6,11 +6,6 @@
 //! ```sh
 //! BONSAIDB_GOLDEN=vN cargo test -p bonsaidb-local golden::the_current_format
 //! ```
-//!
-//! A fixture is never changed or removed. The file is a list of files: the length of the name, 2
-//! bytes; the name; the length of the content, 8; then pieces of the content that are not zeros, each
-//! with its offset, 8, and its length, 4; an offset of `ffffffffffffffff` ends the list. Numbers are
-//! little-endian.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -32,9 +27,8 @@ use bonsaidb_core::schema::{
 use bonsaidb_core::transaction::{Operation, OperationResult, Transaction, WriteToken};
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_local::{Database, Storage};
-use bonsaidb_store::DiskFolder;
 use bonsaidb_testkit::disk::{Faults, FaultyFolder};
-use bonsaidb_testkit::files;
+use bonsaidb_testkit::golden::{contents, pack, unpack};
 use bonsaidb_testkit::seeds::fault_points;
 use serde::{Deserialize, Serialize};
 
@@ -495,64 +489,4 @@ fn the_current_format_has_the_expected_contents() {
             fs::write(path, packed).unwrap();
         }
     });
-}
-
-fn contents(folder: &Path) -> BTreeMap<String, Vec<u8>> {
-    files::contents(&DiskFolder::new(folder))
-}
-
-const PIECE_BYTES: usize = 64;
-const END: u64 = u64::MAX;
-
-fn pack(folder: &Path) -> Vec<u8> {
-    let mut packed = Vec::new();
-    for (name, content) in contents(folder) {
-        packed.extend_from_slice(&u16::try_from(name.len()).unwrap().to_le_bytes());
-        packed.extend_from_slice(name.as_bytes());
-        packed.extend_from_slice(&(content.len() as u64).to_le_bytes());
-        let pieces: Vec<_> = content.chunks(PIECE_BYTES).enumerate().collect();
-        let used = |(_, piece): &(usize, &[u8])| piece.iter().any(|byte| *byte != 0);
-        for run in pieces.chunk_by(|a, b| used(a) == used(b)) {
-            if !used(&run[0]) {
-                continue;
-            }
-            let bytes: Vec<u8> = run
-                .iter()
-                .flat_map(|(_, piece)| piece.iter().copied())
-                .collect();
-            let offset = (run[0].0 * PIECE_BYTES) as u64;
-            packed.extend_from_slice(&offset.to_le_bytes());
-            packed.extend_from_slice(&u32::try_from(bytes.len()).unwrap().to_le_bytes());
-            packed.extend_from_slice(&bytes);
-        }
-        packed.extend_from_slice(&END.to_le_bytes());
-    }
-    packed
-}
-
-pub(crate) fn unpack(mut packed: &[u8], folder: &Path) {
-    let mut take = |count: usize| {
-        let (taken, rest) = packed.split_at_checked(count)?;
-        packed = rest;
-        Some(taken)
-    };
-    let long = |bytes: &[u8]| u64::from_le_bytes(bytes.try_into().unwrap());
-    while let Some(length) = take(2) {
-        let length = u16::from_le_bytes(length.try_into().unwrap());
-        let name = str::from_utf8(take(length.into()).unwrap()).unwrap();
-        let path = folder.join(name);
-        fs::create_dir_all(path.parent().unwrap()).unwrap();
-        let mut content = vec![0; usize::try_from(long(take(8).unwrap())).unwrap()];
-        loop {
-            let offset = long(take(8).unwrap());
-            if offset == END {
-                break;
-            }
-            let length = u32::from_le_bytes(take(4).unwrap().try_into().unwrap());
-            let piece = take(length as usize).unwrap();
-            let start = usize::try_from(offset).unwrap();
-            content[start..start + piece.len()].copy_from_slice(piece);
-        }
-        fs::write(path, content).unwrap();
-    }
 }

@@ -105,14 +105,7 @@ struct Everything;
 
 /// Writes the files of the backup to a folder.
 fn unpack(folder: &Path) {
-    let files = include_str!("published/backup.txt");
-    for (path, bytes) in files.lines().filter_map(|line| line.split_once('\t')) {
-        let path = folder.join(path);
-        fs::create_dir_all(path.parent().unwrap()).unwrap();
-        let digits = (0..bytes.len()).step_by(2);
-        let bytes = digits.map(|at| u8::from_str_radix(&bytes[at..at + 2], 16).unwrap());
-        fs::write(path, bytes.collect::<Vec<_>>()).unwrap();
-    }
+    bonsaidb_testkit::golden::unpack_listing(include_str!("published/backup.txt"), folder);
 }
 
 fn open(folder: &Path) -> Storage {

@@ -1,6 +1,8 @@
 //! The integration tests, as one executable with a module for each behaviour.
 
 #[cfg(feature = "default")]
+mod compatibility;
+#[cfg(feature = "default")]
 mod damaged_source;
 #[cfg(feature = "default")]
 mod incremental;

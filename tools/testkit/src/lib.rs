@@ -6,6 +6,8 @@ pub mod disk;
 #[cfg(not(target_family = "wasm"))]
 pub mod files;
 #[cfg(not(target_family = "wasm"))]
+pub mod golden;
+#[cfg(not(target_family = "wasm"))]
 pub mod hooked;
 #[cfg(not(target_family = "wasm"))]
 pub mod ports;

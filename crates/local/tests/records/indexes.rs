@@ -16,7 +16,9 @@ use super::{
     Ticket, TicketByProject, TicketByReference, Unindexed, file_bytes, open, push, ticket,
     wait_until,
 };
-use crate::golden::{golden, unpack};
+use bonsaidb_testkit::golden::unpack;
+
+use crate::golden::golden;
 
 fn check(db: &Database, random: &mut Random) {
     let documents = Ticket::all(db).query().unwrap();
