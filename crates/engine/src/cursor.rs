@@ -92,11 +92,6 @@ impl Cursor {
         Ok(page)
     }
 
-    /// Returns a cursor over documents of a given snapshot.
-    pub const fn over(collection: CollectionName, snapshot: Snapshot, list: List) -> Self {
-        Self(Some(Source::Collection(collection, snapshot, list, true)))
-    }
-
     /// Returns the next page, or `None` after the last one or an error. A damaged document is part of its page.
     pub fn next(
         &mut self,

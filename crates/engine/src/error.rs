@@ -133,8 +133,8 @@ pub enum Error {
     IsIncrementalBackup,
     /// The backup was interrupted.
     #[error(
-        "the backup was not finished: make it again, or restore another one. To restore its partial contents, remove the \
-         object `databases` in `_backup` of database `_admin` from it"
+        "the backup was not finished: make it again, or restore another one. To restore its partial contents, add the line \
+         `unchecked` to the object `databases` in `_backup` of database `_admin`"
     )]
     UnfinishedBackup,
     /// A backup does not have a database that is to be restored from it.

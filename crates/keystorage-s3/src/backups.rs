@@ -4,7 +4,7 @@
 use std::sync::OnceLock;
 
 use bonsaidb_core::schema::{Qualified, SchemaName};
-use bonsaidb_local::{BackupLocation, FileName};
+use bonsaidb_local::{BackupLocation, FileTree};
 use bytes::Bytes;
 use object_store::path::Path;
 use percent_encoding::percent_decode_str;
@@ -61,35 +61,38 @@ impl S3BackupLocation {
     }
 
     /// Returns the percent-encoded object key of a file or folder.
-    fn object(&self, names: &[&str]) -> String {
-        let files = names.iter().map(|name| FileName::of(name).file);
-        object_key(&self.path, files.collect::<Path>().as_ref())
+    fn key(&self, path: &str) -> String {
+        object_key(&self.path, &encoded(path))
+    }
+}
+
+impl FileTree for S3BackupLocation {
+    type Error = Error;
+
+    fn write(&self, path: &str, bytes: &[u8]) -> Result<()> {
+        self.connection()?
+            .start_upload(&self.key(path), Bytes::copy_from_slice(bytes))
     }
 
-    fn folders(&self, names: &[&str]) -> Result<Vec<String>> {
-        let folders = self.connection()?.folders(&self.object(names))?;
-        let mut found = Vec::new();
-        for folder in folders.iter().filter_map(|folder| decoded(folder)) {
-            // The names of folders are never long.
-            found.extend(FileName::object(&folder, |_| Ok::<_, Error>(Vec::new()))?);
-        }
-        Ok(found)
+    fn read(&self, path: &str) -> Result<Vec<u8>> {
+        let bucket = self.connection()?;
+        bucket.wait_for_uploads()?;
+        bucket.load(&self.key(path))
     }
 
-    /// Returns the names of the objects in a container, each with that of its file.
-    fn files(&self, container: &[&str]) -> Result<Vec<(String, String)>> {
+    fn files(&self, folder: &str) -> Result<Vec<String>> {
         let bucket = self.connection()?;
         bucket.flush_uploads()?;
-        let folder = self.object(container);
-        let mut found = Vec::new();
-        for file in bucket.files(&folder)? {
-            let Some(name) = decoded(&file) else { continue };
-            let read = |sidecar: &str| bucket.load(&format!("{folder}/{sidecar}"));
-            if let Some(name) = FileName::object(&name, read)? {
-                found.push((name, file));
-            }
-        }
-        Ok(found)
+        Ok(decoded(&bucket.files(&self.key(folder))?))
+    }
+
+    fn folders(&self, folder: &str) -> Result<Vec<String>> {
+        Ok(decoded(&self.connection()?.folders(&self.key(folder))?))
+    }
+
+    fn remove(&self, folder: &str, files: Vec<String>) -> Result<()> {
+        let files = files.iter().map(|file| encoded(file)).collect();
+        self.connection()?.remove(&self.key(folder), files)
     }
 }
 
@@ -105,15 +108,8 @@ impl BackupLocation for S3BackupLocation {
         name: &str,
         object: &[u8],
     ) -> Result<()> {
-        let bucket = self.connection()?;
-        let folder = [&schema.encoded(), database_name, container];
-        if let Some(sidecar) = FileName::of(name).sidecar {
-            let sidecar = format!("{}/{sidecar}", self.object(&folder));
-            bucket.start_upload(&sidecar, Bytes::copy_from_slice(name.as_bytes()))?;
-        }
-        let [schema, database, container] = folder;
-        let path = self.object(&[schema, database, container, name]);
-        bucket.start_upload(&path, Bytes::copy_from_slice(object))
+        let path = self.prepare(&[&schema.encoded(), database_name, container, name])?;
+        self.write(&path, object)
     }
 
     fn store_durably(
@@ -136,7 +132,7 @@ impl BackupLocation for S3BackupLocation {
     }
 
     fn list_schemas(&self) -> Result<Vec<SchemaName>> {
-        let names = self.folders(&[])?;
+        let names = self.folder_names(&[])?;
         if names.is_empty() {
             // A missing backup must not look like an empty one.
             return Err(self.connection()?.missing(&self.path));
@@ -146,7 +142,7 @@ impl BackupLocation for S3BackupLocation {
     }
 
     fn list_databases(&self, schema: &SchemaName) -> Result<Vec<String>> {
-        self.folders(&[&schema.encoded()])
+        self.folder_names(&[&schema.encoded()])
     }
 
     fn list_stored(
@@ -155,8 +151,7 @@ impl BackupLocation for S3BackupLocation {
         database_name: &str,
         container: &str,
     ) -> Result<Vec<String>> {
-        let files = self.files(&[&schema.encoded(), database_name, container])?;
-        Ok(files.into_iter().map(|(name, _)| name).collect())
+        self.object_names(&[&schema.encoded(), database_name, container])
     }
 
     fn load(
@@ -166,9 +161,7 @@ impl BackupLocation for S3BackupLocation {
         container: &str,
         name: &str,
     ) -> Result<Vec<u8>> {
-        let bucket = self.connection()?;
-        bucket.wait_for_uploads()?;
-        bucket.load(&self.object(&[&schema.encoded(), database_name, container, name]))
+        self.load_object(&[&schema.encoded(), database_name, container, name])
     }
 
     fn retain(
@@ -178,21 +171,18 @@ impl BackupLocation for S3BackupLocation {
         container: &str,
         is_kept: &dyn Fn(&str) -> bool,
     ) -> Result<()> {
-        let container = [&schema.encoded(), database_name, container];
-        let folder = self.object(&container);
-        let mut obsolete = Vec::new();
-        for (name, file) in self.files(&container)? {
-            if !is_kept(&name) {
-                obsolete.push(file);
-                obsolete.extend(FileName::of(&name).sidecar);
-            }
-        }
-        self.connection()?.remove(&folder, obsolete)
+        self.retain_objects(&[&schema.encoded(), database_name, container], is_kept)
     }
 }
 
-/// Decodes one segment of an object name. Returns `None` for a foreign object.
-fn decoded(part: &str) -> Option<String> {
-    let name = percent_decode_str(part).decode_utf8().ok()?;
-    Some(name.into_owned())
+fn encoded(path: &str) -> String {
+    Path::from(path).into()
+}
+
+/// Decodes segments of object keys, and skips foreign ones.
+fn decoded(parts: &[String]) -> Vec<String> {
+    let names = parts
+        .iter()
+        .filter_map(|part| percent_decode_str(part).decode_utf8().ok());
+    names.map(String::from).collect()
 }

@@ -11,7 +11,7 @@ pub use crate::backup::lineage::{Lineage, epoch, foreign_backup};
 pub use crate::backup::location::{AnyBackupLocation, Container, ObjectStore};
 pub use crate::backup::omissions::Omissions;
 pub use crate::backup::restore::{RestoreSource, RestoreWriter, restore_all};
-pub use crate::backup::source::{PAGE_BYTES, Source};
+pub use crate::backup::source::Source;
 use crate::config::StorageConfiguration;
 use crate::folder::LockedFolder;
 pub use crate::shards::name as shard_name;

@@ -67,11 +67,11 @@ pub use asynchronous::{AsyncDatabase, AsyncStorage};
 #[cfg(feature = "backup")]
 #[doc(hidden)] // for command lines and servers
 pub use backup::DynLocation;
-#[doc(hidden)]
-#[cfg(feature = "backup")]
-pub use backup::FileName;
 #[cfg(feature = "backup")]
 pub use backup::{BackupLocation, RestoreOptions};
+#[doc(hidden)]
+#[cfg(feature = "backup")]
+pub use backup::{FileTree, FolderLocation};
 pub use bonsaidb_core as core;
 /// Reports the progress of one backup, restore, verification or compaction, and can cancel it.
 ///

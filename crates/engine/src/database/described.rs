@@ -19,15 +19,7 @@ const POT: &str = "pot";
 
 /// Builds a schema from the stored descriptions of collections and views.
 pub fn schematic(name: SchemaName, snapshot: &Snapshot) -> Result<Schematic> {
-    let collections = stored_collections(snapshot).map(|(name, _)| {
-        let description = Description::of_collection(snapshot, &name)?;
-        Ok(DescribedCollection {
-            layout: layout(description.as_ref(), &name),
-            format: format(description.as_ref()),
-            version: description.and_then(|of| of.document_version).unwrap_or(1),
-            name,
-        })
-    });
+    let collections = stored_collections(snapshot).map(|(name, _)| collection(name, snapshot));
     let collections = collections.collect::<Result<Vec<_>>>()?;
     let views = stored_views(snapshot)?.into_iter().map(|stored| {
         let description = stored.description.as_ref();
@@ -43,6 +35,17 @@ pub fn schematic(name: SchemaName, snapshot: &Snapshot) -> Result<Schematic> {
         }) as Box<dyn view::Serialized>
     });
     Ok(Schematic::described(name, collections, views.collect()))
+}
+
+/// Reads the description of a collection.
+pub fn collection(name: CollectionName, snapshot: &Snapshot) -> Result<DescribedCollection> {
+    let description = Description::of_collection(snapshot, &name)?;
+    Ok(DescribedCollection {
+        layout: layout(description.as_ref(), &name),
+        format: format(description.as_ref()),
+        version: description.and_then(|of| of.document_version).unwrap_or(1),
+        name,
+    })
 }
 
 fn layout(description: Option<&Description>, name: &impl ToString) -> KeyLayout {

@@ -3,12 +3,12 @@
 
 use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::schema::{CollectionName, Schematic};
-use bonsaidb_store::{Plan, Read, Snapshot};
+use bonsaidb_store::{Plan, Snapshot};
 use serde::{Deserialize, Serialize};
 
 use crate::Result;
 use crate::context::Context;
-use crate::tables::id_keys;
+use crate::tables::{META_TABLE, id_keys, read_row};
 
 /// The extra state in a restore's transaction.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -33,11 +33,11 @@ pub struct IdCounters {
 impl IdCounters {
     /// Reads the counters of all collections. Damaged ones are omitted, and the restore then continues from the
     /// greatest document.
-    pub fn read_all(context: &Context, snapshot: &Snapshot) -> Vec<Self> {
+    pub fn read_all(schematic: &Schematic, snapshot: &Snapshot) -> Vec<Self> {
         let read = |collection: &CollectionName| {
-            let row = |key: Vec<u8>| snapshot.get(context.meta, &key).ok()?;
+            let row = |key: Vec<u8>| read_row(snapshot, META_TABLE, &key).ok()?;
             let [greatest, longest_gap, last_free] = id_keys(collection).map(row);
-            let layout = context.schematic.collection_key_layout(collection)?.clone();
+            let layout = schematic.collection_key_layout(collection)?.clone();
             Some(Self {
                 collection: collection.clone(),
                 layout,
@@ -46,7 +46,7 @@ impl IdCounters {
                 last_free,
             })
         };
-        context.schematic.collections().filter_map(read).collect()
+        schematic.collections().filter_map(read).collect()
     }
 
     /// Whether the schema has the collection, with the same ids.

@@ -22,7 +22,7 @@ use crate::kv::{Entry, row_key_of};
 pub(super) const KEYS: &str = "_kv";
 
 /// The separator between a namespace and a key.
-const SEPARATOR: &str = "._key._";
+pub(super) const SEPARATOR: &str = "._key._";
 
 /// An entry of the key-value store.
 #[derive(Serialize, Deserialize)]

@@ -5,21 +5,26 @@
 //!    the usual containers, and points the list back.
 //! 3. Databases that are not listed belong to an earlier backup, and are not restored.
 //!
-//! Each line is `SCHEMA/DATABASE`, `epoch N`, `id N` or `staged`. A backup of BonsaiDb 0.5 has no list, so all of its
-//! databases count.
+//! `docs/internals/format.md` describes the lines. A backup of BonsaiDb 0.5 has no list, so all of its databases count.
 
+use std::collections::BTreeMap;
 use std::io;
 
 use bonsaidb_core::admin::{ADMIN_DATABASE_NAME, Admin};
+use bonsaidb_core::hex;
 use bonsaidb_core::schema::{Qualified, Schema, SchemaName};
 
+use super::inventory::{self, Checksum, MISSING};
 use super::location::{Container, ObjectStore};
+use super::state;
 use crate::database_name::is_database_name;
 use crate::shards;
 use crate::{Error, Result};
 
 const CONTAINER: &str = "_backup";
 const NAME: &str = "databases";
+/// The format of full backups. Format 1 has no such line, no inventories, and legacy file names.
+const FORMAT: u32 = 2;
 
 /// A database of a backup.
 pub(super) type CatalogEntry = (SchemaName, String);
@@ -36,6 +41,10 @@ pub(super) struct Manifest {
     pub is_staged: bool,
     /// Whether there is no list, as in a backup of BonsaiDb 0.5.
     pub is_v05: bool,
+    /// The checksum of each database's inventory. A database that could not be read has none.
+    pub inventories: BTreeMap<String, Checksum>,
+    /// Whether an operator has asked to restore whatever is there.
+    pub is_unchecked: bool,
 }
 
 /// Returns the name of a container, or of the one in which its objects are staged.
@@ -77,27 +86,66 @@ impl<'a> DatabaseList<'a> {
         let epoch = contents.epoch.map(|epoch| format!("epoch {epoch}\n"));
         let staged = contents.is_staged.then(|| "staged\n".to_owned());
         let id = contents.id.map(|id| format!("id {id}\n"));
-        let text = databases
+        let inventories = contents
+            .inventories
+            .iter()
+            .map(|(name, checksum)| format!("inventory {name} {}\n", hex::encode(checksum)));
+        let lines = databases
+            .chain(inventories)
             .chain(epoch)
             .chain(id)
-            .chain(staged)
-            .collect::<String>();
+            .chain(staged);
+        let text = format!("format {FORMAT}\n{}end\n", lines.collect::<String>());
         self.objects.store_durably(self.at(), NAME, text.as_bytes())
     }
 
     /// Returns the databases of a backup.
     pub fn read(&self) -> Result<Manifest> {
         if !self.objects.contains(self.at(), NAME)? {
-            return self.discover();
+            let found = self.discover()?;
+            for (schema, database) in &found.databases {
+                let at = Container {
+                    schema,
+                    database,
+                    name: state::CONTAINER,
+                };
+                if self.objects.contains(at, inventory::NAME)? {
+                    return Err(self.at().error(NAME, MISSING));
+                }
+            }
+            return Ok(found);
         }
+        let mut manifest = self
+            .load()?
+            .ok_or_else(|| self.invalid("invalid database list"))?;
+        if manifest.databases.is_empty() {
+            if !manifest.is_unchecked {
+                return Err(Error::UnfinishedBackup);
+            }
+            manifest.databases = self.discover()?.databases;
+        }
+        Ok(manifest)
+    }
+
+    /// Loads the list, or returns `None` if it is damaged. A later format is an error.
+    fn load(&self) -> Result<Option<Manifest>> {
         let object = self.objects.load(self.at(), NAME)?;
-        if object.is_empty() {
-            return Err(Error::UnfinishedBackup);
-        }
-        parse(&object).ok_or_else(|| {
-            let error = io::Error::new(io::ErrorKind::InvalidData, "invalid database list");
-            self.at().error(NAME, error)
-        })
+        let text = String::from_utf8_lossy(&object);
+        let format = text
+            .lines()
+            .find_map(|line| line.strip_prefix("format ")?.parse::<u32>().ok());
+        match format {
+        Some(format) if format > FORMAT => Err(self.invalid(&format!(
+            "the backup has format {format}, and this version reads up to {FORMAT}: use the one that wrote it, or a later one"
+        ))),
+        Some(_) if !text.lines().any(|line| line == "end") => Ok(None),
+        _ => Ok(parse(&text)),
+    }
+    }
+
+    fn invalid(&self, text: &str) -> Error {
+        self.at()
+            .error(NAME, io::Error::new(io::ErrorKind::InvalidData, text))
     }
 
     /// Returns the complete backup in the location, if there is one.
@@ -106,8 +154,9 @@ impl<'a> DatabaseList<'a> {
         if !self.objects.contains(self.at(), NAME).unwrap_or(false) {
             return Ok(self.discover().ok());
         }
-        let object = self.objects.load(self.at(), NAME)?;
-        Ok(parse(&object).filter(|contents| !contents.databases.is_empty()))
+        Ok(self
+            .load()?
+            .filter(|contents| !contents.databases.is_empty()))
     }
 
     /// Lists the databases that have any objects.
@@ -133,19 +182,25 @@ impl<'a> DatabaseList<'a> {
     }
 }
 
-fn parse(object: &[u8]) -> Option<Manifest> {
+fn parse(text: &str) -> Option<Manifest> {
     let mut contents = Manifest::default();
-    for line in std::str::from_utf8(object).ok()?.lines() {
-        if let Some((schema, name)) = line.split_once('/') {
-            contents
-                .databases
-                .push((schema.parse().ok()?, name.to_owned()));
-        } else if line == "staged" {
-            contents.is_staged = true;
-        } else if let Some(id) = line.strip_prefix("id ") {
-            contents.id = Some(id.parse().ok()?);
-        } else {
-            contents.epoch = Some(line.strip_prefix("epoch ")?.parse().ok()?);
+    for line in text.lines() {
+        match line.split_whitespace().collect::<Vec<_>>()[..] {
+            [] | ["format", _] | ["end"] => {}
+            ["staged"] => contents.is_staged = true,
+            ["unchecked"] => contents.is_unchecked = true,
+            ["id", id] => contents.id = Some(id.parse().ok()?),
+            ["epoch", epoch] => contents.epoch = Some(epoch.parse().ok()?),
+            ["inventory", name, checksum] => {
+                let checksum = hex::decode(checksum)?.try_into().ok()?;
+                contents.inventories.insert(name.to_owned(), checksum);
+            }
+            _ => {
+                let (schema, name) = line.split_once('/')?;
+                contents
+                    .databases
+                    .push((schema.parse().ok()?, name.to_owned()));
+            }
         }
     }
     Some(contents)

@@ -1,117 +1,64 @@
-//! The reversible escaping of backup object names, such as document ids and keys, into valid file names.
+//! The reversible escaping of backup object names, such as document ids and keys, into portable file names.
 //!
-//! 1. A valid file name encodes as itself.
-//! 2. All other encodings begin with [`HEX_PREFIX`], which starts no document id.
+//! 1. A file name has only lower-case ASCII, without `~` or `:`, and is valid on every system. So no file system folds
+//!    two of them into one, and none is a path, a device, a stream or an 8.3 alias.
+//! 2. An object name of that form is its own file name. All others begin with [`HEX_PREFIX`].
 
 use bonsaidb_core::document::Revision;
 use bonsaidb_core::hex;
+use bonsaidb_store::is_portable_name;
+
+use super::compat_v05::SEPARATOR;
 
 /// The prefix of a hex-encoded name.
-const HEX_PREFIX: &str = "$$";
+pub(super) const HEX_PREFIX: &str = "$$";
 /// The prefix of the hash of an overlong name. A sidecar file holds the name itself.
 const HASH_PREFIX: &str = "$$long-";
-const SIDECAR_SUFFIX: &str = "-name";
 /// The temporary name of a file that is being written.
 pub(super) const TEMPORARY: &str = "$$new";
-
 /// The name limit of most file systems.
 const BYTES_MAX: usize = 255;
 
-/// The file of an object.
-#[derive(Debug, PartialEq, Eq)]
-pub struct FileName {
-    /// The file name.
-    pub file: String,
-    /// The sidecar file that holds an overlong object name.
-    pub sidecar: Option<String>,
+/// Returns the file name of an object.
+pub(super) fn portable(name: &str) -> String {
+    let is_safe = |byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9') || b" $+-.@_".contains(&byte);
+    // File managers own names such as `.DS_Store` and `._NAME`.
+    let is_hidden = name.starts_with(['.', ' ']) && !name.starts_with(SEPARATOR);
+    escape(
+        name,
+        name.bytes().all(is_safe) && !is_hidden && is_portable_name(name),
+    )
 }
 
-impl FileName {
-    /// Returns the file of the object with this name.
-    pub fn of(name: &str) -> Self {
-        if is_file_name(name) {
-            let (file, sidecar) = (name.to_owned(), None);
-            return Self { file, sidecar };
-        }
-        if name.len() <= (BYTES_MAX - HEX_PREFIX.len()) / 2 {
-            let (file, sidecar) = (HEX_PREFIX.to_owned() + &hex::encode(name.as_bytes()), None);
-            return Self { file, sidecar };
-        }
-        let file = HASH_PREFIX.to_owned() + &hex::encode(&Revision::new(name.as_bytes()).sha256);
-        let sidecar = Some(file.clone() + SIDECAR_SUFFIX);
-        Self { file, sidecar }
-    }
+/// Returns the file name that earlier versions wrote, which followed only the rules of Linux.
+pub(super) fn legacy(name: &str) -> String {
+    escape(
+        name,
+        name != "." && name != ".." && !name.contains(['/', '\0']),
+    )
+}
 
-    /// Decodes a file name, or returns `None` for a foreign file. `read` loads a sidecar file.
-    ///
-    /// # Errors
-    ///
-    /// Those of `read`.
-    pub fn object<E>(
-        file: &str,
-        read: impl FnOnce(&str) -> Result<Vec<u8>, E>,
-    ) -> Result<Option<String>, E> {
-        if !file.starts_with(HEX_PREFIX) {
-            return Ok(Some(file.to_owned()));
-        }
-        let name = if !file.starts_with(HASH_PREFIX) {
-            hex::decode(&file[HEX_PREFIX.len()..])
-        } else if file.ends_with(SIDECAR_SUFFIX) {
-            None
-        } else {
-            Some(read(&(file.to_owned() + SIDECAR_SUFFIX))?)
-        };
-        let name = name.and_then(|name| String::from_utf8(name).ok());
-        // Only canonical encodings are ours.
-        Ok(name.filter(|name| Self::of(name).file == file))
+fn escape(name: &str, is_valid: bool) -> String {
+    if is_valid && (1..=BYTES_MAX).contains(&name.len()) && !name.starts_with(HEX_PREFIX) {
+        name.to_owned()
+    } else if name.len() <= (BYTES_MAX - HEX_PREFIX.len()) / 2 {
+        HEX_PREFIX.to_owned() + &hex::encode(name.as_bytes())
+    } else {
+        HASH_PREFIX.to_owned() + &hex::encode(&Revision::new(name.as_bytes()).sha256)
     }
 }
 
-fn is_file_name(name: &str) -> bool {
-    (1..=BYTES_MAX).contains(&name.len())
-        && name != "."
-        && name != ".."
-        && !name.starts_with(HEX_PREFIX)
-        && !name.contains(['/', '\0'])
+/// Returns the name of the sidecar file, if `file` is a hash.
+pub(super) fn sidecar(file: &str) -> Option<String> {
+    let hash = file.strip_prefix(HASH_PREFIX)?;
+    (hash.len() == 64).then(|| format!("{file}-name"))
 }
 
-#[cfg(test)]
-mod tests {
-    use std::convert::Infallible;
-
-    use super::*;
-
-    #[test]
-    fn every_name_round_trips_through_a_distinct_file_name() {
-        let long = "ä/".repeat(5_000);
-        let names = [
-            "7$2a", "hello", "$11", "3f$", "a b", ".hidden", "Ünï", // unescaped
-            "", ".", "..", "a/b", "/", "\0", "$$", "$$612f62", "$$new", "$$long-", &long,
-        ];
-        for (place, name) in names.into_iter().enumerate() {
-            let file = FileName::of(name);
-            assert_eq!(file.file == name, place < 7, "{name}");
-            assert!(is_file_name(&file.file) || file.file.starts_with(HEX_PREFIX));
-            assert!(file.file.len() <= BYTES_MAX && !file.file.contains('/'));
-            let read = |sidecar: &str| {
-                assert_eq!(file.sidecar.as_deref(), Some(sidecar));
-                Ok::<_, Infallible>(name.as_bytes().to_vec())
-            };
-            assert_eq!(
-                FileName::object(&file.file, read).unwrap().as_deref(),
-                Some(name)
-            );
-        }
-        let none = |_: &str| Ok::<_, Infallible>(Vec::new());
-        for foreign in [
-            TEMPORARY,
-            "$$long-12",
-            "$$1",
-            "$$61",
-            "$$2F",
-            "$$long-12-name",
-        ] {
-            assert_eq!(FileName::object(foreign, none).unwrap(), None, "{foreign}");
-        }
-    }
+/// Decodes a portable or legacy file name, given the content of its sidecar. Returns `None` for a foreign file.
+pub(super) fn decode(file: &str, sidecar: Option<Vec<u8>>) -> Option<String> {
+    let Some(digits) = file.strip_prefix(HEX_PREFIX) else {
+        return Some(file.to_owned());
+    };
+    let name = String::from_utf8(sidecar.or_else(|| hex::decode(digits))?).ok()?;
+    (portable(&name) == file).then_some(name)
 }

@@ -1,264 +1,248 @@
-//! The file-system backup location: one file per object, at `SCHEMA/DATABASE/CONTAINER/OBJECT`.
+//! The backup location in a folder of the VFS, with one file for each object.
 //!
-//! Syncing each object would take hours, so a durable store syncs the whole file system once. Foreign files are left
-//! alone.
+//! A full backup has many small objects, so its commit syncs them all at once. An incremental one adds few to many old
+//! ones: without `syncfs`, each is synced as it is written, and the commit syncs only their folders.
 //!
-//! Backups contain tokens and private keys, so on Unix only the owner can read new files and folders.
+//! Backups contain tokens and private keys, so only the owner can read new files and folders.
 
-use std::fs::{self, DirBuilder, File};
-use std::io::{self, ErrorKind, Write};
-#[cfg(unix)]
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
-use std::path::{self, Path, PathBuf};
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use bonsaidb_core::schema::{Qualified, SchemaName};
+use bonsaidb_store::{DiskFolder, EntryKind, Folder, OpenMode, platform};
 
 use super::BackupLocation;
-use super::file_name::{FileName, TEMPORARY};
+use super::file_name::{HEX_PREFIX, TEMPORARY, portable};
+use super::file_tree::{FileTree, join};
+use super::location::INCREMENTAL_SCHEMA;
 
 /// Existing files up to this size are compared, and not rewritten if they are equal.
 const COMPARE_BYTES_MAX: usize = 1 << 20;
 
+/// A backup location in any folder, such as a simulated one. A path stands for the one on disk.
+#[derive(Clone, Debug)]
+pub struct FolderLocation(pub Arc<dyn Folder>);
+
 macro_rules! implement {
-    ($($path:ty)*) => {$(
-        impl BackupLocation for $path {
+    ($($location:ty: |$this:ident| $folder:expr;)*) => {$(
+        impl BackupLocation for $location {
             type Error = io::Error;
 
             fn store(
-                &self,
+                &$this,
                 schema: &SchemaName,
                 database_name: &str,
                 container: &str,
                 name: &str,
                 object: &[u8],
             ) -> io::Result<()> {
-                let folder = Folder::of(self, &[&schema.encoded(), database_name, container]);
-                let file = folder.file(name)?;
-                if folder.is_unchanged(&file, object) {
-                    return Ok(());
-                }
-                folder.write(TEMPORARY, object)?;
-                folder.finish(&file)
+                let files = Files($folder);
+                let path = files.prepare(&[&schema.encoded(), database_name, container, name])?;
+                files.write(&path, object)
             }
 
-            fn list_schemas(&self) -> io::Result<Vec<SchemaName>> {
-                // A missing backup must not look like an empty one.
-                fs::metadata(self).map_err(|error| with_path(self, &error))?;
-                let names = Folder::of(self, &[]).names(Kind::Folders)?;
-                Ok(names.iter().filter_map(|name| name.parse().ok()).collect())
+            fn list_schemas(&$this) -> io::Result<Vec<SchemaName>> {
+                Files($folder).schemas()
             }
 
-            fn list_databases(&self, schema: &SchemaName) -> io::Result<Vec<String>> {
-                Folder::of(self, &[&schema.encoded()]).names(Kind::Folders)
+            fn list_databases(&$this, schema: &SchemaName) -> io::Result<Vec<String>> {
+                Files($folder).folder_names(&[&schema.encoded()])
             }
 
             fn list_stored(
-                &self,
+                &$this,
                 schema: &SchemaName,
                 database_name: &str,
                 container: &str,
             ) -> io::Result<Vec<String>> {
-                let folder = Folder::of(self, &[&schema.encoded(), database_name, container]);
-                folder.names(Kind::Files)
+                Files($folder).object_names(&[&schema.encoded(), database_name, container])
             }
 
             fn load(
-                &self,
+                &$this,
                 schema: &SchemaName,
                 database_name: &str,
                 container: &str,
                 name: &str,
             ) -> io::Result<Vec<u8>> {
-                let folder = Folder::of(self, &[&schema.encoded(), database_name, container]);
-                folder.read(&FileName::of(name).file)
+                Files($folder).load_object(&[&schema.encoded(), database_name, container, name])
             }
 
             fn store_durably(
-                &self,
+                &$this,
                 schema: &SchemaName,
                 database_name: &str,
                 container: &str,
                 name: &str,
                 object: &[u8],
             ) -> io::Result<()> {
-                let folder = Folder::of(self, &[&schema.encoded(), database_name, container]);
-                let file = folder.file(name)?;
-                folder.write(TEMPORARY, object)?;
-                sync_file_system(self).map_err(|error| with_path(self, &error))?;
-                folder.finish(&file)?;
-                folder.sync()
+                Files($folder).commit(&[&schema.encoded(), database_name, container, name], object)
             }
 
             fn retain(
-                &self,
+                &$this,
                 schema: &SchemaName,
                 database_name: &str,
                 container: &str,
                 is_kept: &dyn Fn(&str) -> bool,
             ) -> io::Result<()> {
-                let folder = Folder::of(self, &[&schema.encoded(), database_name, container]);
-                folder.visit(Kind::Files, |file, name| {
-                    if is_kept(&name) {
-                        return Ok(());
-                    }
-                    folder.remove(file)?;
-                    let sidecar = FileName::of(&name).sidecar;
-                    sidecar.map_or(Ok(()), |sidecar| folder.remove(&sidecar))
-                })
+                let container = [&schema.encoded(), database_name, container];
+                Files($folder).retain_objects(&container, is_kept)
             }
 
-            fn identity(&self) -> String {
-                resolved(self).to_string_lossy().into_owned()
+            fn identity(&$this) -> String {
+                platform::resolve(&$folder.locate("")).to_string_lossy().into_owned()
             }
         }
     )*};
 }
-implement!(Path PathBuf);
 
-/// A subfolder of the location.
-struct Folder(PathBuf);
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Kind {
-    Folders,
-    Files,
+implement! {
+    Path: |self| &DiskFolder::new(self);
+    PathBuf: |self| &DiskFolder::new(self);
+    FolderLocation: |self| &*self.0;
 }
 
-impl Folder {
-    fn of(root: &Path, names: &[&str]) -> Self {
-        let names = names.iter().map(|name| FileName::of(name).file);
-        Self(names.fold(root.to_owned(), |path, name| path.join(name)))
-    }
+/// The files of a location.
+struct Files<'a>(&'a dyn Folder);
 
-    /// Returns the file name of an object, and writes its sidecar file if it needs one.
-    fn file(&self, name: &str) -> io::Result<String> {
-        let FileName { file, sidecar } = FileName::of(name);
-        if let Some(sidecar) = sidecar {
-            self.write(&sidecar, name.as_bytes())?;
+impl Files<'_> {
+    fn schemas(&self) -> io::Result<Vec<SchemaName>> {
+        let names = self.folder_names(&[])?;
+        // A missing backup must not look like an empty one.
+        if names.is_empty() && !self.at("", self.0.exists(""))? {
+            return self.at("", Err(not_found()));
         }
-        Ok(file)
+        Ok(names.iter().filter_map(|name| name.parse().ok()).collect())
     }
 
-    fn write(&self, file: &str, bytes: &[u8]) -> io::Result<()> {
-        let path = self.0.join(file);
-        let written = match write_private(&path, bytes) {
-            Err(error) if error.kind() == ErrorKind::NotFound => {
-                create_private(&self.0).and_then(|()| write_private(&path, bytes))
+    /// Makes all objects durable, and then stores one more, durably.
+    fn commit(&self, names: &[&str; 4], object: &[u8]) -> io::Result<()> {
+        let path = self.prepare(names)?;
+        let temporary = self.write_temporary(&path, object)?;
+        if self.syncs_each_file(&path) {
+            let database = parent(parent(&path));
+            for container in self.folders(database)? {
+                self.sync(&join(database, &container))?;
             }
-            written => written,
-        };
-        written.map_err(|error| with_path(&path, &error))
+        } else {
+            self.sync_schemas()?;
+        }
+        self.at(&path, self.0.rename(&temporary, &path))?;
+        self.sync(parent(&path))
     }
 
-    /// Whether a small object is already stored unchanged. Reading a file is much faster than replacing it.
-    fn is_unchanged(&self, file: &str, object: &[u8]) -> bool {
-        let path = self.0.join(file);
-        let length = fs::metadata(&path).map(|found| found.len());
-        object.len() <= COMPARE_BYTES_MAX
-            && length.is_ok_and(|length| length == object.len() as u64)
-            && fs::read(&path).is_ok_and(|stored| stored == object)
+    fn syncs_each_file(&self, path: &str) -> bool {
+        !self.0.has_bulk_sync() && path.split('/').next() == Some(INCREMENTAL_SCHEMA)
     }
 
-    fn read(&self, file: &str) -> io::Result<Vec<u8>> {
-        let path = self.0.join(file);
-        fs::read(&path).map_err(|error| with_path(&path, &error))
-    }
-
-    fn remove(&self, file: &str) -> io::Result<()> {
-        let path = self.0.join(file);
-        fs::remove_file(&path).map_err(|error| with_path(&path, &error))
-    }
-
-    /// Renames the temporary file. Old files are never overwritten in place, since they may have hard links.
-    fn finish(&self, file: &str) -> io::Result<()> {
-        let path = self.0.join(file);
-        fs::rename(self.0.join(TEMPORARY), &path).map_err(|error| with_path(&path, &error))
-    }
-
-    /// Makes the directory entries durable.
-    fn sync(&self) -> io::Result<()> {
-        let synced = File::open(&self.0).and_then(|folder| folder.sync_all());
-        synced.map_err(|error| with_path(&self.0, &error))
-    }
-
-    fn names(&self, kind: Kind) -> io::Result<Vec<String>> {
-        let mut names = Vec::new();
-        self.visit(kind, |_, name| {
-            names.push(name);
-            Ok(())
-        })?;
-        Ok(names)
-    }
-
-    /// Calls `visit` with each file name and its decoded name. A missing folder is empty.
-    fn visit(
-        &self,
-        kind: Kind,
-        mut visit: impl FnMut(&str, String) -> io::Result<()>,
-    ) -> io::Result<()> {
-        let in_folder = |error| with_path(&self.0, &error);
-        let entries = match fs::read_dir(&self.0) {
-            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
-            entries => entries.map_err(in_folder)?,
-        };
-        for entry in entries {
-            let entry = entry.map_err(in_folder)?;
-            if entry.file_type().map_err(in_folder)?.is_dir() != (kind == Kind::Folders) {
-                continue;
-            }
-            let file = entry.file_name();
-            let Some(file) = file.to_str() else {
-                continue;
-            };
-            if let Some(name) = FileName::object(file, |sidecar| self.read(sidecar))? {
-                visit(file, name)?;
+    /// Syncs all files in the folders that can be ours. The root may be a whole drive.
+    fn sync_schemas(&self) -> io::Result<()> {
+        for name in self.at("", self.0.list(""))? {
+            let is_schema = |schema: SchemaName| portable(&schema.encoded()) == name;
+            if (name.starts_with(HEX_PREFIX) || name.parse().is_ok_and(is_schema))
+                && self.at(&name, self.0.kind(&name))? != Some(EntryKind::File)
+            {
+                self.at(&name, self.0.sync_tree(&name))?;
             }
         }
         Ok(())
     }
+
+    /// Writes a temporary file beside `path`. Files are never overwritten in place, since they may have hard links.
+    fn write_temporary(&self, path: &str, bytes: &[u8]) -> io::Result<String> {
+        let temporary = join(parent(path), TEMPORARY);
+        let create = || self.0.open(&temporary, OpenMode::CreatePrivate);
+        let file = match create() {
+            Err(error) if error.kind() == ErrorKind::NotFound => {
+                self.0.create_folder(parent(path)).and_then(|()| create())
+            }
+            file => file,
+        };
+        let file = self.at(&temporary, file)?;
+        self.at(path, file.write(0, bytes))?;
+        if self.syncs_each_file(path) {
+            self.at(path, file.sync())?;
+        }
+        Ok(temporary)
+    }
+
+    /// Whether a small object is already stored unchanged. Reading a file is much faster than replacing it.
+    fn is_unchanged(&self, path: &str, bytes: &[u8]) -> bool {
+        let stored = || self.0.read_start(path, bytes.len() as u64 + 1);
+        bytes.len() <= COMPARE_BYTES_MAX && matches!(stored(), Ok(Some(stored)) if stored == bytes)
+    }
+
+    fn entries(&self, folder: &str, wants_folders: bool) -> io::Result<Vec<String>> {
+        let mut names = self.at(folder, self.0.list(folder))?;
+        // An entry that cannot be examined counts as a file, so that reading it reports the error.
+        names.retain(|name| {
+            matches!(
+                self.0.kind(&join(folder, name)),
+                Ok(Some(EntryKind::Folder))
+            ) == wants_folders
+        });
+        Ok(names)
+    }
+
+    fn sync(&self, folder: &str) -> io::Result<()> {
+        self.at(folder, self.0.sync(folder))
+    }
+
+    /// Adds the path to an error.
+    fn at<T>(&self, path: &str, result: io::Result<T>) -> io::Result<T> {
+        result.map_err(|error| {
+            io::Error::new(
+                error.kind(),
+                format!("{}: {error}", self.0.locate(path).display()),
+            )
+        })
+    }
 }
 
-/// Like [`fs::write`], with mode 0600.
-fn write_private(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    let mut options = File::options();
-    options.write(true).create(true).truncate(true);
-    #[cfg(unix)]
-    options.mode(0o600);
-    options.open(path)?.write_all(bytes)
+impl FileTree for Files<'_> {
+    type Error = io::Error;
+
+    fn write(&self, path: &str, bytes: &[u8]) -> io::Result<()> {
+        if self.is_unchanged(path, bytes) {
+            return Ok(());
+        }
+        let temporary = self.write_temporary(path, bytes)?;
+        self.at(path, self.0.rename(&temporary, path))
+    }
+
+    fn read(&self, path: &str) -> io::Result<Vec<u8>> {
+        let bytes = self.0.read_start(path, u64::MAX);
+        self.at(path, bytes.and_then(|bytes| bytes.ok_or_else(not_found)))
+    }
+
+    fn files(&self, folder: &str) -> io::Result<Vec<String>> {
+        self.entries(folder, false)
+    }
+
+    fn folders(&self, folder: &str) -> io::Result<Vec<String>> {
+        self.entries(folder, true)
+    }
+
+    fn remove(&self, folder: &str, files: Vec<String>) -> io::Result<()> {
+        for path in files.iter().map(|file| join(folder, file)) {
+            self.at(&path, self.0.remove(&path))?;
+        }
+        self.sync(folder)
+    }
+
+    fn prune(&self, mut folder: &str) {
+        while !folder.is_empty() && self.0.remove_folder(folder).is_ok() {
+            folder = parent(folder);
+        }
+    }
 }
 
-/// Like [`fs::create_dir_all`], with mode 0700.
-fn create_private(folder: &Path) -> io::Result<()> {
-    let mut builder = DirBuilder::new();
-    #[cfg(unix)]
-    builder.mode(0o700);
-    builder.recursive(true).create(folder)
+fn parent(path: &str) -> &str {
+    path.rsplit_once('/').map_or("", |(parent, _)| parent)
 }
 
-/// Returns the absolute path, with symbolic links resolved in the part that exists.
-pub(crate) fn resolved(path: &Path) -> PathBuf {
-    let path = path::absolute(path).unwrap_or_else(|_| path.to_owned());
-    let found = path.ancestors().find_map(|folder| {
-        let rest = path.strip_prefix(folder).ok()?;
-        Some(folder.canonicalize().ok()?.join(rest))
-    });
-    // Drop a trailing slash.
-    found.unwrap_or(path).components().collect()
-}
-
-/// Adds the path to an error.
-fn with_path(path: &Path, error: &io::Error) -> io::Error {
-    io::Error::new(error.kind(), format!("{}: {error}", path.display()))
-}
-
-/// Syncs the file system that contains `folder`: one call for any number of files.
-#[cfg(target_os = "linux")]
-fn sync_file_system(folder: &Path) -> io::Result<()> {
-    Ok(rustix::fs::syncfs(File::open(folder)?)?)
-}
-
-/// Other systems have no `syncfs`, so they write the files back later.
-#[cfg(not(target_os = "linux"))]
-fn sync_file_system(_folder: &Path) -> io::Result<()> {
-    Ok(())
+fn not_found() -> io::Error {
+    io::Error::new(ErrorKind::NotFound, "no such file or folder")
 }

@@ -1,28 +1,36 @@
 //! The writer of full backups: one object per document and key-value entry.
 
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+
 use bonsaidb_core::connection;
 use bonsaidb_core::schema::{CollectionName, Qualified};
-use bonsaidb_engine::limits::PageCapacity;
 
 use super::compat_v05::{self, KEYS};
 use super::database_list::{CatalogEntry, DatabaseList};
+use super::inventory::{self, Checksum, InventoryBuilder};
 use super::location::ObjectStore;
 use super::omissions::Omissions;
-use super::source::{PAGE_BYTES, Source};
+use super::source::Source;
 use crate::backup::database_list::{Manifest, container_name};
 use crate::backup::lineage::{Lineage, epoch};
 use crate::backup::location::Container;
 use crate::backup::state;
 use crate::changeset::{Changeset, key_of};
 use crate::config::{BackupProgress, ProgressReporter};
-use crate::{Result, Storage, shards};
+use crate::{Result, Storage};
 
+/// The writer of one database.
 struct Writer<'a> {
     objects: &'a dyn ObjectStore,
-    reporter: ProgressReporter<BackupProgress>,
-    omissions: Omissions,
+    source: &'a Source,
+    reporter: &'a mut ProgressReporter<BackupProgress>,
+    omissions: &'a mut Omissions,
     /// Whether objects go to the [staging](super::database_list) containers.
     is_staged: bool,
+    inventory: InventoryBuilder,
+    revisions: Changeset,
+    copied: u64,
 }
 
 /// Copies all databases of a storage to a location.
@@ -34,7 +42,10 @@ pub(super) fn write(storage: &Storage, objects: &dyn ObjectStore) -> Result<()> 
         return write_all(storage, objects, &databases, false)?.check();
     };
     Lineage::check_descendant(storage, &earlier)?;
-    if !earlier.is_staged {
+    if earlier.is_staged {
+        // The interrupted backup may not have synced its list.
+        list.finish(&earlier)?;
+    } else {
         write_all(storage, objects, &databases, true)?;
     }
     let staged = list.read()?.databases;
@@ -50,31 +61,41 @@ fn write_all(
     databases: &[connection::Database],
     is_staged: bool,
 ) -> Result<Omissions> {
-    let mut writer = Writer {
-        objects,
-        reporter: storage.backup_reporter(),
-        omissions: Omissions::default(),
-        is_staged,
-    };
+    let (mut reporter, mut omissions) = (storage.backup_reporter(), Omissions::default());
+    let mut inventories = BTreeMap::new();
     let mut copied = Vec::<CatalogEntry>::new();
     Source::visit_all(storage, databases, |database, source| {
-        match source.and_then(|source| writer.copy(&source)) {
+        let copy = |source| {
+            Writer {
+                objects,
+                source: &source,
+                reporter: &mut reporter,
+                omissions: &mut omissions,
+                is_staged,
+                inventory: InventoryBuilder::default(),
+                revisions: Changeset::default(),
+                copied: 0,
+            }
+            .copy()
+        };
+        match source.and_then(copy) {
             // It stays listed, since an earlier backup may have it.
-            Err(error) if error.is_damage() => writer.omissions.add(&error),
-            copied => copied?,
+            Err(error) if error.is_damage() => omissions.add(&error),
+            checksum => _ = inventories.insert(database.name.clone(), checksum?),
         }
         copied.push((database.schema.clone(), database.name.clone()));
         Ok(())
     })?;
     copied.sort_unstable();
     DatabaseList::of(objects).finish(&Manifest {
-        is_v05: false,
         databases: copied,
         epoch: Some(epoch(storage)),
         id: Lineage::new_id(storage),
         is_staged,
+        inventories,
+        ..Manifest::default()
     })?;
-    Ok(writer.omissions)
+    Ok(omissions)
 }
 
 /// Removes the staged objects, if the location supports removal.
@@ -84,44 +105,108 @@ fn remove_staged(
     databases: &[CatalogEntry],
 ) -> Result<()> {
     for (schema, database) in databases {
-        let Ok(schematic) = storage
-            .registry()
-            .schema_of(shards::name::catalog_name(database), schema)
-        else {
-            continue;
+        let name = &container_name(state::CONTAINER, true);
+        let at = Container {
+            schema,
+            database,
+            name,
         };
-        let collections = schematic.collections().map(Qualified::encoded);
-        for name in collections.chain([KEYS, state::CONTAINER].map(str::to_owned)) {
-            let name = &container_name(&name, true);
-            objects.retain(
-                Container {
-                    schema,
-                    database,
-                    name,
-                },
-                &|_| false,
-            )?;
+        // The layouts name the unknown collections too. Format 1, and the copy of a damaged database, have none.
+        let layouts = objects.load(at, state::LAYOUTS).unwrap_or_default();
+        let layouts = serde_json::from_slice::<state::Layouts>(&layouts).unwrap_or_default();
+        let mut collections = layouts.into_keys().collect::<BTreeSet<_>>();
+        if let Ok(schematic) = storage.registry().schema(schema) {
+            collections.extend(schematic.collections().map(Qualified::encoded));
+        }
+        for name in collections
+            .iter()
+            .map(String::as_str)
+            .chain([KEYS, state::CONTAINER])
+        {
+            let name = &container_name(name, true);
+            objects.retain(Container { name, ..at }, &|_| false)?;
         }
     }
     Ok(())
 }
 
 impl Writer<'_> {
-    fn copy(&mut self, source: &Source) -> Result<()> {
+    /// Copies the database, and returns the checksum of its inventory.
+    fn copy(mut self) -> Result<Checksum> {
         self.reporter.check()?;
-        let mut copied = 0;
-        let mut revisions = Changeset::default();
+        let (source, omitted) = (self.source, self.omissions.count());
+        let container = container_name(state::CONTAINER, self.is_staged);
+        let at = source.container(&container);
+        // Without an inventory, files may have legacy names: writing `bob` could then replace the file `Bob`, and keep
+        // its name. So those are all removed first, but for the last good copies of damaged data.
+        let reuses_files = self.objects.contains(at, inventory::NAME).unwrap_or(false);
+        let mut layouts = BTreeMap::new();
         for collection in source.collections() {
-            self.copy_documents(source, &collection, &mut copied, &mut revisions)?;
+            self.copy_documents(&collection, reuses_files)?;
+            layouts.insert(collection.encoded(), source.key_layout(&collection)?);
         }
-        let [keys, state] =
-            [KEYS, state::CONTAINER].map(|name| container_name(name, self.is_staged));
-        self.objects.store(
-            source.container(&state),
-            state::NAME,
-            &state::encode(&source.counters(), &revisions)?,
-        )?;
-        let keys = source.container(&keys);
+        self.copy_keys(reuses_files)?;
+        let ids = state::encode(&source.counters(), &self.revisions)?;
+        self.store(state::CONTAINER, state::NAME, &ids)?;
+        let layouts = serde_json::to_vec(&layouts).map_err(io::Error::from)?;
+        self.store(state::CONTAINER, state::LAYOUTS, &layouts)?;
+        let object = std::mem::take(&mut self.inventory).finish(self.omissions.count() > omitted);
+        self.objects.store(at, inventory::NAME, &object)?;
+        self.objects.retain(at, &|_| true)?; // Removes superseded legacy files.
+        self.report(true);
+        Ok(inventory::checksum(&object))
+    }
+
+    fn copy_documents(&mut self, collection: &CollectionName, reuses_files: bool) -> Result<()> {
+        let (source, encoded) = (self.source, collection.encoded());
+        let layout = source.key_layout(collection)?;
+        let pages = source.documents(collection, false)?;
+        self.retain(&encoded, &|name| {
+            compat_v05::document_id(layout, name).is_none_or(|id| {
+                compat_v05::document_name(layout, &id).is_ok_and(|own| own == name)
+                    && source.has_document(collection, &id)
+                    && (reuses_files || source.document(&encoded, &id).is_err())
+            })
+        })?;
+        for page in pages {
+            let page = page?;
+            for document in page.documents {
+                let name = match compat_v05::document_name(layout, &document.header.id) {
+                    Ok(name) => name,
+                    Err(error) => {
+                        self.omissions.add(&error);
+                        continue;
+                    }
+                };
+                self.store(&encoded, &name, &document.contents)?;
+                if let number @ 1.. = document.header.revision.id {
+                    state::push_revision(
+                        &mut self.revisions,
+                        &key_of(&encoded, name.as_bytes()),
+                        number,
+                    );
+                }
+                self.copied += 1;
+            }
+            for damaged in page.damaged {
+                self.omissions.add(&damaged.error);
+            }
+            self.report(false);
+            self.reporter.check()?;
+        }
+        Ok(())
+    }
+
+    fn copy_keys(&mut self, reuses_files: bool) -> Result<()> {
+        let source = self.source;
+        self.retain(KEYS, &|name| {
+            compat_v05::row_key(name).is_none_or(|row| {
+                // Another name for the same key was written by 0.5.
+                compat_v05::key_name(&row).is_some_and(|own| own == name)
+                    && source.has_key(&row)
+                    && (reuses_files || source.entry(&row).is_err())
+            })
+        })?;
         source.visit_keys(|row, entry| {
             let entry = match entry {
                 Err(error) if error.is_damaged_data() => {
@@ -131,70 +216,33 @@ impl Writer<'_> {
                 entry => entry?,
             };
             if let Some(name) = compat_v05::key_name(row) {
-                self.objects
-                    .store(keys, &name, &compat_v05::encode(entry)?)?;
-                copied += 1;
+                self.store(KEYS, &name, &compat_v05::encode(entry)?)?;
+                self.copied += 1;
             }
             Ok(())
-        })?;
-        let is_kept = |name: &str| {
-            compat_v05::row_key(name).is_none_or(|row| {
-                // Another name for the same key was written by 0.5.
-                source.has_key(&row) && compat_v05::key_name(&row).is_some_and(|own| own == name)
-            })
-        };
-        self.objects.retain(keys, &is_kept)?;
-        self.report(source, copied, true);
-        Ok(())
+        })
     }
 
-    fn copy_documents(
-        &mut self,
-        source: &Source,
-        collection: &CollectionName,
-        copied: &mut u64,
-        revisions: &mut Changeset,
-    ) -> Result<()> {
-        let encoded = collection.encoded();
-        let name = container_name(&encoded, self.is_staged);
-        let container = source.container(&name);
-        let layout = source.key_layout(collection)?;
-        let mut pages = source.documents(collection, false)?;
-        while let Some(page) = pages.next(source.engine(), PageCapacity::of(PAGE_BYTES))? {
-            for document in page.documents {
-                let name = match compat_v05::document_name(layout, &document.header.id) {
-                    Ok(name) => name,
-                    Err(error) => {
-                        self.omissions.add(&error);
-                        continue;
-                    }
-                };
-                self.objects.store(container, &name, &document.contents)?;
-                if let number @ 1.. = document.header.revision.id {
-                    state::push_revision(revisions, &key_of(&encoded, name.as_bytes()), number);
-                }
-                *copied += 1;
-            }
-            for damaged in page.damaged {
-                self.omissions.add(&damaged.error);
-            }
-            self.report(source, *copied, false);
-            self.reporter.check()?;
-        }
-        let is_kept = |name: &str| {
-            compat_v05::document_id(layout, name).is_none_or(|id| {
-                let own = compat_v05::document_name(layout, &id);
-                source.has_document(collection, &id) && own.is_ok_and(|own| own == name)
-            })
-        };
-        self.objects.retain(container, &is_kept)
+    fn store(&mut self, container: &str, name: &str, object: &[u8]) -> Result<()> {
+        self.inventory.add(container, name, object);
+        let container = container_name(container, self.is_staged);
+        self.objects
+            .store(self.source.container(&container), name, object)
     }
 
-    fn report(&mut self, source: &Source, copied: u64, is_complete: bool) {
-        if self.is_staged {
-            return;
+    fn retain(&self, container: &str, is_kept: &dyn Fn(&str) -> bool) -> Result<()> {
+        let container = container_name(container, self.is_staged);
+        self.objects
+            .retain(self.source.container(&container), is_kept)
+    }
+
+    fn report(&mut self, is_complete: bool) {
+        if !self.is_staged {
+            self.reporter.report(BackupProgress::new(
+                self.source.name(),
+                self.copied,
+                is_complete,
+            ));
         }
-        self.reporter
-            .report(BackupProgress::new(source.name(), copied, is_complete));
     }
 }

@@ -5,12 +5,13 @@ use std::io;
 
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::schema::upgrade::Upgrade;
-use bonsaidb_core::schema::{CollectionName, Qualified, SchemaName, Schematic};
+use bonsaidb_core::schema::{Qualified, SchemaName, Schematic};
 
 use super::compat_v05::{self, KEYS};
 use super::database_list::{DatabaseList, Manifest, container_name};
+use super::inventory::{self, CHANGED, Inventory, MISSING};
 use super::lineage::Lineage;
-use super::location::{Container, ObjectStore};
+use super::location::{Container, INCREMENTAL_SCHEMA, ObjectStore};
 use super::parallel_load::load_all;
 use super::restore::{RestoreOptions, RestoreSource, RestoreWriter, restore_all};
 use super::state::{self, State};
@@ -30,7 +31,7 @@ pub(super) fn restore(
     if backup
         .databases
         .iter()
-        .any(|(schema, _)| *schema == SchemaName::new("bonsaidb", "backups"))
+        .any(|(schema, _)| schema.encoded() == INCREMENTAL_SCHEMA)
     {
         return Err(Error::IsIncrementalBackup);
     }
@@ -59,6 +60,7 @@ pub(super) fn restore(
                 schema,
                 name,
                 backup: &backup,
+                inventory: Inventory::default(),
             }
             .restore_into(writer)
         },
@@ -93,11 +95,13 @@ struct DatabaseReader<'a> {
     schema: &'a SchemaName,
     name: &'a str,
     backup: &'a Manifest,
+    inventory: Inventory,
 }
 
 impl DatabaseReader<'_> {
-    fn restore_into(&self, writer: &mut RestoreWriter<'_>) -> Result<()> {
-        let state = self.state()?;
+    fn restore_into(mut self, writer: &mut RestoreWriter<'_>) -> Result<()> {
+        let state = self.read_state()?;
+        self.check_collections()?;
         writer.add_counters(&state.counters);
         let mut upgraded = Vec::new();
         for begin in self
@@ -116,11 +120,11 @@ impl DatabaseReader<'_> {
             .filter(|name| !upgraded.contains(name))
         {
             let encoded = collection.encoded();
-            let container = container_name(&encoded, self.backup.is_staged);
-            let documents = self.documents(collection, &container)?;
-            let at = self.container(&container);
-            load_all(self.objects, at, &documents, &mut |index, contents| {
-                let (id, name) = &documents[index];
+            let Some(layout) = self.schematic.collection_key_layout(collection) else {
+                continue;
+            };
+            let parse = |name: &str| compat_v05::document_id(layout, name);
+            self.load(&encoded, parse, |id, name, contents| {
                 let revision = state.revisions.get(&key_of(&encoded, name.as_bytes()));
                 writer.add(
                     collection,
@@ -130,15 +134,79 @@ impl DatabaseReader<'_> {
                 )
             })?;
         }
-        let container = container_name(KEYS, self.backup.is_staged);
-        let at = self.container(&container);
-        let keys = self.objects.stored(at)?.into_iter();
-        let keys = keys.filter_map(|name| Some((compat_v05::row_key(&name)?, name)));
-        let keys = keys.collect::<Vec<_>>();
-        load_all(self.objects, at, &keys, &mut |index, object| {
-            let (row, name) = &keys[index];
-            let entry = compat_v05::decode(&object).map_err(|error| at.error(name, error))?;
-            writer.add_key(row, entry)
+        self.load(KEYS, compat_v05::row_key, |row, name, object| {
+            let entry = compat_v05::decode(&object);
+            writer.add_key(
+                row,
+                entry.map_err(|error| self.container(KEYS).error(name, error))?,
+            )
+        })
+    }
+
+    /// Refuses documents whose ids have another type than the schema's, and warns of those that the schema lacks.
+    fn check_collections(&self) -> Result<()> {
+        let mut layouts = state::Layouts::new();
+        let is_layouts = |name: &str| (name == state::LAYOUTS).then_some(());
+        self.load(state::CONTAINER, is_layouts, |(), _, object| {
+            layouts = serde_json::from_slice(&object).unwrap_or_default();
+            Ok(())
+        })?;
+        for container in self.inventory.containers() {
+            let (Some(stored), Ok(collection)) = (layouts.remove(container), container.parse())
+            else {
+                continue;
+            };
+            match self.schematic.collection_key_layout(&collection) {
+                None => {
+                    tracing::warn!(db.namespace = self.name, %collection, "a collection that the schema does not have is not restored")
+                }
+                Some(wanted) if wanted.reads(&stored) => {}
+                Some(wanted) => {
+                    return Err(Error::ChangedPrimaryKey {
+                        database: self.name.to_owned(),
+                        collection,
+                        former: Box::new(stored),
+                        wanted: Box::new(wanted.clone()),
+                    });
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Loads and verifies the objects of a container whose names `parse` accepts, roughly in the order of its results.
+    fn load<K: Ord + Sync>(
+        &self,
+        container: &str,
+        parse: impl Fn(&str) -> Option<K>,
+        mut consume: impl FnMut(&K, &str, Vec<u8>) -> Result<()>,
+    ) -> Result<()> {
+        let stored_as = container_name(container, self.backup.is_staged);
+        let at = self.container(&stored_as);
+        let names = self.objects.stored(at)?;
+        if let Some(name) = self.inventory.find_missing(container, &names) {
+            return Err(at.error(name, MISSING));
+        }
+        let (mut names, unlisted) = names
+            .into_iter()
+            .filter_map(|name| Some((parse(&name)?, name)))
+            .partition::<Vec<_>, _>(|(_, name)| self.inventory.admits(container, name));
+        if !unlisted.is_empty() {
+            tracing::warn!(
+                db.namespace = self.name,
+                container,
+                count = unlisted.len(),
+                "objects that are no part of the backup are not restored"
+            );
+        }
+        names.sort_unstable();
+        load_all(self.objects, at, &names, &mut |index, object| {
+            let (key, name) = &names[index];
+            match self.inventory.verify(container, name, &object) {
+                Ok(true) => consume(key, name, object),
+                Ok(false) => Ok(()),
+                Err(mismatch) => Err(at.error(name, mismatch)),
+            }
         })
     }
 
@@ -171,16 +239,40 @@ impl DatabaseReader<'_> {
             .try_for_each(|(collection, id, contents)| writer.add(&collection, id, 0, contents))
     }
 
-    fn state(&self) -> Result<State> {
+    /// Reads the inventory, and returns the revisions and id counters.
+    fn read_state(&mut self) -> Result<State> {
         let container = container_name(state::CONTAINER, self.backup.is_staged);
-        let at = self.container(&container);
-        if !self.objects.contains(at, state::NAME)? {
-            return Ok(State::default());
+        let at = Container {
+            schema: self.schema,
+            database: self.name,
+            name: &container,
+        };
+        let is_checked = !self.backup.is_unchecked;
+        let checksum = self.backup.inventories.get(self.name);
+        if let Some(checksum) = checksum.filter(|_| is_checked) {
+            if !self.objects.contains(at, inventory::NAME)? {
+                return Err(at.error(inventory::NAME, MISSING));
+            }
+            let object = Some(self.objects.load(at, inventory::NAME)?);
+            let object = object.filter(|object| inventory::checksum(object) == *checksum);
+            let decoded = object.and_then(|object| Inventory::decode(&object));
+            self.inventory = decoded.ok_or_else(|| at.error(inventory::NAME, CHANGED))?;
         }
-        let text = "it is damaged: remove it to restore without revisions and id counters";
-        let damaged = || io::Error::new(io::ErrorKind::InvalidData, text);
-        let state = state::decode(&self.objects.load(at, state::NAME)?);
-        state.ok_or_else(|| at.error(state::NAME, damaged()))
+        let mut state = State::default();
+        let is_state = |name: &str| (name == state::NAME).then_some(());
+        self.load(state::CONTAINER, is_state, |(), name, object| {
+            let text = "it is damaged: remove it to restore without revisions and id counters";
+            let damaged = || at.error(name, io::Error::new(io::ErrorKind::InvalidData, text));
+            state = state::decode(&object).ok_or_else(damaged)?;
+            Ok(())
+        })?;
+        // A backup of format 1 names only the documents that were updated.
+        if is_checked && self.backup.inventories.is_empty() {
+            for key in state.revisions.keys() {
+                self.inventory.expect(key, None);
+            }
+        }
+        Ok(state)
     }
 
     fn container<'a>(&'a self, name: &'a str) -> Container<'a> {
@@ -189,22 +281,5 @@ impl DatabaseReader<'_> {
             database: self.name,
             name,
         }
-    }
-
-    /// Returns the documents of a collection, in the order of their ids, and the names of their objects.
-    fn documents(
-        &self,
-        collection: &CollectionName,
-        container: &str,
-    ) -> Result<Vec<(DocumentId, String)>> {
-        let Some(layout) = self.schematic.collection_key_layout(collection) else {
-            return Ok(Vec::new());
-        };
-        let names = self.objects.stored(self.container(container))?.into_iter();
-        let documents =
-            names.filter_map(|name| Some((compat_v05::document_id(layout, &name)?, name)));
-        let mut documents = documents.collect::<Vec<_>>();
-        documents.sort_unstable();
-        Ok(documents)
     }
 }

@@ -6,6 +6,9 @@ use bonsaidb_core::schema::SchemaName;
 
 use crate::{Error, Result};
 
+/// The encoded pseudo-schema under which a location holds incremental backups.
+pub(super) const INCREMENTAL_SCHEMA: &str = "bonsaidb.backups";
+
 /// A destination for backups.
 ///
 /// `std::path::Path` and `PathBuf` implement it as a folder. Implement it for any other store that can write, list and
@@ -177,9 +180,9 @@ pub trait BackupLocation: Send + Sync {
         self.store(schema, database_name, container, name, object)
     }
 
-    /// Removes the objects of a container for which `is_kept` returns false. The default does nothing:
-    /// [`restore`](crate::Storage::restore) then brings back documents that were deleted between two backups to this
-    /// location.
+    /// Removes the objects of a container for which `is_kept` returns false. The default does nothing, so
+    /// deleted documents stay in the location. [`restore`](crate::Storage::restore) skips them, unless their database
+    /// was damaged.
     ///
     /// # Errors
     ///

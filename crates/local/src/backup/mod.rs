@@ -7,9 +7,11 @@ mod compat_v05;
 mod database_list;
 mod dyn_location;
 mod file_name;
+mod file_tree;
 mod folder;
 mod full_backup;
 mod full_restore;
+mod inventory;
 #[doc(hidden)]
 pub mod lineage;
 pub mod location;
@@ -21,12 +23,13 @@ mod selection;
 #[doc(hidden)]
 pub mod source;
 mod state;
+mod unknown_collections;
 
 use std::time::SystemTime;
 
 pub use dyn_location::DynLocation;
-pub use file_name::FileName;
-pub(crate) use folder::resolved;
+pub use file_tree::FileTree;
+pub use folder::FolderLocation;
 pub use location::{AnyBackupLocation, BackupLocation};
 pub use restore::RestoreOptions;
 
@@ -39,7 +42,9 @@ impl Storage {
     #[doc(hidden)]
     pub fn lock_backup_location(&self, identity: String) -> Result<LocationGuard<'_>> {
         // The backup would mix with the databases.
-        if std::path::Path::new(&identity) == resolved(&self.registry().path) {
+        if std::path::Path::new(&identity)
+            == bonsaidb_store::platform::resolve(&self.registry().path)
+        {
             let text = format!("{identity} is the folder of this storage: name another one");
             return Err(bonsaidb_core::Error::invalid_request(text).into());
         }
@@ -58,9 +63,9 @@ impl Storage {
     /// location, or encrypt the objects in your own [`BackupLocation`].
     ///
     /// Each database is copied from one snapshot, while reads and writes continue. Up to 64 snapshots are taken at
-    /// nearly the same time. Databases that are deleted meanwhile are skipped, and so are collections that the schema
-    /// no longer has. Each document becomes one object, which is a file in a folder. Ids that differ only in case need
-    /// a case-sensitive file system.
+    /// nearly the same time. Databases that are deleted meanwhile are skipped. Collections that the schema lacks
+    /// are included. Each document becomes one object, which is a file in a folder. File names are escaped, so the folder
+    /// can be copied to any system. All files are durable before the backup counts as finished.
     ///
     /// The backup replaces an earlier one in the location, if this storage made that one or was restored from it. One
     /// of the two is always restorable: the new one is staged first, which doubles the time and space. Progress goes to
@@ -97,7 +102,7 @@ impl Storage {
     ///
     /// [`Error::NoBackup`](crate::Error::NoBackup), [`Error::UnfinishedBackup`](crate::Error::UnfinishedBackup), [`core::Error::SchemaNotRegistered`](bonsaidb_core::Error) and [`core::Error::SchemaMismatch`](bonsaidb_core::Error), before anything is restored.
     /// [`core::Error::DocumentConflict`](bonsaidb_core::Error) if a database already has a document of the backup, and
-    /// [`Error::Backup`](crate::Error::Backup) if the location fails: that database is unchanged, and those before it, by schema and name,
+    /// [`Error::Backup`](crate::Error::Backup) if the location fails, or an object is missing or has changed: that database is unchanged, and those before it, by schema and name,
     /// are restored.
     /// [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the handle may create and insert everything.
     pub fn restore<L: AnyBackupLocation + ?Sized>(&self, location: &L) -> Result<()> {

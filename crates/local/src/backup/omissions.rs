@@ -13,6 +13,10 @@ impl Omissions {
         self.0.get_or_insert_with(|| (0, error.to_string())).0 += 1;
     }
 
+    pub(super) fn count(&self) -> u64 {
+        self.0.as_ref().map_or(0, |(count, _)| *count)
+    }
+
     /// Fails with [`Error::IncompleteBackup`] if anything was skipped.
     pub fn check(self) -> Result<()> {
         match self.0 {

@@ -3,26 +3,27 @@
 
 use bonsaidb_core::connection::StorageConnection;
 use bonsaidb_core::request::Scope;
-use bonsaidb_engine::Cursor;
+
 use std::collections::BTreeSet;
 use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
 
 use bonsaidb_core as core;
-use bonsaidb_core::connection::{self, HasSession, Range, Sort};
+use bonsaidb_core::connection::{self, HasSession, Page, Range, Sort};
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::document::OwnedDocument;
 use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::keyvalue::Timestamp;
 use bonsaidb_core::permissions::bonsai::{DatabaseAction, DocumentAction, KeyValueAction};
 use bonsaidb_core::request::{Needs, Resource};
-use bonsaidb_core::schema::{CollectionName, SchemaName};
-use bonsaidb_engine::tables::{has_rows, stored_collections};
+use bonsaidb_core::schema::{CollectionName, SchemaName, Schematic};
+use bonsaidb_engine::limits::PageCapacity;
 use bonsaidb_engine::write::IdCounters;
 use bonsaidb_store::{self as store, Read, Snapshot};
 
 use super::location::Container;
-use crate::documents::{Documents, List};
+use super::unknown_collections::UnknownCollections;
+use crate::documents::{Collection, Documents, List};
 use crate::kv::{Entry, KvSnapshot};
 use bonsaidb_engine::Engine;
 
@@ -33,12 +34,13 @@ use crate::{Database, Error, Result, Storage};
 const SNAPSHOT_BATCH: usize = 64;
 
 /// The approximate size of one read.
-pub const PAGE_BYTES: usize = 1 << 20;
+const PAGE_BYTES: usize = 1 << 20;
 
 /// A database and its snapshot.
 pub struct Source {
     /// Dropped before the handle: the last one closes the storage.
     kv_snapshot: KvSnapshot<Entry>,
+    unknown: UnknownCollections,
     taken_at: Timestamp,
     /// The name in backups.
     name: String,
@@ -63,18 +65,10 @@ impl Source {
             );
         }
         for database in &databases {
-            let check = |needs: Needs<'_>| {
-                needs.check(storage.session(), shards::name::base_name(&database.name))
-            };
             let schematic = storage
                 .registry()
                 .schema_of(shards::name::catalog_name(&database.name), &database.schema)?;
-            for collection in schematic.collections() {
-                let action = DatabaseAction::Document(DocumentAction::List);
-                check(Needs::action(action, Resource::Collection(collection)))?;
-            }
-            let action = DatabaseAction::KeyValue(KeyValueAction::ExecuteOperation);
-            check(Needs::action(action, Resource::KeyValue))?;
+            check_readable(storage, &database.name, &schematic)?;
         }
         Ok((databases, elsewhere))
     }
@@ -97,7 +91,7 @@ impl Source {
                 .map(|(database, opened)| (database, opened.and_then(Self::take)));
             for (database, source) in sources.collect::<Vec<_>>() {
                 if let Ok(source) = &source {
-                    source.warn_of_unknown_collections();
+                    check_readable(storage, &database.name, &source.unknown.schematic)?;
                 }
                 if !source.as_ref().is_err_and(is_deletion) {
                     match copy(database, source) {
@@ -115,8 +109,10 @@ impl Source {
             return Self::take(cluster.local_replica(&database)?);
         }
         let engine = &database.state;
+        let kv_snapshot = engine.key_value.full_snapshot()?;
         Ok(Self {
-            kv_snapshot: engine.key_value.full_snapshot()?,
+            unknown: UnknownCollections::read(&engine.schematic, &kv_snapshot.snapshot)?,
+            kv_snapshot,
             taken_at: Timestamp::now(),
             name: Part {
                 number: 0,
@@ -127,18 +123,14 @@ impl Source {
         })
     }
 
-    /// Warns of stored collections that the backup skips, because the schema lacks them.
-    fn warn_of_unknown_collections(&self) {
-        let known = self.collections();
-        for (collection, table) in stored_collections(self.snapshot()) {
-            if !known.contains(&collection) && has_rows(self.snapshot(), table).unwrap_or(true) {
-                tracing::warn!(
-                    db.namespace = %self.name,
-                    %collection,
-                    "the backup lacks a stored collection that the schema does not have"
-                );
-            }
-        }
+    fn schematics(&self) -> impl Iterator<Item = &Schematic> {
+        [&*self.engine().schematic, &self.unknown.schematic].into_iter()
+    }
+
+    fn collection(&self, name: &CollectionName) -> Result<&Collection> {
+        self.unknown
+            .find(name)
+            .map_or_else(|| self.engine().collection(name), Ok)
     }
 
     pub fn name(&self) -> &str {
@@ -166,31 +158,44 @@ impl Source {
     }
 
     pub fn key_layout(&self, collection: &CollectionName) -> Result<&KeyLayout> {
-        let layout = self.engine().schematic.collection_key_layout(collection);
+        let layout = self
+            .schematics()
+            .find_map(|schematic| schematic.collection_key_layout(collection));
         layout.ok_or(Error::Core(core::Error::CollectionNotFound))
     }
 
-    /// The collections of the schema, by name.
+    /// The collections of the schema and the unknown ones, by name.
     pub fn collections(&self) -> Vec<CollectionName> {
-        let collections = self.engine().schematic.collections().cloned();
+        let collections = self.schematics().flat_map(Schematic::collections).cloned();
         let mut collections = collections.collect::<Vec<_>>();
         collections.sort_unstable();
         collections
     }
 
-    /// Returns a cursor over a collection, which reports damaged documents.
+    /// Returns the pages of a collection, which report damaged documents.
     /// With `needs_ids`, it fails at a damaged page, whose document ids are unknown.
-    pub fn documents(&self, collection: &CollectionName, needs_ids: bool) -> Result<Cursor> {
-        self.engine().collection(collection)?;
+    pub fn documents(
+        &self,
+        collection: &CollectionName,
+        needs_ids: bool,
+    ) -> Result<impl Iterator<Item = Result<Page>>> {
+        let (reader, collection) = (self.snapshot(), self.collection(collection)?);
         let mut list = List::new(Range::from(..), Sort::Ascending, None);
         list.fails_at_damaged_pages = needs_ids;
-        let (reader, collection) = (self.kv_snapshot.snapshot.clone(), collection.clone());
-        Ok(Cursor::over(collection, reader, list))
+        let mut has_more = true;
+        Ok(std::iter::from_fn(move || {
+            let mut capacity = has_more.then(|| PageCapacity::of(PAGE_BYTES))?;
+            let page = Documents { reader, collection }.list(&mut list, &mut capacity);
+            has_more = page.is_ok() && capacity.is_full;
+            Some(page)
+        }))
     }
 
     /// Returns the id counters of the collections.
     pub fn counters(&self) -> Vec<IdCounters> {
-        IdCounters::read_all(self.engine(), self.snapshot())
+        self.schematics()
+            .flat_map(|schematic| IdCounters::read_all(schematic, self.snapshot()))
+            .collect()
     }
 
     /// Returns a document, given the encoded name of its collection.
@@ -198,7 +203,7 @@ impl Source {
         let Ok(collection) = collection.parse() else {
             return Ok(None);
         };
-        let collection = match self.engine().collection(&collection) {
+        let collection = match self.collection(&collection) {
             Err(Error::Core(core::Error::CollectionNotFound)) => return Ok(None),
             collection => collection?,
         };
@@ -208,7 +213,7 @@ impl Source {
 
     /// Whether a document exists, even if it is damaged.
     pub fn has_document(&self, collection: &CollectionName, id: &DocumentId) -> bool {
-        let collection = self.engine().collection(collection);
+        let collection = self.collection(collection);
         collection.is_ok_and(|collection| {
             let found =
                 self.kv_snapshot
@@ -255,6 +260,18 @@ impl Source {
             Ok(ControlFlow::Continue(()))
         })
     }
+}
+
+/// Fails unless the handle may read these collections of a database, and its key-value store.
+fn check_readable(storage: &Storage, database: &str, schematic: &Schematic) -> Result<()> {
+    let check =
+        |needs: Needs<'_>| needs.check(storage.session(), shards::name::base_name(database));
+    for collection in schematic.collections() {
+        let action = DatabaseAction::Document(DocumentAction::List);
+        check(Needs::action(action, Resource::Collection(collection)))?;
+    }
+    let action = DatabaseAction::KeyValue(KeyValueAction::ExecuteOperation);
+    Ok(check(Needs::action(action, Resource::KeyValue))?)
 }
 
 /// Whether a database was deleted meanwhile.

@@ -7,9 +7,10 @@
 //! | [id counters](IdCounters) | JSON |
 //! | revision numbers other than 0 | a [`changeset`]: collection and object name -> number, as a varint |
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::io;
 
+use bonsaidb_core::key::KeyLayout;
 use bonsaidb_engine::write::IdCounters;
 
 use crate::changeset::{self, Changeset};
@@ -17,6 +18,11 @@ use crate::{Result, varint};
 
 pub(super) const CONTAINER: &str = "_state";
 pub(super) const NAME: &str = "ids";
+/// The object with the key layout of each collection, as JSON, for readers without the program's types.
+pub(super) const LAYOUTS: &str = "layouts";
+
+/// The key layouts, by encoded collection name.
+pub(super) type Layouts = BTreeMap<String, KeyLayout>;
 
 /// The object, decoded. A backup of 0.5 has none.
 #[derive(Debug, Default)]

@@ -97,7 +97,7 @@ impl<H: Host> Catalog<'_, H> {
 
     /// Fails if only other nodes have a replica of the database. A stopped node decides by its files.
     pub fn check_local(&self, name: &str) -> Result<()> {
-        let Registry { store, path, .. } = self.registry;
+        let store = &self.registry.store;
         let is_elsewhere = match self.host.placement() {
             Some(cluster) => cluster.is_elsewhere(name),
             None if name == ADMIN_DATABASE_NAME || !self.registry.admin().store.is_replicated() => {
@@ -106,8 +106,13 @@ impl<H: Host> Catalog<'_, H> {
             None if store.database_exists(name)? => {
                 store.database(name)?.snapshot()?.index().as_u64() == 0
             }
-            None => std::fs::read_to_string(path.join(ELSEWHERE_FILE))
-                .is_ok_and(|names| names.lines().any(|line| line == name)),
+            None => {
+                let names = store.folder().read_start(ELSEWHERE_FILE, u64::MAX);
+                let names = names.ok().flatten().unwrap_or_default();
+                names
+                    .split(|byte| *byte == b'\n')
+                    .any(|line| line == name.as_bytes())
+            }
         };
         if is_elsewhere {
             return Err(Error::Elsewhere(name.to_owned()));

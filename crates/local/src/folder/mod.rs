@@ -64,7 +64,6 @@ impl LockedFolder {
         let is_read_only = read_only && !configuration.memory_only;
         #[cfg(feature = "encryption")]
         let vault = Vault::open(
-            &path,
             id,
             configuration.vault_key_storage.take(),
             &folder,
@@ -131,7 +130,7 @@ fn lock_folder(
     let lost = || Error::InvalidStorageId {
         path: id_file.clone(),
         #[cfg(feature = "encryption")]
-        id: crate::vault::find_storage_id(path).map(StorageId::as_u64),
+        id: crate::vault::find_storage_id(folder).map(StorageId::as_u64),
         #[cfg(not(feature = "encryption"))]
         id: None,
     };

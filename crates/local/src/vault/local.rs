@@ -1,10 +1,10 @@
 //! A store for key-encryption keys (*vault keys*) in a local folder.
 
-use std::fs;
-use std::io::{self, Write};
-use std::path::{Path, PathBuf};
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
 
-use bonsaidb_store::{DiskFolder, Folder, write_secret};
+use bonsaidb_store::{DiskFolder, Folder};
 
 use super::{Error, KeyPair, VaultKeyStorage};
 use crate::StorageId;
@@ -12,7 +12,9 @@ use crate::StorageId;
 /// Stores vault keys as files that only the process's user can read. Put the folder on another disk than the storages.
 #[derive(Clone, Debug)]
 pub struct LocalVaultKeyStorage {
-    folder: PathBuf,
+    folder: Arc<dyn Folder>,
+    /// The path of the keys within `folder`, which may be empty.
+    subfolder: &'static str,
 }
 
 /// An error of [`LocalVaultKeyStorage`].
@@ -37,21 +39,30 @@ impl LocalVaultKeyStorage {
     ///
     /// The folder could not be created.
     pub fn new<P: AsRef<Path>>(folder: P) -> Result<Self, io::Error> {
-        let folder = folder.as_ref().to_owned();
-        DiskFolder::new(&folder).create_folder("")?;
-        Ok(Self::at(folder))
+        let folder = DiskFolder::new(folder.as_ref());
+        folder.create_folder("")?;
+        Ok(Self::within(Arc::new(folder), ""))
     }
 
-    pub(super) fn at(folder: PathBuf) -> Self {
-        Self { folder }
+    pub(super) fn within(folder: Arc<dyn Folder>, subfolder: &'static str) -> Self {
+        Self { folder, subfolder }
     }
-}
 
-fn with_path<T>(path: &Path, result: io::Result<T>) -> Result<T, LocalVaultKeyStorageError> {
-    result.map_err(|error| {
-        let text = format!("{}: {error}", path.display());
-        io::Error::new(error.kind(), text).into()
-    })
+    /// Calls `access` with the path of a key's file, and adds that to an error.
+    fn with_file<T>(
+        &self,
+        id: StorageId,
+        access: impl FnOnce(&str) -> io::Result<T>,
+    ) -> io::Result<T> {
+        let path = format!("{}/{id}", self.subfolder);
+        let path = path.trim_start_matches('/');
+        access(path).map_err(|error| {
+            io::Error::new(
+                error.kind(),
+                format!("{}: {error}", self.folder.locate(path).display()),
+            )
+        })
+    }
 }
 
 impl VaultKeyStorage for LocalVaultKeyStorage {
@@ -61,17 +72,14 @@ impl VaultKeyStorage for LocalVaultKeyStorage {
         let bytes = key
             .to_bytes()
             .map_err(LocalVaultKeyStorageError::Serialization)?;
-        let path = self.folder.join(storage_id.to_string());
-        with_path(&path, write_secret(&path, |file| file.write_all(&bytes)))
+        Ok(self.with_file(storage_id, |path| self.folder.replace_file(path, &bytes))?)
     }
 
     fn vault_key_for(&self, storage_id: StorageId) -> Result<Option<KeyPair>, Self::Error> {
-        let path = self.folder.join(storage_id.to_string());
-        let bytes = match fs::read(&path) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-            read => zeroize::Zeroizing::new(with_path(&path, read)?),
+        let Some(bytes) = self.with_file(storage_id, |path| self.folder.read_file(path))? else {
+            return Ok(None);
         };
-        let pair = KeyPair::from_bytes(&bytes);
+        let pair = KeyPair::from_bytes(&zeroize::Zeroizing::new(bytes));
         pair.map(Some)
             .map_err(|_| LocalVaultKeyStorageError::InvalidFile)
     }

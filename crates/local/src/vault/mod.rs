@@ -53,17 +53,16 @@ use crate::sync::lock;
 /// The default folder of the vault key, within the storage's folder.
 const VAULT_KEYS: &str = "vault-keys";
 
-/// Recovers the id of the storage in `path` from the name of the one local vault key that decrypts its master keys.
-pub(crate) fn find_storage_id(path: &Path) -> Option<StorageId> {
-    let folder = bonsaidb_store::DiskFolder::new(path);
-    let sealed = master_keys::read(&folder).ok()??;
+/// Recovers the id of the storage in `folder` from the name of the one local vault key that decrypts its master keys.
+pub(crate) fn find_storage_id(folder: &dyn Folder) -> Option<StorageId> {
+    let sealed = master_keys::read(folder).ok()??;
     let mut ids = folder
         .list(VAULT_KEYS)
         .ok()?
         .into_iter()
         .filter_map(|name| {
             let key =
-                zeroize::Zeroizing::new(std::fs::read(path.join(VAULT_KEYS).join(&name)).ok()?);
+                zeroize::Zeroizing::new(folder.read_file(&format!("{VAULT_KEYS}/{name}")).ok()??);
             sealed.decrypt(&KeyPair::from_bytes(&key).ok()?).ok()?;
             u64::from_str_radix(&name, 16).ok().map(StorageId::from)
         });
@@ -97,7 +96,6 @@ pub struct Vault {
 impl Vault {
     /// Opens or creates the vault. Returns `None` for an in-memory storage, or a read-only one without a vault.
     pub fn open(
-        path: &Path,
         id: StorageId,
         storage: Option<Arc<dyn AnyVaultKeyStorage>>,
         data: &Arc<dyn Folder>,
@@ -107,14 +105,13 @@ impl Vault {
             return Ok(None);
         }
         let has_external_key = storage.is_some();
-        let storage = match storage {
-            Some(storage) => storage,
-            None if read_only => Arc::new(LocalVaultKeyStorage::at(path.join(VAULT_KEYS))),
-            None => Arc::new(
-                LocalVaultKeyStorage::new(path.join(VAULT_KEYS))
-                    .map_err(|error| Error::VaultKeyStorage(error.to_string()))?,
-            ),
-        };
+        if !has_external_key && !read_only {
+            data.create_folder(VAULT_KEYS)
+                .map_err(|error| Error::VaultKeyStorage(error.to_string()))?;
+        }
+        let storage = storage.unwrap_or_else(|| {
+            Arc::new(LocalVaultKeyStorage::within(Arc::clone(data), VAULT_KEYS))
+        });
         let (files, storage) = (Arc::clone(data), VaultKeys(storage));
         let ring = if let Some(encrypted) = master_keys::read(&*files)? {
             // If no key fits, report the first key's error.

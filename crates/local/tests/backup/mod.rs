@@ -2,6 +2,8 @@
 
 mod consistency;
 mod failures;
+mod integrity;
+mod portable_names;
 mod restoring;
 mod round_trips;
 
@@ -20,7 +22,7 @@ use bonsaidb_core::permissions::Permissions;
 use bonsaidb_core::schema::{Collection, NamedCollection, Schema, SerializedCollection};
 use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_local::config::{Builder, KeyValuePersistence, StorageConfiguration};
-use bonsaidb_local::{BackupLocation, Database, Error, RestoreOptions, Storage};
+use bonsaidb_local::{BackupLocation, Database, Error, FolderLocation, RestoreOptions, Storage};
 use bonsaidb_testkit::disk::copy_folder;
 use serde::{Deserialize, Serialize};
 
@@ -48,6 +50,10 @@ fn configuration(folder: &Path) -> StorageConfiguration {
 
 fn open(folder: &Path) -> Storage {
     Storage::open(configuration(folder)).unwrap()
+}
+
+fn in_memory() -> Storage {
+    Storage::open(configuration(Path::new("")).memory_only()).unwrap()
 }
 
 fn note(text: &str) -> Note {

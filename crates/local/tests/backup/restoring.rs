@@ -82,7 +82,7 @@ fn a_database_can_be_restored_alone_and_under_another_name() {
         .objects
         .lock()
         .unwrap()
-        .retain(|path, _| path.1[1] != "_backup");
+        .retain(|path, _| path.1[1] != "_backup" && path.1[1] != "_state");
     let upper = backup
         .objects
         .lock()
@@ -119,6 +119,7 @@ fn foreign_objects_are_skipped_and_damaged_kv_entries_are_reported() {
     let storage = open(&folder.path().join("one"));
     let db = storage.create_database::<Office>("work", false).unwrap();
     note("one").push_into(&db).unwrap();
+    db.set_key("a", &1).execute().unwrap();
     storage.backup(&backup).unwrap();
     let schema = Office::schema_name();
     backup

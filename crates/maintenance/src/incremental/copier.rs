@@ -9,11 +9,10 @@ use std::fmt::Display;
 use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::schema::{CollectionName, Qualified};
 use bonsaidb_engine::changeset::{KEYS, State, key_of, split_key};
-use bonsaidb_engine::limits::PageCapacity;
 use bonsaidb_engine::progress::ProgressReporter;
 use bonsaidb_local::Error;
 use bonsaidb_local::config::BackupProgress;
-use bonsaidb_local::internal::{Omissions, PAGE_BYTES, Source};
+use bonsaidb_local::internal::{Omissions, Source};
 use bonsaidb_store as store;
 
 use super::changed::ChangedKeys;
@@ -77,8 +76,9 @@ impl Copier<'_, '_> {
 
     fn copy_documents(&mut self, container: &str, collection: &CollectionName) -> Result<()> {
         // The ids on a damaged page are unknown, so its documents cannot fall back one by one.
-        let mut pages = self.source.documents(collection, self.fallback.has_any())?;
-        while let Some(page) = pages.next(self.source.engine(), PageCapacity::of(PAGE_BYTES))? {
+        let pages = self.source.documents(collection, self.fallback.has_any())?;
+        for page in pages {
+            let page = page?;
             let mut damaged = page.damaged.into_iter().peekable();
             for (index, document) in page.documents.iter().enumerate() {
                 while let Some(damaged) = damaged.next_if(|damaged| damaged.after <= index) {

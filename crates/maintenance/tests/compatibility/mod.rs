@@ -6,6 +6,8 @@
 //! BONSAIDB_GOLDEN=vN cargo test -p bonsaidb-maintenance compatibility::the_current_format
 //! ```
 
+mod later_formats;
+mod python_reader;
 mod sample;
 
 use std::fs;
@@ -115,4 +117,14 @@ fn the_current_format_has_the_expected_contents() {
         );
         fs::write(archive(&version), packed).unwrap();
     }
+}
+
+/// A file system that ignores case drops one of two files. Format 1 shows that only for an updated document.
+#[test]
+fn a_full_backup_of_format_1_that_has_lost_an_updated_document_is_refused() {
+    let folder = unpacked("v10");
+    let at = |name| folder.path().join(name);
+    fs::remove_file(at("full/private.library/Town/private.loans/7$1")).unwrap();
+    let error = open(&at("new")).restore(&at("full")).unwrap_err();
+    assert!(error.to_string().contains("it is missing"), "{error}");
 }

@@ -9,6 +9,7 @@ mod history;
 mod increments;
 mod interruptions;
 mod locations;
+mod power_loss;
 mod random_changes;
 mod restoring;
 mod warnings;

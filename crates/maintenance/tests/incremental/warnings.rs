@@ -55,7 +55,7 @@ fn count_warnings(words: &[&str], work: impl FnOnce()) -> usize {
 
 /// Regression: backups and restores skipped its documents silently.
 #[test]
-fn a_collection_missing_from_the_schema_logs_one_warning() {
+fn a_collection_missing_from_the_schema_is_backed_up_and_its_omission_is_logged() {
     #[derive(Debug, Schema)]
     #[schema(name = "office", collections = [Note])]
     struct WithoutTags;
@@ -82,9 +82,31 @@ fn a_collection_missing_from_the_schema_logs_one_warning() {
         count_warnings(&["not restored", "work", "tags"], restore),
         1
     );
-    let repository = IncrementalBackups::new(&without_tags("storage"), path("part"));
-    let add = || drop(repository.add().unwrap());
-    assert_eq!(count_warnings(&["backup lacks", "work", "tags"], add), 1);
+
+    let downgraded = without_tags("storage");
+    for _ in 0..2 {
+        IncrementalBackups::new(&downgraded, path("later"))
+            .add()
+            .unwrap();
+        downgraded.backup(&path("full")).unwrap();
+    }
+    let staged = path("full/private.office/work/_next-private.tags");
+    assert_eq!(staged.read_dir().unwrap().count(), 0);
+    let restore = || without_tags("part").restore(&path("full")).unwrap();
+    assert_eq!(
+        count_warnings(&["not restored", "work", "tags"], restore),
+        1
+    );
+    let [one, other] = ["one", "other"].map(|name| open(&path(name)));
+    one.restore(&path("full")).unwrap();
+    IncrementalBackups::new(&other, path("later"))
+        .restore()
+        .unwrap();
+    for storage in [one, other] {
+        let db = storage.database::<Office>("work").unwrap();
+        assert_eq!(Tag::all(&db).count().unwrap(), 2);
+        assert_eq!(Tag::get("b", &db).unwrap().unwrap().contents.0, 1);
+    }
 }
 
 /// Regression: the other shards stayed empty without a warning.
