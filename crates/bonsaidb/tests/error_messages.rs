@@ -482,6 +482,7 @@ fn backups(page: &mut Page, folder: &Path) {
     let storage = open("storage");
     let garden = storage.create_database::<Garden>("garden", false).unwrap();
     plant("rose").push_into(&garden).unwrap();
+    garden.set_key("rain", &true).execute().unwrap();
     let backup = folder.join("copy");
     storage.backup(&backup).unwrap();
     let convert = |result: Result<(), bonsaidb::local::Error>| result.map_err(Error::from);
@@ -511,7 +512,6 @@ fn backups(page: &mut Page, folder: &Path) {
     );
     fs::write(&list, whole).unwrap();
     let file = backup.join("private.garden/garden/_kv/._key._rain");
-    fs::create_dir_all(file.parent().unwrap()).unwrap();
     fs::write(&file, "none").unwrap();
     page.record(
         "A file of a backup was overwritten.",

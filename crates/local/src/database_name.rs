@@ -7,6 +7,9 @@ use bonsaidb_core::{Error, Result};
 /// files.
 pub const ELSEWHERE_FILE: &str = "_elsewhere";
 
+/// The file with the backups that a storage has made or was restored from.
+pub(crate) const LINEAGE_FILE: &str = "backup-lineage";
+
 /// The names of other files in a storage's folder.
 const RESERVED_NAMES: [&str; 11] = [
     ELSEWHERE_FILE,
@@ -38,6 +41,17 @@ pub(crate) fn is_database_name(name: &str) -> bool {
         .next()
         .is_some_and(|first| first.is_ascii_alphanumeric() || first == b'_')
         && bytes.all(|byte| byte.is_ascii_alphanumeric() || byte == b'.' || byte == b'-')
+}
+
+/// Fails if a new database would take the name of a file that the storage may write later. Earlier versions allowed
+/// these names, so existing databases keep them.
+pub(crate) fn check_new_name(name: &str) -> Result<()> {
+    let lower = name.to_ascii_lowercase();
+    let file = lower.strip_suffix(".new").unwrap_or(&lower);
+    if file == LINEAGE_FILE || RESERVED_NAMES.contains(&file) {
+        return Err(Error::InvalidDatabaseName(name.to_owned()));
+    }
+    Ok(())
 }
 
 /// Fails unless `caller` may give a database this name.

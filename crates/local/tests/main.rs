@@ -27,6 +27,8 @@ mod damaged_documents;
 #[cfg(feature = "full")]
 mod damaged_pages;
 #[cfg(feature = "full")]
+mod database_names;
+#[cfg(feature = "full")]
 mod desktop;
 #[cfg(feature = "full")]
 mod downgrade;

@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex};
 use crate::error::{Error, Result};
 use crate::file_cache::FileCache;
 use crate::files::DatabaseFiles;
-use crate::fs::{Folder, WAL_FOLDER};
+use crate::fs::{Folder, WAL_FOLDER, check_name};
 use crate::histogram::Histogram;
 use crate::instance::{Instance, WalWriter};
 use crate::journal_files::JournalFiles;
@@ -107,13 +107,6 @@ impl Registry {
         Ok(())
     }
 
-    /// Returns the folder's entries that are valid database names.
-    pub(crate) fn folder_names(&self) -> Result<Vec<String>> {
-        let mut names = self.folder.names("")?;
-        names.retain(|name| check_name(name).is_ok());
-        Ok(names)
-    }
-
     pub(crate) fn wal(&self) -> Option<&Wal> {
         self.wal.as_deref()
     }
@@ -130,11 +123,11 @@ impl Registry {
         slots.iter().filter_map(|slot| lock(slot).clone()).collect()
     }
 
-    pub(crate) fn files(&self, name: &str) -> DatabaseFiles {
+    pub(crate) fn files(&self, name: &str) -> Result<DatabaseFiles> {
         let (folder, memory) = (Arc::clone(&self.folder), Arc::clone(&self.open.memory));
-        let mut files = DatabaseFiles::new(folder, name, memory, self.options.master_keys.clone());
+        let mut files = DatabaseFiles::new(folder, name, memory, self.options.master_keys.clone())?;
         files.swap_lock = Arc::clone(&self.swap_lock);
-        files
+        Ok(files)
     }
 
     pub(crate) fn slot(&self, name: &str) -> Result<Arc<Slot>> {
@@ -146,7 +139,7 @@ impl Registry {
 
     pub(crate) fn open_database(&self, name: &str) -> Result<Arc<Instance>> {
         Instance::open(
-            self.files(name),
+            self.files(name)?,
             self.wal.as_ref(),
             &self.options,
             &self.open,
@@ -187,22 +180,5 @@ impl Drop for Registry {
             // Dropping them would write to the files of the parent.
             std::mem::forget((std::mem::take(databases), Arc::clone(&self.wal_writer)));
         }
-    }
-}
-
-/// Fails unless `name` is a portable folder name. Windows drops a trailing dot, and some file systems ignore case; the
-/// name stored in the file detects such aliases.
-pub(crate) fn check_name(name: &str) -> Result<()> {
-    let is_plain = |c: char| !c.is_control() && !r#"/\:*?"<>|"#.contains(c);
-    let is_name = !name.is_empty()
-        && name.len() <= 255
-        && !name.starts_with('.')
-        && !name.ends_with(' ')
-        && name != WAL_FOLDER
-        && name.chars().all(is_plain);
-    if is_name {
-        Ok(())
-    } else {
-        Err(Error::InvalidName(name.to_owned()))
     }
 }

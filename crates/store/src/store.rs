@@ -7,14 +7,14 @@ use std::sync::atomic::Ordering;
 use crate::database::Database;
 use crate::error::{Error, Result};
 use crate::files::DatabaseFiles;
-use crate::fs::{DATA_FILE, Folder, MemoryFolder, OpenMode, WAL_FOLDER};
+use crate::fs::{DATA_FILE, Folder, MemoryFolder, OpenMode, WAL_FOLDER, check_name};
 use crate::histogram::Durations;
 use crate::maintenance::rekey;
 use crate::memory::MemoryBudget;
 use crate::metadata::initial_rows;
 use crate::options::Options;
 use crate::recovery::detach_from_wal;
-use crate::registry::{Registry, check_name};
+use crate::registry::Registry;
 use crate::statistics::{DatabaseStatistics, Health, Statistics, Writing};
 use crate::sync::lock;
 use crate::txn::StopReason;
@@ -57,7 +57,7 @@ impl Store {
         }
         let mut databases = Vec::new();
         for name in self.databases()? {
-            match self.registry.files(&name).needs_wal() {
+            match self.registry.files(&name)?.needs_wal() {
                 Ok(true) => databases.push(name),
                 // The file may need the WAL, and be readable later or with other keys.
                 Err(error @ (Error::Io { .. } | Error::Encrypted { .. })) => return Err(error),
@@ -80,7 +80,7 @@ impl Store {
             return wal.rotate().map(drop).map_err(failed);
         }
         for name in &databases {
-            let btree = self.registry.files(name).open(false)?;
+            let btree = self.registry.files(name)?.open(false)?;
             detach_from_wal(&btree)?;
             btree.close(false, true)?;
         }
@@ -156,15 +156,14 @@ impl Store {
         }
         // The remaining records belong to deleted, lost or renamed databases.
         let mut all_are_open = true;
-        for name in self.registry.folder_names()? {
+        for name in self.registry.folder.database_names()? {
             all_are_open &= match self.database_exists(&name) {
                 Ok(true) => self.database(&name).is_ok(),
                 // An unfinished deletion or salvage may still need the WAL.
-                Ok(false) => {
-                    let files = self.registry.files(&name);
+                Ok(false) => self.registry.files(&name).is_ok_and(|files| {
                     matches!(files.is_being_deleted(), Ok(false))
                         && matches!(files.is_being_salvaged(), Ok(false))
-                }
+                }),
                 Err(_) => false,
             };
         }
@@ -220,7 +219,7 @@ impl Store {
     pub fn database_exists(&self, name: &str) -> Result<bool> {
         self.registry.check_open()?;
         check_name(name)?;
-        self.registry.files(name).has_data_file()
+        self.registry.files(name)?.has_data_file()
     }
 
     /// Returns whether a database has a file that is not encrypted. Reads its first bytes, without opening the database.
@@ -230,7 +229,7 @@ impl Store {
     /// Those of [`database_exists`](Self::database_exists).
     #[cfg(feature = "encryption")]
     pub fn is_plain_database(&self, name: &str) -> Result<bool> {
-        Ok(self.database_exists(name)? && self.registry.files(name).has_plain_file()?)
+        Ok(self.database_exists(name)? && self.registry.files(name)?.has_plain_file()?)
     }
 
     /// Returns the names of all databases, sorted. Scans every folder.
@@ -241,7 +240,7 @@ impl Store {
     pub fn databases(&self) -> Result<Vec<String>> {
         self.registry.check_open()?;
         let mut databases = Vec::new();
-        for name in self.registry.folder_names()? {
+        for name in self.registry.folder.database_names()? {
             if self.database_exists(&name)? {
                 databases.push(name);
             }
@@ -278,7 +277,7 @@ impl Store {
     pub fn find_case_variant(&self, name: &str) -> Result<Option<String>> {
         self.registry.check_open()?;
         let lower = name.to_lowercase();
-        for other in self.registry.folder_names()? {
+        for other in self.registry.folder.database_names()? {
             let is_case_variant = other != name && other.to_lowercase() == lower;
             if is_case_variant && self.database_exists(&other)? {
                 return Ok(Some(other));
@@ -320,7 +319,7 @@ impl Store {
         }
         let wal = self.registry.wal.as_ref();
         let is_undecided = || wal.is_some_and(|wal| wal.has_failed());
-        let closed = self.registry.files(name);
+        let closed = self.registry.files(name)?;
         let files = slot.as_ref().map_or(&closed, |inner| &inner.files);
         files.delete(unregister, is_undecided)?;
         if let Some(inner) = slot.take() {
@@ -347,10 +346,10 @@ impl Store {
     ) -> Result<(), E> {
         self.registry.check_writable()?;
         let mut was_any = false;
-        for name in self.registry.folder_names()? {
-            let files = self.registry.files(&name);
+        for name in self.registry.folder.database_names()? {
+            let files = self.registry.files(&name)?;
             // The name may be that of a file, or of a foreign folder. Opening a database tries again.
-            let _ = self.registry.folder.empty_trash(&name);
+            let _ = self.registry.folder.empty_trash(&files.subfolder);
             if !files.is_being_deleted()? {
                 continue;
             }
@@ -436,7 +435,11 @@ impl Store {
     fn database_statistics(&self, name: String) -> DatabaseStatistics {
         let mut statistics = DatabaseStatistics {
             // A concurrently deleted database has no file.
-            file_bytes: self.registry.files(&name).bytes().unwrap_or_default(),
+            file_bytes: self
+                .registry
+                .files(&name)
+                .and_then(|files| files.bytes())
+                .unwrap_or_default(),
             name,
             ..DatabaseStatistics::default()
         };
@@ -462,12 +465,12 @@ fn create<E: From<Error>>(
     let options = Options::default();
     let memory = MemoryBudget::new(options.memory_bytes);
     let rows = initial_rows(name, registry.wal().map(Wal::now).unwrap_or_default());
-    let files = DatabaseFiles::new(Arc::clone(&folder), name, memory, None);
+    let files = DatabaseFiles::new(Arc::clone(&folder), name, memory, None)?;
     files.create_file(DATA_FILE, false)?.write(&rows)?;
     files.close(false, true)?;
     let store = Store::open(Arc::clone(&folder), options)?;
     fill(&store.database(name)?)?;
     store.close()?;
     let made = files.open_file(DATA_FILE, OpenMode::Read)?;
-    Ok(registry.files(name).create(&*made, is_encrypted)?)
+    Ok(registry.files(name)?.create(&*made, is_encrypted)?)
 }

@@ -12,10 +12,10 @@ use bonsaidb_core as core;
 use serde::{Deserialize, Serialize};
 
 use crate::backup::database_list::Manifest;
+use crate::database_name::LINEAGE_FILE as FILE;
 use crate::sync::lock;
 use crate::{Error, Result, Storage};
 
-const FILE: &str = "backup-lineage";
 /// The number of full-backup ids that are retained.
 const FULL_BACKUP_IDS_MAX: usize = 1024;
 

@@ -9,6 +9,7 @@ use bonsaidb_engine::update_tables;
 use super::rebuild::holds_documents;
 use super::staging::is_unfinished;
 use super::{Catalog, CatalogEntry};
+use crate::database_name::check_new_name;
 use crate::host::{Host, REPLICATION};
 use crate::shards::{self, Part, unsupported};
 use crate::{Error, Result};
@@ -51,6 +52,7 @@ impl<H: Host> Catalog<'_, H> {
             if self.contains(name)? {
                 return Ok(Creation::Exists);
             }
+            check_new_name(name)?;
             let parts = CatalogEntry::parts(&*cluster, name, schema, shards, false, is_encrypted)?;
             return Ok(Creation::Placed(parts));
         }
@@ -59,6 +61,7 @@ impl<H: Host> Catalog<'_, H> {
         if self.contains(name)? {
             return Ok(Creation::Exists);
         }
+        check_new_name(name)?;
         // A restore stages part 0 first, and releases it last.
         if state.is_staged {
             return Err(name_taken(name));
@@ -93,7 +96,7 @@ impl<H: Host> Catalog<'_, H> {
         for part in &parts {
             let database = store.database(part)?;
             if !is_unfinished(&database)? && holds_documents(&database)? {
-                let path = self.registry.path.join(part);
+                let path = self.registry.database_path(part)?;
                 return Err(Error::UnlistedDatabase { path });
             }
         }

@@ -52,7 +52,10 @@ fn insert_by_part(
     name: &str,
     holds_documents: bool,
 ) -> Result<()> {
-    let (store, path) = (&catalog.registry.store, catalog.registry.path.join(name));
+    let (store, path) = (
+        &catalog.registry.store,
+        catalog.registry.database_path(name)?,
+    );
     let skip = |error| if holds_documents { Err(error) } else { Ok(()) };
     let base_name = shards::name::base_name(name);
     if catalog.contains(base_name)? {

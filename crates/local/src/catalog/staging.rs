@@ -14,6 +14,7 @@ use bonsaidb_store::{Database, Scope};
 
 use super::lifecycle::name_taken;
 use super::{Catalog, CatalogEntry, replicated};
+use crate::database_name::check_new_name;
 use crate::host::{Host, REPLICATION};
 use crate::registry::{OpenDatabase, Slot};
 use crate::{Error, Result};
@@ -48,6 +49,7 @@ impl<'a, H: Host> StagedDatabase<'a, H> {
         if self.catalog.contains(name)? {
             return Ok(None);
         }
+        check_new_name(name)?;
         if state.is_staged {
             return Err(name_taken(name));
         }

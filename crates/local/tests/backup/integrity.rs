@@ -1,5 +1,6 @@
 //! Tests that a full backup with lost, changed or mixed files is refused.
 
+use bonsaidb_core::connection::Connection;
 use bonsaidb_store::MemoryFolder;
 use bonsaidb_testkit::files::contents;
 

@@ -53,7 +53,7 @@ enum State {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Key)]
-pub struct Place {
+pub struct Position {
     room: String,
     floor: i32,
     row: Option<u16>,
@@ -65,7 +65,7 @@ pub struct Place {
 struct BookV1(String);
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, Collection)]
-#[collection(name = "books", primary_key = Place, previous = [BookV1])]
+#[collection(name = "books", primary_key = Position, previous = [BookV1])]
 pub struct Book {
     text: String,
     initial: char,
@@ -136,8 +136,8 @@ fn loan(id: u8) -> Loan {
     }
 }
 
-fn books() -> [(Place, Book); 2] {
-    let place = |room: &str, floor, row, offset| Place {
+fn books() -> [(Position, Book); 2] {
+    let position = |room: &str, floor, row, offset| Position {
         room: room.to_owned(),
         floor,
         row,
@@ -154,9 +154,9 @@ fn books() -> [(Place, Book); 2] {
         rest: [("signed".to_owned(), true)].into(),
     };
     [
-        (place("a\0\u{1}b", -2, None, (0, -9)), long),
+        (position("a\0\u{1}b", -2, None, (0, -9)), long),
         (
-            place(&"hall ".repeat(30), 3, Some(4), (70_000, 300)),
+            position(&"hall ".repeat(30), 3, Some(4), (70_000, 300)),
             Book::default(),
         ),
     ]
@@ -168,8 +168,8 @@ pub fn fill(storage: &Storage, halfway: impl FnOnce()) {
     let db = storage.create_database::<Library>("Town", false).unwrap();
     Member::push_all(members(), &db).unwrap();
     Loan::push_all((1..=31).map(|id| loan(id.max(2))), &db).unwrap();
-    for (place, book) in books() {
-        book.insert_into(&place, &db).unwrap();
+    for (position, book) in books() {
+        book.insert_into(&position, &db).unwrap();
     }
     let sharded = storage
         .create_sharded_database::<Visit>("visits", 2, false)

@@ -149,8 +149,8 @@ pub fn find_encrypted(
     folder: &dyn Folder,
     wanted: impl Fn(&str) -> bool,
 ) -> Result<Option<PathBuf>> {
-    for name in folder.names("")?.iter().filter(|name| wanted(name)) {
-        let Some(path) = folder.find_data_file(name)? else {
+    for name in folder.database_names()?.iter().filter(|name| wanted(name)) {
+        let Some(path) = folder.find_data_file(&folder.database_folder(name)?)? else {
             continue;
         };
         let is_encrypted = folder

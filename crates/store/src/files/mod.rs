@@ -46,6 +46,8 @@ const CHUNK_BYTES: usize = 16 << 10;
 pub(crate) struct DatabaseFiles {
     folder: Arc<dyn Folder>,
     pub(crate) database: String,
+    /// The path of its folder.
+    pub(crate) subfolder: String,
     pub(crate) memory: Arc<MemoryBudget>,
     keys: Option<MasterKeys>,
     /// Whether the file is encrypted, as it was found or made.
@@ -64,8 +66,9 @@ impl DatabaseFiles {
         database: &str,
         memory: Arc<MemoryBudget>,
         keys: Option<MasterKeys>,
-    ) -> Self {
-        Self {
+    ) -> Result<Self> {
+        Ok(Self {
+            subfolder: folder.database_folder(database)?,
             folder,
             database: database.to_owned(),
             memory,
@@ -74,11 +77,11 @@ impl DatabaseFiles {
             btrees: Mutex::new(Vec::new()),
             is_deleted: Mutex::new(false),
             swap_lock: Arc::default(),
-        }
+        })
     }
 
     fn path(&self, file: &str) -> String {
-        format!("{}/{file}", self.database)
+        format!("{}/{file}", self.subfolder)
     }
 
     fn io<T>(&self, action: &'static str, path: &str, result: io::Result<T>) -> Result<T> {
@@ -146,8 +149,8 @@ impl DatabaseFiles {
     pub(crate) fn create(&self, content: &dyn Backing, is_encrypted: bool) -> Result<()> {
         self.remove_if_exists(SNAPSHOT_FILE)?;
         self.remove_temp_files()?;
-        let folder = self.folder.create_folder(&self.database);
-        self.io("create", &self.database, folder)?;
+        let folder = self.folder.create_folder(&self.subfolder);
+        self.io("create", &self.subfolder, folder)?;
         let created = self.create_new(content, is_encrypted);
         // Free the space, in case the disk is full.
         created.inspect_err(|_| self.discard(NEW_FILE))
@@ -177,7 +180,7 @@ impl DatabaseFiles {
     fn rename(&self, from: &str, to: &str) -> Result<()> {
         let (from, to) = (self.path(from), self.path(to));
         self.io("rename", &from, self.folder.rename(&from, &to))?;
-        self.folder.sync_folder(&self.database)
+        self.folder.sync_folder(&self.subfolder)
     }
 
     /// Returns the length of the database file.
@@ -215,7 +218,7 @@ impl DatabaseFiles {
         for leftover in [NEW_FILE, COMPACT_FILE, DELETED_FILE, SPILL_FILE] {
             self.remove_if_exists(leftover)?;
         }
-        self.folder.empty_idle_trash(&self.database)
+        self.folder.empty_idle_trash(&self.subfolder)
     }
 
     /// Renames the file durably for deletion, then runs `unregister`. [`remove`](Self::remove) unlinks it later. A failure
@@ -258,11 +261,11 @@ impl DatabaseFiles {
         // Where deletes are delayed, this handle would keep the folder from being empty.
         let deleted = deleted.ok().filter(|file| file.is_unlinked());
         self.remove_temp_files()?;
-        match self.folder.remove_folder(&self.database) {
+        match self.folder.remove_folder(&self.subfolder) {
             Err(error) if error.kind() == io::ErrorKind::DirectoryNotEmpty => return Ok(()),
-            removed => self.io("remove", &self.database, removed)?,
+            removed => self.io("remove", &self.subfolder, removed)?,
         }
-        let parent = parent(&self.database);
+        let parent = parent(&self.subfolder);
         self.folder.sync_folder(parent)?;
         if let Some(deleted) = deleted {
             crate::fs::reclaim(deleted);

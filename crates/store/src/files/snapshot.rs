@@ -18,7 +18,7 @@ impl DatabaseFiles {
             .open_file(SNAPSHOT_FILE, OpenMode::Create)
             .and_then(|file| {
                 let file = Arc::new(IncrementalSync::new(file));
-                self.folder.sync_folder(&self.database)?;
+                self.folder.sync_folder(&self.subfolder)?;
                 self.btree(self.init_encryption(&path, file, is_encrypted)?, false)
             });
         created.inspect_err(|_| self.discard(SNAPSHOT_FILE))

@@ -87,15 +87,15 @@ impl DatabaseFiles {
                 folder,
             )
         } else {
-            let file = self.folder.anonymous_file(&self.database);
-            (file, self.folder.locate(&self.database))
+            let file = self.folder.anonymous_file(&self.subfolder);
+            (file, self.folder.locate(&self.subfolder))
         };
         let file = file.map_err(|source| Error::Io {
             action: "create a temporary file in",
             path: path.clone(),
             source,
         })?;
-        let file = self.init_encryption(&self.database, file, self.is_encrypted())?;
+        let file = self.init_encryption(&self.subfolder, file, self.is_encrypted())?;
         Ok(SpillFile { file, path, end: 0 })
     }
 }

@@ -37,7 +37,7 @@ impl DatabaseFiles {
             return Ok(true);
         }
         let _names = lock(&self.swap_lock);
-        Ok(self.folder.find_data_file(&self.database)?.is_some())
+        Ok(self.folder.find_data_file(&self.subfolder)?.is_some())
     }
 
     /// Opens the file of the database without decrypting it, if there is one.
@@ -79,7 +79,7 @@ impl DatabaseFiles {
         };
         self.settle_swap().map_err(SwapError::Refused)?;
         self.rename(name, NEXT_FILE).map_err(refuse)?;
-        let (old, trash) = (self.path(DATA_FILE), trash_path(&self.database));
+        let (old, trash) = (self.path(DATA_FILE), trash_path(&self.subfolder));
         if let Err(error) = self.io("replace", &old, self.folder.rename(&old, &trash)) {
             return Err(match self.exists(DATA_FILE) {
                 Ok(true) => refuse(error),
@@ -87,7 +87,7 @@ impl DatabaseFiles {
             });
         }
         self.folder
-            .sync_folder(&self.database)
+            .sync_folder(&self.subfolder)
             .map_err(SwapError::Undecided)?;
         Ok(Replaced(trash))
     }
@@ -96,7 +96,7 @@ impl DatabaseFiles {
     pub(crate) fn finish_swap(&self, old: &Replaced) -> Result<()> {
         let _is_deleted = lock(&self.is_deleted);
         self.settle_swap().and(self.folder.unlink(&old.0))?;
-        self.folder.sync_folder(&self.database)
+        self.folder.sync_folder(&self.subfolder)
     }
 
     /// Completes a swap that is committed, and rolls back one that is not.
@@ -111,6 +111,6 @@ impl DatabaseFiles {
             let _names = lock(&self.swap_lock);
             self.io("rename", &from, self.folder.rename(&from, &to))?;
         }
-        self.folder.sync_folder(&self.database)
+        self.folder.sync_folder(&self.subfolder)
     }
 }

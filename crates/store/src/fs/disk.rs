@@ -83,10 +83,8 @@ impl Folder for DiskFolder {
         };
         let mut names = Vec::new();
         for entry in entries {
-            // Other names cannot be ours.
-            if let Ok(name) = entry?.file_name().into_string()
-                && platform::is_entry_name(&name)
-            {
+            // A name that this system cannot open is listed, so that a restore does not skip the file silently.
+            if let Ok(name) = entry?.file_name().into_string() {
                 names.push(name);
             }
         }

@@ -5,6 +5,7 @@
 //! or on a simulated disk that loses power.
 
 mod cursor;
+mod database_folder;
 mod disk;
 mod incremental;
 mod memory;
@@ -19,6 +20,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 pub use self::cursor::FileCursor;
+pub(crate) use self::database_folder::check_name;
 pub use self::disk::{DiskFolder, write_secret};
 pub(crate) use self::incremental::IncrementalSync;
 pub use self::memory::MemoryFolder;

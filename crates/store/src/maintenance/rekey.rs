@@ -48,11 +48,11 @@ pub(crate) fn encrypt(inner: &Instance, store: &Registry, progress: OnProgress<'
 /// Rotates all encrypted files and the WAL to the current master key.
 pub(crate) fn renew_keys(store: &Registry) -> Result<()> {
     // This includes databases that are being created or deleted: their folders exist, and their slots are locked.
-    for name in store.folder_names()? {
+    for name in store.folder.database_names()? {
         let slot = store.slot(&name)?;
         let slot = lock(&slot);
         let Some(inner) = slot.clone() else {
-            store.files(&name).renew_keys()?;
+            store.files(&name)?.renew_keys()?;
             continue;
         };
         drop(slot);

@@ -17,11 +17,11 @@ use crate::btree::{BTreeFile, Tree};
 use crate::error::{Error, Result};
 use crate::files::{DatabaseFiles, NEW_FILE};
 use crate::fs::Folder;
+use crate::fs::check_name;
 use crate::ids::TableId;
 use crate::memory::MemoryBudget;
 use crate::metadata::FORMAT;
 use crate::options::Options;
-use crate::registry::check_name;
 use crate::rows::{split_row_key, to_row_key};
 use crate::store::Store;
 use crate::write_set::{Effect, Writes};
@@ -115,7 +115,7 @@ pub fn salvage(
     let has_wal = Store::open(Arc::clone(folder), options.to_read_only())?.has_wal();
     let memory = MemoryBudget::new(options.memory_bytes);
     let keys = options.master_keys.clone();
-    let files = DatabaseFiles::new(Arc::clone(folder), database, memory, keys);
+    let files = DatabaseFiles::new(Arc::clone(folder), database, memory, keys)?;
     let damaged = files.open_damaged()?;
 
     let path = files.data_path();
