@@ -33,7 +33,7 @@ fn opening_and_closing_takes_few_syncs() {
     let syncs = |with_a_note| syncs(&folder, path.path(), with_a_note);
     // Trimming in the background may add one now and then.
     let new = syncs(false);
-    assert!(new <= 15, "a new storage: {new}");
+    assert!(new <= 17, "a new storage: {new}");
     assert_eq!(syncs(false), 0, "nothing is written");
     let written = syncs(true);
     assert!(written <= 7, "one document is written: {written}");

@@ -159,6 +159,20 @@ impl<'a> DatabaseList<'a> {
             .filter(|contents| !contents.databases.is_empty()))
     }
 
+    fn has_admin_documents(&self) -> Result<bool> {
+        for collection in Admin::schematic()?.collections() {
+            let name = &collection.encoded();
+            if !self
+                .objects
+                .stored(Container { name, ..self.at() })?
+                .is_empty()
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     /// Lists the databases that have any objects.
     fn discover(&self) -> Result<Manifest> {
         let mut found = Vec::new();
@@ -170,7 +184,10 @@ impl<'a> DatabaseList<'a> {
         let is_ours = |name: &str| {
             name == ADMIN_DATABASE_NAME || is_database_name(shards::name::base_name(name))
         };
-        if found.is_empty() || !found.iter().all(|(_, name)| is_ours(name)) {
+        // A crash before the first list is durable leaves only its empty folders.
+        let is_empty = found.iter().all(|(_, name)| name == ADMIN_DATABASE_NAME)
+            && (found.is_empty() || !self.has_admin_documents()?);
+        if is_empty || !found.iter().all(|(_, name)| is_ours(name)) {
             return Err(Error::NoBackup);
         }
         found.sort_unstable();

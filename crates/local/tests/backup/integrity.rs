@@ -1,7 +1,6 @@
 //! Tests that a full backup with lost, changed or mixed files is refused.
 
 use bonsaidb_core::connection::Connection;
-use bonsaidb_store::MemoryFolder;
 use bonsaidb_testkit::files::contents;
 
 use super::*;
@@ -16,7 +15,7 @@ fn backed_up() -> (Database, FolderLocation) {
     Note::push_all([note("one"), note("two")], &db).unwrap();
     Tag(1).insert_into(&"long".repeat(99), &db).unwrap();
     db.set_key("key", &1).execute().unwrap();
-    let location = FolderLocation(Arc::new(MemoryFolder::new()));
+    let location = strict_location();
     db.storage().backup(&location).unwrap();
     (db, location)
 }
@@ -34,7 +33,9 @@ fn restore(location: &FolderLocation) -> Result<Vec<String>, String> {
 #[test]
 fn every_lost_or_truncated_file_is_noticed() {
     let (_, location) = backed_up();
-    for (path, bytes) in contents(&*location.0) {
+    let files = contents(&*location.0);
+    assert!(files.len() > 10);
+    for (path, bytes) in files {
         location.0.remove(&path).unwrap();
         restore(&location).expect_err(&path);
         location

@@ -23,7 +23,9 @@ use bonsaidb_core::schema::{Collection, NamedCollection, Schema, SerializedColle
 use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_local::config::{Builder, KeyValuePersistence, StorageConfiguration};
 use bonsaidb_local::{BackupLocation, Database, Error, FolderLocation, RestoreOptions, Storage};
+use bonsaidb_store::MemoryFolder;
 use bonsaidb_testkit::disk::copy_folder;
+use bonsaidb_testkit::strict::StrictFolder;
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Collection)]
@@ -54,6 +56,10 @@ fn open(folder: &Path) -> Storage {
 
 fn in_memory() -> Storage {
     Storage::open(configuration(Path::new("")).memory_only()).unwrap()
+}
+
+fn strict_location() -> FolderLocation {
+    FolderLocation(Arc::new(StrictFolder::new(MemoryFolder::new())))
 }
 
 fn note(text: &str) -> Note {

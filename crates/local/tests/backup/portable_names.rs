@@ -3,11 +3,10 @@
 use std::collections::BTreeMap;
 
 use bonsaidb_core::schema::{Qualified, SchemaName};
-use bonsaidb_store::{DiskFolder, Folder, MemoryFolder};
+use bonsaidb_store::{DiskFolder, Folder};
 use bonsaidb_testkit::disk::Random;
 use bonsaidb_testkit::files::contents;
 use bonsaidb_testkit::seeds::with_seeds;
-use bonsaidb_testkit::strict::StrictFolder;
 
 use super::*;
 
@@ -23,10 +22,6 @@ fn hostile_name(random: &mut Random) -> String {
         _ => texts[random.below(texts.len())].to_owned(),
     });
     parts.collect()
-}
-
-fn strict_location() -> FolderLocation {
-    FolderLocation(Arc::new(StrictFolder::new(MemoryFolder::new())))
 }
 
 #[test]
@@ -143,7 +138,7 @@ fn replace_legacy_backup(folder: impl Folder, database: &str, ids: &[&str]) {
     let (storage, db) = restore(ids);
     Tag(1).insert_into("bob", &db).unwrap();
     storage.backup(&location).unwrap();
-    restore(&[ids, &["bob"]].concat());
+    drop(restore(&[ids, &["bob"]].concat()));
     for path in contents(&*location.0).keys() {
         assert_eq!(*path, path.to_lowercase());
     }
@@ -154,7 +149,11 @@ fn replace_legacy_backup(folder: impl Folder, database: &str, ids: &[&str]) {
 fn legacy_file_names_are_read_and_replaced() {
     let ids = ["BOB", "Bob", "Inc.", &"X".repeat(200), "a?", "a\\b", "aux"];
     for database in ["work", "Work"] {
-        replace_legacy_backup(MemoryFolder::new(), database, &ids);
+        // Only Linux can hold these names.
+        if cfg!(target_os = "linux") {
+            let folder = tempfile::tempdir().unwrap();
+            replace_legacy_backup(DiskFolder::new(folder.path()), database, &ids);
+        }
         replace_legacy_backup(StrictFolder::new(MemoryFolder::new()), database, &["Bob"]);
     }
 }

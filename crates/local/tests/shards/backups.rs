@@ -58,6 +58,9 @@ fn a_backup_that_lacks_a_shard_is_restored_only_part_by_part() {
         .unwrap();
         parts = parts.only(part);
     }
+    let list = lacking.join("khonsulabs.bonsaidb-admin/_admin/_backup");
+    fs::create_dir_all(&list).unwrap();
+    fs::write(list.join("databases"), "unchecked").unwrap();
     refused(storage.restore(&lacking), "lacks part `items_0of3`");
     storage.restore_with(&lacking, &parts).unwrap();
     repository
