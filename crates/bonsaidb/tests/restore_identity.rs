@@ -140,7 +140,11 @@ fn a_full_backup_does_not_replace_a_later_one_or_one_of_v05() {
     assert!(stale.backup(&location).is_err());
 
     // BonsaiDb 0.5 writes no list.
-    std::fs::remove_dir_all(location.join("khonsulabs.bonsaidb-admin/_admin/_backup")).unwrap();
+    for path in bonsaidb_testkit::golden::contents(&location).keys() {
+        if path.contains("/_backup/") || path.contains("/_state/") {
+            std::fs::remove_file(location.join(path)).unwrap();
+        }
+    }
     let migrated = open(&folder, "migrated");
     assert!(migrated.backup(&location).is_err());
     migrated.restore(&location).unwrap();

@@ -83,7 +83,11 @@ impl ReplicaFiles {
         self.node.store().replicate(name, None)?;
         self.node.store().replica(name)?.complete_file()?;
         let files = self.node.store().folder();
-        let (source, parent) = (format!("{name}/{DATA_FILE}"), format!("{folder}/{name}"));
+        let subfolder = files.database_folder(name)?;
+        let (source, parent) = (
+            format!("{subfolder}/{DATA_FILE}"),
+            format!("{folder}/{subfolder}"),
+        );
         let target = format!("{folder}/{source}");
         files.create_folder(&parent)?;
         if !files.exists(&target)? && files.hard_link(&source, &target).is_err() {

@@ -158,7 +158,7 @@ impl DatabaseReader<'_> {
             };
             match self.schematic.collection_key_layout(&collection) {
                 None => {
-                    tracing::warn!(db.namespace = self.name, %collection, "a collection that the schema does not have is not restored")
+                    tracing::warn!(db.namespace = self.name, %collection, "a collection that the schema does not have is not restored");
                 }
                 Some(wanted) if wanted.reads(&stored) => {}
                 Some(wanted) => {

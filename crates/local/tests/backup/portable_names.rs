@@ -117,7 +117,7 @@ fn replace_legacy_backup(folder: impl Folder, database: &str, ids: &[&str]) {
         location
             .0
             .replace_file(&format!("{tags}/{name}"), bytes)
-            .unwrap()
+            .unwrap();
     };
     for id in ids {
         write(

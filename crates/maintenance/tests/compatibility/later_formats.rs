@@ -82,7 +82,7 @@ fn incremental_backups() {
     let series = at("incremental/bonsaidb.backups/series");
     let manifest = fs::read_to_string(series.join("backups/000002")).unwrap();
     edit(&series.join("objects").join(manifest), |header| {
-        header[8] |= 0x80
+        header[8] |= 0x80;
     });
     let backups = IncrementalBackups::new(&open(&at("closed")), at("incremental"));
     assert_refused(&series, "later version", || backups.restore());

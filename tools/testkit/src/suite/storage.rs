@@ -27,7 +27,7 @@ behaviours! { $ storage:
     one_of_many_racing_creators_wins,
 }
 
-const GOOD_NAMES: [&str; 8] = ["a", "B", "0", "_hidden", "a.b", "a-b", "a..", "7-."];
+const GOOD_NAMES: [&str; 9] = ["a", "B", "nul", "0", "_hidden", "a.b", "a-b", "a..", "7-."];
 const BAD_NAMES: [&str; 10] = ["", ".", ".a", "-a", "a_b", "a b", "a/b", "é", "aé", "a\0"];
 
 #[twin]
