@@ -913,3 +913,46 @@ fn flags_that_would_be_ignored_are_refused() {
     );
     assert_eq!(folder.json(&["list", "notes"]).len(), 1);
 }
+
+#[test]
+fn notes_go_from_mongodb_through_sqlite_and_csv() {
+    let folder = Folder::new();
+    let note =
+        r#"{"_id": {"$numberLong": "7"}, "text": {"$date": {"$numberLong": "0"}}, "color": "red"}"#;
+    folder.text_of(&["import", "notes", "--mongodb"], note);
+    let csv = "id,text,color\r\n7,1970-01-01T00:00:00Z,red\r\n";
+    let file = folder.path().join("notes.db");
+    let file = file.to_str().unwrap();
+    for is_served in [false, true] {
+        let copy = Folder::new();
+        let _servers = is_served.then(|| [&folder, &copy].map(Server::start));
+        folder.text(&["export", "--sqlite", file, "--overwrite"]);
+        folder.fails(&["export", "--sqlite", file], 4, "`--overwrite`");
+        copy.text(&["import", "--sqlite", file]);
+        assert_eq!(copy.text(&["export", "--csv"]), csv);
+        copy.fails(&["import", "--sqlite", file], 4, "table `notes`: rowid 7");
+    }
+}
+
+#[test]
+fn a_chosen_table_of_sqlite_takes_options() {
+    let folder = Folder::new();
+    let file = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/../crates/transfer/tests/fixtures/library.db"
+    );
+    let import = |options: &'static str| {
+        ["import", "--sqlite", file]
+            .into_iter()
+            .chain(options.split_whitespace())
+            .collect::<Vec<_>>()
+    };
+    folder.fails(&import(""), 1, "no table (`Books`");
+    folder.fails(
+        &import("--table visits=notes --ignore Books.rowid"),
+        2,
+        "`Books.rowid`",
+    );
+    folder.text(&import("--table visits=notes --rename visits.rowid=text"));
+    assert_eq!(folder.json(&["get", "notes", "8"])[0]["text"], "second");
+}

@@ -51,6 +51,7 @@
 //! | `backup` | `Storage::backup` and `restore`: full backups |
 //! | `maintenance` | the module `maintenance`: incremental backups, point-in-time restore, recovery of damaged databases, inspection. Turns on `backup` |
 //! | `transfer` | the module `transfer`: import and export, without the command line |
+//! | `sqlite` | import and export of SQLite files, also in `cli`. Turns on `transfer`. It compiles SQLite, and is not part of `full` |
 //! | `shards` | sharded databases. Turns on `async` |
 //! | `compression` | LZ4 for stored values |
 //! | `encryption` | encryption at rest |

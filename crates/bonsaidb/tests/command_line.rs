@@ -615,3 +615,40 @@ fn the_servers_own_database_can_be_deleted_once_it_is_lost() {
     lines(folder.path(), &["delete-database", "_hosted"], "");
     assert!(delete("other").contains("no database `other`"));
 }
+
+#[test]
+fn the_binary_exports_documents_and_files_without_their_types() {
+    use bonsaidb::files::{BonsaiFiles, FileConfig, FilesSchema};
+    use bonsaidb::local::Database;
+    use bonsaidb::transfer::import::{Import, SqliteFile};
+
+    let folder = tempfile::tempdir().unwrap();
+    let open = |name| {
+        Database::open::<FilesSchema>(StorageConfiguration::new(folder.path().join(name))).unwrap()
+    };
+    let contents = (0..=255).cycle().take(200_000).collect::<Vec<u8>>();
+    BonsaiFiles::build("/photos/tree.raw")
+        .contents(&contents)
+        .create(&open("theirs"))
+        .unwrap();
+    lines(
+        folder.path(),
+        &["theirs", "export", "--sqlite", "files.db"],
+        "",
+    );
+
+    let (file, copy) = (
+        SqliteFile::open(folder.path().join("files.db")).unwrap(),
+        open("copy"),
+    );
+    assert!(
+        file.import(&Import::new(), &copy)
+            .unwrap()
+            .left_out
+            .is_empty()
+    );
+    let photo = BonsaiFiles::load("/photos/tree.raw", &copy)
+        .unwrap()
+        .unwrap();
+    assert!(photo.contents().unwrap().into_vec().unwrap() == contents);
+}

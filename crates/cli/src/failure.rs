@@ -17,7 +17,7 @@ struct Failure {
 
 pub(crate) const USAGE: u8 = 2;
 pub(crate) const NOT_FOUND: u8 = 3;
-const CONFLICT: u8 = 4;
+pub(crate) const CONFLICT: u8 = 4;
 pub(crate) const FORBIDDEN: u8 = 5;
 /// The server does not respond, or the folder is locked.
 pub(crate) const UNREACHABLE: u8 = 6;
@@ -26,6 +26,15 @@ pub(crate) const DAMAGED: u8 = 7;
 pub(crate) fn failure(status: u8, text: impl Into<String>) -> anyhow::Error {
     let text = text.into();
     Failure { status, text }.into()
+}
+
+/// Returns the error for `--sqlite` in a program without SQLite.
+#[cfg(not(feature = "sqlite"))]
+pub(crate) fn no_sqlite() -> anyhow::Error {
+    failure(
+        USAGE,
+        "this program has no SQLite: build it with the feature `sqlite` of `bonsaidb`",
+    )
 }
 
 /// An error response of the JSON API.
@@ -50,6 +59,7 @@ const fn from_http_status(status: u16) -> u8 {
 const EQUIVALENTS: &[(&str, &str)] = &[
     ("`create_database`", "`create-database`"),
     ("`delete_database`", "`delete-database`"),
+    ("with `overwrite`", "with `--overwrite`"),
     ("`skip_unreadable`", "`--skip-unreadable`"),
     ("`non_atomic()`", "`--non-atomic`"),
     (

@@ -12,6 +12,7 @@ use bonsaidb_core::schema::{CollectionName, Qualified, Schematic, ViewName, vers
 use bonsaidb_core::{Error, serialization};
 use bonsaidb_local::AsyncDatabase;
 use bonsaidb_maintenance::inspect::{Contents, id_json};
+pub use bonsaidb_transfer::short_name;
 use serde_json::Value;
 
 use crate::block_in_place::run_cpu_bound;
@@ -45,13 +46,6 @@ pub fn not_found(what: &str, text: &str, names: impl Iterator<Item = String>) ->
     };
     let kind = format!("{what}-not-found");
     Problem::new(404, &kind, format!("there is no {what} `{text}`: {others}"))
-}
-
-/// Returns a name without the authority `private`.
-pub fn short_name(name: &CollectionName) -> String {
-    let text = name.to_string();
-    let private = text.strip_prefix("private.").map(str::to_owned);
-    private.unwrap_or(text)
 }
 
 impl Collection {

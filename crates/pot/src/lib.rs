@@ -75,3 +75,12 @@ pub fn to_identifier<T: Serialize + ?Sized>(value: &T) -> Result<Vec<u8>, Error>
 pub fn from_slice<'de, T: Deserialize<'de>>(bytes: &'de [u8]) -> Result<T, Error> {
     reader::read(bytes, |reader: &mut Reader<'de>| T::deserialize(reader))
 }
+
+/// Returns whether `bytes` begin a marked value, in which types have their human-readable form. The crate `pot` marks none.
+#[inline]
+pub fn is_marked(bytes: &[u8]) -> bool {
+    let root = bytes
+        .strip_prefix(&atom::MAGIC)
+        .and_then(|rest| atom::Header::split(rest.get(1..)?));
+    root.is_some_and(|(root, _)| root.padding > 0)
+}

@@ -1,4 +1,4 @@
-//! The errors of imports and exports.
+//! The errors of imports.
 
 use std::fmt::Display;
 use std::io;
@@ -7,10 +7,10 @@ use bonsaidb_core as core;
 
 use crate::report::Report;
 
-/// The result of an import or export.
+/// The result of an import.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
-/// The reason why an import or export has stopped.
+/// The reason why an import has stopped.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
@@ -39,6 +39,16 @@ pub enum Error {
     /// The database has refused a request.
     #[error(transparent)]
     Database(#[from] core::Error),
+    /// The import of a file has stopped in one of its tables.
+    #[error("table `{name}`: {cause}; {} tables before it are imported", imported.len())]
+    Table {
+        /// The name of the table.
+        name: String,
+        /// The tables that are complete.
+        imported: Vec<String>,
+        /// One of the other variants.
+        cause: Box<Self>,
+    },
     /// An import has stopped after it stored some rows.
     #[error("{cause}; {} documents are stored", report.stored)]
     Partial {

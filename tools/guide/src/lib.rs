@@ -49,6 +49,7 @@ chapters! {
     Concepts "concepts.md"
     CustomApis "custom-apis.md"
     Desktop "desktop.md"
+    ImportAndExport "import-and-export.md"
     Expiry "expiry.md"
     Encryption "../operations/encryption.md"
     Files "files.md"

@@ -1,126 +1,132 @@
-//! The `export` command: writes collections as JSON lines.
+//! The `export` command: writes collections as JSON lines, CSV or a SQLite file.
 
-use std::fs::{self, File};
-use std::io::{self, BufWriter, Write};
-use std::path::{Path, PathBuf};
+use std::ops::ControlFlow;
+use std::path::PathBuf;
+use std::{io, iter};
 
-use anyhow::{Context, Result};
-use bonsaidb_http::gateway::{Body, NDJSON};
+use anyhow::{Result, bail};
+use bonsaidb_http::gateway::Body;
+use bonsaidb_transfer::export::{self, ExportError, TextFormat};
 use clap::Args;
 use indicatif::HumanCount;
+use tokio::runtime::Handle;
 
-use crate::failure::{DAMAGED, USAGE, failure};
-use crate::target::{Target, get, items};
+use super::progress::Progress;
+use crate::failure::{CONFLICT, DAMAGED, USAGE, failure};
+use crate::target::{Target, get};
 
 /// Writes collections to files.
 #[derive(Args, Clone, Debug)]
 pub(super) struct Export {
-    /// The collections; defaults to all. Without `--to`, a single one is printed
+    /// The collections; defaults to all. Without `--to` or `--sqlite`, a single one is printed
     collections: Vec<String>,
     /// The folder, in which each collection gets a file
-    #[arg(long, value_name = "FOLDER")]
+    #[arg(long, value_name = "FOLDER", group = "output")]
     to: Option<PathBuf>,
-}
-
-#[derive(Default)]
-struct Counts {
-    documents: u64,
-    unreadable: u64,
+    /// Write a SQLite file, with a table for each collection
+    #[arg(long, value_name = "FILE", group = "output")]
+    sqlite: Option<PathBuf>,
+    /// Write CSV instead of JSON lines
+    #[arg(long, conflicts_with = "sqlite")]
+    csv: bool,
+    /// Replace existing files
+    #[arg(long, requires = "output")]
+    overwrite: bool,
 }
 
 impl Export {
     pub async fn execute(self, target: &Target, database: &str) -> Result<()> {
-        let collections = match self.collections.as_slice() {
-            [] => {
-                let description = target
-                    .request_json(get(["db", database]).with_query("brief", "true"))
-                    .await?;
-                let all = items(&description["collections"]);
-                let names = all.filter_map(|one| one["name"].as_str().map(str::to_owned));
-                names.collect()
-            }
-            _ => self.collections,
+        let mut request = get(["db", database, "export"]);
+        for collection in &self.collections {
+            request = request.with_query("collections", collection);
+        }
+        let Body::Stream(mut body) = target.request(request).await?.body else {
+            bail!("the response is not a stream");
         };
-        if self.to.is_none() && collections.len() != 1 {
-            let text = "there are several collections: specify an output folder with `--to`";
-            return Err(failure(USAGE, text));
+        let runtime = Handle::current();
+        let chunks = iter::from_fn(move || runtime.block_on(body.next()).transpose());
+        tokio::task::spawn_blocking(move || {
+            self.write(export::Export::from_dump(chunks).map_err(with_status)?)
+        })
+        .await?
+    }
+
+    fn write(&self, export: export::Export<'_>) -> Result<()> {
+        if !export.is_one_snapshot() {
+            eprintln!(
+                "warning: each collection and shard has its own snapshot, so a transaction at this moment may be exported in part"
+            );
         }
-        // Damage in one collection must not stop the export of the others.
-        let mut damage = Vec::new();
-        for collection in collections {
-            let counts = match &self.to {
-                Some(folder) => write_file(target, database, &collection, folder).await?,
-                None => write(target, database, &collection, &mut io::stdout()).await?,
-            };
-            if counts.unreadable > 0 {
-                damage.push(format!("{} documents of `{collection}`", counts.unreadable));
+        let format = if self.csv {
+            TextFormat::Csv
+        } else {
+            TextFormat::JsonLines
+        };
+        let export = export.overwrite(self.overwrite);
+        let exported = match (&self.sqlite, &self.to) {
+            #[cfg(feature = "sqlite")]
+            (Some(file), _) => with_progress(export).write_sqlite(file),
+            #[cfg(not(feature = "sqlite"))]
+            (Some(_), _) => return Err(crate::failure::no_sqlite()),
+            (None, Some(folder)) => with_progress(export).write_folder(format, folder),
+            (None, None) => {
+                return match export.write_stream(format, io::stdout()) {
+                    Err(ExportError::Write { source, .. })
+                        if source.kind() == io::ErrorKind::BrokenPipe =>
+                    {
+                        Ok(())
+                    }
+                    written => written.map(drop).map_err(with_status),
+                };
             }
+        };
+        for one in exported.map_err(with_status)? {
+            let name = self.to.clone().unwrap_or_default().join(one.name);
+            eprintln!(
+                "{}  {} documents",
+                name.display(),
+                HumanCount(one.documents)
+            );
         }
-        if damage.is_empty() {
-            return Ok(());
+        if self.collections.is_empty() {
+            eprintln!(
+                "note: an export omits the key-value store. `kv list` reads it, and a backup keeps it"
+            );
         }
-        let text = format!(
-            "{} cannot be read, and were exported as error lines: see docs/operations/damage.md",
-            damage.join(" and ")
+        Ok(())
+    }
+}
+
+fn with_progress(export: export::Export<'_>) -> export::Export<'_> {
+    let mut progress = Progress::new("export", None);
+    export.on_progress(move |now| {
+        progress.show(
+            format!(
+                "{}   {} read   {} written",
+                now.collection,
+                HumanCount(now.read),
+                HumanCount(now.written)
+            ),
+            0,
         );
-        Err(failure(DAMAGED, text))
-    }
+        ControlFlow::Continue(())
+    })
 }
 
-/// Writes the file of a collection. It ends in `.part` unless it has every document.
-async fn write_file(
-    target: &Target,
-    database: &str,
-    collection: &str,
-    folder: &Path,
-) -> Result<Counts> {
-    fs::create_dir_all(folder).with_context(|| format!("cannot create {}", folder.display()))?;
-    let mut path = folder.join(format!("{collection}.jsonl.part"));
-    let file = File::create(&path).with_context(|| format!("cannot write {}", path.display()))?;
-    let mut file = BufWriter::new(file);
-    let counts = write(target, database, collection, &mut file).await?;
-    file.into_inner()?.sync_all()?;
-    if counts.unreadable == 0 {
-        fs::rename(&path, path.with_extension(""))?;
-        path.set_extension("");
-    }
-    eprintln!(
-        "{}  {} documents",
-        path.display(),
-        HumanCount(counts.documents)
-    );
-    Ok(counts)
-}
-
-/// Writes the documents of a collection from one snapshot.
-async fn write(
-    target: &Target,
-    database: &str,
-    collection: &str,
-    file: &mut (impl Write + Send),
-) -> Result<Counts> {
-    let request = get(["db", database, "docs", collection]).with_header("accept", NDJSON);
-    let mut counts = Counts::default();
-    let Body::Stream(mut chunks) = target.request(request).await?.body else {
-        return Ok(counts);
-    };
-    while let Some(chunk) = chunks.next().await? {
-        for line in chunk
-            .split(|byte| *byte == b'\n')
-            .filter(|line| !line.is_empty())
-        {
-            // Only readable documents have a revision. Quotes within strings are escaped.
-            if str::from_utf8(line).is_ok_and(|line| line.contains(r#","rev":""#)) {
-                counts.documents += 1;
-            } else {
-                counts.unreadable += 1;
-            }
+/// Gives an error its exit status.
+fn with_status(error: ExportError) -> anyhow::Error {
+    match error {
+        ExportError::Database(error) => error.into(),
+        ExportError::Exists(_) => failure(CONFLICT, error.to_string()),
+        ExportError::NotOneCollection(count) => failure(
+            USAGE,
+            format!(
+                "there are {count} collections: name one, or specify an output folder with `--to`"
+            ),
+        ),
+        ExportError::Unreadable { .. } => {
+            failure(DAMAGED, format!("{error}\nSee docs/operations/damage.md"))
         }
-        match file.write_all(&chunk) {
-            Err(error) if error.kind() == io::ErrorKind::BrokenPipe => return Ok(counts),
-            written => written?,
-        }
+        _ => error.into(),
     }
-    file.flush()?;
-    Ok(counts)
 }

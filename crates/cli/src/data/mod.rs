@@ -131,9 +131,9 @@ enum Action {
         /// The request in JSON; defaults to standard input
         request: Option<String>,
     },
-    /// Import documents from JSON or CSV
+    /// Import documents from JSON, CSV, SQLite or MongoDB
     Import(Import),
-    /// Export collections as JSON lines
+    /// Export collections as JSON lines, CSV or a SQLite file
     Export(Export),
     /// Check the integrity of all data
     Verify,

@@ -50,7 +50,10 @@ impl Progress {
         )]
         let speed = (documents as f64 / seconds) as u64;
         let (documents, speed) = (HumanCount(documents), HumanCount(speed));
-        let text = format!("{documents} documents   {speed}/s");
+        self.show(format!("{documents} documents   {speed}/s"), bytes);
+    }
+
+    pub fn show(&mut self, text: String, bytes: u64) {
         if let Some(bar) = &self.bar {
             bar.set_message(text);
             bar.set_position(bytes);

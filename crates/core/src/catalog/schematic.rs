@@ -508,4 +508,10 @@ fn invalid_greatest_id(error: Error, collection: fn() -> CollectionName, id: &Do
 pub trait HasSchema {
     /// Returns the schema's definition.
     fn schematic(&self) -> &Schematic;
+
+    /// Returns the collections that have documents and that the schema lacks, as far as the handle can learn of them.
+    #[doc(hidden)]
+    fn unknown_collections(&self) -> Result<Vec<CollectionName>> {
+        Ok(Vec::new())
+    }
 }

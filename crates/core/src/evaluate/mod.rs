@@ -35,6 +35,8 @@ mod errors;
 mod evaluator;
 mod fingerprint;
 mod location;
+#[cfg(feature = "json")]
+mod named_fields;
 mod predicate;
 mod ranges;
 mod row;
@@ -47,6 +49,8 @@ pub use self::column::Column;
 pub use self::evaluator::Evaluator;
 pub(crate) use self::evaluator::Source;
 pub(crate) use self::location::path_of;
+#[cfg(feature = "json")]
+pub use self::named_fields::NamedField;
 pub use self::predicate::{OtherTest, Predicate, RangeTest};
 pub use self::ranges::{KeyRange, contains as ranges_contain};
 pub use self::row::{Contents, Row};

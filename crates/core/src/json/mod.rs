@@ -95,6 +95,19 @@ pub(crate) fn write_erased(
     Ok(())
 }
 
+/// Returns the JSON of a value whose type is unknown. Bytes, and keys that are no text, get their forms.
+///
+/// # Errors
+///
+/// The errors of [`write()`].
+pub fn value_to_string(value: &crate::serialization::Value) -> Result<String> {
+    let mut json = Vec::new();
+    value
+        .serialize(&mut Writer::new(&mut json).exact())
+        .map_err(invalid)?;
+    String::from_utf8(json).map_err(invalid)
+}
+
 /// Reads a value, with its forms.
 ///
 /// # Errors

@@ -12,6 +12,7 @@ use serde::{Serialize, Serializer};
 use serde_json::{Deserializer, Error, from_str};
 
 use crate::hex;
+use crate::serialization::Value;
 
 /// The maximum nesting, which bounds stack use: the 256 levels of a stored document, and an envelope.
 const DEPTH_MAX: usize = 260;
@@ -131,6 +132,34 @@ impl<'a> Json<'a> {
             return false;
         };
         matches!(Number::parse(&text), Ok(Number::U128(_) | Number::I128(_)))
+    }
+
+    /// Converts it to a dynamic value. `null` becomes `()`, and integers of up to 128 bits stay integers.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::InvalidJson`](crate::Error::InvalidJson) for a number that is out of range, or too deep a nesting.
+    pub fn to_value(self) -> Result<Value, crate::Error> {
+        let entry = |(key, value): (Self, Self)| Ok((key.to_value()?, value.to_value()?));
+        Ok(match self.node().map_err(super::invalid)? {
+            Node::Array(items) => Value::List(
+                items
+                    .into_iter()
+                    .map(Self::to_value)
+                    .collect::<Result<_, _>>()?,
+            ),
+            Node::Object(entries) => Value::Map(
+                entries
+                    .into_iter()
+                    .map(entry)
+                    .collect::<crate::Result<_>>()?,
+            ),
+            _ => match (self.text.parse(), self.text.parse()) {
+                (Ok(number), _) => Value::Unsigned(number),
+                (_, Ok(number @ ..0)) => Value::Negative(number),
+                _ => Value::from_serialize(&self).map_err(super::invalid)?,
+            },
+        })
     }
 
     /// Returns the contents of a string.

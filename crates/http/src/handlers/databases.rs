@@ -135,6 +135,7 @@ pub async fn describe(context: RequestContext<'_>, query: &mut Query) -> Result<
             "id": collection.layout.to_string(),
             "documents": documents,
             "version": schematic.collection_version(name),
+            "references": bonsaidb_transfer::referenced_collections(schematic, name),
             "views": views.collect::<Vec<_>>(),
         }));
     }

@@ -1,6 +1,7 @@
 //! Bulk import: NDJSON documents, or a batch of the `import` command. It is atomic, in a sharded database per shard.
 
 use bonsaidb_core::Error;
+use bonsaidb_core::connection::AsyncConnection;
 use bonsaidb_local::{AsyncDatabase, Database, run_blocking};
 use bonsaidb_transfer::import::Existing;
 use bonsaidb_transfer::import::remote::{self, LineOptions, MEDIA_TYPE, Refusal};
@@ -83,7 +84,10 @@ async fn offload<T: Send + 'static>(
     request: &Request,
     work: impl FnOnce(&Database, &str, &[u8]) -> bonsaidb_transfer::Result<T> + Send + 'static,
 ) -> Result<T> {
-    collection.codec()?;
+    // A program without the schema opens read-only. With it, even a type without serde's traits takes the lines of an export.
+    if database.storage().as_blocking().is_read_only() {
+        collection.codec()?;
+    }
     let (database, name, body) = (
         database.to_blocking(),
         collection.name.to_string(),

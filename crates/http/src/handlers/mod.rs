@@ -4,6 +4,7 @@ pub mod calls;
 pub mod databases;
 pub mod documents;
 pub mod events;
+pub mod export;
 pub mod find;
 pub mod groups;
 mod import;

@@ -269,6 +269,7 @@ mod tests {
         let params = ["a", "b", "c"].map(str::to_owned);
         let known = [
             "/db/{database}/events",
+            "/db/{database}/export",
             "/problems",
             "/login",
             "/actions",

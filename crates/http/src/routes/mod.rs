@@ -15,8 +15,8 @@ use self::needs::Needs;
 #[allow(clippy::wildcard_imports)] // the routing table uses them
 use self::spec::*;
 use crate::handlers::{
-    calls, databases, documents, events, find, groups, kv, login, maintenance, modify, permissions,
-    status, tasks, tokens, transactions, users, views,
+    calls, databases, documents, events, export, find, groups, kv, login, maintenance, modify,
+    permissions, status, tasks, tokens, transactions, users, views,
 };
 use crate::message::{Method, Request, Response};
 use crate::problem::{Problem, Result};
@@ -229,7 +229,9 @@ POST "/db/{database}/kv/{key}" USE_KV "Increment a key" => kv::add {
 DELETE "/db/{database}/kv/{key}" USE_KV "Delete a key" => kv::delete {
         query: &[NAMESPACE]
     };
-POST "/db/{database}/compact" COMPACT "Compact a database" => maintenance::compact;
+GET "/db/{database}/export" LIST "Stream the documents of all collections, always as NDJSON" => export::dump
+        { query: &[COLLECTIONS], response: r#"{"..": {"id": 42, "rev": "0-9f0c", "doc": {}}}"#, returns_ndjson: true };
+    POST "/db/{database}/compact" COMPACT "Compact a database" => maintenance::compact;
 GET "/db/{database}/events" FOLLOW "Follow messages and changes" => events::follow {
         query: &[FEED], headers: &[LAST_EVENT], errors: &[410], response: r#"{"..": {"transaction": 7}}"#, returns_ndjson: true
     };

@@ -91,6 +91,10 @@ pub const BRIEF: &[Parameter] = &parameters! {
     Optional "brief" = "true", "Skip the document counts, which are slow for large collections";
 };
 
+pub const COLLECTIONS: &[Parameter] = &parameters! {
+    Optional "collections" = r#"["notes"]"#, "A collection to include: all unless set";
+};
+
 pub const CONFIRM: &[Parameter] = &parameters! {
     Required "confirm" = r#""notes""#, "The name of the database, as a confirmation";
 };
@@ -217,7 +221,7 @@ pub const IF_NONE_MATCH: Parameter = Parameter::optional(
 pub const DATABASE: &str = r#"{
     "name": "notes", "schema": "private.notes", "bytes": {"|": [65536, null]},
     "collections": [{
-        "name": "notes", "id": "u64", "documents": {"|": [1204000, null]}, "version": 0,
+        "name": "notes", "id": "u64", "documents": {"|": [1204000, null]}, "version": 0, "references": ["people"],
         "views": [{"name": "by-color", "behind": {"|": [12, null]}, "bytes": {"|": [16384, null]}, "key": "text", "policy": "lazy", "version": 0}]
     }]
 }"#;

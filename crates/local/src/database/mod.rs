@@ -193,6 +193,22 @@ impl HasSchema for Database {
     fn schematic(&self) -> &Schematic {
         &self.state.schematic
     }
+
+    #[inline] // Only a program that exports compiles it.
+    fn unknown_collections(&self) -> Result<Vec<CollectionName>, bonsaidb_core::Error> {
+        let items = match self.unknown_schema() {
+            Err(
+                crate::Error::Core(bonsaidb_core::Error::PermissionDenied(_))
+                | crate::Error::Elsewhere(_),
+            ) => Vec::new(),
+            items => items?,
+        };
+        let names = items.into_iter().filter_map(|item| match item {
+            UnknownItem::Collection(name) => Some(name),
+            _ => None,
+        });
+        Ok(names.collect())
+    }
 }
 
 bonsaidb_core::debug_fields!(self => Database { name: self.state.name });

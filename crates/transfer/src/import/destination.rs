@@ -9,7 +9,7 @@ use super::batch::Batch;
 use super::checkpoint::Checkpoints;
 use super::commit::{Commit, Committer, Outcome};
 use super::convert::{Converted, Mapping, Types};
-use crate::{Error, Result};
+use crate::Result;
 
 /// A collection in this process or on a server.
 pub(super) trait Destination: Sync {
@@ -43,9 +43,7 @@ impl<'a> Typed<'a> {
             .collections()
             .find(|name| name.to_string() == collection || **name == private);
         let name = name.ok_or(core::Error::CollectionNotFound)?;
-        let types = Types::of(schematic, name).ok_or_else(|| {
-            Error::Input(format!("documents of `{collection}` can be written only by a program that has their type, with serde's traits"))
-        })?;
+        let types = Types::of(schematic, name).ok_or(core::Error::CollectionNotFound)?;
         Ok(Self {
             database,
             schematic,

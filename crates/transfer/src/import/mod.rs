@@ -13,15 +13,24 @@ mod convert;
 mod csv;
 mod destination;
 mod json_lines;
+mod mongodb;
 mod options;
 mod pipeline;
 #[doc(hidden)]
 pub mod remote;
 mod source;
+#[cfg(feature = "sqlite")]
+mod sqlite;
 
 pub use self::commit::Existing;
 pub use self::csv::Csv;
 pub use self::json_lines::JsonLines;
+pub use self::mongodb::ExtendedJson;
 pub use self::options::Import;
 pub use self::source::{Column, Description, Role, Row, Source};
+#[cfg(feature = "sqlite")]
+#[doc(hidden)]
+pub use self::sqlite::SqlitePlan;
+#[cfg(feature = "sqlite")]
+pub use self::sqlite::{SqliteFile, SqliteReport, SqliteTable};
 pub use crate::report::Report;

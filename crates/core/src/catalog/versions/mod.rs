@@ -75,6 +75,17 @@ pub fn split(contents: &[u8]) -> (u16, &[u8]) {
     marked().unwrap_or((1, contents))
 }
 
+/// Returns the contents that [`split`] divides into `version` and `data`.
+#[cfg(feature = "json")]
+#[doc(hidden)]
+#[must_use]
+pub fn join(version: u16, data: Vec<u8>) -> Vec<u8> {
+    match version {
+        1 => data,
+        _ => [&MARKER[..], &version.to_le_bytes(), &data].concat(),
+    }
+}
+
 /// The format `F`, prefixed by the version of the contents.
 #[derive(Clone, Debug)]
 pub struct Versioned<F>(F);

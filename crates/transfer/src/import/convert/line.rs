@@ -10,6 +10,7 @@ use bonsaidb_core::json::Json;
 use bonsaidb_core::schema::json::FromJson;
 
 use super::types::Types;
+use crate::dump::envelope::Envelope;
 use crate::error::invalid;
 
 type Fields<'a> = [(Cow<'a, str>, Json<'a>)];
@@ -34,17 +35,20 @@ pub(super) fn read(
     let id = ["_id", "id"]
         .into_iter()
         .find_map(|name| Some((name, field(&fields, name)?)));
-    let mut document = if let Some(doc) = enveloped(read, line, &fields) {
-        read(doc.as_str())?
-    } else {
-        let mut document = read(line)?;
-        let is_id = |path: &mut String| id.is_some_and(|(name, _)| path == name);
-        let is_dropped = document.ignored.extract_if(.., is_id).count() > 0;
-        if document.id.is_some() && !is_dropped {
-            return Ok(document);
-        }
-        document
-    };
+    let mut document =
+        if let Some(exported) = Envelope::from_fields(&fields).filter(Envelope::is_complete) {
+            exported.restore(types.schematic, types.name)?
+        } else if let Some(doc) = enveloped(read, line, &fields) {
+            read(doc.as_str())?
+        } else {
+            let mut document = read(line)?;
+            let is_id = |path: &mut String| id.is_some_and(|(name, _)| path == name);
+            let is_dropped = document.ignored.extract_if(.., is_id).count() > 0;
+            if document.id.is_some() && !is_dropped {
+                return Ok(document);
+            }
+            document
+        };
     if let Some((name, id)) = id.filter(|(_, id)| !renumber && id.as_str() != "null") {
         let id = match id.fields().as_deref() {
             Some([(name, inner)]) if WRAPPERS.contains(&&**name) => *inner,
@@ -55,15 +59,15 @@ pub(super) fn read(
     Ok(document)
 }
 
-/// Returns the document in a line that is an envelope. Without `rev`, the line may be a document with a field `doc`.
+/// Returns the document in an envelope that lacks `id` or `rev`. Such a line may also be a document with a field `doc`.
 fn enveloped<'a>(read: ReadDocument<'_>, line: &str, fields: &Fields<'a>) -> Option<Json<'a>> {
     let doc = field(fields, "doc").filter(|_| has_only(fields, &["id", "rev", "doc"]))?;
     let has_id = field(fields, "id").is_some();
-    let is_certain = has_id && field(fields, "rev").is_some();
+
     let is_likely = || has_id && doc.as_str().starts_with('{') && read(doc.as_str()).is_ok();
     let is_document =
         || read(line).is_ok_and(|whole| whole.ignored.iter().all(|path| path != "doc"));
-    (is_certain || is_likely() || !is_document()).then_some(doc)
+    (is_likely() || !is_document()).then_some(doc)
 }
 
 fn field<'a>(fields: &Fields<'a>, name: &str) -> Option<Json<'a>> {

@@ -3,6 +3,8 @@
 //! A type is known only by its `Deserialize`. A row is therefore written as JSON and offered to it. If it refuses a cell, that cell is
 //! offered in its next [form]. Each column remembers its form, so most rows take one attempt.
 
+#[cfg(feature = "sqlite")]
+pub(super) mod exported_row;
 mod fields;
 mod form;
 mod line;

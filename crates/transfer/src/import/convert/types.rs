@@ -7,9 +7,10 @@ use bonsaidb_core::json::{Json, Parsed};
 use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::schema::json::{FromJson, JsonDocuments};
 use bonsaidb_core::schema::{CollectionName, Schematic};
-use bonsaidb_core::serialization::Value;
+
 use bonsaidb_core::{Error, Result};
 
+use crate::dump::envelope;
 use crate::error::{invalid, reason};
 
 /// The bytes of JSON that the attempts for a client's batch may read: a constant, and a multiple of the batch.
@@ -19,26 +20,34 @@ const BUDGET_FACTOR: usize = 64;
 /// The types of one collection.
 #[derive(Clone, Copy)]
 pub(in crate::import) struct Types<'a> {
-    documents: JsonDocuments,
+    pub(super) schematic: &'a Schematic,
+    pub(super) name: &'a CollectionName,
+    documents: Option<JsonDocuments>,
     pub(super) id: &'a KeyLayout,
     /// Whether the rows come from this program, so that their work needs no bound.
     pub is_trusted: bool,
 }
 
 impl<'a> Types<'a> {
-    /// Returns `None` if the program lacks the type, or the type lacks serde's traits.
-    pub fn of(schematic: &'a Schematic, name: &CollectionName) -> Option<Self> {
+    /// Returns `None` for an unknown collection.
+    pub fn of(schematic: &'a Schematic, name: &'a CollectionName) -> Option<Self> {
         Some(Self {
-            documents: schematic.json_documents(name)?,
+            schematic,
+            name,
+            documents: schematic.json_documents(name),
             id: schematic.collection_key_layout(name)?,
             is_trusted: false,
         })
     }
 
+    /// Returns the codec. Without one, only the envelopes of an export can be imported.
+    fn documents(self) -> Result<JsonDocuments> {
+        self.documents.ok_or_else(|| Error::unsupported(format_args!("documents of `{}` can be written only by a program that has their type, with serde's traits", self.name)))
+    }
+
     /// Encodes an id from JSON.
     pub(super) fn encode_id(self, json: Json<'_>) -> Result<Vec<u8>> {
-        self.id
-            .encode(&Value::from_serialize(&json).map_err(invalid)?)
+        envelope::read_id(self.id, json)
     }
 
     /// Gives a document the encoded id from the field or column `name`. It must equal a natural id.
@@ -88,14 +97,14 @@ impl<'a> Codec<'a> {
 
     pub fn read(&self, json: &str) -> Result<FromJson> {
         self.spend(json)?;
-        self.types.documents.read(json.as_bytes())
+        self.types.documents()?.read(json.as_bytes())
     }
 
     /// Reads a valid object, given the [offsets of its punctuation](Parsed::object).
     pub fn read_object(&self, json: &str, marks: &[usize]) -> Result<FromJson> {
         self.spend(json)?;
         self.types
-            .documents
+            .documents()?
             .read_parsed(Parsed::object(json, marks))
     }
 

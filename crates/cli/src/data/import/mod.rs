@@ -1,5 +1,8 @@
 //! The `import` command: its arguments, its connection to the import pipeline, and its messages.
 
+#[cfg(feature = "sqlite")]
+mod sqlite;
+
 use std::fs::File;
 use std::io::{self, Read};
 use std::ops::ControlFlow;
@@ -8,7 +11,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result};
 use bonsaidb_http::gateway::{Method, NDJSON, Problem, Request};
 use bonsaidb_transfer::import::remote::MEDIA_TYPE;
-use bonsaidb_transfer::import::{self, Csv, JsonLines, Report, Source};
+use bonsaidb_transfer::import::{self, Csv, ExtendedJson, JsonLines, Report, Source};
 use bonsaidb_transfer::{self as transfer, Error};
 use clap::{Args, ValueEnum};
 use indicatif::HumanCount;
@@ -23,10 +26,20 @@ use crate::target::{Target, collect_body};
 #[allow(clippy::struct_excessive_bools)] // They are flags.
 pub(super) struct Import {
     /// The collection
-    collection: String,
+    #[arg(required_unless_present = "sqlite")]
+    collection: Option<String>,
     /// The file; defaults to standard input. In JSON, each line is {"id": 42, "doc": {...}}, as `list` and `export` print, or a
     /// document whose field "id" or "_id" becomes its id. A JSON array of documents also works
     file: Option<PathBuf>,
+    /// Read the tables of a SQLite file, each into the collection of its name
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["collection", "mongodb", "csv", "delimiter", "columns", "from_line"])]
+    sqlite: Option<PathBuf>,
+    /// A table or view of the SQLite file; defaults to all tables
+    #[arg(long, value_name = "TABLE[=COLLECTION]", conflicts_with = "collection")]
+    table: Vec<String>,
+    /// Read the Extended JSON of `mongoexport`
+    #[arg(long, conflicts_with = "csv")]
+    mongodb: bool,
     /// Read CSV; the default for files that end in .csv or .tsv
     #[arg(long)]
     csv: bool,
@@ -99,6 +112,13 @@ fn parse_rename(text: &str) -> Result<(String, String), &'static str> {
 
 impl Import {
     pub async fn execute(self, target: &Target, database: &str) -> Result<()> {
+        let collection = match &self.sqlite {
+            #[cfg(feature = "sqlite")]
+            Some(path) => return self.run_sqlite(target, database, path).await,
+            #[cfg(not(feature = "sqlite"))]
+            Some(_) => return Err(crate::failure::no_sqlite()),
+            None => self.collection.as_deref().unwrap_or_default(),
+        };
         let path = self.file.as_deref().filter(|path| path.as_os_str() != "-");
         let ends_in = |wanted| {
             path.and_then(Path::extension)
@@ -115,9 +135,11 @@ impl Import {
             .and_then(Path::file_name)
             .map_or("stdin".into(), |name| name.to_string_lossy().into_owned());
         let ((input, length), columns) = (open(path)?, self.columns.clone());
-        self.run(target, database, &self.collection, length, move || {
+        self.run(target, database, collection, length, move || {
             let columns = columns.iter().map(String::as_str).collect::<Vec<_>>();
-            Ok(if is_csv {
+            Ok(if self.mongodb {
+                Box::new(ExtendedJson::new(name, input))
+            } else if is_csv {
                 Box::new(Csv::with_format(name, input, delimiter, &columns)?)
             } else {
                 Box::new(JsonLines::new(name, input))

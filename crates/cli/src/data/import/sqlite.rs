@@ -1,0 +1,114 @@
+//! `import --sqlite`: one run of the import pipeline for each table of a file.
+
+use std::path::Path;
+
+use anyhow::{Context, Result};
+use bonsaidb_transfer::import::{Source, SqliteFile, SqlitePlan, SqliteTable};
+use serde_json::Value;
+
+use super::Import;
+use crate::failure::{USAGE, failure};
+use crate::target::{Target, get, items};
+
+impl Import {
+    pub(super) async fn run_sqlite(
+        &self,
+        target: &Target,
+        database: &str,
+        path: &Path,
+    ) -> Result<()> {
+        let SqlitePlan { steps, left_out } = self.plan(target, database, path).await?;
+        let mut columns = self
+            .id
+            .iter()
+            .chain(&self.ignore)
+            .chain(self.rename.iter().map(|(column, _)| column));
+        if let Some(name) = columns.find(|name| {
+            steps
+                .iter()
+                .all(|(table, _)| column_of(table, name).is_none())
+        }) {
+            return Err(failure(
+                USAGE,
+                format!(
+                    "no table has a column `{name}` that takes options. Those of an export take none: change them with SQL"
+                ),
+            ));
+        }
+        if self.name.is_some() && steps.len() > 1 {
+            return Err(failure(USAGE, "`--name` needs a single `--table`"));
+        }
+        if !left_out.is_empty() {
+            eprintln!(
+                "warning: these tables have no collection, and are left out: {}. `--table TABLE=COLLECTION` chooses one",
+                left_out.join(", ")
+            );
+        }
+        let count = steps.len();
+        for (index, (table, collection)) in steps.into_iter().enumerate() {
+            let (name, options) = (table.name().to_owned(), self.for_table(&table));
+            eprintln!("{name} -> {collection}");
+            let imported = options
+                .run(target, database, &collection, None, || Ok(Box::new(table)))
+                .await;
+            if imported.is_err() && index > 0 {
+                eprintln!("{index} of {count} tables are imported. --resume skips them");
+            }
+            imported.with_context(|| format!("table `{name}`"))?;
+        }
+        Ok(())
+    }
+
+    async fn plan(&self, target: &Target, database: &str, path: &Path) -> Result<SqlitePlan> {
+        let description = target
+            .request_json(get(["db", database]).with_query("brief", "true"))
+            .await?;
+        let text = |name: &Value| name.as_str().unwrap_or_default().to_owned();
+        let collections = items(&description["collections"]).map(|one| {
+            (
+                text(&one["name"]),
+                items(&one["references"]).map(text).collect(),
+            )
+        });
+        let chosen = self.table.iter().map(|text| {
+            text.rsplit_once('=')
+                .map_or((&**text, None), |(table, collection)| {
+                    (table, Some(collection))
+                })
+        });
+        Ok(SqliteFile::open(path)?.plan(&collections.collect(), &chosen.collect::<Vec<_>>())?)
+    }
+
+    /// Returns the options without those for the columns of other tables.
+    fn for_table(&self, table: &SqliteTable) -> Self {
+        let own = |names: &[String]| {
+            names
+                .iter()
+                .filter_map(|name| column_of(table, name))
+                .collect()
+        };
+        let rename = self
+            .rename
+            .iter()
+            .filter_map(|(name, field)| Some((column_of(table, name)?, field.clone())));
+        Self {
+            id: own(&self.id),
+            ignore: own(&self.ignore),
+            rename: rename.collect(),
+            ..self.clone()
+        }
+    }
+}
+
+/// Finds the column that `COLUMN` or `TABLE.COLUMN` names.
+fn column_of(table: &SqliteTable, text: &str) -> Option<String> {
+    let mut names = table
+        .describe()
+        .columns
+        .into_iter()
+        .map(|column| column.name);
+    names.find(|name| {
+        name.eq_ignore_ascii_case(text)
+            || format!("{}.{name}", table.name()).eq_ignore_ascii_case(text)
+    })
+}

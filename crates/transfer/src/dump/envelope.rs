@@ -1,0 +1,265 @@
+//! The envelope: one document as a JSON line, with all that an import needs to restore it.
+//!
+//! | field | contents |
+//! |---|---|
+//! | `id` | the id. Integers beyond 2^53 are strings, and `{"$key": "00ff"}` has the bytes of an id without an exact JSON form |
+//! | `rev` | the revision, which an import ignores |
+//! | `doc` | the document, unless its format is unknown |
+//! | `version` | the version of the type that `doc` has, if the collection has several |
+//! | `stored` | the stored bytes, if `doc` may not determine them. An import uses them unless `doc` was edited |
+//! | `error` | instead of all but `id`: the reason why the document cannot be read |
+
+use std::borrow::Cow;
+
+use bonsaidb_core::document::{DocumentId, OwnedDocument};
+use bonsaidb_core::json::{self, Json};
+use bonsaidb_core::key::KeyLayout;
+use bonsaidb_core::schema::json::{FromJson, JsonDocuments};
+use bonsaidb_core::schema::{CollectionName, FindUnknownFields, Schematic, versions};
+use bonsaidb_core::serialization::{self, Value};
+use bonsaidb_core::{Error, Result, hex};
+
+const DEFAULT_FORMAT: Option<&str> = Some("pot");
+
+/// A parsed envelope.
+#[derive(Clone, Copy, Default)]
+pub struct Envelope<'a> {
+    pub id: Option<Json<'a>>,
+    rev: Option<Json<'a>>,
+    pub doc: Option<Json<'a>>,
+    pub version: Option<Json<'a>>,
+    pub stored: Option<Json<'a>>,
+    pub error: Option<Json<'a>>,
+}
+
+impl<'a> Envelope<'a> {
+    pub fn parse(line: &'a [u8]) -> Result<Self> {
+        let fields = Json::parse(line)?.fields().unwrap_or_default();
+        Self::from_fields(&fields)
+            .ok_or_else(|| Error::invalid_json("a line of the dump has an unknown field"))
+    }
+
+    /// Returns `None` if the object has any other field.
+    pub fn from_fields(fields: &[(Cow<'a, str>, Json<'a>)]) -> Option<Self> {
+        let mut envelope = Self::default();
+        for (name, value) in fields {
+            let field = match &**name {
+                "id" => &mut envelope.id,
+                "rev" => &mut envelope.rev,
+                "doc" => &mut envelope.doc,
+                "version" => &mut envelope.version,
+                "stored" => &mut envelope.stored,
+                "error" => &mut envelope.error,
+                _ => return None,
+            };
+            *field = Some(*value);
+        }
+        Some(envelope)
+    }
+
+    /// Returns whether it has an id, a revision and contents, as the line of a readable document does.
+    pub fn is_complete(&self) -> bool {
+        let has_contents = self.doc.is_some() || self.stored.and_then(Json::bytes).is_some();
+        self.id.is_some() && self.rev.is_some() && has_contents && self.error.is_none()
+    }
+
+    /// Returns the contents to store in `collection`, after checking them against its type.
+    pub fn restore(self, schematic: &Schematic, collection: &CollectionName) -> Result<FromJson> {
+        let current = schematic
+            .collection_version(collection)
+            .ok_or(Error::CollectionNotFound)?;
+        let version = self.version.map_or(Ok(current), |version| {
+            json::parse(version.as_str().as_bytes())
+        })?;
+        let stored = self
+            .stored
+            .map(|stored| {
+                stored
+                    .bytes()
+                    .ok_or_else(|| Error::invalid_json("`stored` must be bytes"))
+            })
+            .transpose()?;
+        let stored = stored.filter(|stored| self.doc.is_none_or(|doc| is_unedited(doc, stored)));
+        let contents = match (stored, self.doc, schematic.json_documents(collection)) {
+            _ if version > current => {
+                return Err(Error::invalid_json(format!(
+                    "a newer program wrote it, as version {version}; this program reads versions up to {current}"
+                )));
+            }
+            (Some(stored), ..) => stored,
+            (None, None, _) => return Err(Error::invalid_json("the document is missing")),
+            (None, Some(doc), Some(codec)) if version == current => {
+                return codec.read(doc.as_str().as_bytes());
+            }
+            (None, Some(doc), _)
+                if schematic.collection_format_name(collection) == DEFAULT_FORMAT =>
+            {
+                versions::join(version, serialization::to_vec(&doc.to_value()?)?)
+            }
+            (None, Some(_), _) => {
+                return Err(Error::invalid_json(format!(
+                    "this program cannot write version {version} of the collection's format from JSON"
+                )));
+            }
+        };
+        schematic.check_document(collection, None, &contents)?;
+        let id = schematic
+            .natural_id_function(collection)
+            .map_or(Ok(None), |natural_id| natural_id(&contents))?;
+        Ok(FromJson {
+            contents,
+            id,
+            ignored: Vec::new(),
+        })
+    }
+}
+
+/// Returns whether `doc` is the JSON of `stored`, with its fields in any order. Contents of an unknown format have no fields.
+fn is_unedited(doc: Json<'_>, stored: &[u8]) -> bool {
+    let normalized = |mut value| {
+        if let Value::Map(fields) = &mut value {
+            fields.sort_by(|(left, _), (right, _)| left.as_str().cmp(&right.as_str()));
+        }
+        json::value_to_string(&value).ok()
+    };
+    let original = read_untyped(stored).unwrap_or(Value::Map(Vec::new()));
+    doc.to_value()
+        .is_ok_and(|doc| normalized(doc) == normalized(original))
+}
+
+/// Reads contents of a self-describing format: Pot, or a JSON object.
+fn read_untyped(contents: &[u8]) -> Option<Value> {
+    match versions::split(contents).1 {
+        object @ [b'{', ..] => Json::parse(object).and_then(Json::to_value).ok(),
+        other => Value::from_slice(other).ok(),
+    }
+}
+
+/// Reads the `id` of an envelope.
+pub fn read_id(layout: &KeyLayout, id: Json<'_>) -> Result<Vec<u8>> {
+    let raw = match id.fields().as_deref() {
+        Some([(name, digits)]) if name == "$key" => hex::decode(digits.as_str().trim_matches('"')),
+        Some(_) if matches!(layout, KeyLayout::Other(_)) => id.bytes(),
+        _ => None,
+    };
+    raw.map_or_else(|| layout.encode(&id.to_value()?), Ok)
+}
+
+/// The writer of one collection's envelopes.
+pub struct EnvelopeWriter {
+    layout: KeyLayout,
+    codec: Option<JsonDocuments>,
+    unknown_fields: Option<FindUnknownFields>,
+    version: u16,
+    has_default_format: bool,
+}
+
+impl EnvelopeWriter {
+    pub fn new(schematic: &Schematic, collection: &CollectionName) -> Result<Self> {
+        Ok(Self {
+            layout: schematic
+                .collection_key_layout(collection)
+                .ok_or(Error::CollectionNotFound)?
+                .clone(),
+            codec: schematic.json_documents(collection),
+            unknown_fields: schematic.unknown_fields_function(collection),
+            version: schematic.collection_version(collection).unwrap_or(1),
+            has_default_format: schematic.collection_format_name(collection) == DEFAULT_FORMAT,
+        })
+    }
+
+    /// Appends the line of a document, or of its error.
+    pub fn write(&self, document: &OwnedDocument, lines: &mut Vec<u8>) -> Result<()> {
+        let (start, header) = (lines.len(), &document.header);
+        lines.extend(
+            format!(
+                r#"{{"id":{},"rev":"{}""#,
+                self.id(&header.id)?,
+                header.revision
+            )
+            .bytes(),
+        );
+        match self.write_contents(&document.contents, lines) {
+            Ok(1) if self.version == 1 => lines.extend(b"}\n"),
+            Ok(version) => lines.extend(format!(",\"version\":{version}}}\n").bytes()),
+            Err(error) => {
+                lines.truncate(start);
+                return self.write_error(&header.id, &error, lines);
+            }
+        }
+        Ok(())
+    }
+
+    pub fn write_error(&self, id: &DocumentId, error: &Error, lines: &mut Vec<u8>) -> Result<()> {
+        let error = serde_json::Value::from(error.to_string());
+        lines.extend(format!("{{\"id\":{},\"error\":{error}}}\n", self.id(id)?).bytes());
+        Ok(())
+    }
+
+    /// Appends `doc` and `stored`, and returns the version that they have.
+    fn write_contents(&self, contents: &[u8], line: &mut Vec<u8>) -> Result<u16> {
+        // The type would drop the fields of a newer program.
+        let protected = self
+            .unknown_fields
+            .map_or(Ok(Vec::new()), |find| find(contents))?;
+        if let Some(codec) = self.codec
+            && protected.is_empty()
+        {
+            line.extend(br#","doc":"#);
+            return codec.write(contents, line).map(|()| self.version);
+        }
+        let (version, body) = versions::split(contents);
+        let mut is_exact = false;
+        if let Some(value) = read_untyped(contents) {
+            let doc = json::value_to_string(&value)?;
+            // Unmarked Pot has the compact forms of types, and a `RawValue` is stored as a struct. Their JSON differs from the type's.
+            is_exact = self.has_default_format
+                && serialization::is_marked(body)
+                && !doc.contains("$serde_json::private::");
+            line.extend(format!(r#","doc":{doc}"#).bytes());
+        }
+        if !is_exact {
+            line.extend(format!(r#","stored":{{"$bytes":"{}"}}"#, hex::encode(contents)).bytes());
+        }
+        // Arbitrary bytes can begin like a version marker.
+        Ok(if is_exact {
+            version
+        } else {
+            version.min(self.version)
+        })
+    }
+
+    fn id(&self, id: &DocumentId) -> Result<String> {
+        let mut value = self
+            .layout
+            .decode(id)
+            .unwrap_or_else(|_| id.to_vec().into());
+        quote_large_integers(&mut value);
+        let text = json::value_to_string(&value)?;
+        // To an import, `null` means that the document has no id.
+        let is_exact = text != "null"
+            && read_id(&self.layout, Json::parse(text.as_bytes())?)
+                .is_ok_and(|read| read == id[..]);
+        Ok(if is_exact {
+            text
+        } else {
+            format!(r#"{{"$key":"{}"}}"#, hex::encode(id))
+        })
+    }
+}
+
+/// Turns the integers that JavaScript would round into strings.
+fn quote_large_integers(value: &mut Value) {
+    const EXACT_MAX: u128 = 1 << 53;
+    match value {
+        Value::Unsigned(number) if *number > EXACT_MAX => *value = number.to_string().into(),
+        Value::Negative(number) if number.unsigned_abs() > EXACT_MAX => {
+            *value = number.to_string().into();
+        }
+        Value::List(parts) => parts.iter_mut().for_each(quote_large_integers),
+        Value::Map(fields) => fields
+            .iter_mut()
+            .for_each(|(_, part)| quote_large_integers(part)),
+        _ => {}
+    }
+}

@@ -1,0 +1,255 @@
+//! The source of one SQLite table. An exported table yields envelopes, and any other yields cells.
+
+use std::sync::Arc;
+
+use rusqlite::types::ValueRef;
+
+use super::connection::Snapshot;
+use crate::import::convert::exported_row;
+use crate::import::source::{Column, Description, Role, Row, Source};
+use crate::relational::column_type::ColumnType;
+use crate::relational::sql::{quoted, quoted_list};
+use crate::relational::table::{self as exported, Table};
+use crate::{Cell, Error, Result};
+
+/// A table or view of a [`SqliteFile`](super::SqliteFile).
+///
+/// The ids come from its primary key, or else from a column `id`, or else from the `rowid`. Errors name a row by its `rowid` if
+/// all of these are positive, and otherwise by its position in the order of the primary key.
+#[derive(Debug)]
+pub struct SqliteTable {
+    snapshot: Arc<Snapshot>,
+    name: String,
+    /// The query of `columns`, followed by the `rowid` or a zero.
+    select: String,
+    columns: Vec<Column>,
+    /// The meaning of `columns`, if BonsaiDb has exported the table.
+    definition: Option<Table>,
+    rows: u64,
+    is_numbered_by_rowid: bool,
+}
+
+/// The name and declared type of a column, and whether it is part of the primary key.
+type Declared = (String, String, bool);
+
+impl SqliteTable {
+    pub(super) fn open(
+        snapshot: &Arc<Snapshot>,
+        name: &str,
+        definition: Option<&Table>,
+    ) -> Result<Self> {
+        let found = snapshot
+            .query::<(String, bool)>(
+                "SELECT name, type != 'view' AND NOT wr FROM pragma_table_list(?)",
+                [name],
+            )?
+            .pop();
+        let (name, has_rowid) =
+            found.ok_or_else(|| snapshot.error(format_args!("there is no table `{name}`")))?;
+        let declared = snapshot.query::<Declared>("SELECT name, type, pk FROM pragma_table_xinfo(?) WHERE hidden != 1 ORDER BY pk = 0, pk, cid", [&name])?;
+        // A column can hide each name of the rowid.
+        let rowid = ["rowid", "_rowid_", "oid"]
+            .into_iter()
+            .find(|alias| has_rowid && !is_declared(&declared, alias));
+        let definition = definition
+            .map(|definition| after_alterations(definition, &declared))
+            .transpose();
+        let definition = definition.map_err(|column| {
+            snapshot.error(format_args!("table `{name}` lacks its column `{column}`"))
+        })?;
+        let columns = match &definition {
+            Some(table) => table
+                .columns
+                .iter()
+                .map(|column| Column {
+                    name: column.name.clone(),
+                    role: Role::Field,
+                })
+                .collect(),
+            None => foreign_columns(&declared, rowid),
+        };
+
+        let order = rowid.map_or_else(
+            || {
+                quoted_list(
+                    declared
+                        .iter()
+                        .filter(|(.., is_key)| *is_key)
+                        .map(|(name, ..)| name),
+                )
+            },
+            str::to_owned,
+        );
+        let order = if order.is_empty() {
+            order
+        } else {
+            format!("ORDER BY {order}")
+        };
+        let (from, rowid) = (quoted(&name), rowid.unwrap_or("0"));
+        let statistics = format!(
+            "SELECT count(*), (SELECT ifnull(min({rowid}), 0) > 0 FROM {from}) FROM {from}"
+        );
+        let (rows, is_numbered_by_rowid) = snapshot
+            .query::<(i64, bool)>(&statistics, [])?
+            .pop()
+            .unwrap_or_default();
+        let select = format!(
+            "SELECT {}, {rowid} FROM {from} {order}",
+            quoted_list(columns.iter().map(|column| &column.name))
+        );
+        Ok(Self {
+            snapshot: snapshot.clone(),
+            name,
+            select,
+            columns,
+            definition,
+            rows: rows.unsigned_abs(),
+            is_numbered_by_rowid,
+        })
+    }
+
+    /// Returns its name, as the file has it.
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    const fn unit(&self) -> &'static str {
+        if self.is_numbered_by_rowid {
+            "rowid"
+        } else {
+            "row"
+        }
+    }
+
+    fn cells<'r>(&self, row: &'r rusqlite::Row<'_>) -> Result<Vec<Cell<'r>>, String> {
+        let cells = self
+            .columns
+            .iter()
+            .enumerate()
+            .map(|(index, Column { name, .. })| {
+                Ok(
+                    match row.get_ref(index).map_err(|error| error.to_string())? {
+                        ValueRef::Null => Cell::Null,
+                        ValueRef::Integer(number) => Cell::Integer(number),
+                        ValueRef::Real(number) => Cell::Real(number),
+                        ValueRef::Text(text) => {
+                            Cell::Text(str::from_utf8(text).map_err(|_| {
+                                format!("column `{name}` has text that is not UTF-8")
+                            })?)
+                        }
+                        ValueRef::Blob(bytes) => Cell::Blob(bytes),
+                    },
+                )
+            });
+        cells.collect()
+    }
+}
+
+impl Source for SqliteTable {
+    fn describe(&self) -> Description {
+        Description {
+            name: format!(
+                "{}/{}",
+                self.snapshot.path.file_name().unwrap_or_default().display(),
+                self.name
+            ),
+            unit: self.unit(),
+            size: Some(self.rows),
+            columns: if self.definition.is_some() {
+                Vec::new()
+            } else {
+                self.columns.clone()
+            },
+        }
+    }
+
+    fn read(&mut self, push: &mut dyn FnMut(Row<'_>) -> Result<()>) -> Result<()> {
+        let failed = |error: rusqlite::Error| self.snapshot.error(error);
+        let connection = self.snapshot.connection();
+        let mut statement = connection.prepare(&self.select).map_err(failed)?;
+        let (mut rows, mut progress) = (statement.raw_query(), 0);
+        while let Some(row) = rows.next().map_err(failed)? {
+            progress += 1;
+            let rowid = row.get::<_, i64>(self.columns.len()).map_err(failed)?;
+            let number = if self.is_numbered_by_rowid {
+                rowid.unsigned_abs()
+            } else {
+                progress
+            };
+            let bad_row = |reason| Error::bad_row(self.unit(), number, reason);
+            let row = Row {
+                number,
+                progress,
+                cells: &self.cells(row).map_err(bad_row)?,
+            };
+            match &self.definition {
+                Some(table) => push(Row {
+                    cells: &[Cell::Json(
+                        &exported_row::envelope(table, row.cells).map_err(bad_row)?,
+                    )],
+                    ..row
+                })?,
+                None => push(row)?,
+            }
+        }
+        Ok(())
+    }
+}
+
+fn is_declared(declared: &[Declared], wanted: &str) -> bool {
+    declared
+        .iter()
+        .any(|(name, ..)| name.eq_ignore_ascii_case(wanted))
+}
+
+fn foreign_columns(declared: &[Declared], rowid: Option<&str>) -> Vec<Column> {
+    let has_key = declared.iter().any(|(.., is_key)| *is_key);
+    let columns = declared.iter().map(|(name, _, is_key)| {
+        let is_id = *is_key || (!has_key && name.eq_ignore_ascii_case("id"));
+        Column {
+            name: name.clone(),
+            role: if is_id { Role::IdAndField } else { Role::Field },
+        }
+    });
+    let rowid = rowid.filter(|_| !has_key && !is_declared(declared, "id"));
+    columns
+        .chain(rowid.map(|name| Column {
+            name: name.to_owned(),
+            role: Role::Id,
+        }))
+        .collect()
+}
+
+/// Adapts a definition to dropped and added columns. Fails with the name of a dropped one that the rows depend on.
+fn after_alterations(definition: &Table, declared: &[Declared]) -> Result<Table, String> {
+    let mut table = definition.clone();
+    let dropped = table
+        .columns
+        .extract_if(.., |column| !is_declared(declared, &column.name));
+    for exported::Column { name, role, .. } in dropped {
+        if role.is_id() || role == exported::Role::Version {
+            return Err(name);
+        }
+    }
+    let added = declared.iter().filter(|(name, ..)| {
+        definition
+            .columns
+            .iter()
+            .all(|column| !column.name.eq_ignore_ascii_case(name))
+    });
+    table
+        .columns
+        .extend(added.map(|(name, declared_type, _)| exported::Column {
+            name: name.clone(),
+            column_type: match &*declared_type.to_ascii_uppercase() {
+                "BOOL" | "BOOLEAN" => ColumnType::Boolean,
+                "BLOB" => ColumnType::ByteList,
+                "DATETIME" => ColumnType::SystemTime,
+                "JSON" | "JSON TEXT" => ColumnType::Json,
+                "" | "REAL" => ColumnType::Number,
+                _ => ColumnType::Text,
+            },
+            role: exported::Role::SparseField(name.clone()),
+        }));
+    Ok(table)
+}

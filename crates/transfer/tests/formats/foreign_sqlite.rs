@@ -1,0 +1,244 @@
+//! Imports of SQLite files that other programs have written.
+
+use bonsaidb_core::schema::{Collection, Schema, SerializedCollection};
+use bonsaidb_transfer::import::{Import, SqliteFile};
+use rust_decimal::Decimal;
+use serde::{Deserialize, Serialize};
+use uuid::Uuid;
+
+use super::support::{File, all, database, fixture, import};
+
+#[derive(Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "books")]
+struct Book {
+    title: String,
+    #[references(Writer)]
+    writer: Option<String>,
+    in_print: bool,
+    price: Decimal,
+    added: jiff::Timestamp,
+    cover: Option<Vec<u8>>,
+    tags: Vec<String>,
+    letters: u8,
+}
+
+#[derive(Debug, PartialEq, Serialize, Deserialize, Collection)]
+#[collection(name = "writers", primary_key = String)]
+struct Writer {
+    born: Option<jiff::civil::Date>,
+}
+
+#[derive(Debug, PartialEq, Serialize, Deserialize, Collection)]
+#[collection(authority = "shop", name = "stock-levels", primary_key = (String, u64))]
+struct Stock {
+    #[references(Book)]
+    book: u64,
+    copies: u32,
+}
+
+#[derive(Debug, PartialEq, Serialize, Deserialize, Collection)]
+#[collection(name = "cards", primary_key = Uuid)]
+struct Card {
+    holder: String,
+}
+
+#[derive(Debug, PartialEq, Serialize, Deserialize, Collection)]
+#[collection(name = "visits")]
+struct Visit {
+    rowid: String,
+}
+
+#[derive(Debug, Schema)]
+#[schema(name = "library", collections = [Book, Writer, Stock, Card, Visit])]
+struct Library;
+
+#[test]
+fn tables_of_sqlite3_keep_their_ids_and_values() {
+    let (file, library) = (
+        SqliteFile::open(fixture("library.db")).unwrap(),
+        database::<Library>(),
+    );
+    assert_eq!(
+        file.import(&Import::new(), &library).unwrap().left_out,
+        ["search"]
+    );
+    let books = all::<Book>(&library).into_iter().map(
+        |(
+            id,
+            Book {
+                title,
+                writer,
+                in_print,
+                price,
+                added,
+                cover,
+                tags,
+                letters,
+            },
+        )| {
+            format!(
+                "{id} {title} {writer:?} {in_print} {price} {added} {cover:?} {tags:?} {letters}"
+            )
+        },
+    );
+    assert_eq!(
+        books.collect::<Vec<_>>(),
+        [
+            r#"3 R.U.R. Some("Čapek") true 12.5 2023-11-14T22:13:20Z Some([0, 255]) ["play", "robots"] 6"#,
+            r#"7 Iliad Some("Homer") false 8 2023-11-14T22:13:20Z Some([]) [] 5"#,
+            "9 1984 None true 0.1 2023-11-14T22:13:20Z None [] 4",
+        ]
+    );
+    assert_eq!(
+        all::<Writer>(&library)[1],
+        (
+            "Čapek".into(),
+            Writer {
+                born: Some(jiff::civil::date(1890, 1, 9))
+            }
+        )
+    );
+    assert_eq!(
+        all::<Stock>(&library)[0],
+        (("Athens".into(), 7), Stock { book: 7, copies: 5 })
+    );
+    assert_eq!(
+        all::<Card>(&library)[0].0.to_string(),
+        "67e55044-10b1-426f-9247-bb680e5fe0c8"
+    );
+
+    // A view has no ids.
+    Import::new()
+        .run(&mut file.table("TITLES").unwrap(), &library, "visits")
+        .unwrap();
+    let visits = all::<Visit>(&library)
+        .into_iter()
+        .map(|(id, visit)| format!("{id} {}", visit.rowid));
+    assert_eq!(
+        visits.collect::<Vec<_>>(),
+        ["5 first", "8 second", "9 R.U.R.", "10 Iliad", "11 1984"]
+    );
+}
+
+#[test]
+fn an_import_continues_after_a_bad_row_is_mended() {
+    let (file, library) = (File::new(), database::<Library>());
+    std::fs::copy(fixture("library.db"), &file.path).unwrap();
+    let run = |options| {
+        SqliteFile::open(&file.path)
+            .unwrap()
+            .import(&options, &library)
+    };
+    file.execute("UPDATE Books SET Added = 'soon' WHERE BookId = 7");
+    let error = run(Import::new()).unwrap_err().to_string();
+    assert!(
+        error.starts_with("table `Books`: rowid 7: column `Added`") && error.contains("3 tables"),
+        "{error}"
+    );
+    file.execute("UPDATE Books SET Added = 0 WHERE BookId = 7");
+    let stored = run(Import::new().resume())
+        .unwrap()
+        .imported
+        .into_iter()
+        .map(|(_, report)| report.stored);
+    assert_eq!(stored.collect::<Vec<_>>(), [0, 0, 0, 3, 2]);
+}
+
+#[test]
+fn a_file_in_use_is_read_from_one_snapshot() {
+    let (file, visits) = (File::new(), database::<Visit>());
+    file.execute("PRAGMA journal_mode = WAL; CREATE TABLE visits (rowid, id); INSERT INTO visits VALUES ('early', 4)");
+    let opened = SqliteFile::open(&file.path).unwrap();
+    file.execute("INSERT INTO visits VALUES ('late', 6)");
+    drop(opened.import(&Import::new(), &visits).unwrap());
+    assert_eq!(
+        all::<Visit>(&visits),
+        [(
+            4,
+            Visit {
+                rowid: "early".into()
+            }
+        )]
+    );
+}
+
+#[test]
+fn unusable_files_are_refused() {
+    let missing = File::new();
+    for (path, expected) in [
+        (&missing.path, "unable to open"),
+        (&fixture("make.sh"), "not a database"),
+        (&fixture("library.db"), "no table (`Books`, "),
+    ] {
+        let error = import::<Extent>(path).unwrap_err();
+        assert!(error.contains(expected), "{error}");
+    }
+    assert!(!missing.path.exists());
+}
+
+/// The second column of its key holds both integers and text.
+#[derive(Debug, PartialEq, Serialize, Deserialize, Collection)]
+#[collection(name = "extent", primary_key = (String, String))]
+struct Extent {
+    name: String,
+    description: String,
+    south_lat: Option<f64>,
+    north_lat: Option<f64>,
+    west_lon: Option<f64>,
+    east_lon: Option<f64>,
+    deprecated: bool,
+}
+
+#[derive(Debug, PartialEq, Serialize, Deserialize, Collection)]
+#[collection(name = "alias-name")]
+struct Alias {
+    table_name: String,
+    auth_name: String,
+    code: serde_json::Value,
+    alt_name: String,
+    source: Option<String>,
+}
+
+#[derive(Debug, Schema)]
+#[schema(name = "proj", collections = [Extent, Alias])]
+struct Proj;
+
+#[test]
+#[ignore = "needs proj.db of Debian's proj-data, at the path in BONSAIDB_PROJ_DB"]
+fn the_database_of_proj_goes_in_and_out_unchanged() {
+    let original = File::new();
+    std::fs::copy(
+        std::env::var_os("BONSAIDB_PROJ_DB").expect("BONSAIDB_PROJ_DB"),
+        &original.path,
+    )
+    .unwrap();
+    let proj = original.import::<Proj>();
+    assert_eq!(
+        Extent::get(&("EPSG".to_owned(), "1262".to_owned()), &proj)
+            .unwrap()
+            .unwrap()
+            .contents
+            .name,
+        "World"
+    );
+    let extents = |key| {
+        format!(
+            "SELECT {key}, name, description, south_lat, north_lat, west_lon, east_lon, deprecated FROM extent ORDER BY 1, 2"
+        )
+    };
+    let aliases = |code| {
+        format!("SELECT rowid, table_name, auth_name, {code}, alt_name, source FROM alias_name")
+    };
+    for exported in File::both_exports(&proj) {
+        assert!(
+            exported.query(&extents("id_0, id_1"))
+                == original.query(&extents("auth_name, code || ''"))
+        );
+        assert!(exported.query(&aliases("code ->> '$'")) == original.query(&aliases("code")));
+        let copy = exported.import::<Proj>();
+        assert!(
+            all::<Extent>(&copy) == all::<Extent>(&proj)
+                && all::<Alias>(&copy) == all::<Alias>(&proj)
+        );
+    }
+}

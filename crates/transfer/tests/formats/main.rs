@@ -1,0 +1,9 @@
+//! Tests of exports, and of imports from SQLite and MongoDB.
+
+mod export_files;
+mod export_tables;
+mod foreign_sqlite;
+mod mongodb;
+mod round_trip;
+mod stored_forms;
+mod support;
