@@ -5,57 +5,66 @@ use std::collections::btree_map::Entry;
 
 use bonsaidb_core::Result;
 use bonsaidb_core::connection::AsyncPages;
-use bonsaidb_core::find::{Aggregation, Explanation, Group, Projection, Query};
+use bonsaidb_core::find::{Aggregate, Aggregation, Explanation, Group, Partial, Projection, Query};
 use bonsaidb_core::request::{PAGE_BYTES, Request};
+use bonsaidb_core::serialization::from_slice;
 use bonsaidb_engine::limits::Budget;
 
 use crate::Shards;
 use crate::merge::{Merge, for_shard};
 
-/// Merges the partial aggregates of all shards.
+/// Merges the partial aggregates of all shards. It reads each shard once, and so in one snapshot.
 pub(crate) async fn aggregate(
     shards: &dyn Shards,
     query: &Query,
     aggregation: &Aggregation,
 ) -> Result<Vec<Group>> {
     let (mut groups, mut budget) = (BTreeMap::<_, Group>::new(), Budget::RESPONSE);
-    for (number, part) in (1..).zip(split(shards, query).await?) {
-        let request = Request::Aggregate(Box::new(part), aggregation.clone());
-        for group in Vec::<Group>::try_from(shards.call(number, request).await?)? {
-            match groups.entry(group.key.to_vec()) {
-                Entry::Vacant(new) => budget.spend(new.insert(group).bytes())?,
-                Entry::Occupied(known) => known.into_mut().merge(group)?,
+    let mut add = |group: Group| match groups.entry(group.key.to_vec()) {
+        Entry::Vacant(new) => Ok(budget.spend(new.insert(group).bytes())?),
+        Entry::Occupied(known) => known.into_mut().merge(group),
+    };
+    let Aggregation {
+        group_by,
+        aggregates,
+    } = aggregation;
+    let is_count = group_by.is_empty() && *aggregates == [Aggregate::Count];
+    if is_count || (query.skip == 0 && query.limit.is_none()) {
+        for number in 1..=shards.count() {
+            let request =
+                Request::Aggregate(Box::new(for_shard(query, number)), aggregation.clone());
+            let parts = Vec::<Group>::try_from(shards.call(number, request).await?)?;
+            parts.into_iter().try_for_each(&mut add)?;
+        }
+    } else {
+        // Only the merge of the rows tells which of them count.
+        let mut query = query.clone();
+        query.pauses_at_budget = false;
+        let rows = query.select(Projection::Group(Box::new(aggregation.clone())));
+        let mut pages = Merge::begin(shards, rows, PAGE_BYTES).await?;
+        if group_by.is_empty() {
+            add(Group::empty(&[], &[], aggregates.iter())?)?;
+        }
+        while let Some(page) = pages.next_page().await? {
+            for row in page.documents {
+                add(from_slice(&row.contents)?)?;
             }
         }
     }
-    Ok(groups.into_values().collect())
+    let mut groups = groups.into_values().collect::<Vec<_>>();
+    if is_count
+        && let [only] = &mut *groups
+        && let [Partial::Count(count)] = &mut *only.results
+    {
+        *count = within_window(query, *count);
+    }
+    Ok(groups)
 }
 
-/// Returns the query for each shard's part of the rows. With `skip` or `limit`, it first merges the rows to find these parts.
-async fn split(shards: &dyn Shards, query: &Query) -> Result<Vec<Query>> {
-    let mut parts = (1..=shards.count())
-        .map(|number| for_shard(query, number))
-        .collect::<Vec<_>>();
-    if query.skip == 0 && query.limit.is_none() {
-        return Ok(parts);
-    }
-    let (mut all, mut seen) = (for_shard(query, 1), 0);
-    (all.limit, all.pauses_at_budget) = (all.limit.or(Some(query.skip)), false);
-    for part in &mut parts {
-        part.limit = part.limit.and(Some(0));
-    }
-    let mut pages = Merge::begin(shards, all.select(Projection::Headers), PAGE_BYTES).await?;
-    while let Some(page) = pages.next_page().await? {
-        for document in page.documents {
-            let part = &mut parts[usize::from(document.header.id.shard(shards.count())) - 1];
-            match &mut part.limit {
-                Some(limit) if seen >= query.skip => *limit += 1,
-                _ => part.skip += 1,
-            }
-            seen += 1;
-        }
-    }
-    Ok(parts)
+/// Returns how many of the shards' rows remain after `skip` and `limit`.
+fn within_window(query: &Query, rows: u64) -> u64 {
+    rows.saturating_sub(query.skip)
+        .min(query.limit.unwrap_or(u64::MAX))
 }
 
 /// Returns the distinct plans of the shards, and the sums of their counters.
@@ -89,10 +98,7 @@ pub(crate) async fn explain(
         .steps
         .push("merge the results of the shards".to_owned());
     whole.rows = match aggregation {
-        None => whole
-            .rows
-            .saturating_sub(query.skip)
-            .min(query.limit.unwrap_or(u64::MAX)),
+        None => within_window(query, whole.rows),
         Some(aggregation) if aggregation.group_by.is_empty() => 1,
         Some(aggregation) => aggregate(shards, query, aggregation).await?.len() as u64,
     };

@@ -20,6 +20,20 @@ pub struct Group {
 }
 
 impl Group {
+    /// Returns a group without documents.
+    #[doc(hidden)]
+    pub fn empty<'a>(
+        key: &[u8],
+        values: &[Value],
+        aggregates: impl Iterator<Item = &'a Aggregate>,
+    ) -> Result<Self> {
+        Ok(Self {
+            key: key.into(),
+            values: to_vec(values)?.into(),
+            results: aggregates.map(Partial::empty).collect(),
+        })
+    }
+
     /// Adds the results for other documents of the same group.
     ///
     /// # Errors

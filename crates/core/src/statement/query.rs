@@ -81,6 +81,8 @@ pub enum Projection {
     Headers,
     /// The [`values`] at these paths.
     Fields(#[serde(deserialize_with = "limits::paths")] Vec<Path>),
+    /// The [`Group`](super::Group) of this document alone, in Pot. A merge of shards adds up those of the rows that it keeps.
+    Group(Box<super::Aggregation>),
 }
 
 /// Decodes the contents of a [`Projection::Fields`]: a list with one value for each path.

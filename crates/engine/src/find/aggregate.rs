@@ -65,7 +65,7 @@ pub(super) fn aggregate(execution: &Execution<'_>) -> Result<(Vec<Group>, Counte
 /// Returns the columns whose keys, and those whose values, [`Groups::add`] takes from a row.
 ///
 /// The value of a key type is decoded from its key. That is needed only for a new group or extreme, and gives the same for every plan.
-fn inputs(aggregation: &BoundAggregation) -> (Vec<Column>, Vec<Column>) {
+pub(super) fn inputs(aggregation: &BoundAggregation) -> (Vec<Column>, Vec<Column>) {
     let mut keys = aggregation.group_by.clone();
     let mut values = keys
         .iter()
@@ -86,7 +86,22 @@ fn inputs(aggregation: &BoundAggregation) -> (Vec<Column>, Vec<Column>) {
 
 impl<'a> Groups<'a> {
     pub fn new(execution: &Execution<'a>) -> Result<Self> {
-        let aggregation = execution.aggregation()?;
+        Self::of(execution, execution.aggregation()?)
+    }
+
+    /// Returns the group of one row with the [`inputs`] of an aggregation.
+    pub fn of_row(
+        execution: &Execution<'_>,
+        aggregation: &'a BoundAggregation,
+        id: &[u8],
+        row: &Extracted,
+    ) -> Result<Group> {
+        let mut groups = Self::of(execution, aggregation)?;
+        user_code::call(Label(execution, id), || groups.add(row))?;
+        Ok(groups.list.remove(0))
+    }
+
+    fn of(execution: &Execution<'_>, aggregation: &'a BoundAggregation) -> Result<Self> {
         let mut groups = Self {
             aggregation,
             positions: BTreeMap::new(),
@@ -171,16 +186,12 @@ impl<'a> Groups<'a> {
 
     /// Adds the group of the current key, and returns its position.
     fn insert(&mut self, values: &[Value]) -> core::Result<usize> {
-        let results = self
+        let functions = self
             .aggregation
             .aggregates
             .iter()
-            .map(|(aggregate, _)| Partial::empty(aggregate));
-        let group = Group {
-            key: self.key.clone().into(),
-            values: bonsaidb_pot::to_vec(values)?.into(),
-            results: results.collect(),
-        };
+            .map(|(function, _)| function);
+        let group = Group::empty(&self.key, values, functions)?;
         self.bytes += group.bytes() + size_of::<(Vec<u8>, usize)>() + self.key.len();
         self.positions.insert(self.key.clone(), self.list.len());
         self.list.push(group);

@@ -112,7 +112,7 @@ impl BoundQuery {
 }
 
 impl BoundAggregation {
-    fn new(evaluator: &Evaluator, aggregation: Aggregation) -> Result<Self> {
+    pub fn new(evaluator: &Evaluator, aggregation: Aggregation) -> Result<Self> {
         check_columns(aggregation.aggregates.len())?;
         let mut aggregates = Vec::new();
         for aggregate in aggregation.aggregates {

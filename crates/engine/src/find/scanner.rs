@@ -4,11 +4,12 @@ use std::mem;
 
 use bonsaidb_core as core;
 use bonsaidb_core::connection::Page;
-use bonsaidb_core::evaluate::Column;
+use bonsaidb_core::evaluate::{Column, Evaluator};
 use bonsaidb_core::find::{Projection, SortKeys};
 use bonsaidb_core::request::PAGE_BYTES;
 
-use super::bind::columns;
+use super::aggregate::{Groups, inputs};
+use super::bind::{BoundAggregation, columns};
 use super::matches::Matches;
 use super::prepared::{Execution, NO_OVERLAY, Prepared};
 use super::rows::{Counters, Wanted};
@@ -21,11 +22,18 @@ use crate::{Error, Result, user_code};
 /// The unread rows of a [`Prepared`] query.
 pub struct Scanner {
     matches: Matches,
-    /// The columns of a [`Projection::Fields`].
-    fields: Option<Vec<Column>>,
-    with_contents: bool,
+    output: Output,
     /// The rest of the limit.
     remaining: u64,
+}
+
+/// A bound [`Projection`].
+enum Output {
+    Documents,
+    Headers,
+    Fields(Vec<Column>),
+    /// With the [`inputs`] of the aggregation.
+    Group(BoundAggregation, Vec<Column>, Vec<Column>),
 }
 
 impl Scanner {
@@ -61,17 +69,12 @@ impl Scanner {
     }
 
     fn start(execution: &Execution<'_>, projection: &Projection) -> Result<Self> {
-        let fields = match projection {
-            Projection::Fields(paths) => Some(user_code::call("the query", || {
-                columns(&execution.bound.evaluator, paths)
-            })?),
-            Projection::Documents | Projection::Headers => None,
-        };
-        let with_contents = matches!(projection, Projection::Documents);
+        let output = user_code::call("the query", || {
+            Output::bind(&execution.bound.evaluator, projection)
+        })?;
         Ok(Self {
-            matches: Matches::open(execution, wanted(fields.as_deref(), with_contents))?,
-            fields,
-            with_contents,
+            matches: Matches::open(execution, output.wanted())?,
+            output,
             remaining: execution.bound.query.limit.unwrap_or(u64::MAX),
         })
     }
@@ -87,27 +90,32 @@ impl Scanner {
             epoch: execution.context.transaction_log.epoch,
             ..Page::default()
         };
-        let wanted = wanted(self.fields.as_deref(), self.with_contents);
-        let visited = self
-            .matches
-            .visit(execution, wanted, self.remaining, &mut |id, row| {
-                let Some(mut document) = row.document.take() else {
-                    return Err(Error::InternalCommunication);
-                };
-                if self.fields.is_some() {
-                    document.contents = bonsaidb_pot::to_vec(&row.values)
-                        .map_err(core::Error::from)?
-                        .into();
-                }
-                let bytes =
-                    id.len() + REVISION_BYTES + document.contents.len() + row.sort_key.len();
-                page.documents.push(document);
-                page.sort_keys.push(&row.sort_key);
-                self.remaining -= 1;
-                capacity.bytes = capacity.bytes.saturating_sub(bytes);
-                capacity.is_full = capacity.bytes == 0 && self.remaining > 0;
-                Ok(continue_if(self.remaining > 0 && !capacity.is_full))
-            });
+        let wanted = self.output.wanted();
+        let visited =
+            self.matches
+                .visit(execution, wanted, self.remaining, &mut |id, row| {
+                    let Some(mut document) = row.document.take() else {
+                        return Err(Error::InternalCommunication);
+                    };
+                    let computed = match &self.output {
+                        Output::Documents | Output::Headers => None,
+                        Output::Fields(_) => Some(bonsaidb_pot::to_vec(&row.values)),
+                        Output::Group(aggregation, ..) => Some(bonsaidb_pot::to_vec(
+                            &Groups::of_row(execution, aggregation, id, row)?,
+                        )),
+                    };
+                    if let Some(contents) = computed {
+                        document.contents = contents.map_err(core::Error::from)?.into();
+                    }
+                    let bytes =
+                        id.len() + REVISION_BYTES + document.contents.len() + row.sort_key.len();
+                    page.documents.push(document);
+                    page.sort_keys.push(&row.sort_key);
+                    self.remaining -= 1;
+                    capacity.bytes = capacity.bytes.saturating_sub(bytes);
+                    capacity.is_full = capacity.bytes == 0 && self.remaining > 0;
+                    Ok(continue_if(self.remaining > 0 && !capacity.is_full))
+                });
         let reader = &mut self.matches.reader;
         match &self.matches.position {
             Some(position) if reader.counters.is_over_budget => {
@@ -120,11 +128,31 @@ impl Scanner {
     }
 }
 
-fn wanted(fields: Option<&[Column]>, with_contents: bool) -> Wanted<'_> {
-    Wanted {
-        sort_key: true,
-        keys: &[],
-        values: fields.unwrap_or_default(),
-        document: Some(with_contents),
+impl Output {
+    fn bind(evaluator: &Evaluator, projection: &Projection) -> core::Result<Self> {
+        Ok(match projection {
+            Projection::Documents => Self::Documents,
+            Projection::Headers => Self::Headers,
+            Projection::Fields(paths) => Self::Fields(columns(evaluator, paths)?),
+            Projection::Group(aggregation) => {
+                let bound = BoundAggregation::new(evaluator, (**aggregation).clone())?;
+                let (keys, values) = inputs(&bound);
+                Self::Group(bound, keys, values)
+            }
+        })
+    }
+
+    fn wanted(&self) -> Wanted<'_> {
+        let (keys, values): (&[_], &[_]) = match self {
+            Self::Documents | Self::Headers => (&[], &[]),
+            Self::Fields(values) => (&[], values),
+            Self::Group(_, keys, values) => (keys, values),
+        };
+        Wanted {
+            sort_key: true,
+            keys,
+            values,
+            document: Some(matches!(self, Self::Documents)),
+        }
     }
 }

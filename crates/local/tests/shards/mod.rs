@@ -1,5 +1,6 @@
 //! Tests of hash-sharded databases in one embedded storage.
 
+mod aggregates;
 mod backups;
 mod fixtures;
 mod lifecycle;
