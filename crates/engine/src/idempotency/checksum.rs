@@ -5,7 +5,7 @@
 
 use bonsaidb_core::keyvalue::{self, KeyCheck, KeyTransaction, SetCommand, Timestamp, Value};
 use bonsaidb_core::schema::Qualified;
-use bonsaidb_core::transaction::{Command, Operation};
+use bonsaidb_core::transaction::{Command, Modification, Operation, Target};
 use crc32fast::Hasher;
 
 use crate::kv::Entry;
@@ -31,8 +31,7 @@ fn add_operation(hasher: &mut Hasher, operation: &Operation) {
         Command::Overwrite { id, contents } => (2, Some(id), None, Some(contents)),
         Command::Delete { header } => (3, Some(&header.id), Some(&header.revision), None),
         Command::Check { id, revision } => (4, Some(id), revision.as_ref(), None),
-        // Filters and updates have no encoding that is stable across builds.
-        Command::Modify(modification) => (12, modification.target.ids().first(), None, None),
+        Command::Modify(_) => (12, None, None, None),
         Command::Validate(_) | Command::Read(_) => (13, None, None, None),
         Command::SkipReferenceChecks => (14, None, None, None),
     };
@@ -45,6 +44,52 @@ fn add_operation(hasher: &mut Hasher, operation: &Operation) {
     let id = id.map_or(&[][..], |id| id);
     let contents = contents.map_or(&[][..], |contents| contents);
     add_parts(hasher, [collection.as_bytes(), id, contents]);
+    match &operation.command {
+        Command::Modify(modification) => add_modification(hasher, modification),
+        Command::Validate(reads) => {
+            for (id, revision) in &reads.documents {
+                add_parts(
+                    hasher,
+                    [id, revision.as_ref().map_or(&[], |one| &one.sha256), &[]],
+                );
+            }
+            for (_, digest) in &reads.queries {
+                hasher.update(digest);
+            }
+        }
+        _ => {}
+    }
+}
+
+/// Omits the scan budget, which the node that receives an attempt sets.
+fn add_modification(hasher: &mut Hasher, modification: &Modification) {
+    let (filter, window) = match &modification.target {
+        Target::Id(_) => (None, None),
+        Target::Ids(_, filter) => (Some(filter), None),
+        Target::Query(query) => (
+            Some(&query.filter),
+            Some((
+                &query.order,
+                &query.after,
+                query.skip,
+                query.limit,
+                query.skip_unreadable,
+            )),
+        ),
+    };
+    for id in modification.target.ids() {
+        add_parts(hasher, [id, &[], &[]]);
+    }
+    let parts = (
+        filter,
+        window,
+        &modification.mutation,
+        modification.returning,
+        modification.dry_run,
+    );
+    hasher.update(
+        &serde_json::to_vec(&parts).expect("expression trees have no maps, and so are valid JSON"),
+    );
 }
 
 fn add_keys(hasher: &mut Hasher, keys: &KeyTransaction) {
@@ -138,6 +183,56 @@ mod tests {
             set.expiration = Some(Timestamp::MIN + Duration::from_secs(9));
         }
         keys
+    }
+
+    #[test]
+    fn every_part_of_a_modification_but_its_budget_affects_the_checksum() {
+        use bonsaidb_core::filter::{Change, Edit, Filter, Literal, Update};
+        use bonsaidb_core::find::Query;
+        use bonsaidb_core::transaction::Mutation;
+
+        let name = CollectionName::private("notes");
+        let query = |change: fn(&mut Query)| {
+            let mut query = Query::new(name.clone());
+            change(&mut query);
+            Target::Query(query)
+        };
+        let ids = |last, filter| Target::Ids([1, last].map(DocumentId::from_u64).into(), filter);
+        let add = |amount: u8| {
+            Mutation::Update(Update {
+                changes: vec![Change::Field(
+                    vec!["votes".into()],
+                    Edit::Increment(Literal::of(&amount)),
+                )],
+            })
+        };
+        let sum = |target, mutation| {
+            checksum(
+                &[Operation::modify(
+                    name.clone(),
+                    Modification::new(target, mutation),
+                )],
+                None,
+            )
+        };
+        let sums = [
+            sum(query(|_| ()), add(1)),
+            sum(query(|_| ()), add(2)),
+            sum(query(|_| ()), Mutation::Delete),
+            sum(query(|query| query.filter = Filter::FALSE), add(1)),
+            sum(query(|query| query.limit = Some(1)), add(1)),
+            sum(query(|query| query.skip = 1), add(1)),
+            sum(ids(2, Filter::TRUE), add(1)),
+            sum(ids(3, Filter::TRUE), add(1)),
+            sum(ids(3, Filter::FALSE), add(1)),
+        ];
+        assert_eq!(std::collections::BTreeSet::from(sums).len(), sums.len());
+        assert_eq!(
+            sum(query(|query| query.restrict_budget(9)), add(1)),
+            sums[0]
+        );
+        // A later build must compute the same.
+        assert_eq!(sums[0], 0xba57_a135);
     }
 
     /// A later build must recognize a retry.
