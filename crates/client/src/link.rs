@@ -50,6 +50,8 @@ pub(crate) struct Link {
     preferred: AtomicUsize,
     /// Set from a server's shutdown announcement until the next connection.
     is_down: AtomicBool,
+    /// The server of the last connection, and the number of times that it was another than before.
+    server: Mutex<(Option<Identity>, u64)>,
     write_slots: WriteSlots,
     bookmarks: Bookmarks,
 }
@@ -97,6 +99,7 @@ impl Link {
             current: Mutex::new(State::None),
             preferred: AtomicUsize::new(0),
             is_down: AtomicBool::new(false),
+            server: Mutex::default(),
             write_slots: WriteSlots::default(),
             bookmarks: Bookmarks::default(),
         }))
@@ -108,6 +111,16 @@ impl Link {
 
     fn is_closed(&self) -> bool {
         matches!(*self.lock(), State::Stopped)
+    }
+
+    fn record_server(&self, server: Identity) {
+        let (last, switches) = &mut *self.server.lock().unwrap_or_else(PoisonError::into_inner);
+        *switches += u64::from(last.replace(server).is_some_and(|last| last != server));
+    }
+
+    /// Returns how often a connection has reached another server than the one before.
+    pub fn server_switches(&self) -> u64 {
+        self.server.lock().unwrap_or_else(PoisonError::into_inner).1
     }
 
     /// Whether requests could be sent at once.
@@ -136,6 +149,9 @@ impl Link {
                     let Some(link) = link.upgrade() else {
                         return;
                     };
+                    if let Ok((_, connection)) = &connected {
+                        link.record_server(connection.server().await.unwrap_or_default());
+                    }
                     let connected = connected.map(|(connector, connection)| {
                         link.preferred.store(connector, Ordering::Relaxed);
                         link.is_down.store(false, Ordering::Relaxed);

@@ -548,3 +548,22 @@ async fn live_queries_leave_room_for_other_requests() {
     );
     assert_eq!(Note::all_async(&db).count().await.unwrap(), 0);
 }
+
+/// In a cluster, the query in between may have read a node that lagged behind the version.
+#[tokio::test]
+async fn a_watch_reports_a_change_after_reads_went_to_another_server_and_back() {
+    let ((net, client), (other, _)) = (FlakyNetwork::new().await, FlakyNetwork::new().await);
+    let db = client.database::<Note>("notes").await.unwrap();
+    let mut watch = FilterWatch::new(Note::collection_name(), Filter::TRUE);
+    assert!(watch.changed_async(&db, Duration::ZERO).await.unwrap());
+    for _ in 0..2 {
+        std::mem::swap(
+            &mut *net.transport.server.lock().unwrap(),
+            &mut *other.transport.server.lock().unwrap(),
+        );
+        net.cut_after(0);
+        Note::find_async(&db).count().await.unwrap();
+    }
+    assert!(watch.changed_async(&db, Duration::ZERO).await.unwrap());
+    assert!(!watch.changed_async(&db, Duration::ZERO).await.unwrap());
+}

@@ -80,8 +80,11 @@ impl AsyncRemoteDatabase {
     /// for that long if the server is unreachable.
     async fn watch(&self, mut watch: Box<WatchRequest>) -> Result<Response> {
         let (begun, wait, timeout) = (Instant::now(), watch.wait, self.client.timeout);
-        let mut failing_since = None;
+        let (seen, mut failing_since) = (watch.version, None);
         loop {
+            // A query since the last poll may have read another node, which lagged. So each switch changes the version.
+            let switches = self.link.server_switches();
+            watch.version = seen.map(|version| version.wrapping_sub(switches));
             watch.wait = wait.saturating_sub(begun.elapsed()).min(timeout / 2);
             let request = Request::Watch(watch.clone());
             let call = self.prepare(Some(&self.name), &request, request.effect())?;
@@ -89,7 +92,7 @@ impl AsyncRemoteDatabase {
                 Ok(response) => {
                     let version = u64::try_from(decode::<Response>(&response.last)?)?;
                     if watch.version != Some(version) || begun.elapsed() >= wait {
-                        return Ok(version.into());
+                        return Ok(version.wrapping_add(switches).into());
                     }
                     failing_since = None;
                 }

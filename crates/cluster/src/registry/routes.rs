@@ -18,9 +18,20 @@ pub(crate) struct RouteState {
     pub is_watched: AtomicBool,
     /// The peer to try next.
     pub next: Mutex<Option<NodeId>>,
+    /// The node that has served the last read, and the number of times that it was another than before.
+    reader: Mutex<(NodeId, u64)>,
 }
 
 impl RouteState {
+    pub fn record_read(&self, node: NodeId) {
+        let (last, switches) = &mut *lock(&self.reader);
+        *switches += u64::from(std::mem::replace(last, node) != node);
+    }
+
+    pub fn replica_switches(&self) -> u64 {
+        lock(&self.reader).1
+    }
+
     pub fn written(&self) -> u64 {
         self.written.load(Ordering::Acquire)
     }

@@ -46,10 +46,15 @@ impl AsyncService for Route {
         match (request.scope(), request) {
             (Scope::Leader, request) => Writer { peers, local }.call(request).await,
             (Scope::Replica, request) if !local.is_internal() => {
+                let is_watch = matches!(request, Request::Watch(_));
                 match Reader::new(peers, local)
                     .read(ReplicaRead::Request(request))
                     .await?
                 {
+                    // A query since the last poll may have read another replica, which lagged behind this version.
+                    ReadOutput::Response(Response::Number(version)) if is_watch => Ok(version
+                        .wrapping_add(peers.replica_switches(local.name()))
+                        .into()),
                     ReadOutput::Response(response) => Ok(response),
                     ReadOutput::NeedsLeader(request) => Writer { peers, local }.call(request).await,
                     ReadOutput::Pages(_) => Err(peers::unexpected_output()),

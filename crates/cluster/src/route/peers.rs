@@ -52,6 +52,9 @@ pub(crate) trait Peers: Send + Sync {
     /// Arranges that this node's long polls wake at the next commit on other nodes.
     fn watch(&self, database: &str);
 
+    /// Returns how often this node's reads have gone to another replica than before.
+    fn replica_switches(&self, database: &str) -> u64;
+
     /// Delivers a message to the subscribers on all nodes, once for each token.
     fn publish(&self, message: PubSubMessage);
 

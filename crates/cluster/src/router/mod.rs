@@ -237,6 +237,7 @@ impl Peers for Router {
         let (since, deadline) = (Instant::now(), self.leases.cap_deadline(deadline));
         loop {
             if let Some(running) = self.readable(database) {
+                self.groups.routes.get(running.id).record_read(self.node.id);
                 if self.may_read(&running, context)
                     || self
                         .confirm_until(running, Some(*context), since, deadline)
@@ -304,11 +305,15 @@ impl Peers for Router {
     }
 
     fn watch(&self, database: &str) {
-        if self.readable(database).is_none()
-            && let Some((this, id)) = self.this.upgrade().zip(self.groups.catalog().id(database))
-        {
+        // Even if the local replica serves reads by now: this poll subscribes elsewhere, so no local commit wakes it.
+        if let Some((this, id)) = self.this.upgrade().zip(self.groups.catalog().id(database)) {
             this.watch_remote(id, database.to_owned());
         }
+    }
+
+    fn replica_switches(&self, database: &str) -> u64 {
+        let id = self.groups.catalog().id(database);
+        id.map_or(0, |id| self.groups.routes.get(id).replica_switches())
     }
 
     fn publish(&self, message: PubSubMessage) {

@@ -51,7 +51,9 @@ impl Router {
                 .mesh
                 .send(node, request.lane(), encode(&request)?)
                 .await?;
-            Ok((call.receive().await?, call))
+            let output = call.receive().await?;
+            self.groups.routes.get(id).record_read(node);
+            Ok((output, call))
         };
         self.locator.try_next(id, send).await
     }

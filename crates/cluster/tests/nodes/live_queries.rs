@@ -3,9 +3,11 @@
 use std::time::{Duration, Instant};
 
 use bonsaidb_cluster::Mode;
-use bonsaidb_core::find::{Find, Findable};
+use bonsaidb_core::filter::Filter;
+use bonsaidb_core::find::{FilterWatch, Find, Findable};
+use bonsaidb_core::schema::Collection;
 
-use crate::machines::{Machine, Note, cluster, until};
+use crate::machines::{Machine, Note, cluster, run, until};
 
 #[test]
 fn every_node_follows_a_database_that_moves() {
@@ -51,4 +53,26 @@ fn every_node_follows_a_database_that_moves() {
         until(|| !second.has("notes"));
     });
     round(5, &|| ());
+}
+
+/// The query in between may have read a replica that lagged behind the version.
+#[test]
+fn a_watch_reports_a_change_after_reads_went_to_another_replica_and_back() {
+    let machines = cluster::<3>(Mode::Quorum);
+    let [first, second, _] = &machines;
+    let move_away = || {
+        first.move_notes(&[first]);
+        until(|| !second.has("notes"));
+    };
+    move_away();
+    let notes = second.notes();
+    let mut watch = FilterWatch::new(Note::collection_name(), Filter::TRUE);
+    while watch.changed(&notes, Duration::ZERO).unwrap() {}
+    first.move_notes(&[first, second]);
+    until(|| second.has("notes"));
+    run(second.node().wait_for_data()).unwrap();
+    Note::find(&notes).count().unwrap();
+    move_away();
+    assert!(watch.changed(&notes, Duration::ZERO).unwrap());
+    assert!(!watch.changed(&notes, Duration::ZERO).unwrap());
 }
