@@ -48,6 +48,17 @@ pub trait IsUndeclaredReference {
 
 impl<T: crate::schema::Reference> IsUndeclaredReference for &&Probe<T> {}
 
+/// Selected for a reference in a nested type, an enum or a tuple struct.
+pub trait IsNestedReference {
+    /// Warns.
+    #[deprecated(
+        note = "the database does not check this reference: move it to a named field of the collection's own struct, or add `#[references(unchecked)]`"
+    )]
+    fn check(&self) {}
+}
+
+impl<T: crate::schema::Reference> IsNestedReference for &&Probe<T> {}
+
 /// The fallback for all other types.
 pub trait Fallback {
     /// Passes without a warning.

@@ -28,6 +28,14 @@ impl<T> Select<T> for () {
     type Type = T;
 }
 
+/// Selects the type itself, or nothing if the condition holds.
+#[derive(Debug)]
+pub struct Unless<const CONDITION: bool>;
+
+impl<T> Select<T> for Unless<false> {
+    type Type = T;
+}
+
 /// Selects the elements of what `S` selects.
 impl<T: ?Sized, S: Select<T, Type: Nested>> Select<T> for (S,) {
     type Type = <S::Type as Nested>::Element;
@@ -45,6 +53,7 @@ impl<C: SerializedCollection> Select<C> for Contents {
 pub struct Probe<T: ?Sized, S = ()>(PhantomData<S>, PhantomData<T>);
 
 pub trait Fallback {
+    const BORROWS: bool = false;
     const KEY: Option<&'static KeyCodec> = None;
     const CODEC: Option<&'static Codec> = None;
     const SHAPE: Shape = Shape::Leaf;
@@ -65,6 +74,11 @@ impl<T, S: Select<T, Type: Serialize + DeserializeOwned + Send + Sync + 'static>
 
 impl<T, S: Select<T, Type: Reflect>> Probe<T, S> {
     pub const SHAPE: Shape = <S::Type as Reflect>::SHAPE;
+}
+
+/// Probes ignore lifetimes, so one would select `DeserializeOwned` for an alias of a reference, and fail to compile.
+impl<T: ?Sized> Probe<&T> {
+    pub const BORROWS: bool = true;
 }
 
 /// A type so common that one probe finds all its levels: a scalar, or an option or vector of one.

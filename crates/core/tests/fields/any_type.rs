@@ -35,6 +35,30 @@ mod declarations {
         old: u8,
     }
 
+    type Label = &'static str;
+
+    #[derive(Collection)]
+    #[collection(name = "a", serialization = None)]
+    struct Aliased<T: Send + Sync>(
+        Label,
+        Option<Vec<Label>>,
+        (u8, Label),
+        std::collections::BTreeMap<Label, u8>,
+        Vec<T>,
+    );
+
+    /// The alias keeps serde from borrowing.
+    #[derive(Serialize, Deserialize, Collection)]
+    #[collection(name = "a")]
+    struct Interned {
+        #[serde(deserialize_with = "intern")]
+        label: Label,
+    }
+
+    fn intern<'de, D: serde::Deserializer<'de>>(from: D) -> Result<Label, D::Error> {
+        Ok(String::deserialize(from)?.leak())
+    }
+
     impl Opaque {
         const LENGTH: usize = 99;
     }

@@ -1,16 +1,14 @@
-//! Code generation for `#[references]`, which makes a field a foreign key, and the warning for a `Ref` without it.
+//! Code generation for `#[references]`, which makes a field a foreign key.
 
 use proc_macro2::TokenStream;
 use quote::{quote, quote_spanned};
 use syn::ext::IdentExt;
 use syn::parse::ParseStream;
 use syn::spanned::Spanned;
-use syn::{
-    DeriveInput, Error, Field, GenericArgument, Ident, Meta, Path, PathArguments, Result, Token,
-    Type,
-};
+use syn::{DeriveInput, Error, Ident, Meta, Path, Result, Token};
 
 use super::marked_field::MarkedField;
+use crate::reference_lint::{self, find_ref};
 
 const USAGE: &str = "`#[references(..)]` accepts a collection, then `on_delete = restrict`, `cascade` or `clear`; or only `unchecked`";
 
@@ -51,12 +49,15 @@ impl Arguments {
 
 /// Returns the statements for `define_views`.
 pub fn expand(input: &DeriveInput, core: &Path) -> Vec<TokenStream> {
+    if crate::syntax::fields(input).is_empty() {
+        return reference_lint::nested(input, core);
+    }
     let marked = MarkedField::all(input, "references").into_iter();
     let defined = marked.map(|marked| define(&marked?, core));
     let defined = defined.map(|statement| statement.unwrap_or_else(Error::into_compile_error));
     let fields = crate::syntax::fields(input).into_iter();
     defined
-        .chain(fields.filter_map(|field| warn_if_undeclared(field, core)))
+        .chain(fields.filter_map(|field| reference_lint::undeclared(field, core)))
         .collect()
 }
 
@@ -114,38 +115,4 @@ fn define(marked: &MarkedField<'_>, core: &Path) -> Result<TokenStream> {
         }
         .#constructor(schema, |bytes, keys| keys(&#contents.#name))?;
     })
-}
-
-/// Method resolution decides on the warning, since a program may have a type `Ref` of its own.
-fn warn_if_undeclared(field: &Field, core: &Path) -> Option<TokenStream> {
-    let is_declared = field
-        .attrs
-        .iter()
-        .any(|mark| mark.path().is_ident("references"));
-    let reference = find_ref(&field.ty).filter(|_| !is_declared)?;
-    let check = quote_spanned!(field.ident.span()=> check);
-    Some(quote! {{
-        #[allow(unused_imports)]
-        use #core::__derive_lints::{Fallback as _, IsUndeclaredReference as _};
-        let _ = |probe: &&&#core::__derive_lints::Probe<#reference>| probe.#check();
-    }})
-}
-
-/// Returns the first `Ref<..>` in a type or its arguments.
-fn find_ref(ty: &Type) -> Option<&Type> {
-    let last = match ty {
-        Type::Group(group) => return find_ref(&group.elem),
-        Type::Path(path) => path.path.segments.last()?,
-        _ => return None,
-    };
-    match &last.arguments {
-        PathArguments::AngleBracketed(_) if last.ident == "Ref" => Some(ty),
-        PathArguments::AngleBracketed(generics) => {
-            generics.args.iter().find_map(|argument| match argument {
-                GenericArgument::Type(inner) => find_ref(inner),
-                _ => None,
-            })
-        }
-        _ => None,
-    }
 }

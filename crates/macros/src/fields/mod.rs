@@ -34,7 +34,23 @@ pub fn expand(input: &DeriveInput) -> Result<TokenStream> {
         .any(|attribute| attribute.path().is_ident("collection"));
     let implementations = (!is_collection).then(|| implementations(input, &core));
     let nested = nested_fields(input, &core);
-    Ok(quote!(#implementations #nested))
+    let lints = (!is_collection)
+        .then(|| reference_lints(input, &core))
+        .flatten();
+    Ok(quote!(#implementations #nested #lints))
+}
+
+/// Puts the warnings for references where `Self` and its parameters are in scope.
+fn reference_lints(input: &DeriveInput, core: &Path) -> Option<TokenStream> {
+    let statements = crate::reference_lint::nested(input, core);
+    let (ident, (parameters, arguments, bounds)) = (&input.ident, input.generics.split_for_impl());
+    (!statements.is_empty()).then(|| {
+        quote! {
+            impl #parameters #ident #arguments #bounds {
+                fn __lint_references() { #(#statements)* }
+            }
+        }
+    })
 }
 
 /// Names the kind of type whose fields cannot be passed as `&dyn Any`.
@@ -134,7 +150,10 @@ fn structure(input: &DeriveInput, members: &[Member<'_>], serde: &Serde) -> Toke
             .unwrap_or(types.len());
         if index == types.len() {
             spellings.push(spelling);
-            types.push(ty.map_or_else(|| quote!(&[]), probes::levels));
+            types.push(ty.map_or_else(
+                || quote!(&[]),
+                |ty| probes::levels(ty, probes::may_borrow(input, member)),
+            ));
         }
         let (rust_name, serde_name, role) = (
             rust_name(&member.ident),
@@ -214,7 +233,10 @@ pub fn reflection(
     let natural_id = marked
         .map(|(member, _)| rust_name(&member))
         .map_or_else(|| quote!(__::None), |name| quote!(__::Some(#name)));
-    let (contents, id) = (quote!(__::Probe::<Self, __::Contents>), probes::levels(id));
+    let (contents, id) = (
+        quote!(__::Probe::<Self, __::Contents>),
+        probes::levels(id, false),
+    );
     Some(quote! {
         fn reflection() -> ::core::option::Option<&'static #core::field::derived::Reflection>
         where

@@ -5,7 +5,22 @@
 
 use proc_macro2::TokenStream;
 use quote::{ToTokens, quote};
-use syn::{GenericArgument, PathArguments, Type};
+use syn::{DeriveInput, GenericArgument, PathArguments, Type};
+
+use super::members::Member;
+use crate::syntax::last_segment;
+
+/// The arguments of attributes with which a field's type needs no `Deserialize`.
+const CUSTOM_DECODING: [&str; 8] = [
+    "bound",
+    "deserialize_with",
+    "from",
+    "serialization",
+    "skip",
+    "skip_deserializing",
+    "try_from",
+    "with",
+];
 
 const SCALARS: [&str; 17] = [
     "String",
@@ -27,8 +42,42 @@ const SCALARS: [&str; 17] = [
     "usize",
 ];
 
+/// Returns whether a field can have an alias of a reference such as `&'static str`, and a probe can test that.
+///
+/// Serde's plain derive refuses such a field, so most types are spared the build time of that probe.
+pub fn may_borrow(input: &DeriveInput, member: &Member<'_>) -> bool {
+    let Some(field) = member.field else {
+        return false;
+    };
+    let of_variant = member
+        .variant
+        .into_iter()
+        .flat_map(|variant| &variant.attrs);
+    let attributes = input.attrs.iter().chain(of_variant).chain(&field.attrs);
+    let attributes =
+        attributes.filter(|one| one.path().is_ident("serde") || one.path().is_ident("collection"));
+    let parameters: Vec<_> = input
+        .generics
+        .type_params()
+        .map(|one| &one.ident)
+        .chain(input.generics.const_params().map(|one| &one.ident))
+        .collect();
+    has_word(&quote!(#(#attributes)*), &|word| {
+        CUSTOM_DECODING.contains(&word)
+    }) && !has_word(&field.ty.to_token_stream(), &|word| {
+        word == "Self" || parameters.iter().any(|one| *one == word)
+    })
+}
+
+fn has_word(tokens: &TokenStream, test: &dyn Fn(&str) -> bool) -> bool {
+    tokens
+        .to_string()
+        .split(|one: char| !one.is_alphanumeric() && one != '_')
+        .any(test)
+}
+
 /// Returns the slice of `Level`s of a type.
-pub fn levels(ty: &Type) -> TokenStream {
+pub fn levels(ty: &Type, may_borrow: bool) -> TokenStream {
     // Probes do not see lifetimes, so one would select `DeserializeOwned` for a borrowing type, and fail to compile.
     if text_of(ty).replace("Cow<'", "").contains('\'') {
         return quote!(&[]);
@@ -43,6 +92,10 @@ pub fn levels(ty: &Type) -> TokenStream {
         return quote!(__::Probe::<#ty>::COMMON);
     }
     let (mut levels, mut selector, mut spelled) = (Vec::new(), quote!(()), Some(ty));
+    if may_borrow {
+        let parts = innermost(ty);
+        selector = quote!(__::Unless<{ #(__::Probe::<#parts>::BORROWS)|* }>);
+    }
     loop {
         let (name, element) = spelled.map(split).unwrap_or_default();
         let probe = quote!(__::Probe::<#ty, #selector>);
@@ -59,6 +112,25 @@ pub fn levels(ty: &Type) -> TokenStream {
             return quote!(&[#(#levels),*]);
         }
         (selector, spelled) = (quote!((#selector,)), element);
+    }
+}
+
+/// Returns the types that tuples and the standard containers hold, or else the type itself.
+fn innermost(ty: &Type) -> Vec<&Type> {
+    match (ty, split(ty)) {
+        (Type::Tuple(tuple), _) if !tuple.elems.is_empty() => {
+            tuple.elems.iter().flat_map(innermost).collect()
+        }
+        (_, (name, Some(element))) => {
+            let key = last_segment(ty)
+                .and_then(|(_, first)| first)
+                .filter(|_| name.ends_with("Map"));
+            key.into_iter()
+                .chain([element])
+                .flat_map(innermost)
+                .collect()
+        }
+        _ => vec![ty],
     }
 }
 
