@@ -7,7 +7,7 @@ use serde::de::DeserializeOwned;
 use serde::{Serialize, Serializer};
 
 use crate::reader::{self, Reader, Token};
-use crate::{Error, Result};
+use crate::{Error, Result, atom};
 
 /// Any value that Pot can hold. A unit variant is its name, and a variant with fields is a map with one entry.
 #[derive(Clone, Debug, PartialEq)]
@@ -43,7 +43,16 @@ impl Value {
     ///
     /// Fails if `bytes` are not Pot.
     pub fn from_slice(bytes: &[u8]) -> Result<Self> {
-        reader::read(bytes, Self::read)
+        Self::with_variants(bytes, &mut |_| ())
+    }
+
+    /// Like [`from_slice`](Self::from_slice), and reports the texts that are unit variants, other than keys of maps.
+    ///
+    /// # Errors
+    ///
+    /// Fails if `bytes` are not Pot.
+    pub fn with_variants(bytes: &[u8], on_variant: &mut dyn FnMut(&str)) -> Result<Self> {
+        reader::read(bytes, |reader| Self::read(reader, on_variant))
     }
 
     /// Converts `value` to its stored form.
@@ -72,9 +81,10 @@ impl Value {
         }
     }
 
-    fn read(reader: &mut Reader<'_>) -> Result<Self> {
+    fn read(reader: &mut Reader<'_>, on_variant: &mut dyn FnMut(&str)) -> Result<Self> {
         let within = |somes, null| (0..somes).fold(null, |inner, _| Self::Some(Box::new(inner)));
-        Ok(match reader.token()? {
+        let is_name = matches!(reader.kind(), Some(atom::SYMBOL | atom::SPECIAL));
+        let value = match reader.token()? {
             Token::None(somes) => within(somes, Self::None),
             Token::Unit(somes) => within(somes, Self::Unit),
             Token::Bool(value) => Self::Bool(value),
@@ -86,27 +96,36 @@ impl Value {
             Token::Bytes(bytes) => Self::Bytes(bytes.to_vec()),
             Token::List(count) => Self::List(
                 (0..count)
-                    .map(|_| Self::inner(reader))
+                    .map(|_| Self::inner(reader, on_variant))
                     .collect::<Result<_, _>>()?,
             ),
             Token::Map(mut left) => {
                 let mut entries = Vec::new();
                 while reader.has_entry(&mut left) {
-                    entries.push((Self::inner(reader)?, Self::inner(reader)?));
+                    entries.push((
+                        Self::inner(reader, &mut |_| ())?,
+                        Self::inner(reader, on_variant)?,
+                    ));
                 }
                 Self::Map(entries)
             }
             Token::Variant => match reader.name()?.into() {
-                name if reader.has_fields() => Self::Map(vec![(name, Self::inner(reader)?)]),
+                name if reader.has_fields() => {
+                    Self::Map(vec![(name, Self::inner(reader, on_variant)?)])
+                }
                 name => name,
             },
             Token::End => return Err(Error::malformed()),
-        })
+        };
+        if let (Self::Text(name), true) = (&value, is_name) {
+            on_variant(name);
+        }
+        Ok(value)
     }
 
-    fn inner(reader: &mut Reader<'_>) -> Result<Self> {
+    fn inner(reader: &mut Reader<'_>, on_variant: &mut dyn FnMut(&str)) -> Result<Self> {
         reader.enter()?;
-        let value = Self::read(reader)?;
+        let value = Self::read(reader, on_variant)?;
         reader.leave();
         Ok(value)
     }

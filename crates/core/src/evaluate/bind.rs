@@ -5,8 +5,9 @@ use std::cell::Cell;
 use std::ops::Bound::{Excluded, Included, Unbounded};
 use std::sync::Arc;
 
+use super::affinity::Keys;
 use super::dynamic::SOME;
-use super::errors::refused;
+use super::errors::{refused, uncheckable};
 use super::location::Location;
 use super::predicate::Residual;
 use super::step::Step;
@@ -125,6 +126,9 @@ impl<'a> Binder<'a> {
             if column.location.tail.is_some() {
                 column.options = 0;
             }
+        } else {
+            column.is_untyped =
+                self.source.contents().is_none() && path.first() != Some(&Segment::Id);
         }
         if scope.path.is_empty() {
             column.stored = StoredField::of(&column);
@@ -219,7 +223,11 @@ impl<'a> Binder<'a> {
             column.location.make_dynamic(&self.fuel)?;
             *column = Column::at(column.location.clone(), column.field_steps);
             scope = Location::new(None);
-            scope.traces = column.location.traces.elements();
+            scope.traces = column
+                .location
+                .traces
+                .elements(&self.fuel)
+                .ok_or_else(|| uncheckable(column.path()))?;
         }
         // The path appears in messages. It must not begin with the id, since the element is given.
         let named = column
@@ -278,6 +286,8 @@ impl Column {
             field_steps,
             id: None,
             stored: None,
+            is_untyped: false,
+            is_ordered: false,
         }
     }
 
@@ -306,7 +316,7 @@ impl Column {
 
 fn compare(
     binder: &Binder<'_>,
-    column: Column,
+    mut column: Column,
     comparison: Comparison,
     literals: &[Literal],
 ) -> Result<Predicate> {
@@ -323,7 +333,20 @@ fn compare(
             }
         }
     }
-    let predicate = RangeTest::new(column, ranges).into_predicate();
+    let predicate = if column.is_untyped {
+        column.is_ordered = !matches!(comparison, Comparison::Equal | Comparison::NotEqual);
+        let positive = if column.is_ordered {
+            comparison
+        } else {
+            Comparison::Equal
+        };
+        let constants = literals
+            .iter()
+            .map(|literal| Ok(Keys::of(&literal.value()?)));
+        Residual::Untyped(column, positive, constants.collect::<Result<_>>()?).into()
+    } else {
+        RangeTest::new(column, ranges).into_predicate()
+    };
     Ok(if comparison == Comparison::NotEqual {
         predicate.negated()
     } else {
@@ -331,7 +354,11 @@ fn compare(
     })
 }
 
-fn compare_fields(left: Column, comparison: Comparison, right: Column) -> Result<Predicate> {
+fn compare_fields(
+    mut left: Column,
+    comparison: Comparison,
+    mut right: Column,
+) -> Result<Predicate> {
     let is_same_type = left.leaf.id().is_some() && left.leaf.id() == right.leaf.id();
     let is_order = !matches!(comparison, Comparison::Equal | Comparison::NotEqual);
     let both = |test| left.traces().allow(test) && right.traces().allow(test);
@@ -349,11 +376,12 @@ fn compare_fields(left: Column, comparison: Comparison, right: Column) -> Result
     }
     if is_order {
         left.require_order().and_then(|()| right.require_order())?;
+        (left.is_ordered, right.is_ordered) = (true, true);
     }
     Ok(Residual::Fields(left, comparison, Box::new(right), is_same_type).into())
 }
 
-/// Refuses a test with one answer for all documents: `@.done` is easily mistaken for `done`.
+/// Refuses a test with one answer for all documents.
 fn is_missing(column: Column) -> Result<Predicate> {
     if column.options == 0 {
         return Err(refused(

@@ -32,6 +32,10 @@ pub struct Column {
     /// The layout of ids, if the column is the id.
     pub(super) id: Option<Box<KeyLayout>>,
     pub(super) stored: Option<StoredField>,
+    /// Whether the type of the documents is unknown, so that the value has [affinity](super::affinity).
+    pub(super) is_untyped: bool,
+    /// Whether the value is bound for its order, and not only for equality.
+    pub(super) is_ordered: bool,
 }
 
 /// The value of a column in one document.
@@ -160,11 +164,11 @@ impl Column {
     }
 
     pub(super) fn require_order(&self) -> Result<()> {
-        if self.is_key() || self.traces().allow(Trace::is_ordered) {
+        if self.is_key() || self.traces().are_ordered() {
             return Ok(());
         }
         let remedy = if self.is_dynamic() {
-            "derive `Fields` for the types around it"
+            "derive `Fields` for the types around it, and name its variant if several have it"
         } else {
             "derive `Key` for its type, or turn on the feature of its crate"
         };

@@ -3,7 +3,9 @@
 //! A dynamic key begins with the class of its value. Numbers of all types are one class, and compare exactly. These keys are
 //! never stored.
 
-use crate::filter::Segment;
+use std::cmp::Ordering;
+
+use crate::filter::{Comparison, Segment};
 use crate::key::append_field;
 use crate::key::time::text::NANOS_PER_SECOND;
 use crate::serialization::Value;
@@ -27,6 +29,19 @@ pub(super) const TIME_FIELDS: [[&str; 2]; 2] = [
 /// Returns whether the values of a class have an order.
 pub(super) const fn is_ordered(class: u8) -> bool {
     matches!(class, BOOL..=BYTES)
+}
+
+/// Returns whether a comparison holds between two keys. Those of different classes have no order.
+pub(super) fn holds(left: &[u8], comparison: Comparison, right: &[u8]) -> bool {
+    let order = (left[0] == right[0] && is_ordered(left[0])).then(|| left.cmp(right));
+    match comparison {
+        Comparison::Equal => left == right,
+        Comparison::NotEqual => left != right,
+        Comparison::Less => order.is_some_and(Ordering::is_lt),
+        Comparison::LessOrEqual => order.is_some_and(Ordering::is_le),
+        Comparison::Greater => order.is_some_and(Ordering::is_gt),
+        Comparison::GreaterOrEqual => order.is_some_and(Ordering::is_ge),
+    }
 }
 
 /// Appends the key of a value. The order of a map's entries makes no difference, nor that of a list if it `is_set`.
@@ -87,7 +102,7 @@ fn parts(class: u8, mut parts: Vec<Vec<u8>>, is_unordered: bool, key: &mut Vec<u
 }
 
 #[allow(clippy::cast_precision_loss)] // The lost bits are the remainder.
-fn integer(is_negative: bool, magnitude: u128, key: &mut Vec<u8>) {
+pub(super) fn integer(is_negative: bool, magnitude: u128, key: &mut Vec<u8>) {
     let lost = (u128::BITS - magnitude.leading_zeros()).saturating_sub(f64::MANTISSA_DIGITS);
     let truncated = magnitude >> lost << lost;
     let (float, remainder) = (truncated as f64, (magnitude - truncated).cast_signed());
@@ -99,7 +114,7 @@ fn integer(is_negative: bool, magnitude: u128, key: &mut Vec<u8>) {
 }
 
 /// Encodes a number as the next float towards zero, and the difference to it.
-fn number(float: f64, remainder: i128, key: &mut Vec<u8>) {
+pub(super) fn number(float: f64, remainder: i128, key: &mut Vec<u8>) {
     key.push(NUMBER);
     key.extend_from_slice(&float_key(float).to_be_bytes());
     key.extend_from_slice(&(remainder ^ i128::MIN).to_be_bytes());

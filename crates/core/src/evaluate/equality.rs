@@ -2,16 +2,26 @@
 //!
 //! The decimals 10 and 10.0 are equal, as is one instant at two offsets, but their texts differ. A text is taken for such a value
 //! if its type refuses other text in its place, and keeps two spellings of one value apart. The query then fails: only `Key` tells
-//! whether the type is a decimal or, say, a version number.
+//! whether the type is a decimal or, say, a version number. An untagged enum may take other text as another variant, so a text
+//! also counts if the type changes its spelling.
+//!
+//! A `HashSet` has no canonical value either: it lists its elements in a random order.
 
-use super::Column;
+use std::collections::BTreeSet;
+
+use super::trace::Trace;
+use super::{Column, dynamic};
 use crate::filter::{DisplayPath, Number};
 use crate::key::time::text::parse_instant;
+use crate::reflect::Shape;
 use crate::serialization::Value;
 use crate::{Error, Result};
 
 /// The most suspects of one value that are tried one by one. Each takes several passes over the value.
 const SUSPECTS_MAX: usize = 32;
+
+/// The round trips of a value with a list. Each changes the order of a `HashSet` with a chance of more than a third.
+const ROUND_TRIPS: usize = 48;
 
 /// One instant at two offsets: in RFC 3339, in RFC 9557, and as the crate `time` writes it.
 const INSTANTS: [[&str; 2]; 3] = [
@@ -31,6 +41,9 @@ const COMPACT_INSTANTS: [[i64; 9]; 2] = [
     [2030, 1, 13, 0, 0, 0, 1, 0, 0],
     [2030, 1, 14, 0, 0, 0, 2, 0, 0],
 ];
+
+/// Returns the replacement of a suspect.
+type Change = fn(&Value) -> Value;
 
 impl Column {
     /// Returns whether the values are compared by their serde values, although they have a Rust type.
@@ -53,16 +66,15 @@ impl Column {
 
     /// Fails if a value that equals this one can have another serde value.
     pub(super) fn require_canonical(&self, value: &Value) -> Result<()> {
-        let mut suspects = Vec::new();
-        let spoiled = edit_suspects(value, &mut |suspect| {
-            suspects.push(suspect.clone());
-            *suspect = spoil(suspect);
-        });
-        let is_ambiguous = |(index, suspect)| self.is_ambiguous(value, index, suspect);
-        if suspects.is_empty()
-            || self.accepts(&spoiled)
-            || (suspects.len() <= SUSPECTS_MAX && !suspects.iter().enumerate().any(is_ambiguous))
-        {
+        self.require_fixed_order(value)?;
+        let (suspects, traces) = (suspects_of(value), self.traces());
+        let is_canonical = |trace: &Trace| {
+            let is_ambiguous = |(index, suspect)| self.is_ambiguous(trace, value, index, suspect);
+            self.is_free(trace, &|change| {
+                edit_suspects(value, &mut |suspect| *suspect = change(suspect))
+            }) || (suspects.len() <= SUSPECTS_MAX && !suspects.iter().enumerate().any(is_ambiguous))
+        };
+        if suspects.is_empty() || traces.known().iter().all(is_canonical) {
             return Ok(());
         }
         Err(Error::unsupported(format!(
@@ -73,7 +85,7 @@ impl Column {
     }
 
     /// Returns whether a suspect, which has this index among those of `value`, has several forms.
-    fn is_ambiguous(&self, value: &Value, index: usize, suspect: &Value) -> bool {
+    fn is_ambiguous(&self, trace: &Trace, value: &Value, index: usize, suspect: &Value) -> bool {
         let with = |replacement: Value| {
             let mut indexes = 0..;
             edit_suspects(value, &mut |suspect| {
@@ -84,11 +96,11 @@ impl Column {
         };
         let stay_apart = |spellings: [Value; 2]| {
             let [one, other] = spellings.map(with);
-            self.accepts(&one)
-                && self.accepts(&other)
+            trace.accepts(one.clone())
+                && trace.accepts(other.clone())
                 && (self.is_dynamic() || self.encode_key(&one).ok() != self.encode_key(&other).ok())
         };
-        if self.accepts(&with(spoil(suspect))) {
+        if self.is_free(trace, &|change| with(change(suspect))) {
             return false;
         }
         let Some(text) = suspect.as_str() else {
@@ -106,8 +118,53 @@ impl Column {
         ])
     }
 
-    fn accepts(&self, value: &Value) -> bool {
-        self.traces().refusal(value).is_none()
+    /// Returns whether the type takes any text for some suspects, and keeps it. `with` returns the value after changing these.
+    fn is_free(&self, trace: &Trace, with: &dyn Fn(Change) -> Value) -> bool {
+        if !trace.accepts(with(spoil)) {
+            return false;
+        }
+        if self.leaf.codec().is_none() {
+            let refusal = trace.refusal(with(|_| Value::Bytes(vec![0xff])));
+            return !refusal.is_some_and(|reason| reason.contains("untagged enum"));
+        }
+        let texts = |value: &Value| {
+            suspects_of(value)
+                .iter()
+                .map(Value::to_string)
+                .collect::<BTreeSet<_>>()
+        };
+        let respelt = with(respell);
+        self.round_trip(&respelt)
+            .is_none_or(|kept| texts(&kept) == texts(&respelt))
+    }
+
+    /// Fails if a list within the value may be a `HashSet`. The column's own type is known to be a list or a set.
+    fn require_fixed_order(&self, value: &Value) -> Result<()> {
+        let shape = self.leaf.shape();
+        let may_vary = match (value, shape) {
+            (Value::List(elements), Shape::List(_) | Shape::Set(_)) => {
+                elements.iter().any(has_list)
+            }
+            _ => has_list(value),
+        };
+        let key = |value: &Value| {
+            let mut key = Vec::new();
+            dynamic::encode(value, matches!(shape, Shape::Set(_)), &mut key);
+            key
+        };
+        if !may_vary || self.traces().known().iter().all(Trace::is_any) {
+            return Ok(());
+        }
+        let next = || self.round_trip(value).as_ref().map(key);
+        let first = next();
+        if self.leaf.codec().is_some() && (0..ROUND_TRIPS).all(|_| next() == first) {
+            return Ok(());
+        }
+        Err(Error::unsupported(format!(
+            "the field `{}` has no known equality, since it may hold a `HashSet`, whose order is random: \
+             derive `Fields` for the types around the list or set, and compare that",
+            DisplayPath(self.path())
+        )))
     }
 
     fn round_trip(&self, value: &Value) -> Option<Value> {
@@ -134,6 +191,21 @@ fn edit_suspects(value: &Value, edit: &mut dyn FnMut(&mut Value)) -> Value {
     copy
 }
 
+fn suspects_of(value: &Value) -> Vec<Value> {
+    let mut suspects = Vec::new();
+    edit_suspects(value, &mut |suspect| suspects.push(suspect.clone()));
+    suspects
+}
+
+/// Returns whether a value is or holds a list of several elements.
+fn has_list(value: &Value) -> bool {
+    match value {
+        Value::List(elements) => elements.len() > 1 || elements.iter().any(has_list),
+        Value::Map(entries) => entries.iter().any(|(_, value)| has_list(value)),
+        _ => false,
+    }
+}
+
 fn is_suspect(value: &Value) -> bool {
     match value {
         Value::Text(text) => {
@@ -152,6 +224,15 @@ fn spoil(suspect: &Value) -> Value {
     suspect
         .as_str()
         .map_or_else(|| compact([99; 9]), |text| format!("{text}x").into())
+}
+
+/// Returns a spelling of a suspect that a decimal or a time reads, and never writes.
+fn respell(suspect: &Value) -> Value {
+    match suspect.as_str() {
+        Some(time) if time.contains(':') => time.replacen('T', " ", 1).into(),
+        Some(decimal) => format!("0{}", decimal.trim_start_matches('-')).into(),
+        None => suspect.clone(),
+    }
 }
 
 fn compact(parts: [i64; 9]) -> Value {

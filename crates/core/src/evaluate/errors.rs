@@ -31,6 +31,16 @@ pub(super) fn unknown_field(segment: &Segment, known: &[&str]) -> Error {
     invalid(&message)
 }
 
+/// Returns the error for a part of a type that does not tell which parts it has.
+#[cold]
+pub(super) fn uncheckable(path: &[Segment]) -> Error {
+    let path = DisplayPath(path).to_string();
+    Error::unsupported(format!(
+        "the field `{path:.200}` is misspelt or cannot be checked, since serde hides the parts of some types, such as those with \
+         `untagged` or `flatten`: derive `Fields` for the types on its path, or query it with a view"
+    ))
+}
+
 fn invalid(message: &str) -> Error {
     Error::InvalidRequest(message.chars().take(MESSAGE_MAX).collect())
 }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::affinity::Variants;
 use super::bind::Binder;
 use super::stored::StoredReader;
 use super::{Column, Contents, Predicate, Row, Updater, path_of};
@@ -43,11 +44,21 @@ impl Source {
         Some(Type(self.reflection?.id)).filter(|id| id.key().is_some())
     }
 
-    pub(super) fn decode(&self, contents: &[u8]) -> Result<Boxed> {
+    /// Decodes contents. Without their type, it also replaces `variants`.
+    pub(super) fn decode(&self, contents: &[u8], variants: &mut Variants) -> Result<Boxed> {
         if let Some(format) = self.format() {
             return (format.deserialize)(contents);
         }
-        let value = Value::from_slice((self.split_version)(contents).1);
+        let (version, contents) = (self.split_version)(contents);
+        if version != self.version {
+            return Err(Error::serialization(format_args!(
+                "it has version {version}, and only the program with its types can read it as version {}",
+                self.version
+            )));
+        }
+        variants.clear();
+        let value =
+            Value::with_variants(contents, &mut |name| _ = variants.insert(name.to_owned()));
         Ok(Box::new(value.map_err(Error::serialization)?))
     }
 
@@ -112,6 +123,7 @@ pub struct Evaluator {
     pub(super) stored: StoredReader,
     /// A buffer for key bytes.
     pub(super) key: Vec<u8>,
+    pub(super) variants: Variants,
 }
 
 impl Clone for Evaluator {
@@ -127,6 +139,7 @@ impl Evaluator {
             budget: Budget::default(),
             stored: StoredReader::default(),
             key: Vec::new(),
+            variants: Variants::new(),
         }
     }
 
@@ -135,7 +148,8 @@ impl Evaluator {
     /// # Errors
     ///
     /// [`Error::InvalidRequest`] for an unknown field, or a test or constant that does not fit its field. [`Error::LimitExceeded`].
-    /// [`Error::Unsupported`] for the equality of a decimal, or a time with an offset, inside of a type that is no key.
+    /// [`Error::Unsupported`] for the equality of a decimal, or a time with an offset, inside of a type that is no key, and for a
+    /// field that serde hides, as in an untagged enum without [`Fields`](crate::field::Fields).
     pub fn predicate(&self, filter: &Filter) -> Result<Predicate> {
         filter.check()?;
         let binder = Binder::new(&self.source);
@@ -158,7 +172,8 @@ impl Evaluator {
     ///
     /// Those of [`column`](Self::column), also for a type without an order.
     pub fn ordered_column(&self, path: &[Segment]) -> Result<Column> {
-        let column = self.column(path)?;
+        let mut column = self.column(path)?;
+        column.is_ordered = true;
         column.require_order().map(|()| column)
     }
 

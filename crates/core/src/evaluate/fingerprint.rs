@@ -34,9 +34,9 @@ impl Predicate {
             Self::Ranges(test) => test.append_fingerprint(bytes),
             Self::Other(test) => match &*test.residual {
                 Residual::Ranges(test) => test.append_fingerprint(bytes),
-                Residual::Text(column, ..) | Residual::Missing(column) => {
-                    column.append_fingerprint(bytes)
-                }
+                Residual::Text(column, ..)
+                | Residual::Untyped(column, ..)
+                | Residual::Missing(column) => column.append_fingerprint(bytes),
                 Residual::Any(list, inner) => list
                     .append_fingerprint(bytes)
                     .and(inner.append_fingerprint(bytes)),

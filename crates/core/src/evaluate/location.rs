@@ -3,13 +3,13 @@
 //! A path is typed as far as its types are reflected. The rest, its *tail*, is looked up in the serde value of the last type.
 
 use super::dynamic::{key_of, unquoted};
-use super::errors::{refused, unknown_field};
+use super::errors::{refused, uncheckable, unknown_field};
 use super::step::Step;
 use super::trace::{Fuel, Traces};
-use crate::Result;
 use crate::filter::{Path, Segment};
 use crate::reflect::{Member, Role, Shape, Structure, Type};
 use crate::serialization::Value;
+use crate::{Error, Result};
 
 /// The deepest nesting of inline members that is searched for a name. An untagged enum can contain itself.
 const INLINE_DEPTH_MAX: usize = 4;
@@ -189,14 +189,24 @@ impl Location {
         {
             return self.enter_dynamic(segment, fuel);
         }
-        let mut found = Vec::new();
+        let (mut found, mut hidden) = (Vec::new(), None);
         for (number, _) in children.filter(|(_, member)| member.is_inline()) {
             let mut inner = self.clone();
             inner.enter_member(structure, number);
-            if inner.enter_at(segment, fuel, depth + 1).is_ok() {
-                found.push(inner);
+            match inner.enter_at(segment, fuel, depth + 1) {
+                Ok(()) => found.push(inner),
+                Err(error @ Error::Unsupported(_)) => hidden = Some(error),
+                Err(_) => {}
             }
             fuel.spend(1 + self.steps.len())?;
+        }
+        // A member that hides its fields may have this one, unless every document has it elsewhere.
+        if let Some(error) = hidden
+            && !found
+                .iter()
+                .any(|inner| inner.is_total_from(self.steps.len()))
+        {
+            return Err(error);
         }
         if found.is_empty() {
             let mut known = Vec::new();
@@ -206,13 +216,25 @@ impl Location {
         self.choose(found, segment, fuel)
     }
 
+    /// Returns whether the steps after the first `shared` always lead to a value.
+    fn is_total_from(&self, shared: usize) -> bool {
+        !self.steps.iter().skip(shared).any(Step::is_partial)
+    }
+
+    fn own_traces(&self) -> Result<Traces> {
+        match (&self.tail, self.ty.codec()) {
+            (Some(_), _) => Ok(self.traces.clone()),
+            (None, None) => Err(uncheckable(&self.path)),
+            (None, codec) => Ok(Traces::of(codec)),
+        }
+    }
+
     /// Moves to a field that was found in inline members.
     fn choose(&mut self, mut found: Vec<Self>, segment: &Segment, fuel: &Fuel) -> Result<()> {
         let shared = self.steps.len();
         // A field of a flattened struct takes its name before a flattened map does.
-        let is_certain = |location: &Self| {
-            location.tail.is_none() && !location.steps[shared..].iter().any(Step::is_partial)
-        };
+        let is_certain =
+            |location: &Self| location.tail.is_none() && location.is_total_from(shared);
         if let Some(only) = found
             .iter()
             .position(is_certain)
@@ -227,7 +249,15 @@ impl Location {
                 .iter()
                 .any(|location| location.tail.is_some() || location.ty.id() != ty.id())
         {
-            return self.enter_dynamic(segment, fuel);
+            self.make_dynamic(fuel)?;
+            // The members know the field better than their parent's trace does.
+            self.traces = Traces::default();
+            self.enter(segment, fuel)?;
+            self.traces = found[0].own_traces()?;
+            for other in &found[1..] {
+                self.traces.append(other.own_traces()?);
+            }
+            return Ok(());
         }
         self.push(
             Step::Either(

@@ -26,9 +26,12 @@
 //! # Ok::<(), bonsaidb_core::Error>(())
 //! ```
 
+mod affinity;
 mod bind;
 mod coerce;
 mod column;
+#[cfg(feature = "json")]
+mod dropped;
 mod dynamic;
 mod equality;
 mod errors;

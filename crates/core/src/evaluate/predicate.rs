@@ -4,6 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::Column;
+use super::affinity::Keys;
 use super::ranges::{self, KeyRange};
 use crate::filter::{Comparison, Filter, Segment};
 
@@ -54,6 +55,8 @@ pub(super) enum Residual {
     /// A comparison of two keys of one type if true, and otherwise of two dynamic values.
     Fields(Column, Comparison, Box<Column>, bool),
     Missing(Column),
+    /// A comparison with one of these constants, by [affinity](super::affinity).
+    Untyped(Column, Comparison, Vec<Keys>),
 }
 
 impl From<Residual> for Predicate {
@@ -73,6 +76,7 @@ impl OtherTest {
             Residual::Text(column, ..)
             | Residual::Any(column, _)
             | Residual::Fields(column, ..)
+            | Residual::Untyped(column, ..)
             | Residual::Missing(column) => column.path(),
         }
     }

@@ -1,7 +1,7 @@
 //! `Row`: the evaluation of predicates and columns on one document, which is decoded at most once.
 
 use std::any::Any;
-use std::cmp::Ordering;
+
 use std::mem::take;
 
 use bonsaidb_pot::{Dictionary, FieldCursor, Scalar};
@@ -12,7 +12,7 @@ use super::predicate::Residual;
 use super::ranges::{self, KeyRange};
 use super::stored::{Kind, OMITTED, StoredField, UNREADABLE, slot};
 use super::{Column, Evaluator, Predicate, RangeTest};
-use crate::filter::{Comparison, Number, Segment};
+use crate::filter::{Number, Segment};
 use crate::key::append_field;
 use crate::reflect::{Boxed, Shape};
 use crate::serialization::Value;
@@ -242,16 +242,11 @@ impl<'a> Row<'a> {
                     self.comparable(left, *is_same_type)?,
                     self.comparable(right, *is_same_type)?,
                 );
-                let order =
-                    (left[0] == right[0] && dynamic::is_ordered(left[0])).then(|| left.cmp(&right));
-                Ok(match comparison {
-                    Comparison::Equal => left == right,
-                    Comparison::NotEqual => left != right,
-                    Comparison::Less => order.is_some_and(Ordering::is_lt),
-                    Comparison::LessOrEqual => order.is_some_and(Ordering::is_le),
-                    Comparison::Greater => order.is_some_and(Ordering::is_gt),
-                    Comparison::GreaterOrEqual => order.is_some_and(Ordering::is_ge),
-                })
+                Ok(dynamic::holds(&left, *comparison, &right))
+            }
+            Residual::Untyped(column, comparison, constants) => {
+                let value = self.value(column)?;
+                column.compare_untyped(&value, *comparison, constants, self.evaluator)
             }
             Residual::Missing(column) => {
                 self.visit(column, &mut |_, found| Ok(matches!(found, Lookup::Missing)))
@@ -278,11 +273,19 @@ impl<'a> Row<'a> {
                 Value::Bytes(key[somes..].to_vec())
             }
         } else {
-            self.value(column)?
+            self.comparable_value(column)?
         };
-        let mut key = Vec::new();
-        dynamic::encode(&value, false, &mut key);
+        let key = column.affinity_key(&value);
         self.evaluator.budget.spend(key.len()).map(|()| key)
+    }
+
+    /// Returns the serde value of a column, unless it is bound for an order that this value lacks.
+    fn comparable_value(&mut self, column: &Column) -> Result<Value> {
+        let value = self.value(column)?;
+        if column.is_untyped && column.is_ordered {
+            column.require_stored_order(&value, &self.evaluator.variants)?;
+        }
+        Ok(value)
     }
 
     fn is_in(&mut self, column: &Column, ranges: &[KeyRange]) -> Result<bool> {
@@ -376,6 +379,9 @@ impl<'a> Row<'a> {
                         Some(key[start..].to_vec());
                 }
             }
+            _ if column.is_untyped && column.is_ordered => {
+                key.append(&mut column.affinity_key(&self.comparable_value(column)?));
+            }
             _ => _ = decode(self, key)?,
         }
         self.evaluator.budget.spend(key.len() - start)
@@ -442,6 +448,7 @@ impl<'a> Row<'a> {
             source,
             stored,
             budget,
+            variants,
             ..
         } = &mut *self.evaluator;
         let document: &dyn Any = match (&mut self.decoded, self.contents) {
@@ -449,7 +456,7 @@ impl<'a> Row<'a> {
             (Some(decoded), _) => &**decoded,
             (decoded, Contents::Plain(bytes)) => {
                 budget.spend(bytes.len())?;
-                &**decoded.insert(source.decode(bytes)?)
+                &**decoded.insert(source.decode(bytes, variants)?)
             }
             (decoded, Contents::Stripped(dictionary, stripped, length)) => {
                 budget.spend(length)?;
@@ -463,7 +470,7 @@ impl<'a> Row<'a> {
                         Error::damaged("its contents do not fit the collection's dictionary")
                     })?
                     .shape();
-                let decoded = decoded.insert(source.decode(&stored.restored)?);
+                let decoded = decoded.insert(source.decode(&stored.restored, variants)?);
                 stored.learn(source, dictionary, shape);
                 // From here on, the decoded value is the shorter way.
                 self.fields = None;

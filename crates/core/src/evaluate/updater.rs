@@ -245,6 +245,16 @@ impl FieldEdit {
             .apply_at(&mut value, &self.tail)
             .map_err(|reason| failed(&reason))?;
         match self.codec.overwrite(&to_vec(&value)?, location) {
+            // Only a constant from JSON can have other fields than its type.
+            #[cfg(feature = "json")]
+            Ok(()) if matches!(&self.operation, Operation::Set(new) | Operation::Push(new) if matches!(new, Value::Map(_) | Value::List(_))) =>
+            {
+                let unknown =
+                    super::dropped::unknown_name(self.codec, &value, &self.codec.write(location)?);
+                unknown.map_or(Ok(()), |name| {
+                    Err(failed(&format_args!("there is no field `{name}`")))
+                })
+            }
             Ok(()) => Ok(()),
             Err(error) if matches!(self.operation, Operation::Add(..)) => {
                 Err(failed(&format_args!("{OVERFLOW} ({error})")))

@@ -224,7 +224,8 @@ impl<'a> Parser<'a> {
             self.outer_bytes -= bytes;
             return filter;
         } else if has_root {
-            return Ok(Filter::Not(Box::new(Filter::Field(path, Test::IsMissing))));
+            // JSONPath would test its existence, and `done` alone tests its value.
+            return Err(self.expected("a test, such as `== true` or `.is_missing()`"));
         } else {
             Test::Compare(Comparison::Equal, Literal::Bool(true))
         };

@@ -1,15 +1,20 @@
 //! Tests of typed paths, binding, evaluation and field updates, and the helpers that they share.
 
 mod any_type;
+#[cfg(feature = "json")]
+mod buffered;
 mod equality;
 mod equivalence;
 mod limits;
+mod nested_references;
 mod serde_attributes;
 #[cfg(feature = "json")]
 mod syntax;
 #[cfg(feature = "json")]
 mod text;
 mod typed;
+#[cfg(feature = "json")]
+mod untyped;
 mod updates;
 
 use bonsaidb_core::Result;

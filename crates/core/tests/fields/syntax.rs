@@ -38,7 +38,7 @@ fn each_condition_is_true_where_it_should_be() {
         ("ratio == 0.1 && limit > 1e308", "ratio <= 0"),
         ("0 < ratio", "-1.5 >= ratio"),
         ("@.on >= true", "@.off >= true"),
-        ("on && !off && @.off", "off || @.nothing"),
+        ("on && !off && !@.off.is_missing()", "off || nothing"),
         ("on || off && off", "(on || off) && off"),
         (
             "@.tags[-1] == 'z' && tags[0] == \"a\"",

@@ -125,6 +125,7 @@ enum Adjacent {
     Idle,
     Number(u8),
     Click { x: u8 },
+    Scroll { lines: u8 },
 }
 
 /// A collection whose type is unknown.

@@ -36,7 +36,7 @@ async fn take_query(
     }
     let mut query = CollectionQuery::take(database, collection, parameters)?;
     query.query.limit = parameters.take_number("limit")?;
-    query.check_untyped(Vec::new()).await?;
+    query.check_untyped_write().await?;
     Ok(query)
 }
 

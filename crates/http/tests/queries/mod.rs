@@ -1,6 +1,7 @@
 //! Tests of reads and writes by filter, on documents with UUIDs, times, tagged enums and renamed fields.
 
 mod reads;
+mod untyped;
 mod writes;
 
 use bonsaidb_core::connection::AsyncStorageConnection;

@@ -113,7 +113,7 @@ fn an_index_with_other_options_than_its_field_is_not_used() {
 #[test]
 fn a_field_that_every_document_has_is_not_tested_for_existence() {
     let db = tasks();
-    for text in ["@.done", "@['done']", "plan.is_missing()"] {
+    for text in ["!done.is_missing()", "plan.is_missing()"] {
         let error = Task::find(&db)
             .matching(text.parse().unwrap())
             .delete()

@@ -9,7 +9,7 @@ mod name;
 use std::borrow::Cow;
 
 use serde::de::value::SeqDeserializer;
-use serde::de::{Deserializer, Visitor};
+use serde::de::{Deserializer, Expected, Visitor};
 
 use self::access::{Entries, Fields, Variant, visit_list};
 use crate::reader::{Reader, Token};
@@ -157,7 +157,7 @@ impl<'de> Deserializer<'de> for &mut Reader<'de> {
         match self.token()? {
             Token::Map(count) => Entries::visit(self, count, visitor),
             Token::Variant if !self.is_version_0() => Entries::visit(self, Some(1), visitor),
-            other => Err(other.unexpected("a map")),
+            other => Err(unexpected(other, &visitor)),
         }
     }
 
@@ -179,6 +179,12 @@ impl<'de> Deserializer<'de> for &mut Reader<'de> {
     ) -> Result<V::Value> {
         visitor.visit_enum(Variant::read(self, name)?)
     }
+}
+
+/// Only the visitor tells a map from a struct with flattened fields.
+#[cold]
+fn unexpected(token: Token<'_>, visitor: &dyn Expected) -> Error {
+    token.unexpected(&visitor.to_string())
 }
 
 fn visit_bytes_as_list<'de, V: Visitor<'de>>(bytes: &[u8], visitor: V) -> Result<V::Value> {

@@ -96,6 +96,7 @@ impl Aggregates {
         }
         let groups = query.aggregate(aggregation).await?;
         run_cpu_bound(groups.iter().map(Group::bytes).sum(), || {
+            query.check_untyped_groups(&self.group_by, &groups)?;
             self.response(&groups, request.accepts_ndjson())
         })
     }

@@ -1,0 +1,204 @@
+//! Tests of paths into types whose fields serde hides: `untagged` enums, structs with `flatten`, and tuples.
+//!
+//! A misspelt field there used to be absent in every document, so `!=` matched all of them.
+
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+
+use bonsaidb_core::evaluate::Evaluator;
+use bonsaidb_core::field::{Fields, root};
+use bonsaidb_core::filter::{Change, Edit, Literal, Update};
+use bonsaidb_core::schema::Collection;
+use jiff::Timestamp;
+use rust_decimal::Decimal;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::text::check;
+use super::{Table, assert_matches, assert_refused};
+
+#[derive(Serialize, Deserialize, Collection)]
+#[collection(name = "orders")]
+struct Order {
+    contact: Contact,
+    line: Line,
+    price: Price,
+    nested: Nested,
+    reflected: Reflected,
+    hashed: Labels<HashSet<u8>>,
+    sorted: Labels<BTreeSet<u8>>,
+    #[serde(flatten)]
+    audit: Audit,
+    #[serde(flatten)]
+    rest: BTreeMap<String, Value>,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(untagged)]
+enum Contact {
+    Mail { address: String, at: Timestamp },
+}
+
+#[derive(Serialize, Deserialize)]
+struct Line {
+    quantity: u8,
+    #[serde(flatten)]
+    audit: Audit,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Audit {
+    #[serde(alias = "by")]
+    author: String,
+    at: Timestamp,
+    fee: Decimal,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(untagged)]
+enum Price {
+    Amount(Decimal),
+    Remark(String),
+}
+
+#[derive(Serialize, Deserialize)]
+struct Nested {
+    pair: (u8, Audit),
+    audits: BTreeMap<String, Audit>,
+    price: Price,
+    free: Value,
+}
+
+#[derive(Serialize, Deserialize, Fields)]
+#[serde(untagged)]
+enum Reflected {
+    Exact { due: Timestamp, size: u8 },
+    Vague { due: String, size: f64 },
+}
+
+#[derive(Serialize, Deserialize)]
+struct Labels<T> {
+    all: T,
+}
+
+fn order() -> Order {
+    let audit = json!({"author": "ann", "at": "2030-01-01T00:00:00.5Z", "fee": "10.0"});
+    let at = &audit["at"];
+    serde_json::from_value(json!({
+        "contact": {"address": "a@b", "at": at},
+        "line": {"quantity": 2, "author": "ann", "at": at, "fee": "10.0"},
+        "price": "10.0",
+        "nested": {"pair": [1, audit], "audits": {"a": audit}, "price": "10.0", "free": {"a": [{"b": "10.0"}]}},
+        "reflected": {"due": at, "size": 3},
+        "hashed": {"all": [1, 2]},
+        "sorted": {"all": [1, 2]},
+        "author": "ann", "at": at, "fee": "10.0", "color": "red",
+    }))
+    .unwrap()
+}
+
+fn assert_all_refused(cases: &[(&str, &str)]) {
+    check::<Order>(&Table::of(&[order()]), &[], cases);
+}
+
+#[test]
+fn a_name_that_cannot_be_checked_is_refused() {
+    assert_all_refused(&[
+        ("contact.adress != 'a@b'", "derive `Fields`"),
+        ("contact.any(@ != 1)", "derive `Fields`"),
+        ("line.autor != 'ann'", "derive `Fields`"),
+        ("line.any(autor != 1)", "is no list"),
+        ("nested.pair[1].autor != 'ann'", "did you mean `author`?"),
+        ("nested.pair[2] != 1", "no field `@[2]`"),
+        ("nested.pair[1].by != 'ann'", "alias of `author`"),
+        ("nested.pair[1].fee.x != 1", "`x`"),
+        ("nested.audits.any(autor != 1)", "did you mean `author`?"),
+        ("reflected.size.x != 1", "no field `x`"),
+    ]);
+}
+
+#[test]
+fn orders_and_updates_are_checked_too() {
+    let evaluator = Evaluator::of::<Order>();
+    for parent in ["contact", "line"] {
+        let path = vec![parent.into(), "ta".into()];
+        assert_refused(evaluator.ordered_column(&path), "derive `Fields`");
+        let mut update = Update::default();
+        update
+            .changes
+            .push(Change::Field(path, Edit::Set(Literal::of(&1))));
+        assert_refused(evaluator.update(&update), "derive `Fields`");
+    }
+}
+
+#[test]
+fn a_time_is_never_ordered_by_its_text() {
+    for path in [
+        "contact.at",
+        "line.at",
+        "nested.pair[1].at",
+        "reflected.due",
+        "at",
+    ] {
+        assert_all_refused(&[(
+            &format!("{path} > '2030-01-01T00:00:00Z'"),
+            "derive `Fields`",
+        )]);
+    }
+}
+
+#[test]
+fn a_decimal_is_never_compared_by_its_text() {
+    for path in ["price", "nested.price", "line.fee", "fee"] {
+        assert_all_refused(&[(&format!("{path} == '10'"), "`Fields`")]);
+    }
+}
+
+#[test]
+fn a_hash_set_is_never_compared_in_its_random_order() {
+    let (o, table) = (root::<Order>(), Table::of(&[order()]));
+    assert_refused(
+        table.matching::<Order>(o.hashed.eq(order().hashed)),
+        "`HashSet`",
+    );
+    assert_matches::<Order>(&table, vec![(o.sorted.eq(order().sorted), &[0])]);
+}
+
+#[test]
+fn checked_names_and_dynamic_data_stay_usable() {
+    check::<Order>(
+        &Table::of(&[order()]),
+        &[
+            ("line.quantity > 1 && reflected.size > 2.5", &[0]),
+            ("author > 'a' && color > 'a' && other == null", &[0]),
+            ("nested.free.a.any(b == '10.0' && b < '9' && c != 1)", &[0]),
+            (
+                "nested.audits.any(author == 'ann') && nested.audits.b == null",
+                &[0],
+            ),
+            (
+                "nested.pair[0] == 1 && nested.pair[-1].author == 'ann'",
+                &[0],
+            ),
+            ("price != 'free' && hashed.all.contains(1)", &[0]),
+        ],
+        &[],
+    );
+}
+
+#[test]
+fn a_misspelt_field_in_the_constant_of_an_update_is_refused() {
+    let set = |value: Value| {
+        let changes = vec![Change::Field(
+            vec!["line".into()],
+            Edit::Set(Literal::of(&value)),
+        )];
+        let updater = Evaluator::of::<Order>().update(&Update { changes })?;
+        updater
+            .apply(&bonsaidb_core::serialization::to_vec(&order())?)
+            .map(drop)
+    };
+    let mut line = json!({"quantity": 1, "by": "ben", "at": "2030-01-01T00:00:00Z", "fee": "1"});
+    set(line.clone()).unwrap();
+    line["feee"] = "2".into();
+    assert_refused(set(line), "no field `feee`");
+}
