@@ -186,7 +186,7 @@ impl Parser {
             match result {
                 ReadRecordResult::InputEmpty => {}
                 ReadRecordResult::OutputFull if length < ROW_BYTES_MAX => {
-                    self.text.resize(2 * length, 0)
+                    self.text.resize(2 * length, 0);
                 }
                 ReadRecordResult::OutputFull => {
                     return Err(

@@ -64,6 +64,7 @@ fn convert(name: &str, cells: &[Cell<'_>]) -> [Result<Value>; 2] {
 }
 
 #[test]
+#[allow(clippy::too_many_lines)] // It is a table.
 fn a_cell_takes_the_type_of_its_field_in_any_order_of_rows() {
     let uuid = "07070707-0707-0707-0707-070707070707";
     let precise = "0.1234567890123456789010";

@@ -112,6 +112,8 @@ fn no_conversion_changes_a_time() {
         ("system", Real(1e300)),
         ("system", Text("2023-02-30")),
         ("jiff_date", Integer(SECONDS)),
+        ("jiff_date", Text("2023-11-14 22:14:00")),
+        ("jiff_civil", Text("2023-11-14 22:14:00+01:00")),
         ("time_date", Integer(SECONDS)),
         ("chrono_civil", Text("2023-11-14 22:14:00+01:00")),
     ] {

@@ -40,6 +40,8 @@ pub(super) enum Kind {
     Bytes,
     /// An enum, or a type that takes any value.
     Dynamic,
+    /// A date, or a time without a zone, whose parser may drop the parts that this form lacks.
+    Civil(TimeForm),
     Other,
 }
 
@@ -63,7 +65,7 @@ impl Form {
         forms
             .iter()
             .copied()
-            .chain(times.filter(move |_| kind == Kind::Other))
+            .chain(times.filter(move |_| matches!(kind, Kind::Civil(_) | Kind::Other)))
     }
 
     /// Returns the first form for which `refusal` has no message, or else the most specific message.
@@ -88,7 +90,7 @@ impl Form {
             match is_wanted.then(|| refusal(form)) {
                 Some(None) => return Ok(form),
                 Some(Some(message)) if messages.is_empty() || !matches!(form, Self::Time(_)) => {
-                    messages.push(message)
+                    messages.push(message);
                 }
                 _ => {}
             }
@@ -125,14 +127,14 @@ impl Form {
             ),
             (Self::Number, Text(text) | Untyped(text)) => push_number(text.trim_ascii(), json)?,
             (Self::Number, Real(number)) if number.fract() == 0. => {
-                push(format_args!("{number:.0}"), json)
+                push(format_args!("{number:.0}"), json);
             }
             (Self::Bool, Integer(number @ (0 | 1))) => push(number == 1, json),
             (Self::Bool, Text(text) | Untyped(text)) => {
-                json.push_str(parse_bool(text.trim_ascii())?)
+                json.push_str(parse_bool(text.trim_ascii())?);
             }
             (Self::Json, Text(text) | Untyped(text) | Cell::Json(text)) => {
-                json.push_str(Json::parse(text.as_bytes()).ok()?.as_str())
+                json.push_str(Json::parse(text.as_bytes()).ok()?.as_str());
             }
             (Self::Inferred, Text(text) | Untyped(text)) => {
                 let is_json = text.starts_with(['[', '{'])
@@ -146,7 +148,7 @@ impl Form {
             (Self::Time(time), _) => json.push_str(&time.json(cell)?),
             (Self::Bytes, Blob(bytes)) => push(format_args!("{bytes:?}"), json),
             (Self::Bytes, Untyped(text) | Text(text @ "")) => {
-                push(format_args!("{:?}", hex::decode(text)?), json)
+                push(format_args!("{:?}", hex::decode(text)?), json);
             }
             _ => return None,
         }
@@ -159,8 +161,8 @@ fn push(value: impl Display, json: &mut String) {
 }
 
 /// Appends a JSON string.
+#[allow(clippy::needless_bitwise_bool)] // Without branches, the loop is vectorized.
 pub(super) fn push_quoted(text: &str, json: &mut String) {
-    // Without an early exit, the loop is vectorized.
     if text.bytes().fold(false, |found, byte| {
         found | (byte < b' ') | (byte == b'"') | (byte == b'\\')
     }) {

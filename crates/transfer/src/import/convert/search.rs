@@ -9,6 +9,7 @@ use bonsaidb_core::{Error, Result};
 
 use super::fields::{Field, Object};
 use super::form::{EXPECTED_BYTE, Form, Kind, NO_BYTES};
+use super::time::TimeForm;
 use super::types::{Codec, message, strip_path};
 use crate::Cell;
 use crate::error::{invalid, reason};
@@ -83,6 +84,15 @@ impl<'a> Search<'a> {
                     (self.learned[index].forms, is_final) = Default::default();
                 }
             }
+            if let Some(Kind::Civil(form)) = self.learned[index].kind
+                && form.truncates(cells[self.fields[index].column])
+            {
+                return Err(self.bad_cell(
+                    cells,
+                    index,
+                    "the field cannot hold its time of day or offset",
+                ));
+            }
         }
         if is_final {
             Ok(document)
@@ -106,7 +116,7 @@ impl<'a> Search<'a> {
     }
 
     fn find_kind(&mut self, cells: &[Cell<'_>], index: usize) -> Kind {
-        if self.forms[index] != Form::Plain {
+        if !matches!(self.forms[index], Form::Plain | Form::Time(_)) {
             return Kind::Other;
         }
         let refusal = message(self.attempt_with(cells, index, &[NO_BYTES]));
@@ -114,7 +124,7 @@ impl<'a> Search<'a> {
             |rest: &str| rest.contains("expected a variant") || rest.contains("untagged enum");
         match &*refusal {
             // A UUID takes a list of bytes too, but parses its own text.
-            _ if refusal.contains(EXPECTED_BYTE) => {
+            _ if self.forms[index] == Form::Plain && refusal.contains(EXPECTED_BYTE) => {
                 if self
                     .attempt_with(cells, index, &[Form::Literal("[]")])
                     .is_ok()
@@ -130,6 +140,8 @@ impl<'a> Search<'a> {
             // A buffered enum, or a type that takes any value.
             _ if refusal.ends_with("expected string or map") => Kind::Dynamic,
             "" => Kind::Dynamic,
+            _ if refusal.ends_with("expected a date string") => Kind::Civil(TimeForm::Date),
+            _ if refusal.ends_with("expected a datetime string") => Kind::Civil(TimeForm::Civil),
             _ => Kind::Other,
         }
     }

@@ -70,6 +70,13 @@ impl TimeForm {
         names.iter().any(|name| message.contains(name))
     }
 
+    /// Returns whether the cell is the text of a time, of which this form would lose a part.
+    pub fn truncates(self, cell: Cell<'_>) -> bool {
+        matches!(cell, Cell::Text(text) | Cell::Untyped(text) if text.contains(':'))
+            && self.json(cell).is_none()
+            && Self::Rfc3339.json(cell).is_some()
+    }
+
     /// Returns the JSON, unless the cell is no time, or the form would lose a part of it.
     pub fn json(self, cell: Cell<'_>) -> Option<String> {
         if let (Self::Tuple(TupleOf::Time), Cell::Text(text) | Cell::Untyped(text)) = (self, cell) {
