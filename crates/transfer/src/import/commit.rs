@@ -246,6 +246,7 @@ impl Committer<'_> {
                 ..
             } => Some(&header.id),
             Error::ReferenceNotFound(broken) => broken.id.as_ref(),
+            Error::NewerDocument(newer) => newer.id.as_ref(),
             Error::InvalidDocument { .. }
             | Error::DocumentPush(..)
             | Error::LimitExceeded(_)

@@ -140,6 +140,25 @@ fn an_id_may_be_composite_or_natural() {
 }
 
 #[test]
+fn no_row_replaces_a_document_of_a_newer_version() {
+    use bonsaidb_core::connection::Connection;
+
+    let (db, newer) = (open::<Note>(), b"\xffver\x02\x00");
+    db.collection::<Note>()
+        .insert_bytes(&2, newer.to_vec())
+        .unwrap();
+    let replacing = Import::new().existing(Existing::Replace);
+    fails(
+        run(&replacing, &db, "id,number\n1,1\n2,2\n3,3"),
+        "line 3: document 2 of `private.rows` has version 2",
+    );
+    assert_eq!(
+        &*db.collection::<Note>().get(&2).unwrap().unwrap().contents,
+        newer
+    );
+}
+
+#[test]
 fn a_repeated_id_fails_or_follows_the_policy() {
     let csv = "id,number\n1,1\n1,2\n2,3";
     fails(from_csv::<Note>(csv), "line 3: conflict on document 1");
