@@ -5,7 +5,7 @@
 //! | `id` | the id. Integers beyond 2^53 are strings, and `{"$key": "00ff"}` has the bytes of an id without an exact JSON form |
 //! | `rev` | the revision, which an import ignores |
 //! | `doc` | the document, unless its format is unknown |
-//! | `version` | the version of the type that `doc` has, if the collection has several |
+//! | `version` | the version of the type that `doc` has. Without it, an import assumes the current one |
 //! | `stored` | the stored bytes, if `doc` may not determine them. An import uses them unless `doc` was edited |
 //! | `error` | instead of all but `id`: the reason why the document cannot be read |
 
@@ -180,7 +180,6 @@ impl EnvelopeWriter {
             .bytes(),
         );
         match self.write_contents(&document.contents, lines) {
-            Ok(1) if self.version == 1 => lines.extend(b"}\n"),
             Ok(version) => lines.extend(format!(",\"version\":{version}}}\n").bytes()),
             Err(error) => {
                 lines.truncate(start);

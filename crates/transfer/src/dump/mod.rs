@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! {"one_snapshot":true,"collections":[{"name":"notes",..}]}     the manifest
-//! {"id":1,"rev":"0-9f0c","doc":{"text":"Water the tree"}}       an envelope for each document
+//! {"id":1,"rev":"0-9f0c","doc":{"text":"Hi"},"version":1}       an envelope for each document
 //! {"id":2,"error":".."}                                         a document that cannot be read
 //! {"end":"notes"}                                               the end of a collection
 //! ```

@@ -44,7 +44,7 @@ pub struct Export<'a> {
 pub enum TextFormat {
     /// A header, and a record for each document.
     Csv,
-    /// A line `{"id": 42, "rev": .., "doc": {..}}` for each document.
+    /// A line `{"id": 42, "rev": .., "doc": {..}, "version": 1}` for each document.
     JsonLines,
 }
 

@@ -9,6 +9,8 @@ use bonsaidb_core::transaction::Transaction;
 use bonsaidb_core::transmog::Format;
 use bonsaidb_core::transmog_pot::Pot;
 use bonsaidb_local::Database;
+use bonsaidb_transfer::export::{Export, TextFormat};
+use bonsaidb_transfer::import::{Import, JsonLines};
 use serde::{Deserialize, Serialize};
 
 use super::support::{File, Untyped, all, database, import};
@@ -75,15 +77,21 @@ fn a_later_program_converts_an_export() {
     }
     .push_into(&original)
     .unwrap();
-    assert_eq!(
-        all::<Cents>(&File::export(&original).import::<Cents>()),
-        [(
-            1,
-            Cents {
-                amount: 10_u128.pow(25)
-            }
-        )]
-    );
+    let (from_lines, mut lines) = (database::<Cents>(), Vec::new());
+    Export::new(&original)
+        .unwrap()
+        .write_stream(TextFormat::JsonLines, &mut lines)
+        .unwrap();
+    Import::new()
+        .run(
+            &mut JsonLines::new("input", &lines[..]),
+            &from_lines,
+            "prices",
+        )
+        .unwrap();
+    for copy in [from_lines, File::export(&original).import::<Cents>()] {
+        assert_eq!(all::<Cents>(&copy)[0].1.amount, 10_u128.pow(25));
+    }
 }
 
 #[derive(Debug, PartialEq, Serialize, Deserialize, Collection)]

@@ -328,6 +328,9 @@ fn explain(error: Error, failed_request: Option<anyhow::Error>) -> anyhow::Error
     ] {
         problem.detail = problem.detail.replace(api, command);
     }
+    if problem.kind == "urn:bonsaidb:reference-not-found" {
+        problem.detail += ". If its target comes later, pass `--skip-reference-checks`";
+    }
     let doubt = if problem.status >= 500 {
         ", and perhaps one more batch"
     } else {
