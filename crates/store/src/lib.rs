@@ -88,7 +88,6 @@ pub use self::error::{Error, KeyGap};
 pub use self::files::SpillFile;
 pub use self::fs::{
     Backing, DiskFolder, EntryKind, FileCursor, Folder, MemoryFolder, OpenMode, retry_while_busy,
-    write_secret,
 };
 pub use self::histogram::{Durations, Histogram};
 pub use self::ids::{LogIndex, Scope, Sequence, TableId};

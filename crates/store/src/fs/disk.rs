@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::{Backing, EntryKind, FileCursor, Folder, OpenMode, retry_while_busy, walk};
+use super::{Backing, EntryKind, Folder, OpenMode, retry_while_busy, walk};
 use crate::platform;
 use crate::process::Process;
 
@@ -178,20 +178,6 @@ fn folder_of(path: &Path) -> &Path {
     above.unwrap_or(Path::new("."))
 }
 
-/// Replaces a file atomically and durably by one that only its owner can read, and that `write` fills.
-///
-/// # Errors
-///
-/// Those of `write`, and of the file system.
-pub fn write_secret<E: From<io::Error>>(
-    path: &Path,
-    write: impl FnOnce(&mut FileCursor) -> Result<(), E>,
-) -> Result<(), E> {
-    let name = path.file_name().and_then(|name| name.to_str());
-    let name = name.ok_or(io::Error::from(ErrorKind::InvalidFilename))?;
-    <dyn Folder>::replace_with(&DiskFolder::new(folder_of(path)), name, write)
-}
-
 #[derive(Debug)]
 struct DiskFile {
     file: File,
@@ -302,7 +288,7 @@ mod tests {
         let (path, stale) = (folder.path().join("key"), folder.path().join("key.new"));
         fs::write(&stale, "left by a crash").unwrap();
         fs::set_permissions(&stale, fs::Permissions::from_mode(0o644)).unwrap();
-        write_secret(&path, |file| io::Write::write_all(file, b"secret")).unwrap();
+        <dyn Folder>::replace_file(&DiskFolder::new(folder.path()), "key", b"secret").unwrap();
         assert_eq!(fs::read(&path).unwrap(), b"secret");
         let mode = fs::metadata(&path).unwrap().permissions().mode();
         assert_eq!(mode & 0o777, 0o600);

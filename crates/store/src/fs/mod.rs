@@ -21,7 +21,7 @@ use std::sync::Arc;
 
 pub use self::cursor::FileCursor;
 pub(crate) use self::database_folder::check_name;
-pub use self::disk::{DiskFolder, write_secret};
+pub use self::disk::DiskFolder;
 pub(crate) use self::incremental::IncrementalSync;
 pub use self::memory::MemoryFolder;
 use self::operations::walk;
