@@ -14,6 +14,7 @@ use bonsaidb_core::schema::Schema;
 use bonsaidb_local::argon2::ParamsBuilder;
 use bonsaidb_local::config::{ArgonParams, Builder as _};
 use bonsaidb_server::{Server, ServerConfiguration, Transport};
+use bonsaidb_testkit::ports::free_address;
 use bonsaidb_testkit::suite::{AsyncFixture, Registry, Schemas};
 use tempfile::TempDir;
 
@@ -55,10 +56,11 @@ pub async fn start_listener(
     server: &Server,
     transport: TestTransport,
 ) -> Builder<bonsaidb_client::Async> {
-    let (address, listening) = (bonsaidb_testkit::ports::free_address(), server.clone());
+    let listening = server.clone();
     match transport {
         TestTransport::Pipe => Builder::over(Arc::new(Pipe(server.clone()))),
         TestTransport::Quic => {
+            let address = free_address();
             if server.certificate_chain().await.is_err() {
                 server.install_self_signed_certificate(false).await.unwrap();
             }
@@ -68,6 +70,7 @@ pub async fn start_listener(
             AsyncClient::build(url).with_certificate(chain.into_end_entity_certificate())
         }
         TestTransport::WebSocket => {
+            let address = free_address();
             let listen = async move {
                 let listening = listening.listen_for_websockets_on(address, false);
                 listening.await.unwrap();
@@ -79,6 +82,7 @@ pub async fn start_listener(
             AsyncClient::build(Url::parse(&format!("ws://{address}/path")).unwrap())
         }
         TestTransport::Socket => {
+            let address = free_address();
             let path = std::env::temp_dir().join(format!("bonsaidb-{address}.socket"));
             let url = format!("bonsaidb+unix://{}", path.display());
             let _ = std::fs::remove_file(&path); // of a former process with the same port
