@@ -80,3 +80,16 @@ fn a_v05_folder_is_rejected_and_unchanged() {
         assert_eq!(files.count(), 1);
     }
 }
+
+/// Regression: without `_admin/data.redb`, the storage was taken for one of 0.5.
+#[test]
+fn old_files_do_not_block_the_recovery_of_an_interrupted_swap() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = |name| folder.path().join(name);
+    let open = || drop(Storage::open(StorageConfiguration::new(&folder)).unwrap());
+    open();
+    fs::create_dir(path("old")).unwrap();
+    fs::write(path("old/kv.nebari"), "").unwrap();
+    fs::rename(path("_admin/data.redb"), path("_admin/data.redb.next")).unwrap();
+    open();
+}

@@ -137,6 +137,33 @@ fn a_leftover_replacement_does_not_revive_a_deleted_database() {
     assert!(!it.folder.exists("test").unwrap());
 }
 
+/// Regression: the outdated replacement hid the loss, and became the database.
+#[test]
+fn a_leftover_replacement_does_not_stand_in_for_a_lost_file() {
+    for is_open in [false, true] {
+        let it = Fixture::new();
+        let holds = [FILE, NEXT].map(|path| it.folder.hold(path));
+        it.database.compact().unwrap_err();
+        drop(holds);
+        put(&it.database, it.table, b"later", SECRET);
+        if is_open {
+            it.disk.remove(FILE).unwrap();
+            it.store.close().unwrap_err();
+        } else {
+            it.store.close().unwrap();
+            it.disk.remove(FILE).unwrap();
+        }
+        it.disk.sync("test").unwrap();
+        for read_only in [true, false] {
+            let opened = open_with(
+                &Arc::new(it.disk.crash_image(0)),
+                small().read_only(read_only),
+            );
+            assert!(matches!(opened, Err(Error::Corrupted { .. })), "{opened:?}");
+        }
+    }
+}
+
 #[test]
 fn a_compaction_survives_a_power_loss_or_an_error_at_any_call() {
     let (mut between_renames, mut poisoned) = (0, Vec::new());
@@ -251,6 +278,21 @@ fn encryption_fails_while_plaintext_cannot_be_removed() {
         it.store.renew_keys().unwrap();
         assert_eq!(files_with(&it.disk.crash_image(0), SECRET), [""; 0]);
     }
+}
+
+/// Regression: the second call looked for trash in `aux`.
+#[cfg(feature = "encryption")]
+#[test]
+fn a_repeated_encryption_removes_the_plaintext_in_an_escaped_folder() {
+    let it = Fixture::new();
+    let database = it.store.database("aux").unwrap();
+    database.encrypt().unwrap();
+    let folder: &dyn Folder = &*it.folder;
+    folder
+        .replace_file("+aux+/removed-0123456789abcdef.tmp", SECRET)
+        .unwrap();
+    database.encrypt().unwrap();
+    assert_eq!(folder.list("+aux+").unwrap(), ["data.redb"]);
 }
 
 /// The old snapshot delays the delete, so a loss of power always brings the plaintext back.

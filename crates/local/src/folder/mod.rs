@@ -186,8 +186,7 @@ fn encryption(_: &StorageConfiguration) -> Result<EncryptionPolicy> {
 fn refuse_v05(folder: &dyn Folder) -> Result<()> {
     let path = folder.locate("");
     let at = |error| Error::io_at(&path, &error);
-    let is_ours = folder.exists(&format!("{ADMIN_DATABASE_NAME}/data.redb"));
-    if is_ours.map_err(at)? {
+    if folder.find_data_file(ADMIN_DATABASE_NAME)?.is_some() {
         return Ok(());
     }
     let is_v05_file = |file: &String| file.ends_with(".nebari") || file == "_transactions";

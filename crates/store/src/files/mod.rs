@@ -197,7 +197,7 @@ impl DatabaseFiles {
         let Ok(is_deleted) = self.is_deleted.try_lock() else {
             return Ok(());
         };
-        if *is_deleted || self.has_data_file()? || self.is_being_deleted()? {
+        if *is_deleted || self.exists(DATA_FILE)? || self.bytes()? > 0 || self.is_being_deleted()? {
             return Ok(());
         }
         let source = io::Error::new(io::ErrorKind::NotFound, "it was removed while in use");

@@ -99,13 +99,25 @@ impl DatabaseFiles {
         self.folder.sync_folder(&self.subfolder)
     }
 
+    /// Gives the file of the database its usual name, if step 3 was refused.
+    #[cfg(feature = "replication")]
+    pub(crate) fn restore_name(&self) -> Result<()> {
+        let _is_deleted = lock(&self.is_deleted);
+        self.settle_swap()
+    }
+
     /// Completes a swap that is committed, and rolls back one that is not.
     pub(super) fn settle_swap(&self) -> Result<()> {
         if !self.exists(NEXT_FILE)? {
             return Ok(());
         }
         if self.exists(DATA_FILE)? {
-            self.remove_if_exists(NEXT_FILE)?;
+            self.remove_if_exists(NEXT_FILE).inspect_err(|_| {
+                // Later writes outdate it, so it must not stand in for a lost file. An empty file counts as damaged.
+                if let Ok(file) = self.open_file(NEXT_FILE, OpenMode::Write) {
+                    let _ = file.resize(0).and_then(|()| file.sync());
+                }
+            })?;
         } else {
             let (from, to) = (self.path(NEXT_FILE), self.path(DATA_FILE));
             let _names = lock(&self.swap_lock);

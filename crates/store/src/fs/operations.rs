@@ -107,8 +107,12 @@ impl dyn Folder {
             .map_err(|source| self.error("look for", path, source))
     }
 
-    /// Returns the path of a database's file, if it has one.
-    pub(crate) fn find_data_file(&self, database: &str) -> Result<Option<String>> {
+    /// Returns the path of the database file in the folder `database`, if there is one.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Io`].
+    pub fn find_data_file(&self, database: &str) -> Result<Option<String>> {
         for name in [DATA_FILE, NEXT_FILE] {
             let path = join(database, name);
             if self.has(&path)? {

@@ -19,8 +19,8 @@ use crate::wal::{Wal, WalClient};
 pub(crate) fn encrypt(inner: &Instance, store: &Registry, progress: OnProgress<'_>) -> Result<()> {
     if inner.files.is_encrypted() {
         // An earlier attempt may have failed to remove the plaintext file.
-        store.folder.empty_trash(&inner.name)?;
-        store.folder.sync_folder(&inner.name)?;
+        store.folder.empty_trash(&inner.files.subfolder)?;
+        store.folder.sync_folder(&inner.files.subfolder)?;
     }
     inner.encrypt_streams()?;
     rotate_wal(store, |other| {

@@ -203,6 +203,7 @@ impl Replica {
             &Arc::new(Error::Undecided { database }),
         );
         let _file_lock = self.inner.file.lock_file()?;
+        self.inner.files.restore_name()?;
         self.inner.checkpointer.flush_locked()?;
         self.inner
             .pipeline

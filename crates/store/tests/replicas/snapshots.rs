@@ -252,3 +252,15 @@ fn a_copy_of_a_completed_file_opens_without_the_wal() {
     let (_store, database) = open_with(&copy, small().read_only(true)).unwrap();
     assert_eq!(marks(&database, "marks"), [0, 1]);
 }
+
+/// Regression: a quarantine found no file.
+#[test]
+fn a_completed_file_has_its_usual_name() {
+    let folder = Arc::new(StrictFolder::new(FaultyFolder::new(0)).without_retries());
+    let up = single_node(&folder, 2);
+    let hold = folder.hold("test/data.redb.next");
+    up.database.compact().unwrap_err();
+    drop(hold);
+    up.replica.complete_file().unwrap();
+    assert_eq!(folder.list("test").unwrap(), ["data.redb"]);
+}
