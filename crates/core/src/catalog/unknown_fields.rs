@@ -4,6 +4,7 @@
 //! the type also drops garbage in its place. This works at any depth, and within `flatten` and tagged enums.
 
 use std::collections::BTreeMap;
+use std::hash::{DefaultHasher, Hash, Hasher};
 
 use crate::Result;
 use crate::catalog::versions;
@@ -37,12 +38,16 @@ pub(crate) fn find(
 
     let mut unknown = Vec::new();
     for field in search.missing {
+        let path = field.names.join(".");
+        if unknown.contains(&path) {
+            continue;
+        }
         let mut probe = stored.clone();
         *field.locate(&mut probe) =
             Value::List(vec![Value::List(vec![GARBAGE.into()]), true.into()]);
         let output = round_trip(&[marker, &serialization::to_vec(&probe)?].concat());
         if output.is_ok_and(|output| !String::from_utf8_lossy(&output).contains(GARBAGE)) {
-            unknown.push(field.names.join("."));
+            unknown.push(path);
         }
     }
     Ok(unknown)
@@ -55,6 +60,8 @@ struct Path {
     positions: Vec<usize>,
     /// The key in each enclosing map.
     names: Vec<String>,
+    /// The hash of the known keys beside it, which tells types and variants apart.
+    siblings: u64,
 }
 
 impl Path {
@@ -69,8 +76,13 @@ impl Path {
     }
 
     /// Returns what the occurrences of one field have in common, in all elements of a list or map.
-    fn field(&self) -> (usize, Option<&String>, Option<&String>) {
-        (self.positions.len(), self.names.first(), self.names.last())
+    fn field(&self) -> (usize, u64, Option<&String>, Option<&String>) {
+        (
+            self.positions.len(),
+            self.siblings,
+            self.names.first(),
+            self.names.last(),
+        )
     }
 }
 
@@ -97,13 +109,17 @@ impl Search {
                 for (key, value) in rewritten {
                     by_name.insert(key.to_string(), value);
                 }
+                let mut siblings = DefaultHasher::new();
+                for name in by_name.keys() {
+                    name.hash(&mut siblings);
+                }
                 for (position, (key, value)) in stored.iter().enumerate() {
                     let name = key.to_string();
                     self.path.positions.push(position);
                     self.path.names.push(name.chars().take(NAME_MAX).collect());
                     match by_name.get(&name) {
                         Some(rewritten) => self.compare(value, rewritten),
-                        None => self.record_missing(),
+                        None => self.record_missing(siblings.finish()),
                     }
                     self.path.names.pop();
                     self.path.positions.pop();
@@ -113,7 +129,8 @@ impl Search {
         }
     }
 
-    fn record_missing(&mut self) {
+    fn record_missing(&mut self, siblings: u64) {
+        self.path.siblings = siblings;
         if self.missing.len() < PROBES_MAX
             && self
                 .missing

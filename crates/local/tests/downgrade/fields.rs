@@ -41,8 +41,13 @@ struct Style {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(tag = "type")]
 enum Block {
-    Text { text: String },
-    Image { url: String },
+    Text {
+        #[serde(alias = "caption")]
+        text: String,
+    },
+    Image {
+        url: String,
+    },
 }
 
 /// The documents of any other program.
@@ -93,6 +98,11 @@ fn unknown_fields_are_listed_and_protected_at_any_depth() {
         (
             json!({ "blocks": [{ "type": "Text", "text": "a" }, { "type": "Image", "url": "b", "text": "c" }] }),
             "blocks.text",
+        ),
+        // Regression: the alias in one variant hid the new field of the other.
+        (
+            json!({ "blocks": [{ "type": "Text", "caption": "a" }, { "type": "Image", "url": "b", "caption": "c" }] }),
+            "blocks.caption",
         ),
     ] {
         let db = with_document::<Note>(document.clone());
