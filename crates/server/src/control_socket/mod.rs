@@ -13,7 +13,7 @@ use std::path::Path;
 use bonsaidb_local::vfs::{DiskFolder, Folder};
 use futures_util::future::BoxFuture;
 
-use crate::platform::{UnixListener, connect_unix};
+use crate::platform::{UnixListener, connect_unix, has_mere_readers};
 use crate::service::BoxedStream;
 
 const FILE_NAME: &str = "_control";
@@ -39,6 +39,7 @@ impl Listener {
                 tracing::debug!(%error, "the control socket uses the loopback interface");
                 let (listener, ticket) = loopback::Listener::bind()?;
                 <dyn Folder>::replace_file(&DiskFolder::new(folder), FILE_NAME, &ticket)?;
+                check_private(folder)?;
                 Ok(Self::Loopback(listener))
             }
         }
@@ -54,6 +55,16 @@ impl Listener {
             Self::Loopback(listener) => Ok(Box::pin(listener.accept().await?)),
         }
     }
+}
+
+/// Removes the ticket and fails, if it would give all permissions to users who may only read the folder.
+fn check_private(folder: &Path) -> io::Result<()> {
+    if !has_mere_readers(&folder.join(FILE_NAME))? {
+        return Ok(());
+    }
+    remove(folder);
+    let text = "the file system lets other users read the secret: mount it for one user only";
+    Err(io::Error::new(io::ErrorKind::PermissionDenied, text))
 }
 
 type Handshake = BoxFuture<'static, io::Result<BoxedStream>>;

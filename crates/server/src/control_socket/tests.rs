@@ -78,3 +78,25 @@ async fn a_truncated_ticket_is_an_error() {
         assert_ne!(error.kind(), ErrorKind::TimedOut);
     }
 }
+
+/// FAT and SMB mounts have no sockets, and by default give every file the mode 0755. Only Unix has modes.
+#[cfg(unix)]
+#[test]
+fn a_ticket_that_mere_readers_can_open_is_withdrawn() {
+    use std::os::unix::fs::PermissionsExt;
+
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join(super::FILE_NAME);
+    for (mode, is_kept) in [
+        (0o600, true),
+        (0o777, true),
+        (0o755, false),
+        (0o640, false),
+        (0o664, false),
+    ] {
+        std::fs::write(&file, "").unwrap();
+        std::fs::set_permissions(&file, PermissionsExt::from_mode(mode)).unwrap();
+        assert_eq!(super::check_private(folder.path()).is_ok(), is_kept);
+        assert_eq!(file.exists(), is_kept);
+    }
+}

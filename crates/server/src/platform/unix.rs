@@ -48,6 +48,13 @@ pub async fn connect_unix(path: &Path) -> io::Result<Option<UnixStream>> {
     }
 }
 
+/// Returns whether some users may read a file but not write it, as on a file system whose mount options fix all modes.
+#[cfg(feature = "cli")]
+pub fn has_mere_readers(path: &Path) -> io::Result<bool> {
+    let mode = fs::metadata(path)?.permissions().mode();
+    Ok(mode & 0o060 == 0o040 || mode & 0o006 == 0o004)
+}
+
 pub struct UnixListener(tokio::net::UnixListener);
 
 impl UnixListener {
