@@ -165,6 +165,11 @@ def incremental(folder, number=None):
                 yield database["name"], container.decode(), key(id, layout, False), value.read()
 
 
+def is_macos_metadata(path):
+    magic = b"\0\0\0\1Bud1" if path.name == ".DS_Store" else path.name.startswith("._") and b"\0\5\x16\7"
+    return magic and path.read_bytes().startswith(magic)
+
+
 def entries(folder, *names):
     """Returns the paths in a subfolder by their unescaped names. An escaped path wins over an unescaped one."""
     found = {}
@@ -174,7 +179,7 @@ def entries(folder, *names):
             name = path.with_name(name + "-name").read_bytes().decode()
         elif re.fullmatch(r"\$\$[0-9a-f]*", name):
             name = bytes.fromhex(name[2:]).decode()
-        elif name.startswith("$$") or name == ".DS_Store":
+        elif name.startswith("$$") or is_macos_metadata(path):
             continue
         found.update({name: path} if not names else entries(path, *names[1:]) if name == names[0] else {})
     return found

@@ -97,6 +97,11 @@ fn it_reads_a_backup_of_version_0_5() {
     let folder = tempfile::tempdir().unwrap();
     let listing = include_str!("../../../local/tests/published/backup.txt");
     unpack_listing(listing, folder.path());
+    // macOS adds such files on FAT, and they are no documents.
+    let catalog = folder
+        .path()
+        .join("khonsulabs.bonsaidb-admin/_admin/bonsaidb.databases");
+    fs::write(catalog.join("._3$1"), b"\0\x05\x16\x07").unwrap();
     let found = read(folder.path(), None).unwrap();
     assert_eq!(
         found.len(),
