@@ -158,6 +158,18 @@ pub enum Error {
         /// The description of the first problem.
         first: String,
     },
+    /// A restore would lose the documents of a collection that the schema lacks.
+    /// `RestoreOptions::skip_unknown_collections` accepts that.
+    #[error(
+        "the backup of database `{database}` has documents of `{collection}`, which the schema lacks: add that collection to the \
+         schema. A restore into a new database also keeps them, unless the backup is of 0.5 or a preview"
+    )]
+    UnknownCollectionInBackup {
+        /// The database.
+        database: String,
+        /// The collection.
+        collection: CollectionName,
+    },
     /// No incremental backup has the state of a database after a transaction.
     #[error(
         "no backup has database `{database}` as it was after transaction {transaction}: the transaction is not backed up yet, history was disabled then, or the \
@@ -512,6 +524,7 @@ fn to_core(error: &Error) -> core::Error {
         Error::CompressionDisabled { .. }
         | Error::UnknownSchema { .. }
         | Error::PublishedFormat { .. }
+        | Error::UnknownCollectionInBackup { .. }
         | Error::ChangedPrimaryKey { .. } => StorageErrorKind::Incompatible,
         Error::OutdatedView { .. } => StorageErrorKind::ReadOnly,
         // The errors that 0.5 has too. Its API prescribes their form.

@@ -145,6 +145,10 @@ impl BackupLocation for S3BackupLocation {
         self.folder_names(&[&schema.encoded()])
     }
 
+    fn list_containers(&self, schema: &SchemaName, database_name: &str) -> Result<Vec<String>> {
+        self.folder_names(&[&schema.encoded(), database_name])
+    }
+
     fn list_stored(
         &self,
         schema: &SchemaName,

@@ -147,6 +147,23 @@ impl Schematic {
         }
     }
 
+    /// Adds a collection of raw bytes, unless there is one of that name.
+    #[doc(hidden)]
+    #[inline] // The default build does not use it.
+    pub fn add_untyped(&mut self, name: CollectionName, layout: KeyLayout) {
+        if !self.collections.contains_key(&name) {
+            let collection = DescribedCollection {
+                name,
+                layout,
+                format: None,
+                version: 1,
+            };
+            self.collections.extend(
+                Self::described(self.name.clone(), vec![collection], Vec::new()).collections,
+            );
+        }
+    }
+
     /// Adds an upgrade for the backups of BonsaiDb 0.5.
     #[doc(hidden)]
     pub fn define_upgrade(&mut self, upgrade: BeginUpgrade) {

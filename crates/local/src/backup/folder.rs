@@ -50,6 +50,10 @@ macro_rules! implement {
                 Files($folder).folder_names(&[&schema.encoded()])
             }
 
+            fn list_containers(&$this, schema: &SchemaName, database_name: &str) -> io::Result<Vec<String>> {
+                Files($folder).folder_names(&[&schema.encoded(), database_name])
+            }
+
             fn list_stored(
                 &$this,
                 schema: &SchemaName,

@@ -5,7 +5,7 @@ use std::io;
 
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::schema::upgrade::Upgrade;
-use bonsaidb_core::schema::{Qualified, SchemaName, Schematic};
+use bonsaidb_core::schema::{CollectionName, Qualified, SchemaName, Schematic};
 
 use super::compat_v05::{self, KEYS};
 use super::database_list::{DatabaseList, Manifest, container_name};
@@ -52,6 +52,7 @@ pub(super) fn restore(
         storage,
         databases.collect(),
         options,
+        |(schema, name)| read_layouts(objects, &backup, schema, name),
         |(schema, name), writer| {
             let schematic = &writer.schematic();
             DatabaseReader {
@@ -69,6 +70,25 @@ pub(super) fn restore(
         Lineage::update(storage, |lineage| lineage.add_restored(&backup))?;
     }
     Ok(())
+}
+
+/// Reads the layouts of a database's ids, if the backup has them. They are verified later, with its other objects.
+fn read_layouts(
+    objects: &dyn ObjectStore,
+    backup: &Manifest,
+    schema: &SchemaName,
+    database: &str,
+) -> Result<state::Layouts> {
+    let name = &container_name(state::CONTAINER, backup.is_staged);
+    let at = Container {
+        schema,
+        database,
+        name,
+    };
+    if !objects.contains(at, state::LAYOUTS)? {
+        return Ok(state::Layouts::new());
+    }
+    Ok(serde_json::from_slice(&objects.load(at, state::LAYOUTS)?).unwrap_or_default())
 }
 
 /// Maps a schema name of the backup to the current one. The server database of 0.5 has another name, and is skipped
@@ -101,7 +121,7 @@ struct DatabaseReader<'a> {
 impl DatabaseReader<'_> {
     fn restore_into(mut self, writer: &mut RestoreWriter<'_>) -> Result<()> {
         let state = self.read_state()?;
-        self.check_collections()?;
+        self.check_key_types()?;
         writer.add_counters(&state.counters);
         let mut upgraded = Vec::new();
         for begin in self
@@ -113,6 +133,11 @@ impl DatabaseReader<'_> {
             let upgrade = begin();
             upgraded.extend(upgrade.sources());
             self.upgrade(upgrade, writer)?;
+        }
+        for collection in self.unknown_collections()? {
+            if !upgraded.contains(&collection) {
+                writer.skip(collection)?;
+            }
         }
         for collection in self
             .schematic
@@ -143,8 +168,33 @@ impl DatabaseReader<'_> {
         })
     }
 
-    /// Refuses documents whose ids have another type than the schema's, and warns of those that the schema lacks.
-    fn check_collections(&self) -> Result<()> {
+    /// Returns the collections that have documents in the backup, and that the schema lacks.
+    fn unknown_collections(&self) -> Result<Vec<CollectionName>> {
+        let unknown = |container: &str| {
+            container.parse().ok().filter(|name: &CollectionName| {
+                name.encoded() == container && self.schematic.collection_key_layout(name).is_none()
+            })
+        };
+        if self.backup.inventories.contains_key(self.name) && !self.backup.is_unchecked {
+            return Ok(self
+                .inventory
+                .containers()
+                .filter_map(|name| unknown(name))
+                .collect());
+        }
+        let (prefix, mut found) = (container_name("", self.backup.is_staged), Vec::new());
+        for container in self.objects.containers(self.schema, self.name)? {
+            if let Some(collection) = container.strip_prefix(&prefix).and_then(unknown)
+                && !self.objects.stored(self.container(&container))?.is_empty()
+            {
+                found.push(collection);
+            }
+        }
+        Ok(found)
+    }
+
+    /// Refuses documents whose ids have another type than the schema's.
+    fn check_key_types(&self) -> Result<()> {
         let mut layouts = state::Layouts::new();
         let is_layouts = |name: &str| (name == state::LAYOUTS).then_some(());
         self.load(state::CONTAINER, is_layouts, |(), _, object| {
@@ -156,19 +206,15 @@ impl DatabaseReader<'_> {
             else {
                 continue;
             };
-            match self.schematic.collection_key_layout(&collection) {
-                None => {
-                    tracing::warn!(db.namespace = self.name, %collection, "a collection that the schema does not have is not restored");
-                }
-                Some(wanted) if wanted.reads(&stored) => {}
-                Some(wanted) => {
-                    return Err(Error::ChangedPrimaryKey {
-                        database: self.name.to_owned(),
-                        collection,
-                        former: Box::new(stored),
-                        wanted: Box::new(wanted.clone()),
-                    });
-                }
+            if let Some(wanted) = self.schematic.collection_key_layout(&collection)
+                && !wanted.reads(&stored)
+            {
+                return Err(Error::ChangedPrimaryKey {
+                    database: self.name.to_owned(),
+                    collection,
+                    former: Box::new(stored),
+                    wanted: Box::new(wanted.clone()),
+                });
             }
         }
         Ok(())

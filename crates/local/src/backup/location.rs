@@ -198,6 +198,21 @@ pub trait BackupLocation: Send + Sync {
         Ok(())
     }
 
+    /// Lists the containers of a database. With them, the restore of a backup of 0.5 notices collections that the schema
+    /// lacks. The default lists none.
+    ///
+    /// # Errors
+    ///
+    /// As for [`store`](Self::store).
+    fn list_containers(
+        &self,
+        schema: &SchemaName,
+        database_name: &str,
+    ) -> Result<Vec<String>, Self::Error> {
+        let _ = (schema, database_name);
+        Ok(Vec::new())
+    }
+
     /// Returns a unique name of this location, such as its path. A storage serializes backups to locations with the
     /// same identity. The default is empty.
     fn identity(&self) -> String {
@@ -225,6 +240,7 @@ pub trait ObjectStore: Send + Sync {
     fn retain(&self, at: Container<'_>, is_kept: &dyn Fn(&str) -> bool) -> Result<()>;
     fn schemas(&self) -> Result<Vec<SchemaName>>;
     fn databases(&self, schema: &SchemaName) -> Result<Vec<String>>;
+    fn containers(&self, schema: &SchemaName, database: &str) -> Result<Vec<String>>;
     fn stored(&self, at: Container<'_>) -> Result<Vec<String>>;
     fn load(&self, at: Container<'_>, name: &str) -> Result<Vec<u8>>;
     fn identity(&self) -> String;
@@ -281,6 +297,11 @@ impl<L: BackupLocation + ?Sized> ObjectStore for Erased<'_, L> {
     fn databases(&self, schema: &SchemaName) -> Result<Vec<String>> {
         let listed = self.0.list_databases(schema);
         listed.map_err(|error| failed(&format!("databases with the schema `{schema}`"), error))
+    }
+
+    fn containers(&self, schema: &SchemaName, database: &str) -> Result<Vec<String>> {
+        let listed = self.0.list_containers(schema, database);
+        listed.map_err(|error| failed(&format!("listing `{database}`"), error))
     }
 
     fn stored(&self, at: Container<'_>) -> Result<Vec<String>> {

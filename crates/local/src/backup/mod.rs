@@ -95,6 +95,9 @@ impl Storage {
     /// one is restored in one transaction, which fails if a document id is taken, and overwrites key-value entries.
     /// Documents keep their revisions, and the ids of deleted ones are not reused.
     ///
+    /// A new database keeps the collections that the schema lacks, and [lists them](crate::Database::unknown_schema). For an
+    /// existing database, or a backup of 0.5, they are an [error](crate::Error::UnknownCollectionInBackup).
+    ///
     /// After an interruption, start again in a new folder, or restore [only](RestoreOptions::only) the missing
     /// databases.
     ///

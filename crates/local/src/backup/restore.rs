@@ -3,6 +3,8 @@
 //! 1. A missing database is created atomically, with all of its data.
 //! 2. An existing database is restored in one transaction. A sharded one takes many, so a failure can leave part of the
 //!    data.
+//! 3. No collection is left out silently. A new database keeps those that the schema lacks, if the backup has the layouts
+//!    of their ids. Otherwise they fail the restore.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
@@ -18,6 +20,7 @@ use bonsaidb_engine::tables::split_row_key;
 use bonsaidb_engine::write::{IdCounters, Restored, Write};
 
 use super::selection::{Selected, select};
+use super::state::Layouts;
 use crate::catalog::StagedDatabase;
 use crate::config::{BackupProgress, ProgressReporter};
 use crate::database_name::check_database_name;
@@ -68,6 +71,7 @@ const OPERATION_BYTES: usize = 200;
 pub struct RestoreOptions {
     pub(super) only: BTreeSet<String>,
     pub(super) names: BTreeMap<String, String>,
+    pub(super) skips_unknown: bool,
 }
 
 impl RestoreOptions {
@@ -80,6 +84,13 @@ impl RestoreOptions {
     /// only that shard.
     pub fn only(mut self, database: impl Into<String>) -> Self {
         self.only.insert(database.into());
+        self
+    }
+
+    /// Leaves out the collections that the schema lacks. By default, a new database keeps them if it can, and they are
+    /// otherwise an [error](Error::UnknownCollectionInBackup).
+    pub const fn skip_unknown_collections(mut self) -> Self {
+        self.skips_unknown = true;
         self
     }
 
@@ -101,16 +112,17 @@ pub struct RestoreSource<T> {
     pub contents: T,
 }
 
-/// Restores the selected databases. `fill` supplies the data of each.
+/// Restores the selected databases. `layouts` lists the collections of each, and `fill` supplies its data.
 #[doc(hidden)]
 pub fn restore_all<T>(
     storage: &Storage,
     databases: Vec<RestoreSource<T>>,
     options: &RestoreOptions,
+    layouts: impl Fn(&T) -> Result<Layouts>,
     mut fill: impl FnMut(&T, &mut RestoreWriter<'_>) -> Result<()>,
 ) -> Result<()> {
     // All databases are validated before any is restored.
-    for selected in select(storage, databases, options)? {
+    for (selected, schematic) in select(storage, databases, options, layouts)? {
         let (name, parts) = (&selected.name, &selected.parts);
         let mut reporter = storage.backup_reporter();
         let mut copied = 0;
@@ -120,6 +132,7 @@ pub fn restore_all<T>(
                 database,
                 reporter: &mut reporter,
                 is_new,
+                skips_unknown: options.skips_unknown,
                 documents: Transaction::new(),
                 keys: KeyTransaction::new(),
                 restored: Restored::default(),
@@ -138,7 +151,7 @@ pub fn restore_all<T>(
             Ok::<_, Error>(())
         };
         let is_new = name != ADMIN_DATABASE_NAME
-            && create_filled(storage, &selected, |part, database| {
+            && create_filled(storage, &selected, &schematic, |part, database| {
                 fill(database, Some(part))
             })?;
         if !is_new {
@@ -174,6 +187,7 @@ pub struct RestoreWriter<'a> {
     reporter: &'a mut ProgressReporter<BackupProgress>,
     /// Whether the database is new, and therefore invisible until it is complete.
     is_new: bool,
+    skips_unknown: bool,
     /// The pending batch.
     documents: Transaction,
     keys: KeyTransaction,
@@ -186,6 +200,20 @@ pub struct RestoreWriter<'a> {
 impl RestoreWriter<'_> {
     pub fn schematic(&self) -> Arc<Schematic> {
         Arc::clone(&self.database.state.schematic)
+    }
+
+    /// Fails unless the documents of a collection that [`schematic`](Self::schematic) lacks may be left out.
+    pub fn skip(&self, collection: CollectionName) -> Result<()> {
+        let database = shards::name::base_name(&self.database.state.name).to_owned();
+        // The collections of system databases depend on Cargo features, and programs cannot add any.
+        if !self.skips_unknown && ![ADMIN_DATABASE_NAME, "_hosted"].contains(&&*database) {
+            return Err(Error::UnknownCollectionInBackup {
+                database,
+                collection,
+            });
+        }
+        tracing::warn!(db.namespace = database, %collection, "a collection that the schema does not have is not restored");
+        Ok(())
     }
 
     /// Adds the id counters of collections. They come before the documents.
@@ -346,13 +374,14 @@ impl Database {
 fn create_filled<T>(
     storage: &Storage,
     selected: &Selected<T>,
+    schematic: &Schematic,
     mut fill: impl FnMut(Part, &Database) -> Result<()>,
 ) -> Result<bool> {
     let (name, schema, shards) = (&selected.name, &selected.schema, selected.shards);
     check_database_name(storage, name)?;
     let mut staged = StagedDatabase::new(storage.catalog());
     for part in Part::all(shards) {
-        let Some(open) = staged.add(&part.name(name), schema, selected.is_encrypted)? else {
+        let Some(open) = staged.add(&part.name(name), schematic, selected.is_encrypted)? else {
             return Ok(false);
         };
         let database = Database::new(open, storage.unrestricted());

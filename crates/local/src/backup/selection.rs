@@ -12,6 +12,7 @@ use bonsaidb_core::request::{Needs, Resource};
 use bonsaidb_core::schema::{SchemaName, Schematic};
 
 use super::restore::{RestoreOptions, RestoreSource};
+use super::state::Layouts;
 use crate::catalog::check_schema_name;
 use crate::shards::{self, Part, unsupported};
 use crate::{Error, Result, Storage};
@@ -25,12 +26,13 @@ pub(super) struct Selected<T> {
     pub parts: Vec<(Part, T)>,
 }
 
-/// Returns the validated databases to restore, under their new names.
+/// Returns the validated databases to restore, under their new names, each with the collections that it gets.
 pub(super) fn select<T>(
     storage: &Storage,
     mut databases: Vec<RestoreSource<T>>,
     options: &RestoreOptions,
-) -> Result<Vec<Selected<T>>> {
+    layouts: impl Fn(&T) -> Result<Layouts>,
+) -> Result<Vec<(Selected<T>, Schematic)>> {
     let is_named = |stored: &RestoreSource<T>, name: &String| {
         stored.name == *name || shards::name::base_name(&stored.name) == name
     };
@@ -47,10 +49,10 @@ pub(super) fn select<T>(
     databases.retain(|stored| {
         options.only.is_empty() || options.only.iter().any(|name| is_named(stored, name))
     });
-    let mut selected = group(databases);
+    let mut selected = Vec::new();
     let listed = storage.unrestricted().list_databases()?;
     let mut names = BTreeSet::new();
-    for database in &mut selected {
+    for mut database in group(databases) {
         // Otherwise, single shards were selected by name.
         if options.only.is_empty() || options.only.contains(&database.name) {
             database.check_complete()?;
@@ -77,11 +79,20 @@ pub(super) fn select<T>(
         }
         crate::database_name::check_database_name(storage, name)?;
         let schematic = storage.registry().schema(&database.schema)?;
-        check(storage, &schematic, name)?;
+        let mut collections = schematic.without_views();
+        for (_, contents) in database.parts.iter().filter(|_| !options.skips_unknown) {
+            for (encoded, layout) in layouts(contents)? {
+                if let Ok(collection) = encoded.parse() {
+                    collections.add_untyped(collection, layout);
+                }
+            }
+        }
+        check(storage, &collections, name)?;
         match listed.iter().find(|listed| listed.name == *name) {
             Some(listed) => check_schema_name(name, &database.schema, &listed.schema)?,
             None => unsupported::check_schema(name, &schematic, database.shards)?,
         }
+        selected.push((database, collections));
     }
     Ok(selected)
 }

@@ -7,7 +7,7 @@
 
 use std::sync::Arc;
 
-use bonsaidb_core::schema::SchemaName;
+use bonsaidb_core::schema::{SchemaName, Schematic};
 use bonsaidb_engine::tables::{META_TABLE, read_row};
 use bonsaidb_engine::update_tables;
 use bonsaidb_store::{Database, Scope};
@@ -39,11 +39,11 @@ impl<'a, H: Host> StagedDatabase<'a, H> {
     pub fn add(
         &mut self,
         name: &str,
-        schema: &SchemaName,
+        schematic: &Schematic,
         is_encrypted: bool,
     ) -> Result<Option<Arc<OpenDatabase>>> {
         let (registry, store) = (self.catalog.registry, &self.catalog.registry.store);
-        let schematic = Arc::new(registry.schema(schema)?.without_views());
+        let schematic = Arc::new(schematic.without_views());
         let slot = registry.slots.get(name);
         let mut state = slot.lock();
         if self.catalog.contains(name)? {

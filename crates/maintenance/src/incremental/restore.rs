@@ -90,6 +90,7 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
             &self.storage,
             databases.collect(),
             options,
+            |(_, database)| Ok(database.collections.clone()),
             |(repository, database), writer| {
                 let later = last_transactions[&database.name];
                 if later > database.transaction {
@@ -177,9 +178,13 @@ fn restore_databases(
         contents: database,
     });
     let mut omissions = Omissions::default();
-    restore_all(storage, databases.collect(), options, |database, writer| {
-        fill(archive, database, until, writer, &mut omissions)
-    })?;
+    restore_all(
+        storage,
+        databases.collect(),
+        options,
+        |database| Ok(database.collections.clone()),
+        |database, writer| fill(archive, database, until, writer, &mut omissions),
+    )?;
     omissions.check()
 }
 
@@ -205,12 +210,11 @@ fn fill(
         // The schema may not have the collection any more.
         let collection = collections.get(container);
         if collection.is_none() && container != KEYS {
-            if !matches!(state, State::Absent) && skipped.insert(container.to_owned()) {
-                tracing::warn!(
-                    db.namespace = %database.name,
-                    collection = container,
-                    "a collection that the schema does not have is not restored"
-                );
+            if !matches!(state, State::Absent)
+                && skipped.insert(container.to_owned())
+                && let Ok(collection) = container.parse()
+            {
+                writer.skip(collection)?;
             }
             continue;
         }

@@ -12,4 +12,5 @@ mod locations;
 mod power_loss;
 mod random_changes;
 mod restoring;
+mod unknown_collections;
 mod warnings;

@@ -3,12 +3,11 @@
 use std::sync::{Arc, Mutex};
 
 use bonsaidb_core::connection::StorageConnection;
-use bonsaidb_core::schema::{Schema, SerializedCollection};
-use bonsaidb_local::config::{Builder, StorageConfiguration};
-use bonsaidb_local::{RestoreOptions, Storage};
+use bonsaidb_core::schema::SerializedCollection;
+use bonsaidb_local::RestoreOptions;
 use bonsaidb_maintenance::IncrementalBackups;
 
-use super::fixtures::{Note, Office, Tag, note, open};
+use super::fixtures::{Office, Tag, note, open};
 
 /// Collects the fields of warnings.
 #[derive(Clone, Default)]
@@ -51,62 +50,6 @@ fn count_warnings(words: &[&str], work: impl FnOnce()) -> usize {
     let warnings = warnings.0.lock().unwrap();
     let has_words = |warning: &&String| words.iter().all(|word| warning.contains(word));
     warnings.iter().filter(has_words).count()
-}
-
-/// Regression: backups and restores skipped its documents silently.
-#[test]
-fn a_collection_missing_from_the_schema_is_backed_up_and_its_omission_is_logged() {
-    #[derive(Debug, Schema)]
-    #[schema(name = "office", collections = [Note])]
-    struct WithoutTags;
-
-    let folder = tempfile::tempdir().unwrap();
-    let path = |name: &str| folder.path().join(name);
-    let without_tags = |name: &str| {
-        let configuration = StorageConfiguration::new(path(name)).with_schema::<WithoutTags>();
-        Storage::open(configuration.unwrap()).unwrap()
-    };
-    let storage = open(&path("storage"));
-    let db = storage.create_database::<Office>("work", false).unwrap();
-    for id in ["a", "b"] {
-        Tag(1).insert_into(&id.to_owned(), &db).unwrap();
-    }
-    IncrementalBackups::new(&storage, path("whole"))
-        .add()
-        .unwrap();
-    storage.close().unwrap();
-
-    let repository = IncrementalBackups::new(&without_tags("restored"), path("whole"));
-    let restore = || repository.restore().unwrap();
-    assert_eq!(
-        count_warnings(&["not restored", "work", "tags"], restore),
-        1
-    );
-
-    let downgraded = without_tags("storage");
-    for _ in 0..2 {
-        IncrementalBackups::new(&downgraded, path("later"))
-            .add()
-            .unwrap();
-        downgraded.backup(&path("full")).unwrap();
-    }
-    let staged = path("full/private.office/work/_next-private.tags");
-    assert_eq!(staged.read_dir().unwrap().count(), 0);
-    let restore = || without_tags("part").restore(&path("full")).unwrap();
-    assert_eq!(
-        count_warnings(&["not restored", "work", "tags"], restore),
-        1
-    );
-    let [one, other] = ["one", "other"].map(|name| open(&path(name)));
-    one.restore(&path("full")).unwrap();
-    IncrementalBackups::new(&other, path("later"))
-        .restore()
-        .unwrap();
-    for storage in [one, other] {
-        let db = storage.database::<Office>("work").unwrap();
-        assert_eq!(Tag::all(&db).count().unwrap(), 2);
-        assert_eq!(Tag::get("b", &db).unwrap().unwrap().contents.0, 1);
-    }
 }
 
 /// Regression: the other shards stayed empty without a warning.
