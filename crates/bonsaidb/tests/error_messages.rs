@@ -183,7 +183,7 @@ fn the_error_reference_matches_the_messages() {
     networks(&mut page);
     rare_errors(&mut page);
     clusters(&mut page);
-    let all = (1..=45).collect::<BTreeSet<_>>();
+    let all = (1..=46).collect::<BTreeSet<_>>();
     assert_eq!(
         page.codes, all,
         "errors that are not on the page, or new ones"
@@ -695,6 +695,14 @@ fn rare_errors(page: &mut Page) {
             Local::StateNotInBackups {
                 database: "garden".to_owned(),
                 transaction: 1_203,
+            }
+            .into(),
+        ),
+        (
+            "A restore would lose a collection.",
+            Local::UnknownCollectionInBackup {
+                database: "garden".to_owned(),
+                collection: "private.seeds".parse().unwrap(),
             }
             .into(),
         ),
