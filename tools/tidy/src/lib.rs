@@ -12,6 +12,7 @@ mod lexer;
 mod links;
 mod modules;
 mod paths;
+mod platform;
 mod rules;
 mod vocabulary;
 mod workspace;
@@ -57,18 +58,23 @@ pub fn check(workspace: &Workspace) -> io::Result<Vec<Finding>> {
     let list = |name| std::fs::read_to_string(workspace.root.join("tools/tidy").join(name));
     let (retired, exemptions) = (list("retired-words.txt")?, list("exemptions.txt")?);
     let vocabulary = Vocabulary::parse(&retired)?;
-    let mut words = Vec::new();
+    let (mut words, mut platform) = (Vec::new(), Vec::new());
     let mut findings = dependencies::check(&workspace.packages);
     findings.extend(rules::manifests(workspace)?);
     for source in workspace.sources()? {
         let text = std::fs::read_to_string(workspace.root.join(&source))?;
         findings.extend(rules::source(&source.to_string_lossy(), &text));
         words.extend(vocabulary.check(&source, &text));
+        platform.extend(platform::check(&source.to_string_lossy(), &text));
     }
     for (page, text) in links::pages(workspace)? {
         words.extend(vocabulary.check(&page, &text));
     }
-    for (rule, found) in [("words", words), ("layers", layers::check(workspace))] {
+    for (rule, found) in [
+        ("words", words),
+        ("platform", platform),
+        ("layers", layers::check(workspace)),
+    ] {
         findings.extend(
             found
                 .into_iter()
