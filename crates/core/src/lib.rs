@@ -55,6 +55,7 @@ pub mod networking;
 pub mod opaque;
 mod path;
 pub mod permissions;
+mod platform;
 pub mod pubsub;
 mod query;
 mod record;

@@ -97,6 +97,8 @@ mod streams;
 #[cfg(feature = "full")]
 mod syncs;
 #[cfg(feature = "full")]
+mod system_time;
+#[cfg(feature = "full")]
 mod tampering;
 mod transact;
 #[cfg(feature = "full")]

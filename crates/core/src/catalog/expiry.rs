@@ -5,7 +5,9 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use crate::Result;
 use crate::catalog::implicit_index::ImplicitIndex;
 use crate::catalog::{Schematic, Serialized};
-use crate::key::time::limited::{LimitedResolutionTimestamp, TimeEpoch, TimeResolution};
+use crate::key::time::limited::{
+    LimitedResolutionTimestamp, SignedDuration, TimeEpoch, TimeResolution,
+};
 use crate::key::timestamp::Timestamp;
 use crate::key::{KeyDescription, KeyEncoding};
 use crate::names::{CollectionName, Name, ViewName};
@@ -21,17 +23,25 @@ const INDEX_NAME: &str = "_expiry";
     note = "a type of your own implements `ExpiryTime`"
 )]
 pub trait ExpiryTime {
+    /// A part of the version of the expiry index.
+    #[doc(hidden)]
+    const INDEX_VERSION: u64 = 0;
+
     /// Returns the nanoseconds since the Unix epoch, negative before it. `None` never expires.
     fn unix_nanos(&self) -> Option<i128>;
 }
 
 impl<T: ExpiryTime> ExpiryTime for Option<T> {
+    const INDEX_VERSION: u64 = T::INDEX_VERSION;
+
     fn unix_nanos(&self) -> Option<i128> {
         self.as_ref()?.unix_nanos()
     }
 }
 
 impl ExpiryTime for SystemTime {
+    const INDEX_VERSION: u64 = crate::platform::SYSTEM_TIME_VERSION;
+
     fn unix_nanos(&self) -> Option<i128> {
         let since = self.duration_since(UNIX_EPOCH);
         Some(since.map_or_else(|before| -nanos(before.duration()), nanos))
@@ -46,9 +56,10 @@ impl ExpiryTime for Timestamp {
 
 impl<R: TimeResolution, E: TimeEpoch> ExpiryTime for LimitedResolutionTimestamp<R, E> {
     fn unix_nanos(&self) -> Option<i128> {
-        match SystemTime::try_from(*self) {
-            Ok(time) => time.unix_nanos(),
-            // Beyond the range of the system's clock.
+        match self.signed_duration_since_unix_epoch() {
+            Ok(SignedDuration::Positive(after)) => Some(nanos(after)),
+            Ok(SignedDuration::Negative(before)) => Some(-nanos(before)),
+            // Beyond the range of a duration.
             Err(_) => (*self < Self::default()).then_some(i128::MIN),
         }
     }

@@ -19,6 +19,7 @@ use super::step::Step;
 use super::{Column, Source};
 use crate::filter::Segment;
 use crate::key::timestamp::Timestamp;
+use crate::platform::SYSTEM_TIME_NANOS;
 use crate::reflect::{Boxed, Codec, Role, Shape};
 
 /// The position of a field that must be decoded.
@@ -181,6 +182,7 @@ impl StoredReader {
         };
         key.resize(key.len() + column.options, SOME);
         if field.kind == Kind::SystemTime {
+            let nanos = nanos / SYSTEM_TIME_NANOS * SYSTEM_TIME_NANOS;
             return (u128::from(seconds) << 30 | u128::from(nanos))
                 .encode_variable(key)
                 .ok()

@@ -132,6 +132,20 @@ impl KeyVariant {
 }
 
 impl KeyLayout {
+    /// Returns whether any part of the key is a `SystemTime`.
+    pub(crate) fn has_system_time(&self) -> bool {
+        let any = |fields: &[KeyField]| fields.iter().any(|field| field.layout.has_system_time());
+        match self {
+            Self::SystemTime => true,
+            Self::Option(inner) => inner.has_system_time(),
+            Self::Result(ok, error) => ok.has_system_time() || error.has_system_time(),
+            Self::Descending(field) => field.layout.has_system_time(),
+            Self::Composite(fields) => any(fields),
+            Self::Enum { variants, .. } => variants.iter().any(|variant| any(&variant.fields)),
+            _ => false,
+        }
+    }
+
     /// The layout of a type that only has a description.
     pub(super) fn described<KE: KeyEncoding<K> + ?Sized, K>() -> Self {
         Self::from_description(Describer::run(KE::describe, std::any::type_name::<KE>()))

@@ -40,7 +40,7 @@ pub enum TryReceiveError {
 
 /// The id of this process, on systems that have `fork`.
 fn process_id() -> Option<u32> {
-    cfg!(unix).then(std::process::id)
+    crate::platform::HAS_FORK.then(std::process::id)
 }
 
 impl Receiver {

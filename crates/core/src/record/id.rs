@@ -12,6 +12,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::actionable::Identifier;
 use crate::key::{ByteSource, Key, KeyEncoding};
+use crate::platform::SYSTEM_TIME_NANOS;
 use crate::{Error, Result, hex};
 
 /// A primary key as bytes, at most [`MAX_LENGTH`](Self::MAX_LENGTH) of them.
@@ -76,7 +77,18 @@ impl DocumentId {
     ///
     /// [`Error::Other`] of origin `key serialization` if the bytes are not such a key.
     pub fn deserialize<'k, PrimaryKey: Key<'k>>(&'k self) -> Result<PrimaryKey> {
-        PrimaryKey::from_ord_bytes(ByteSource::Borrowed(self)).map_err(Error::key_serialization)
+        let key = PrimaryKey::from_ord_bytes(ByteSource::Borrowed(self))
+            .map_err(Error::key_serialization)?;
+        // A rounded id would name another document.
+        if const { SYSTEM_TIME_NANOS > 1 && PrimaryKey::LENGTH.is_none() }
+            && key.as_ord_bytes().is_ok_and(|bytes| *bytes != **self)
+            && PrimaryKey::layout().has_system_time()
+        {
+            return Err(Error::key_serialization(format_args!(
+                "the id {self} has a time that is finer than this system's `SystemTime` ({SYSTEM_TIME_NANOS} ns): use `TimestampAsNanoseconds` in ids"
+            )));
+        }
+        Ok(key)
     }
 
     /// The bytes as text, if they are printable ASCII.

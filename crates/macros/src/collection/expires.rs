@@ -43,7 +43,7 @@ fn define(marked: &MarkedField<'_>, core: &Path) -> Result<TokenStream> {
         #core::schema::Schematic::define_expiry(
             schema,
             <Self as #core::schema::Collection>::collection_name(),
-            #version,
+            #version ^ <#ty as #core::schema::ExpiryTime>::INDEX_VERSION,
             #after,
             |bytes| ::core::result::Result::Ok(<#ty as #core::schema::ExpiryTime>::unix_nanos(&#contents.#name)),
         )?;

@@ -129,6 +129,8 @@ impl Manifest {
     }
 
     pub fn made_at(&self) -> SystemTime {
-        UNIX_EPOCH + Duration::from_millis(self.made_at_ms)
+        UNIX_EPOCH
+            .checked_add(Duration::from_millis(self.made_at_ms))
+            .unwrap_or(UNIX_EPOCH)
     }
 }

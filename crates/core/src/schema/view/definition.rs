@@ -11,6 +11,7 @@ use crate::catalog::index::IndexDefinition;
 use crate::catalog::{Schematic, Serialized};
 use crate::document::{BorrowedDocument, Header};
 use crate::key::{ByteSource, Key, KeyDescription, KeyEncoding, KeyLayout};
+use crate::platform::SYSTEM_TIME_VERSION;
 use crate::schema::reductions::Shape;
 use crate::schema::view::{
     Error, SerializedView, View, ViewKind, ViewSchema, ViewUpdatePolicy, map,
@@ -169,12 +170,18 @@ impl Schematic {
         declaration: Option<&Declaration>,
         (layout, length): (fn() -> KeyLayout, Option<usize>),
     ) -> Result<BoundIndex, crate::Error> {
-        let Some(declaration) = declaration else {
-            return Ok(BoundIndex::default());
-        };
-        let bound = declaration.bind(self.evaluator(&name.collection)?, &layout(), length);
-        bound.map_err(|error| {
-            crate::Error::invalid_request(format_args!("the index `{name}` is invalid: {error}"))
-        })
+        let mut index = BoundIndex::default();
+        if let Some(declaration) = declaration {
+            let bound = declaration.bind(self.evaluator(&name.collection)?, &layout(), length);
+            index = bound.map_err(|error| {
+                crate::Error::invalid_request(format_args!(
+                    "the index `{name}` is invalid: {error}"
+                ))
+            })?;
+        }
+        if const { SYSTEM_TIME_VERSION != 0 } && layout().has_system_time() {
+            index.version ^= SYSTEM_TIME_VERSION;
+        }
+        Ok(index)
     }
 }

@@ -107,7 +107,7 @@ impl<R: TimeResolution, E: TimeEpoch> LimitedResolutionTimestamp<R, E> {
             .map(|since_epoch| Self(since_epoch, PhantomData))
     }
 
-    fn signed_duration_since_unix_epoch(self) -> Result<SignedDuration, TimeError> {
+    pub(crate) fn signed_duration_since_unix_epoch(self) -> Result<SignedDuration, TimeError> {
         SignedDuration::try_from(self.0)?
             .checked_add(SignedDuration::Positive(E::epoch_offset()))
             .ok_or(TimeError::DeltaNotRepresentable)
