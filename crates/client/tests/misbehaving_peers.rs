@@ -83,6 +83,7 @@ fn open_files() -> usize {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "counts open files in /proc")]
 fn idle_connections_do_not_lock_out_other_clients() {
     #[tokio::main(flavor = "current_thread")]
     async fn test() {

@@ -49,7 +49,13 @@ fn a_damaged_document_and_a_lost_database_are_named() {
         }
     }
     fs::write(&file, bytes).unwrap();
-    fs::remove_dir_all(folder.path().join("second")).unwrap();
+    // Windows may keep the name of an open file that is removed.
+    fs::rename(
+        folder.path().join("second/data.redb"),
+        folder.path().join("lost"),
+    )
+    .unwrap();
+    fs::remove_dir(folder.path().join("second")).unwrap();
     let problems = storage.verify().unwrap();
     let texts: Vec<_> = problems.iter().map(ToString::to_string).collect();
     assert_eq!(texts.len(), 2, "{texts:?}");
