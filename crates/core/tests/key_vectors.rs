@@ -89,7 +89,9 @@ fn unsigned_varints() {
         (65_535, "20 ff ff"),
         (1_048_575, "2f ff ff"),
         (1_048_576, "30 10 00 00"),
+        #[cfg(target_pointer_width = "64")]
         (1 << 36, "50 10 00 00 00 00"),
+        #[cfg(target_pointer_width = "64")]
         (usize::MAX, "80 ff ff ff ff ff ff ff ff"),
     ] {
         assert_bytes(&value, expected);
@@ -128,7 +130,9 @@ fn signed_varints() {
         (-9, "77 f7"),
         (-2_048, "70 00"),
         (-2_049, "6f f7 ff"),
+        #[cfg(target_pointer_width = "64")]
         (isize::MAX, "c0 7f ff ff ff ff ff ff ff"),
+        #[cfg(target_pointer_width = "64")]
         (isize::MIN, "3f 80 00 00 00 00 00 00 00"),
     ] {
         assert_bytes(&value, expected);
