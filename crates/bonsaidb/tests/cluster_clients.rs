@@ -40,7 +40,7 @@ impl Handler<Count> for Count {
     }
 }
 
-struct TestNode {
+pub struct TestNode {
     server: Option<Server>,
     address: String,
     folder: TempDir,
@@ -64,7 +64,7 @@ fn free_udp_address() -> SocketAddr {
 }
 
 impl TestNode {
-    async fn new(host: Option<&Self>) -> Self {
+    pub async fn new(host: Option<&Self>) -> Self {
         let free = || free_udp_address().to_string();
         let folder = tempfile::tempdir().unwrap();
         if let Some(host) = host.map(Self::node) {
@@ -98,6 +98,7 @@ impl TestNode {
             .authenticated_permissions(Permissions::allow_all());
         let configuration = configuration
             .with_schema::<()>()
+            .and_then(Builder::with_schema::<crate::remote_transfer::Farm>)
             .unwrap()
             .with_api::<Count, Count>();
         let server = Server::open(configuration.unwrap()).await.unwrap();
@@ -120,7 +121,7 @@ impl TestNode {
         self.server().node().unwrap()
     }
 
-    fn url(&self) -> Url {
+    pub fn url(&self) -> Url {
         format!("ws://{}", self.address).parse().unwrap()
     }
 

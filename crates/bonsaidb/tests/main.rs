@@ -23,6 +23,7 @@ mod process_exit;
 mod program_bank;
 mod program_blog;
 mod program_keys;
+mod remote_transfer;
 mod restore_identity;
 mod v05_server;
 mod vault_rotation;

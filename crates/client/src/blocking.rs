@@ -3,11 +3,11 @@
 
 use std::time::Duration;
 
-use bonsaidb_core::Result;
 use bonsaidb_core::api::Api;
 use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::connection::{
-    self, Authentication, HasSchema, HasSession, IdentityReference, Page, Pages, Selection, Session,
+    self, Authentication, HasSchema, HasSession, IdentityReference, Page, Pages, Range, Selection,
+    Session, StorageConnection,
 };
 use bonsaidb_core::handle::{
     AsyncDatabaseHandle, AsyncPubSubHandle, AsyncStorageHandle, DatabaseHandle, PubSubHandle,
@@ -15,7 +15,8 @@ use bonsaidb_core::handle::{
 };
 use bonsaidb_core::pubsub::{AsyncSubscriber, Receiver, Subscriber};
 use bonsaidb_core::request::{AsyncService, Request, Response, Service, StorageRequest, block_on};
-use bonsaidb_core::schema::{Schema, Schematic};
+use bonsaidb_core::schema::{CollectionName, Schema, SchemaSummary, Schematic};
+use bonsaidb_core::{Error, Result};
 
 use crate::api::call;
 
@@ -139,6 +140,28 @@ impl HasSession for BlockingRemoteDatabase {
 impl HasSchema for BlockingRemoteDatabase {
     fn schematic(&self) -> &Schematic {
         self.0.schematic()
+    }
+
+    fn unknown_collections(&self) -> Result<Vec<CollectionName>> {
+        let schemas = match self.parent().list_available_schemas() {
+            Err(Error::PermissionDenied(_)) => Vec::new(),
+            schemas => schemas?,
+        };
+        let own = self.schematic();
+        let served = schemas
+            .iter()
+            .filter(|schema| schema.name == own.name)
+            .flat_map(SchemaSummary::collections);
+        let is_empty = |name: &CollectionName| {
+            matches!(
+                self.call(Request::Count(name.clone(), Range::default())),
+                Ok(Response::Number(0))
+            )
+        };
+        Ok(served
+            .map(|collection| collection.name.clone())
+            .filter(|name| own.collection_version(name).is_none() && !is_empty(name))
+            .collect())
     }
 }
 

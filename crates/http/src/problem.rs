@@ -138,6 +138,7 @@ impl From<transfer::Error> for Problem {
         match error {
             transfer::Error::Row { number, cause, .. } => Self::from(cause).at_line(number),
             transfer::Error::Database(error) => error.into(),
+            transfer::Error::Dangling(broken) => Error::ReferenceNotFound(broken).into(),
             transfer::Error::Checkpoint(detail) => Self::new(409, "checkpoint-conflict", detail),
             error => Self::new(422, "invalid-body", error.to_string()),
         }

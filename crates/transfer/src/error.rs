@@ -30,6 +30,9 @@ pub enum Error {
     /// The import conflicts with a checkpoint: an earlier run is unfinished or still running, or has read other rows.
     #[error("{0}")]
     Checkpoint(String),
+    /// All rows are stored, some of them before the targets of their references, and this target has not come.
+    #[error("all rows are stored, but {}. Mend that, and check again with `resume`", dangling(.0))]
+    Dangling(Box<core::BrokenReference>),
     /// The progress callback has stopped the work.
     #[error("the transfer was cancelled")]
     Cancelled,
@@ -81,4 +84,13 @@ pub(crate) fn reason(error: &core::Error) -> String {
         core::Error::InvalidJson(message) | core::Error::InvalidRequest(message) => message.clone(),
         error => error.to_string(),
     }
+}
+
+/// Describes a reference, without the advice for a refused write.
+fn dangling(broken: &core::BrokenReference) -> String {
+    let message = core::Error::ReferenceNotFound(Box::new(broken.clone())).to_string();
+    message
+        .rsplit_once(": ")
+        .map_or(&*message, |(fact, _)| fact)
+        .to_owned()
 }

@@ -2,6 +2,9 @@
 
 use std::collections::BTreeSet;
 
+/// The most unknown fields that are reported.
+const IGNORED_MAX: usize = 20;
+
 /// The durable work of an import so far.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -20,6 +23,17 @@ pub struct Report {
     pub ignored: BTreeSet<String>,
     /// Whether the database keeps a checkpoint. That needs the permission to use its key-value store.
     pub is_resumable: bool,
+    /// Whether documents are stored before the targets of their references, and the check of those is still due.
+    pub has_deferred_checks: bool,
     /// A sentence for each index that could not be updated. The documents are stored nevertheless.
     pub index_errors: Vec<String>,
+}
+
+/// Adds the paths of unknown fields, up to the limit.
+pub(crate) fn record_ignored(all: &mut BTreeSet<String>, paths: impl IntoIterator<Item = String>) {
+    for path in paths {
+        if all.len() < IGNORED_MAX {
+            all.insert(path);
+        }
+    }
 }

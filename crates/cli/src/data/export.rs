@@ -76,17 +76,20 @@ impl Export {
                     {
                         Ok(())
                     }
-                    written => written.map(drop).map_err(with_status),
+                    written => written
+                        .map(|one| warn_of_ignored(&one))
+                        .map_err(with_status),
                 };
             }
         };
         for one in exported.map_err(with_status)? {
-            let name = self.to.clone().unwrap_or_default().join(one.name);
+            let name = self.to.clone().unwrap_or_default().join(&one.name);
             eprintln!(
                 "{}  {} documents",
                 name.display(),
                 HumanCount(one.documents)
             );
+            warn_of_ignored(&one);
         }
         if self.collections.is_empty() {
             eprintln!(
@@ -94,6 +97,16 @@ impl Export {
             );
         }
         Ok(())
+    }
+}
+
+fn warn_of_ignored(exported: &export::Exported) {
+    if !exported.ignored.is_empty() {
+        eprintln!(
+            "warning: the type of `{}` lacks the stored fields {:?}, so they were left out. The plain `bonsaidb` binary exports them from the folder",
+            exported.collection,
+            Vec::from_iter(&exported.ignored)
+        );
     }
 }
 

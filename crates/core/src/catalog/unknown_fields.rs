@@ -22,7 +22,7 @@ pub type FindUnknownFields = fn(&[u8]) -> Result<Vec<String>>;
 /// Searches contents of the type's own version. `round_trip` deserializes and serializes them.
 pub(crate) fn find(
     contents: &[u8],
-    round_trip: fn(&[u8]) -> Result<Vec<u8>>,
+    round_trip: &dyn Fn(&[u8]) -> Result<Vec<u8>>,
 ) -> Result<Vec<String>> {
     let rewritten = round_trip(contents)?;
     if rewritten == contents {

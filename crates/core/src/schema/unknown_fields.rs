@@ -65,7 +65,7 @@ fn find_in<C: SerializedCollection>(contents: &[u8]) -> Result<Vec<String>> {
     if versions::split(contents).0 != C::version() {
         return Ok(Vec::new());
     }
-    find(contents, |contents| {
+    find(contents, &|contents| {
         C::serialize(&C::deserialize(contents)?)
     })
 }

@@ -10,6 +10,7 @@
 //! | `error` | instead of all but `id`: the reason why the document cannot be read |
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
 use bonsaidb_core::json::{self, Json};
@@ -18,6 +19,8 @@ use bonsaidb_core::schema::json::{FromJson, JsonDocuments};
 use bonsaidb_core::schema::{CollectionName, FindUnknownFields, Schematic, versions};
 use bonsaidb_core::serialization::{self, Value};
 use bonsaidb_core::{Error, Result, hex};
+
+use crate::report::record_ignored;
 
 const DEFAULT_FORMAT: Option<&str> = Some("pot");
 
@@ -152,6 +155,8 @@ pub struct EnvelopeWriter {
     unknown_fields: Option<FindUnknownFields>,
     version: u16,
     has_default_format: bool,
+    /// The paths of stored fields that the envelopes so far lack.
+    pub ignored: BTreeSet<String>,
 }
 
 impl EnvelopeWriter {
@@ -165,11 +170,12 @@ impl EnvelopeWriter {
             unknown_fields: schematic.unknown_fields_function(collection),
             version: schematic.collection_version(collection).unwrap_or(1),
             has_default_format: schematic.collection_format_name(collection) == DEFAULT_FORMAT,
+            ignored: BTreeSet::new(),
         })
     }
 
     /// Appends the line of a document, or of its error.
-    pub fn write(&self, document: &OwnedDocument, lines: &mut Vec<u8>) -> Result<()> {
+    pub fn write(&mut self, document: &OwnedDocument, lines: &mut Vec<u8>) -> Result<()> {
         let (start, header) = (lines.len(), &document.header);
         lines.extend(
             format!(
@@ -196,7 +202,7 @@ impl EnvelopeWriter {
     }
 
     /// Appends `doc` and `stored`, and returns the version that they have.
-    fn write_contents(&self, contents: &[u8], line: &mut Vec<u8>) -> Result<u16> {
+    fn write_contents(&mut self, contents: &[u8], line: &mut Vec<u8>) -> Result<u16> {
         // The type would drop the fields of a newer program.
         let protected = self
             .unknown_fields
@@ -205,7 +211,9 @@ impl EnvelopeWriter {
             && protected.is_empty()
         {
             line.extend(br#","doc":"#);
-            return codec.write(contents, line).map(|()| self.version);
+            codec.write(contents, line)?;
+            self.record_ignored(codec, contents);
+            return Ok(self.version);
         }
         let (version, body) = versions::split(contents);
         let mut is_exact = false;
@@ -226,6 +234,17 @@ impl EnvelopeWriter {
         } else {
             version.min(self.version)
         })
+    }
+
+    /// Records the stored fields that the type lacks. The conversion of an older version drops fields on purpose.
+    fn record_ignored(&mut self, codec: JsonDocuments, contents: &[u8]) {
+        let paths = match versions::split(contents) {
+            (version, _) if version != self.version || self.unknown_fields.is_some() => return,
+            _ if self.has_default_format => codec.unknown_fields(contents),
+            (_, object @ [b'{', ..]) => codec.read(object).map(|read| read.ignored),
+            _ => return,
+        };
+        record_ignored(&mut self.ignored, paths.unwrap_or_default());
     }
 
     fn id(&self, id: &DocumentId) -> Result<String> {

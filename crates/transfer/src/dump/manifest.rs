@@ -1,4 +1,6 @@
-//! The first line of a dump: its collections, with what the schema says of their ids and fields.
+//! The first line of a dump: its collections, with what the schema says of their ids and fields. And the last line of each collection.
+
+use std::collections::BTreeSet;
 
 use bonsaidb_core::key::{KeyKind, KeyLayout};
 use bonsaidb_core::schema::{CollectionName, Schematic};
@@ -10,6 +12,16 @@ pub struct Manifest {
     /// Whether all collections are known to come from one snapshot.
     pub one_snapshot: bool,
     pub collections: Vec<Outline>,
+}
+
+/// The last line of a collection.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct Trailer {
+    /// The name of the collection.
+    pub end: String,
+    /// The paths of stored fields that the type lacks.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub ignored: BTreeSet<String>,
 }
 
 /// The description of a collection.

@@ -4,7 +4,7 @@
 //! {"one_snapshot":true,"collections":[{"name":"notes",..}]}     the manifest
 //! {"id":1,"rev":"0-9f0c","doc":{"text":"Hi"},"version":1}       an envelope for each document
 //! {"id":2,"error":".."}                                         a document that cannot be read
-//! {"end":"notes"}                                               the end of a collection
+//! {"end":"notes","ignored":["colour"]}                          the end of a collection, and any fields that its type lacks
 //! ```
 //!
 //! The program that has the types writes it, so a reader needs none.
@@ -22,7 +22,7 @@ use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::{Error, Result};
 
 use self::envelope::EnvelopeWriter;
-use self::manifest::{Manifest, Outline, short_name};
+use self::manifest::{Manifest, Outline, Trailer, short_name};
 
 /// Opening a cursor reads one page. Small pages let all cursors open between two commits.
 const PAGE_BYTES: usize = 4 << 10;
@@ -90,7 +90,12 @@ impl Dump {
             && let Some(scan) = self.scans.front_mut()
         {
             let Some(page) = scan.pages.next_page()? else {
-                chunk.extend(format!("{}\n", serde_json::json!({ "end": scan.name })).bytes());
+                let trailer = Trailer {
+                    end: scan.name.clone(),
+                    ignored: scan.envelopes.ignored.clone(),
+                };
+                serde_json::to_writer(&mut chunk, &trailer).map_err(Error::internal)?;
+                chunk.push(b'\n');
                 self.scans.pop_front();
                 break; // An error in the next collection must not discard the end of this one.
             };
@@ -113,7 +118,7 @@ impl Iterator for Dump {
 bonsaidb_core::debug_fields!(self => Dump { collections_left: self.scans.len() });
 
 impl Scan {
-    fn write(&self, page: &Page, lines: &mut Vec<u8>) -> Result<()> {
+    fn write(&mut self, page: &Page, lines: &mut Vec<u8>) -> Result<()> {
         for document in &page.documents {
             self.envelopes.write(document, lines)?;
         }

@@ -2,7 +2,14 @@
 
 use bonsaidb_core::{Error, Result};
 
-use super::manifest::Manifest;
+use super::manifest::{Manifest, Trailer};
+
+/// A line after the manifest.
+pub enum Line<'a> {
+    /// It has its line end.
+    Envelope(&'a [u8]),
+    End(Trailer),
+}
 
 pub struct DumpReader<'a> {
     chunks: Box<dyn Iterator<Item = Result<Vec<u8>>> + Send + 'a>,
@@ -25,9 +32,14 @@ impl<'a> DumpReader<'a> {
         Ok((manifest, reader))
     }
 
-    /// Returns the next envelope with its line end, or `None` at the end of the current collection.
-    pub fn next_envelope(&mut self) -> Result<Option<&[u8]>> {
-        Ok(Some(self.next_line()?).filter(|line| !line.starts_with(br#"{"end":"#)))
+    pub fn read(&mut self) -> Result<Line<'_>> {
+        let line = self.next_line()?;
+        if line.starts_with(br#"{"end":"#) {
+            return serde_json::from_slice(line)
+                .map(Line::End)
+                .map_err(Error::invalid_json);
+        }
+        Ok(Line::Envelope(line))
     }
 
     fn next_line(&mut self) -> Result<&[u8]> {

@@ -7,8 +7,8 @@ use std::path::Path;
 
 use super::error::{ExportError, Result, writing};
 use crate::dump::envelope::Envelope;
-use crate::dump::manifest::Outline;
-use crate::dump::reader::DumpReader;
+use crate::dump::manifest::{Outline, Trailer};
+use crate::dump::reader::{DumpReader, Line};
 use crate::relational::column_type::Datum;
 use crate::relational::inference::Inference;
 use crate::relational::table::{Record, Table};
@@ -35,6 +35,8 @@ pub struct Input<'a> {
     reader: DumpReader<'a>,
     pub callback: Callback<'a>,
     pub progress: Progress,
+    /// That of the last complete collection.
+    pub trailer: Trailer,
     /// The number of unreadable documents in all collections so far.
     pub unreadable: u64,
     first_unreadable: Vec<String>,
@@ -54,6 +56,7 @@ impl<'a> Input<'a> {
             reader,
             callback: Box::new(|_| ControlFlow::Continue(())),
             progress: Progress::default(),
+            trailer: Trailer::default(),
             unreadable: 0,
             first_unreadable: Vec::new(),
         }
@@ -69,7 +72,11 @@ impl<'a> Input<'a> {
             collection: outline.name.clone(),
             ..Progress::default()
         };
-        while let Some(line) = self.reader.next_envelope()? {
+        self.trailer = loop {
+            let line = match self.reader.read()? {
+                Line::Envelope(line) => line,
+                Line::End(trailer) => break trailer,
+            };
             let envelope = Envelope::parse(line)?;
             let is_written = visit(line, envelope)?;
             if let Some((id, error)) = envelope.id.zip(envelope.error) {
@@ -88,7 +95,7 @@ impl<'a> Input<'a> {
             if self.progress.read.is_multiple_of(REPORT_INTERVAL) {
                 self.report()?;
             }
-        }
+        };
         self.report()
     }
 
@@ -97,7 +104,7 @@ impl<'a> Input<'a> {
         &mut self,
         outline: &'s Outline,
         folder: &'s Path,
-        splits_ids: bool,
+        stores_definition: bool,
     ) -> Result<Spool<'s>> {
         let file = tempfile::tempfile_in(folder).map_err(writing(folder))?;
         let (mut writer, mut inference) = (BufWriter::new(&file), Inference::new(outline));
@@ -111,7 +118,7 @@ impl<'a> Input<'a> {
         writer.rewind().map_err(writing(folder))?;
         drop(writer);
         Ok(Spool {
-            table: inference.table(splits_ids),
+            table: inference.table(stores_definition),
             file,
             folder,
             outline,

@@ -7,6 +7,7 @@ mod output_file;
 #[cfg(feature = "sqlite")]
 mod sqlite;
 
+use std::collections::BTreeSet;
 use std::io::{BufWriter, Write};
 use std::ops::ControlFlow;
 use std::path::Path;
@@ -54,10 +55,12 @@ pub enum TextFormat {
 pub struct Exported {
     /// The name of the collection, without the authority `private`.
     pub collection: String,
-    /// The name of its table or file.
+    /// The name of its table or file, or `-` for a stream.
     pub name: String,
     /// The number of documents.
     pub documents: u64,
+    /// The paths of up to 20 stored fields that the collection's type lacks, and that were left out. Show them to the user.
+    pub ignored: BTreeSet<String>,
 }
 
 impl<'a> Export<'a> {
@@ -155,17 +158,17 @@ impl<'a> Export<'a> {
             let mut file = OutputFile::create(&path, self.overwrites)?;
             format.write(&mut self.input, outline, folder, &mut file.temporary, &path)?;
             file.commit(self.input.unreadable == unreadable)?;
-            exported.push(Exported::new(name, &self.input.progress));
+            exported.push(Exported::new(name, &self.input));
         }
         self.input.finish().map(|()| exported)
     }
 
-    /// Writes the only collection to a stream, and returns the number of documents. CSV uses the system's temporary folder.
+    /// Writes the only collection to a stream. CSV uses the system's temporary folder.
     ///
     /// # Errors
     ///
     /// Any [`ExportError`] but `Exists`.
-    pub fn write_stream(mut self, format: TextFormat, mut stream: impl Write) -> Result<u64> {
+    pub fn write_stream(mut self, format: TextFormat, mut stream: impl Write) -> Result<Exported> {
         let [outline] = &self.manifest.collections[..] else {
             return Err(ExportError::NotOneCollection(
                 self.manifest.collections.len(),
@@ -178,19 +181,20 @@ impl<'a> Export<'a> {
             &mut stream,
             Path::new("-"),
         )?;
-        let documents = self.input.progress.written;
-        self.input.finish().map(|()| documents)
+        let exported = Exported::new("-".to_owned(), &self.input);
+        self.input.finish().map(|()| exported)
     }
 }
 
 bonsaidb_core::debug_fields!(self => Export<'_> { manifest: self.manifest });
 
 impl Exported {
-    fn new(name: String, last: &Progress) -> Self {
+    fn new(name: String, input: &Input<'_>) -> Self {
         Self {
-            collection: last.collection.clone(),
+            collection: input.progress.collection.clone(),
             name,
-            documents: last.written,
+            documents: input.progress.written,
+            ignored: input.trailer.ignored.clone(),
         }
     }
 }

@@ -78,7 +78,7 @@ impl Export<'_> {
                     .map(drop)
                     .map_err(failed)
             })?;
-            exported.push(Exported::new(name.clone(), &self.input.progress));
+            exported.push(Exported::new(name.clone(), &self.input));
         }
         sqlite.execute_batch("COMMIT").map_err(failed)?;
         sqlite.close().map_err(|(_, error)| failed(error))?;

@@ -26,6 +26,9 @@ pub(super) struct Checkpoint {
     pub is_finished: bool,
     /// Whether one of them was given a new id.
     pub has_numbered: bool,
+    /// Whether one of them was stored before the target of a reference.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_deferred: bool,
 }
 
 impl Checkpoint {
@@ -93,8 +96,15 @@ impl Checkpoints {
             .map(|one| one.generation)
             .max()
             .unwrap_or_default();
+        // A restart keeps the documents of an unfinished run, which no one has checked.
+        let has_deferred = self
+            .shards
+            .iter()
+            .flatten()
+            .any(|one| one.has_deferred && !one.is_finished);
         let first = |generation| Checkpoint {
             generation,
+            has_deferred,
             ..Checkpoint::default()
         };
         let current = |stored: &Option<Checkpoint>| {

@@ -35,6 +35,8 @@ pub enum Existing {
 pub(super) struct Commit {
     pub existing: Existing,
     pub skips_reference_checks: bool,
+    /// Whether a later input has targets of the references.
+    pub precedes_targets: bool,
     /// The checkpoints before the batch, if there are any.
     pub checkpoints: Option<Checkpoints>,
     /// The position after the batch.
@@ -55,6 +57,8 @@ pub struct Outcome {
     /// The reason why the batch is not stored.
     pub refusal: Option<Refusal>,
     pub(super) checkpoints: Option<Checkpoints>,
+    /// Whether the references of the batch are still to be checked.
+    pub(super) is_deferred: bool,
 }
 
 /// The reason why a batch is not stored.
@@ -91,11 +95,42 @@ impl Committer<'_> {
         };
         outcome.refusal = match converted.bad_row {
             Some((number, error)) => Some(Refusal::Row(number, error)),
-            None => self.store_all(&converted.documents, &mut outcome).err(),
+            None => self
+                .store_or_defer(&converted.documents, &mut outcome)
+                .err(),
         };
         Outcome {
             checkpoints: self.commit.checkpoints,
             ..outcome
+        }
+    }
+
+    /// Stores the batch, without reference checks if a missing target may still come. A database with references has one shard.
+    fn store_or_defer(
+        &mut self,
+        documents: &[Document],
+        outcome: &mut Outcome,
+    ) -> Result<(), Refusal> {
+        let checkpoints = self.commit.checkpoints.clone();
+        let checked = self.store_all(documents, outcome);
+        let Err(
+            Refusal::Row(_, Error::ReferenceNotFound(broken))
+            | Refusal::Batch(Error::ReferenceNotFound(broken)),
+        ) = &checked
+        else {
+            return checked;
+        };
+        let may_be_later_row = broken.target == *self.collection && !self.commit.end.is_finished;
+        if !may_be_later_row && !self.commit.precedes_targets {
+            return checked;
+        }
+
+        self.commit.checkpoints = checkpoints;
+        self.commit.skips_reference_checks = true;
+        self.commit.end.has_deferred = true;
+        match self.store_all(documents, outcome) {
+            Err(Refusal::Batch(Error::PermissionDenied(_))) => checked,
+            stored => stored.inspect(|()| outcome.is_deferred = true),
         }
     }
 

@@ -12,7 +12,7 @@ use super::source::{
 };
 use crate::{Cell, Error, Result};
 
-/// A CSV file in UTF-8. The column `_id`, or else `id`, has the ids.
+/// A CSV file in UTF-8. The ids are in a first column `id`, or else in `_id`, or else in any column `id`.
 #[derive(Debug)]
 pub struct Csv<R> {
     name: String,
@@ -60,9 +60,11 @@ impl<R: Read> Csv<R> {
             };
             names.extend(parser.cells(&[])?.into_iter().map(name));
         }
+        // An export begins with its ids, under a name that no field has.
         let id = names
-            .iter()
-            .find(|name| **name == "_id")
+            .first()
+            .filter(|name| ["id", "_id_2"].contains(name))
+            .or_else(|| names.iter().find(|name| **name == "_id"))
             .or_else(|| names.iter().find(|name| name.eq_ignore_ascii_case("id")));
         let column = |name: &&str| Column {
             name: (*name).to_owned(),

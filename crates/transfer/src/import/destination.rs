@@ -2,6 +2,7 @@
 
 use bonsaidb_core as core;
 use bonsaidb_core::connection::{AccessPolicy, Sort, ViewQuery};
+use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::request::{Request, Service};
 use bonsaidb_core::schema::{CollectionName, Qualified, Schematic};
 
@@ -9,7 +10,8 @@ use super::batch::Batch;
 use super::checkpoint::Checkpoints;
 use super::commit::{Commit, Committer, Outcome};
 use super::convert::{Converted, Mapping, Types};
-use crate::Result;
+use super::references::{self, Checked};
+use crate::{Error, Result};
 
 /// A collection in this process or on a server.
 pub(super) trait Destination: Sync {
@@ -21,6 +23,21 @@ pub(super) trait Destination: Sync {
     fn prepare(&self, mapping: &Mapping, batch: Batch) -> Self::Prepared;
 
     fn store(&self, prepared: Self::Prepared, commit: Commit) -> Result<Outcome>;
+
+    /// Checks the references of some documents after an id.
+    fn check_page(&self, after: Option<DocumentId>) -> Result<Checked>;
+
+    /// Checks the references of all documents.
+    fn check_references(&self) -> Result<()> {
+        let mut after = None;
+        loop {
+            match self.check_page(after)? {
+                Checked::UpTo(last) => after = Some(last),
+                Checked::All => return Ok(()),
+                Checked::Dangling(broken) => return Err(Error::Dangling(broken)),
+            }
+        }
+    }
 }
 
 /// A collection whose types this program has.
@@ -100,5 +117,14 @@ impl Destination for Typed<'_> {
             commit,
         }
         .store(converted))
+    }
+
+    fn check_page(&self, after: Option<DocumentId>) -> Result<Checked> {
+        Ok(references::check_page(
+            self.database,
+            self.schematic,
+            self.name,
+            after,
+        )?)
     }
 }

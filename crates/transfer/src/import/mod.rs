@@ -16,6 +16,7 @@ mod json_lines;
 mod mongodb;
 mod options;
 mod pipeline;
+mod references;
 #[doc(hidden)]
 pub mod remote;
 mod source;

@@ -68,9 +68,18 @@ impl Import {
         pub fn ignore(column: impl Into<String>) { ignored.push(column.into()) }
     }
 
+    /// Sets whether a later input has targets of the references. The caller then runs the [deferred checks](Report::has_deferred_checks).
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn precedes_targets(mut self, precedes: bool) -> Self {
+        self.settings.precedes_targets = precedes;
+        self
+    }
+
     /// Imports all rows into a collection of a blocking database, embedded or remote, and then updates its indexes.
     ///
     /// Each batch of rows is one durable transaction with a checkpoint. Memory does not grow with the input.
+    /// If a row refers to one of a later batch, the references of the whole collection are checked at the end.
     ///
     /// # Errors
     ///
@@ -140,6 +149,11 @@ impl Import {
     /// Applies the options to the columns of a source.
     fn mapping(&self, original: &[Column]) -> Result<Mapping> {
         let find = |name: &String| {
+            if original.is_empty() {
+                return Err(Error::Input(format!(
+                    "the input has no column `{name}`, but whole documents. Options for columns do not apply to their fields: use `#[serde(alias = ..)]` in the type, or change the input"
+                )));
+            }
             original
                 .iter()
                 .position(|column| column.name == *name)

@@ -9,11 +9,11 @@ use bonsaidb_core as core;
 use super::batch::{BATCH_BYTES, BATCH_ROWS, Batch, Fingerprint};
 use super::checkpoint::{Checkpoint, Start};
 use super::commit::{Commit, Existing, Refusal};
-use super::convert::{Mapping, record_ignored};
+use super::convert::Mapping;
 use super::destination::Destination;
 use super::source::{Row, Source};
 use crate::error::invalid;
-use crate::report::Report;
+use crate::report::{Report, record_ignored};
 use crate::{Error, Result};
 
 /// The number of batches that wait for the writer.
@@ -27,6 +27,7 @@ pub(super) type Observer<'a> = &'a mut (dyn FnMut(&Report) -> ControlFlow<()> + 
 pub(super) struct Settings {
     pub existing: Existing,
     pub skips_reference_checks: bool,
+    pub precedes_targets: bool,
     pub start: Start,
     pub name: Option<String>,
     pub first_row: u64,
@@ -66,12 +67,15 @@ pub(super) fn run<D: Destination>(
         unit: description.unit,
         report: Report {
             is_resumable: checkpoints.is_some(),
+            has_deferred_checks: !settings.skips_reference_checks
+                && positions.iter().any(|position| position.has_deferred),
             ..Report::default()
         },
         has_numbered: positions.iter().any(|position| position.has_numbered),
         commit: Commit {
             existing: settings.existing,
             skips_reference_checks: settings.skips_reference_checks,
+            precedes_targets: settings.precedes_targets,
             checkpoints,
             end: Checkpoint::default(),
         },
@@ -99,6 +103,13 @@ pub(super) fn run<D: Destination>(
             .join()
             .unwrap_or_else(|payload| panic::resume_unwind(payload))
             .and(read)
+    });
+    let result = result.and_then(|()| {
+        if writer.report.has_deferred_checks && !settings.precedes_targets {
+            destination.check_references()?;
+            writer.report.has_deferred_checks = false;
+        }
+        Ok(())
     });
     match result {
         Err(cause) if writer.report.stored > 0 => Err(Error::Partial {
@@ -243,6 +254,7 @@ impl Writer {
             },
             end: Checkpoint {
                 has_numbered: self.has_numbered,
+                has_deferred: self.report.has_deferred_checks,
                 ..end
             },
             checkpoints: self.commit.checkpoints.take(),
@@ -251,6 +263,7 @@ impl Writer {
         let outcome = destination.store(prepared, commit)?;
         self.report.stored += outcome.stored;
         self.report.skipped += outcome.skipped;
+        self.report.has_deferred_checks |= outcome.is_deferred;
         record_ignored(&mut self.report.ignored, outcome.ignored);
         if let Some(refusal) = outcome.refusal {
             return Err(self.explain(refusal));

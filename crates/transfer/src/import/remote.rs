@@ -2,23 +2,30 @@
 //! BonsaiDb's own crates, and travel as Pot.
 
 use bonsaidb_core as core;
+use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::connection::HasSchema;
+use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::request::Service;
 use bonsaidb_core::serialization::{from_slice, to_vec};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::batch::{BATCH_ROWS, Batch};
-use super::checkpoint::Checkpoints;
+use super::checkpoint::{Checkpoint, Checkpoints};
 use super::commit::{Commit, Existing};
 pub use super::commit::{Outcome, Refusal};
 use super::convert::Mapping;
 use super::destination::{Destination, Typed};
 use super::json_lines::Lines;
+use super::references::Checked;
 use crate::Result;
 
 /// The media type of a call and of its response.
 pub const MEDIA_TYPE: &str = "application/vnd.bonsaidb.import";
+
+/// The limits of a request. Decoded settings and short lines take many times their size, before any permission is checked.
+const SETTINGS_BYTES_MAX: usize = 1 << 20;
+const LINES_MAX: usize = 100_000;
 
 /// A function that delivers a call to [`serve`], and returns the response.
 pub type Transport<'a> = &'a (dyn Fn(Vec<u8>) -> Result<Vec<u8>> + Sync);
@@ -26,7 +33,12 @@ pub type Transport<'a> = &'a (dyn Fn(Vec<u8>) -> Result<Vec<u8>> + Sync);
 #[derive(Serialize, Deserialize)]
 enum Call {
     Checkpoints(String),
-    Store(Box<(Mapping, Batch)>, Commit),
+    /// The settings are an encoded [`Mapping`] and [`Commit`].
+    Store {
+        settings: Bytes,
+        batch: Batch,
+    },
+    CheckPage(Option<DocumentId>),
 }
 
 /// A collection on a server.
@@ -39,19 +51,29 @@ impl Remote<'_> {
 }
 
 impl Destination for Remote<'_> {
-    type Prepared = Box<(Mapping, Batch)>;
+    type Prepared = (Mapping, Batch);
 
     fn checkpoints(&self, name: &str) -> Result<Option<Checkpoints>> {
         self.call(&Call::Checkpoints(name.to_owned()))
     }
 
     fn prepare(&self, mapping: &Mapping, batch: Batch) -> Self::Prepared {
-        Box::new((mapping.clone(), batch))
+        (mapping.clone(), batch)
     }
 
-    fn store(&self, rows: Self::Prepared, commit: Commit) -> Result<Outcome> {
-        self.call(&Call::Store(rows, commit))
+    fn store(&self, (mapping, batch): Self::Prepared, commit: Commit) -> Result<Outcome> {
+        let settings = encode(&(mapping, commit))?.into();
+        self.call(&Call::Store { settings, batch })
     }
+
+    fn check_page(&self, after: Option<DocumentId>) -> Result<Checked> {
+        self.call(&Call::CheckPage(after))
+    }
+}
+
+/// Runs the deferred reference checks of a collection on a server.
+pub fn check_references(transport: Transport<'_>) -> Result<()> {
+    Remote(transport).check_references()
 }
 
 /// Executes a call with the permissions of `database`.
@@ -63,12 +85,16 @@ pub fn serve(
     let typed = Typed::find(database, database.schematic(), collection)?;
     match from_slice(call).map_err(core::Error::invalid_request)? {
         Call::Checkpoints(name) => encode(&typed.checkpoints(&name)?),
-        Call::Store(rows, commit) => {
-            let (mapping, batch) = *rows;
-            mapping.check()?;
-            if batch.numbers.len() > BATCH_ROWS {
-                return Err(core::Error::limit_exceeded("the batch has too many rows").into());
+        Call::CheckPage(after) => encode(&typed.check_page(after)?),
+        Call::Store { settings, batch } => {
+            if batch.numbers.len() > BATCH_ROWS || settings.len() > SETTINGS_BYTES_MAX {
+                return Err(
+                    core::Error::limit_exceeded("the batch has too many rows or settings").into(),
+                );
             }
+            let (mapping, commit): (Mapping, _) =
+                from_slice(&settings).map_err(core::Error::invalid_request)?;
+            mapping.check()?;
             encode(&typed.store(typed.prepare(&mapping, batch), commit)?)
         }
     }
@@ -99,6 +125,11 @@ pub fn store_lines(
         Batch::default(),
     );
     Lines::new(&mut |row| {
+        if batch.numbers.len() == LINES_MAX {
+            return Err(
+                core::Error::limit_exceeded("a request is limited to 100,000 lines").into(),
+            );
+        }
         batch.push(row);
         Ok(())
     })
@@ -115,6 +146,10 @@ pub fn store_lines(
         Commit {
             existing,
             skips_reference_checks,
+            end: Checkpoint {
+                is_finished: true,
+                ..Checkpoint::default()
+            },
             ..Commit::default()
         },
     )

@@ -127,8 +127,8 @@ impl<'a> Inference<'a> {
         Some(&mut self.fields[index].1)
     }
 
-    /// Returns the table. With `splits_ids`, each field of a composite id gets a column.
-    pub fn table(&self, splits_ids: bool) -> Table {
+    /// Returns the table. If the format stores its definition, each field of a composite id gets a column.
+    pub fn table(&self, stores_definition: bool) -> Table {
         // Fields have the first choice of names.
         let mut names = Names::default();
         let mut column = |name: &str, column_type, role| Column {
@@ -136,7 +136,13 @@ impl<'a> Inference<'a> {
             column_type,
             role,
         };
-        let (id_field, mut has_absent_fields) = (self.id_field(), false);
+        // CSV cannot say that the id is also a field, so the type must.
+        let is_declared =
+            |name: &String| self.outline.fields.iter().any(|field| field.name == *name);
+        let id_field = self
+            .id_field()
+            .filter(|name| stores_definition || is_declared(name));
+        let mut has_absent_fields = false;
         let mut columns = Vec::new();
         for (name, values) in &self.fields {
             let is_sparse = values.count < self.objects;
@@ -151,7 +157,7 @@ impl<'a> Inference<'a> {
             columns.push(column(name, values.column_type(), role(name.clone())));
         }
         if id_field.is_none() {
-            let ids = self.id_columns(splits_ids).into_iter();
+            let ids = self.id_columns(stores_definition).into_iter();
             columns.splice(
                 ..0,
                 ids.map(|(name, values, role)| column(&name, values.column_type(), role)),
@@ -199,14 +205,14 @@ impl<'a> Inference<'a> {
         (values.equal_to_id == self.id.count).then_some(name)
     }
 
-    fn id_columns(&self, splits_ids: bool) -> Vec<(String, &Values, Role)> {
+    fn id_columns(&self, stores_definition: bool) -> Vec<(String, &Values, Role)> {
         let is_taken = self
             .fields
             .iter()
             .any(|(name, _)| name.eq_ignore_ascii_case("id"));
         let id = if is_taken { "_id" } else { "id" };
         // SQLite would assign a number to a `NULL` in a primary key of one integer.
-        if !splits_ids || self.id_parts.len() < 2 || self.id_parts[0].count < self.id.count {
+        if !stores_definition || self.id_parts.len() < 2 || self.id_parts[0].count < self.id.count {
             return vec![(id.to_owned(), &self.id, Role::Id)];
         }
         let parts = self.outline.id_parts.iter().zip(&self.id_parts).enumerate();

@@ -98,7 +98,8 @@ fn shards_are_exported_with_a_snapshot_each() {
     assert_eq!(
         export
             .write_stream(TextFormat::JsonLines, Vec::new())
-            .unwrap(),
+            .unwrap()
+            .documents,
         9
     );
 }

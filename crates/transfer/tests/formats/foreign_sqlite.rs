@@ -242,3 +242,18 @@ fn the_database_of_proj_goes_in_and_out_unchanged() {
         );
     }
 }
+
+#[test]
+fn a_small_file_cannot_generate_a_huge_row() {
+    let columns =
+        |bytes| format!("id, rowid AS (hex(zeroblob({bytes}))), more AS (hex(zeroblob({bytes})))");
+    for bytes in [5_000_000, 400_000] {
+        let file = File::new();
+        file.execute(&format!(
+            "CREATE TABLE visits ({}); INSERT INTO visits VALUES (1)",
+            columns(bytes)
+        ));
+        let error = import::<Visit>(&file.path).unwrap_err();
+        assert!(error.contains("too big"), "{error}");
+    }
+}

@@ -4,6 +4,7 @@ mod export_files;
 mod export_tables;
 mod foreign_sqlite;
 mod mongodb;
+mod references;
 mod round_trip;
 mod stored_forms;
 mod support;

@@ -10,7 +10,7 @@ use bonsaidb_core::transmog::Format;
 use bonsaidb_core::transmog_pot::Pot;
 use bonsaidb_local::Database;
 use bonsaidb_transfer::export::{Export, TextFormat};
-use bonsaidb_transfer::import::{Import, JsonLines};
+use bonsaidb_transfer::import::{Csv, Import, JsonLines};
 use serde::{Deserialize, Serialize};
 
 use super::support::{File, Untyped, all, database, import};
@@ -222,4 +222,63 @@ fn protected_fields_of_a_newer_program_are_exported() {
         all::<Host>(&File::export(&older).import::<Host>()),
         [(1, host)]
     );
+}
+
+#[test]
+fn csv_keeps_the_fields_of_a_map_that_are_named_like_ids() {
+    #[derive(Debug, PartialEq, Serialize, Deserialize, Collection)]
+    #[collection(name = "things")]
+    struct Thing(serde_json::Value);
+
+    for json in [
+        r#"{"id":1,"a":2}"#,
+        r#"{"_id":7}"#,
+        r#"{"ID":7}"#,
+        r#"{"_id":7,"id":8}"#,
+    ] {
+        let (original, copy, mut csv) = (database::<Thing>(), database::<Thing>(), Vec::new());
+        Thing(json.parse().unwrap()).push_into(&original).unwrap();
+        Export::new(&original)
+            .unwrap()
+            .write_stream(TextFormat::Csv, &mut csv)
+            .unwrap();
+        Import::new()
+            .run(&mut Csv::new("input", &csv[..]).unwrap(), &copy, "things")
+            .unwrap();
+        assert_eq!(all::<Thing>(&copy), all::<Thing>(&original));
+    }
+}
+
+#[test]
+fn an_export_names_the_stored_fields_that_it_leaves_out() {
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "hosts")]
+    struct Other {
+        #[serde(alias = "name")]
+        label: String,
+    }
+
+    let (other, host) = (
+        database::<Other>(),
+        Host {
+            name: "home".into(),
+            address: Some(Ipv4Addr::LOCALHOST),
+        },
+    );
+    store::<Other>(
+        &other,
+        <Host as SerializedCollection>::serialize(&host).unwrap(),
+    );
+    let ignored = [Export::new(&other), Export::new(&Untyped::new(&other))].map(|export| {
+        let file = File::new();
+        Vec::from_iter(
+            export
+                .unwrap()
+                .write_sqlite(&file.path)
+                .unwrap()
+                .remove(0)
+                .ignored,
+        )
+    });
+    assert_eq!(ignored, [&["address"][..], &[]]);
 }

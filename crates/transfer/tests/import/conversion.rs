@@ -295,3 +295,10 @@ fn an_untagged_enum_gets_inferred_values() {
         ]
     );
 }
+
+#[test]
+fn a_padded_decimal_keeps_its_digits() {
+    for found in convert("decimal", &[Untyped(" 12345678901234567.89")]) {
+        assert_eq!(found.unwrap(), json!(["12345678901234567.89"]));
+    }
+}

@@ -4,5 +4,6 @@ mod columns;
 mod conversion;
 mod csv_syntax;
 mod resume;
+mod server_limits;
 mod support;
 mod times;

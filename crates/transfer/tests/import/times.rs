@@ -12,6 +12,7 @@ collection!({
         jiff: Option<jiff::Timestamp>,
         jiff_civil: Option<jiff::civil::DateTime>,
         jiff_date: Option<jiff::civil::Date>,
+        jiff_time: Option<jiff::civil::Time>,
         chrono: Option<chrono::DateTime<chrono::FixedOffset>>,
         chrono_civil: Option<chrono::NaiveDateTime>,
         chrono_date: Option<chrono::NaiveDate>,
@@ -135,4 +136,41 @@ fn foreign_json_is_converted_at_any_depth() {
         import(r#"{"list": [0, "soon"]}"#),
         "row 1: list[1]: invalid type: string \"soon\"",
     );
+}
+
+#[test]
+fn a_number_that_may_be_another_time_is_refused() {
+    let cells = [
+        Untyped("2024"),
+        Untyped("45306.5"), // A spreadsheet's day.
+        Untyped("20240115"),
+        Untyped("202401151230"),
+        Integer(2_460_263), // A column of the type DATETIME stores the Julian day of a noon so.
+        Integer(157_766_400_000), // 1975, in milliseconds.
+        Integer(-31_536_000_000),
+    ];
+    let results = cells
+        .map(|cell| from_source::<Times>(&mut Cells("jiff", &[cell])).map(|rows| rows[0].jiff));
+    assert!(results.iter().all(Result::is_err), "{results:?}");
+    for result in results {
+        fails(result, "may not be Unix seconds");
+    }
+
+    for seconds in [0, 1, -86_400, 31_536_000, 4_102_444_800, 253_402_300_799] {
+        let rows = from_source::<Times>(&mut Cells("chrono", &[Integer(seconds)])).unwrap();
+        assert_eq!(rows[0].chrono.unwrap().timestamp(), seconds);
+    }
+}
+
+#[test]
+fn a_lenient_parser_drops_no_part_of_a_time() {
+    let kept = [
+        ("jiff_civil", "2023-11-14T22:14:00+0100"),
+        ("jiff_civil", "2023-11-14T22:14:00+01:00[Europe/Paris]"),
+        ("jiff_date", "2023-11-14T22:14:00+0100"),
+        ("jiff_time", "2023-11-14 22:14:00"),
+    ]
+    .map(|(name, text)| from_source::<Times>(&mut Cells(name, &[Untyped(text)])).is_ok());
+    assert_eq!(kept, [false; 4]);
+    from_source::<Times>(&mut Cells("jiff_time", &[Untyped("22:14:00")])).unwrap();
 }

@@ -84,6 +84,9 @@ pub(super) struct Import {
     /// Leave out the rows before this line
     #[arg(long, default_value_t = 1, value_name = "LINE")]
     from_line: u64,
+    /// Whether a later table of the SQLite file has targets of the references
+    #[arg(skip)]
+    precedes_targets: bool,
 }
 
 #[derive(ValueEnum, Clone, Copy, Debug, Default)]
@@ -146,17 +149,18 @@ impl Import {
             })
         })
         .await
+        .map(drop)
     }
 
     fn options(&self) -> import::Import {
-        let mut options =
-            import::Import::new()
-                .first_row(self.from_line)
-                .existing(match self.existing {
-                    Existing::Fail => import::Existing::Fail,
-                    Existing::Skip => import::Existing::Skip,
-                    Existing::Replace => import::Existing::Replace,
-                });
+        let mut options = import::Import::new()
+            .first_row(self.from_line)
+            .precedes_targets(self.precedes_targets)
+            .existing(match self.existing {
+                Existing::Fail => import::Existing::Fail,
+                Existing::Skip => import::Existing::Skip,
+                Existing::Replace => import::Existing::Replace,
+            });
         for (is_set, set) in [
             (self.renumber, import::Import::renumber as fn(_) -> _),
             (
@@ -188,7 +192,7 @@ impl Import {
         collection: &str,
         length: Option<u64>,
         open: impl FnOnce() -> transfer::Result<Box<dyn Source>> + Send + 'static,
-    ) -> Result<()> {
+    ) -> Result<Report> {
         let request = Request::new(Method::Post, ["db", database, "docs", collection]);
         let local = match target {
             Target::Local(storage) => {
@@ -221,18 +225,11 @@ impl Import {
             progress.end();
             result
         });
-        let forwarded = forward(
-            target,
-            request.with_header("content-type", MEDIA_TYPE),
-            calls,
-        )
-        .await;
-        print(
-            &importing
-                .await?
-                .map_err(|error| explain(error, forwarded.err()))?,
-        );
-        Ok(())
+        let forwarded = forward(target, request, calls).await;
+        importing
+            .await?
+            .inspect(print)
+            .map_err(|error| explain(error, forwarded.err()))
     }
 }
 
@@ -258,6 +255,7 @@ fn send(calls: &mpsc::Sender<Call>, call: Vec<u8>) -> transfer::Result<Vec<u8>> 
 
 /// Sends calls to the server until the import ends. A failure cancels the import.
 async fn forward(target: &Target, request: Request, mut calls: mpsc::Receiver<Call>) -> Result<()> {
+    let request = request.with_header("content-type", MEDIA_TYPE);
     while let Some((call, sender)) = calls.recv().await {
         let response = target.request(request.clone().with_body(call)).await?;
         let _ = sender.send(collect_body(response.body).await?);
@@ -297,6 +295,9 @@ fn print_warnings(report: &Report) {
             "warning: these fields were left out, since the type of the collection does not have them: {names}"
         );
     }
+    if report.has_deferred_checks {
+        eprintln!("note: some references have no target yet. The end of the import checks them");
+    }
     for error in &report.index_errors {
         eprintln!("warning: {error}");
     }
@@ -308,6 +309,7 @@ fn explain(error: Error, failed_request: Option<anyhow::Error>) -> anyhow::Error
         Error::Partial { cause, report } => (*cause, Some(report)),
         cause => (cause, None),
     };
+    let is_stored = matches!(cause, Error::Dangling(_));
     let mut problem = match failed_request.map(anyhow::Error::downcast) {
         Some(Ok(ApiError(problem))) => problem,
         Some(Err(error)) => Problem::new(503, "unavailable", format!("{error:#}")),
@@ -328,6 +330,12 @@ fn explain(error: Error, failed_request: Option<anyhow::Error>) -> anyhow::Error
     ] {
         problem.detail = problem.detail.replace(api, command);
     }
+    if let Some(report) = &report {
+        print_warnings(report);
+    }
+    if is_stored {
+        return ApiError(problem).into();
+    }
     if problem.kind == "urn:bonsaidb:reference-not-found" {
         problem.detail += ". If its target comes later, pass `--skip-reference-checks`";
     }
@@ -336,7 +344,7 @@ fn explain(error: Error, failed_request: Option<anyhow::Error>) -> anyhow::Error
     } else {
         ""
     };
-    let advice = match report.inspect(|report| print_warnings(report)) {
+    let advice = match report {
         Some(report) if report.is_resumable => format!(
             "{} documents are stored{doubt}. Continue with --resume",
             HumanCount(report.stored)

@@ -3,10 +3,11 @@
 use std::path::Path;
 
 use anyhow::{Context, Result};
-use bonsaidb_transfer::import::{Source, SqliteFile, SqlitePlan, SqliteTable};
+use bonsaidb_http::gateway::{Method, Request};
+use bonsaidb_transfer::import::{Source, SqliteFile, SqlitePlan, SqliteTable, remote};
 use serde_json::Value;
 
-use super::Import;
+use super::{Import, explain, forward, send};
 use crate::failure::{USAGE, failure};
 use crate::target::{Target, get, items};
 
@@ -26,7 +27,7 @@ impl Import {
         if let Some(name) = columns.find(|name| {
             steps
                 .iter()
-                .all(|(table, _)| column_of(table, name).is_none())
+                .all(|(table, ..)| column_of(table, name).is_none())
         }) {
             return Err(failure(
                 USAGE,
@@ -44,9 +45,12 @@ impl Import {
                 left_out.join(", ")
             );
         }
-        let count = steps.len();
-        for (index, (table, collection)) in steps.into_iter().enumerate() {
-            let (name, options) = (table.name().to_owned(), self.for_table(&table));
+        let (count, mut unchecked) = (steps.len(), Vec::new());
+        for (index, (table, collection, precedes_targets)) in steps.into_iter().enumerate() {
+            let (name, options) = (
+                table.name().to_owned(),
+                self.for_table(&table, precedes_targets),
+            );
             eprintln!("{name} -> {collection}");
             let imported = options
                 .run(target, database, &collection, None, || Ok(Box::new(table)))
@@ -54,7 +58,11 @@ impl Import {
             if imported.is_err() && index > 0 {
                 eprintln!("{index} of {count} tables are imported. --resume skips them");
             }
-            imported.with_context(|| format!("table `{name}`"))?;
+            let report = imported.with_context(|| format!("table `{name}`"))?;
+            unchecked.extend(report.has_deferred_checks.then_some(collection));
+        }
+        for collection in unchecked {
+            check_references(target, database, &collection).await?;
         }
         Ok(())
     }
@@ -80,7 +88,7 @@ impl Import {
     }
 
     /// Returns the options without those for the columns of other tables.
-    fn for_table(&self, table: &SqliteTable) -> Self {
+    fn for_table(&self, table: &SqliteTable, precedes_targets: bool) -> Self {
         let own = |names: &[String]| {
             names
                 .iter()
@@ -95,9 +103,22 @@ impl Import {
             id: own(&self.id),
             ignore: own(&self.ignore),
             rename: rename.collect(),
+            precedes_targets,
             ..self.clone()
         }
     }
+}
+
+/// Runs the deferred reference checks of a collection.
+async fn check_references(target: &Target, database: &str, collection: &str) -> Result<()> {
+    let (sender, calls) = tokio::sync::mpsc::channel(1);
+    let checking =
+        tokio::task::spawn_blocking(move || remote::check_references(&|call| send(&sender, call)));
+    let request = Request::new(Method::Post, ["db", database, "docs", collection]);
+    forward(target, request, calls).await.context(
+        "all rows are stored, but their references are not checked. Continue with --resume",
+    )?;
+    checking.await?.map_err(|error| explain(error, None))
 }
 
 /// Finds the column that `COLUMN` or `TABLE.COLUMN` names.

@@ -5,7 +5,7 @@ use std::fmt::{Display, Write};
 use bonsaidb_core::hex;
 use bonsaidb_core::json::Json;
 
-use super::time::TimeForm;
+use super::time::{AMBIGUOUS, TimeForm, is_ambiguous};
 use crate::Cell;
 
 /// A list that only a list of bytes refuses with [`EXPECTED_BYTE`].
@@ -23,7 +23,7 @@ pub(super) enum Form {
     Json,
     /// Like `Json`, but a number only if it prints as the same text.
     Inferred,
-    /// A number as text.
+    /// A number as text, without the spaces around it.
     Text,
     Time(TimeForm),
     /// A blob, or hexadecimal text, as a list.
@@ -59,7 +59,8 @@ impl Form {
             (Cell::Integer(_) | Cell::Real(_), _) => &[Plain, Number, Bool, Text],
             (Cell::Untyped(_), Kind::Bytes) => &[Bytes, Json],
             (_, Kind::Dynamic) => &[Inferred, Plain, Number, Bool, Json],
-            _ => &[Plain, Number, Bool, Json, Bytes],
+            // A decimal would round a number, but not its text.
+            _ => &[Plain, Text, Number, Bool, Json, Bytes],
         };
         let times = TimeForm::ALL.into_iter().map(Self::Time);
         forms
@@ -94,6 +95,12 @@ impl Form {
                 }
                 _ => {}
             }
+        }
+        if is_ambiguous(cell)
+            && let Some(expected) = refusal(Self::Literal("true"))
+            && TimeForm::ALL.iter().any(|time| time.is_wanted(&expected))
+        {
+            return Err(AMBIGUOUS.to_owned());
         }
         let best = messages
             .into_iter()
@@ -145,6 +152,11 @@ impl Form {
             }
             (Self::Text, Integer(number)) => push(format_args!("\"{number}\""), json),
             (Self::Text, Real(number)) => push(format_args!("\"{number}\""), json),
+            (Self::Text, Text(text) | Untyped(text)) => {
+                let digits = text.trim_ascii();
+                (digits != text && digits.parse::<f64>().is_ok())
+                    .then(|| push_quoted(digits, json))?;
+            }
             (Self::Time(time), _) => json.push_str(&time.json(cell)?),
             (Self::Bytes, Blob(bytes)) => push(format_args!("{bytes:?}"), json),
             (Self::Bytes, Untyped(text) | Text(text @ "")) => {

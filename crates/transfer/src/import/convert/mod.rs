@@ -27,9 +27,8 @@ use self::types::Codec;
 pub(super) use self::types::Types;
 use super::batch::Batch;
 use crate::Cell;
+use crate::report::record_ignored;
 
-/// The most unknown fields that are reported.
-const IGNORED_MAX: usize = 20;
 /// The most bytes that the column names of a table may add to a batch.
 const GROWTH_BYTES_MAX: usize = 64 << 20;
 
@@ -115,14 +114,5 @@ impl Converted {
             });
         }
         Ok(())
-    }
-}
-
-/// Adds the paths of unknown fields, up to the limit.
-pub(super) fn record_ignored(all: &mut BTreeSet<String>, paths: impl IntoIterator<Item = String>) {
-    for path in paths {
-        if all.len() < IGNORED_MAX {
-            all.insert(path);
-        }
     }
 }

@@ -9,7 +9,7 @@ use bonsaidb_core::{Error, Result};
 
 use super::fields::{Field, Object};
 use super::form::{EXPECTED_BYTE, Form, Kind, NO_BYTES};
-use super::time::TimeForm;
+use super::time::{TimeForm, TupleOf};
 use super::types::{Codec, message, strip_path};
 use crate::Cell;
 use crate::error::{invalid, reason};
@@ -90,7 +90,7 @@ impl<'a> Search<'a> {
                 return Err(self.bad_cell(
                     cells,
                     index,
-                    "the field cannot hold its time of day or offset",
+                    "the field cannot hold all parts of this time",
                 ));
             }
         }
@@ -142,6 +142,9 @@ impl<'a> Search<'a> {
             "" => Kind::Dynamic,
             _ if refusal.ends_with("expected a date string") => Kind::Civil(TimeForm::Date),
             _ if refusal.ends_with("expected a datetime string") => Kind::Civil(TimeForm::Civil),
+            _ if refusal.ends_with("expected a time string") => {
+                Kind::Civil(TimeForm::Tuple(TupleOf::Time))
+            }
             _ => Kind::Other,
         }
     }

@@ -12,7 +12,7 @@ use bonsaidb_core::serialization::Value;
 use super::fields::{Field, Mapping};
 use super::form::Form;
 use super::search::Search;
-use super::time::TimeForm;
+use super::time::{AMBIGUOUS, TimeForm, is_ambiguous};
 use super::types::Codec;
 use crate::Cell;
 use crate::error::invalid;
@@ -201,6 +201,9 @@ fn key_value(cell: Cell<'_>, layout: &KeyLayout) -> Result<Value> {
         KeyLayout::Date => Form::Time(TimeForm::Date),
         _ => Form::Absent,
     };
+    if matches!(form, Form::Time(_)) && is_ambiguous(cell) {
+        return Err(invalid(AMBIGUOUS));
+    }
     let mut converted = String::new();
     Ok(
         match form

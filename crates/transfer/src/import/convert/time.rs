@@ -14,6 +14,35 @@ const SECONDS: Range<i128> = -62_167_219_200..253_402_300_800;
 const JULIAN_DAYS: Range<f64> = 1_721_059.5..5_373_484.5;
 const JULIAN_DAY_OF_1970: f64 = 2_440_587.5;
 
+/// The Unix seconds that more often are another kind of time.
+const AMBIGUOUS_SECONDS: [Range<i128>; 5] = [
+    1_000..100_000,         // A year, or a spreadsheet's count of days.
+    2_378_497..2_524_594,   // A whole Julian day of the years 1800 to 2199.
+    18_000_101..22_000_101, // YYYYMMDD.
+    // Milliseconds and the like, or else times before 1653 and after 2286. The last day of 9999 is a usual sentinel.
+    i128::MIN..-10_000_000_000,
+    10_000_000_000..SECONDS.end - SECONDS_PER_DAY,
+];
+pub(super) const AMBIGUOUS: &str =
+    "the number may not be Unix seconds: write the time as text, such as `2031-03-20 04:31:47`";
+
+/// Returns whether the cell is a number that is not taken for a time.
+pub(super) fn is_ambiguous(cell: Cell<'_>) -> bool {
+    number(cell).is_some() && TimeForm::Rfc3339.json(cell).is_none()
+}
+
+fn number(cell: Cell<'_>) -> Option<Cell<'_>> {
+    match cell {
+        Cell::Integer(_) | Cell::Real(_) => Some(cell),
+        Cell::Text(text) | Cell::Untyped(text) => text
+            .parse()
+            .map(Cell::Integer)
+            .or_else(|_| text.parse().map(Cell::Real))
+            .ok(),
+        _ => None,
+    }
+}
+
 /// The JSON of a family of time types.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum TimeForm {
@@ -72,9 +101,12 @@ impl TimeForm {
 
     /// Returns whether the cell is the text of a time, of which this form would lose a part.
     pub fn truncates(self, cell: Cell<'_>) -> bool {
-        matches!(cell, Cell::Text(text) | Cell::Untyped(text) if text.contains(':'))
-            && self.json(cell).is_none()
-            && Self::Rfc3339.json(cell).is_some()
+        let (Cell::Text(text) | Cell::Untyped(text)) = cell else {
+            return false;
+        };
+        // The name of a zone follows its offset (RFC 9557).
+        let cell = Cell::Text(text.split('[').next().unwrap_or(text));
+        text.contains(':') && self.json(cell).is_none() && Self::Rfc3339.json(cell).is_some()
     }
 
     /// Returns the JSON, unless the cell is no time, or the form would lose a part of it.
@@ -152,20 +184,22 @@ struct Time {
 impl Time {
     #[allow(clippy::cast_possible_truncation)] // Rounded, and the caller checks the range.
     fn of(cell: Cell<'_>) -> Option<Self> {
-        let micros = match cell {
-            Cell::Integer(seconds) => i128::from(seconds) * 1_000_000,
+        let unambiguous = |micros: i128| {
+            AMBIGUOUS_SECONDS
+                .iter()
+                .all(|range| !range.contains(&(micros / 1_000_000)))
+                .then_some(micros)
+        };
+        let micros = match number(cell).unwrap_or(cell) {
+            Cell::Integer(seconds) => unambiguous(i128::from(seconds) * 1_000_000)?,
             // SQLite keeps milliseconds.
             Cell::Real(day) if JULIAN_DAYS.contains(&day) => {
                 ((day - JULIAN_DAY_OF_1970) * 86_400e3).round() as i128 * 1_000
             }
-            Cell::Real(seconds) if seconds.is_finite() => (seconds * 1e6).round() as i128,
-            Cell::Text(text) | Cell::Untyped(text) => {
-                let number = text
-                    .parse()
-                    .map(Cell::Integer)
-                    .or_else(|_| text.parse().map(Cell::Real));
-                return number.map_or_else(|_| Self::parse(text), Self::of);
+            Cell::Real(seconds) if seconds.is_finite() => {
+                unambiguous((seconds * 1e6).round() as i128)?
             }
+            Cell::Text(text) | Cell::Untyped(text) => return Self::parse(text),
             _ => return None,
         };
         Some(Self {
@@ -188,6 +222,7 @@ impl Time {
         let zone = match zone.len() {
             0 => "Z".to_owned(),
             3 => format!("{zone}:00"),
+            5 => format!("{}:{}", zone.get(..3)?, zone.get(3..)?),
             1 | 6 => zone.to_owned(),
             _ => return None,
         };

@@ -4,6 +4,7 @@ use std::fmt::Display;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use rusqlite::limits::Limit;
 use rusqlite::{Connection, OpenFlags, Params, Row};
 
 use crate::{Error, Result};
@@ -11,6 +12,8 @@ use crate::{Error, Result};
 #[derive(Debug)]
 pub(super) struct Snapshot {
     pub path: PathBuf,
+    /// The size limit of a row. No stored one reaches it, but a generated column can have any size.
+    pub row_bytes_max: usize,
     connection: Mutex<Connection>,
 }
 
@@ -29,7 +32,18 @@ impl Snapshot {
         connection
             .query_row("SELECT count(*) FROM sqlite_schema", [], |_| Ok(()))
             .map_err(failed)?;
+        let pragma = |name| {
+            connection
+                .pragma_query_value(None, name, |row| row.get::<_, i64>(0))
+                .map_err(failed)
+        };
+        let file_bytes = pragma("page_count")? * pragma("page_size")?;
+        let limit = i32::try_from(4 * file_bytes + (1 << 20)).unwrap_or(i32::MAX);
+        connection
+            .set_limit(Limit::SQLITE_LIMIT_LENGTH, limit)
+            .map_err(failed)?;
         Ok(Self {
+            row_bytes_max: limit.unsigned_abs() as usize,
             path: path.to_owned(),
             connection: Mutex::new(connection),
         })

@@ -14,6 +14,7 @@ use bonsaidb_core::request::Service;
 use self::connection::Snapshot;
 pub use self::plan::SqlitePlan;
 pub use self::table::SqliteTable;
+use super::destination::{Destination, Typed};
 use super::options::Import;
 use crate::dump::manifest::{referenced_collections, short_name};
 use crate::relational::sql::{DEFINITIONS, FORMAT};
@@ -86,11 +87,12 @@ impl SqliteFile {
     }
 
     /// Imports each table into the collection of its name, without regard to case and punctuation. The targets of
-    /// references come first. After an error, the earlier tables stay, and [`Import::resume`] continues.
+    /// references come first, and cycles are checked at the end. After an error, the earlier tables stay, and [`Import::resume`] continues.
     ///
     /// # Errors
     ///
     /// [`Error::Input`] if no table has a collection. [`Error::Table`] around the errors of [`Import::run`].
+    /// [`Error::Dangling`] if a reference of a cycle has no target.
     pub fn import(
         &self,
         options: &Import,
@@ -103,11 +105,17 @@ impl SqliteFile {
         let SqlitePlan {
             steps, left_out, ..
         } = self.plan(&collections.collect(), &[])?;
-        let mut imported = Vec::new();
-        for (mut table, collection) in steps {
+        let (mut imported, mut unchecked) = (Vec::new(), Vec::new());
+        for (mut table, collection, precedes_targets) in steps {
+            let options = options.clone().precedes_targets(precedes_targets);
             let name = table.name().to_owned();
             match options.run(&mut table, database, &collection) {
-                Ok(report) => imported.push((name, report)),
+                Ok(mut report) => {
+                    unchecked.extend(
+                        std::mem::take(&mut report.has_deferred_checks).then_some(collection),
+                    );
+                    imported.push((name, report));
+                }
                 Err(cause) => {
                     return Err(Error::Table {
                         name,
@@ -116,6 +124,9 @@ impl SqliteFile {
                     });
                 }
             }
+        }
+        for collection in unchecked {
+            Typed::find(database, schematic, &collection)?.check_references()?;
         }
         Ok(SqliteReport { imported, left_out })
     }

@@ -11,8 +11,8 @@ type References = BTreeMap<String, Vec<String>>;
 /// The tables to import.
 #[derive(Debug)]
 pub struct SqlitePlan {
-    /// Each table with its collection, in order.
-    pub steps: Vec<(SqliteTable, String)>,
+    /// Each table in order, with its collection, and whether that refers to the collection of a later one.
+    pub steps: Vec<(SqliteTable, String, bool)>,
     /// The tables that have no collection.
     pub left_out: Vec<String>,
 }
@@ -44,7 +44,7 @@ impl SqliteFile {
                 self.similar(table, collections)
                     .filter(|_| collection.is_none())
             }) {
-                Some(collection) => steps.push((self.table(table)?, collection.to_owned())),
+                Some(collection) => steps.push((self.table(table)?, collection.to_owned(), false)),
                 None if chosen.is_empty() => left_out.push(table.to_owned()),
                 None => {
                     return Err(self.snapshot.error(format_args!(
@@ -61,7 +61,14 @@ impl SqliteFile {
             )));
         }
         // Outside of a cycle, a collection reaches more collections than each of its targets does.
-        steps.sort_by_cached_key(|(_, collection)| count_reachable(collection, collections));
+        steps.sort_by_cached_key(|(_, collection, _)| count_reachable(collection, collections));
+        let mut later = BTreeSet::new();
+        for (_, collection, precedes_targets) in steps.iter_mut().rev() {
+            *precedes_targets = collections[collection]
+                .iter()
+                .any(|target| later.contains(target));
+            later.insert(collection.clone());
+        }
         Ok(SqlitePlan { steps, left_out })
     }
 
