@@ -75,6 +75,12 @@ fn round_trip(url: &Url, folder: &Path) {
     .apply(&first)
     .unwrap();
 
+    Note::get(&ROWS, &first)
+        .unwrap()
+        .unwrap()
+        .delete(&first)
+        .unwrap();
+
     let export = Export::new(&first).unwrap();
     assert!(export.is_one_snapshot());
     export.write_sqlite(folder.join("first.db")).unwrap();
@@ -107,6 +113,11 @@ fn round_trip(url: &Url, folder: &Path) {
     );
     assert!(Egg::all(&third).query().unwrap() == Egg::all(&first).query().unwrap());
     assert!(Note::all(&third).query().unwrap() == Note::all(&first).query().unwrap());
+
+    assert_eq!(
+        Note(String::new()).push_into(&third).unwrap().header.id,
+        ROWS + 1
+    );
 
     // The deferred check finds an egg without a hen.
     let mut stray = Transaction::from(Operation::skip_reference_checks(Egg::collection_name()));

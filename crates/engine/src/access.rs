@@ -16,6 +16,7 @@ use crate::cursor::{distinct, documents};
 use crate::database::Engine;
 use crate::limits::{Budget, PageCapacity};
 use crate::sync::WaitPolicy;
+use crate::tables::{META_TABLE, greatest_id_key, read_row};
 use crate::views::{Expired, Reads};
 use crate::write::{PendingWrite, Write};
 use crate::{Cursor, Error, Fold, Result, transactions};
@@ -95,6 +96,14 @@ impl<'a> Access<'a> {
             Request::ListKeys(range) => kv.list(&range)?.into(),
             Request::Get(collection, id) => self.get(&collection, &id)?.into(),
             Request::GetMultiple(collection, ids) => self.get_multiple(&collection, ids)?.into(),
+            Request::IdCounter(collection) => {
+                let id = read_row(
+                    &engine.store.snapshot()?,
+                    META_TABLE,
+                    &greatest_id_key(&collection),
+                )?;
+                Response::Id(id.as_deref().map(DocumentId::try_from).transpose()?)
+            }
             Request::Count(collection, ids) => {
                 let snapshot = engine.store.snapshot()?;
                 let documents = documents(engine, &snapshot, &collection)?;

@@ -27,6 +27,21 @@ impl AsyncService for Sharded<'_> {
     async fn call(&self, request: Request) -> Result<Response> {
         let (shards, name) = (self.0, self.0.name());
         match request {
+            Request::Transaction(_) if matches!(request.operations(), [one] if matches!(one.command, Command::RaiseIdCounter(_))) =>
+            {
+                for number in 2..=shards.count() {
+                    shards.call(number, request.clone()).await?;
+                }
+                shards.call(1, request).await
+            }
+            Request::IdCounter(_) => {
+                let mut greatest = None;
+                for number in 1..=shards.count() {
+                    greatest =
+                        greatest.max(shards.call(number, request.clone()).await?.try_into()?);
+                }
+                Ok(Response::Id(greatest))
+            }
             Request::Transaction(ref transaction) => {
                 shards.call(self.shard_of(transaction)?, request).await
             }

@@ -53,6 +53,7 @@ impl Writer<'_> {
             | Request::GetMultiple(..)
             | Request::Select(_)
             | Request::Count(..)
+            | Request::IdCounter(_)
             | Request::Aggregate(..)
             | Request::Include(..)
             | Request::Explain(..)

@@ -223,7 +223,9 @@ fn check_operation(
     let on_document = |action, id| check(action, Resource::Document(collection, id));
     let on_collection = |action| check(action, Resource::Collection(collection));
     match command {
-        Command::Insert { .. } | Command::Read(Read::NewIds(_)) => on_collection(Insert),
+        Command::Insert { .. } | Command::RaiseIdCounter(_) | Command::Read(Read::NewIds(_)) => {
+            on_collection(Insert)
+        }
         Command::Update { header, .. } => on_document(Update, &header.id),
         Command::Overwrite { id, .. } => on_document(Overwrite, id),
         Command::Delete { header } => on_document(Delete, &header.id),

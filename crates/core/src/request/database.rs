@@ -81,6 +81,8 @@ pub enum Request {
     Watch(Box<WatchRequest>),
     /// Reads the documents of a query, and those that they refer to: `Included`.
     Include(Box<Query>, Vec<Include>),
+    /// Reads the greatest id that a collection with sequential ids ever had: `Id`.
+    IdCounter(CollectionName),
 }
 
 /// The part of a database that [`Request::Compact`] names.
@@ -155,6 +157,10 @@ impl Request {
                 Resource::Collection(&watch.collection),
             ),
             Self::Include(query, includes) => Needs::Include(&query.collection, includes),
+            Self::IdCounter(collection) => Needs::action(
+                Document(DocumentAction::List),
+                Resource::Collection(collection),
+            ),
             Self::CountShards => Needs::Anything,
             Self::Compact(target) => Needs::action(
                 DatabaseAction::Compact,
@@ -215,6 +221,7 @@ impl Request {
             Self::ListTransactions(..) => ("list_executed_transactions", Read, Replica),
             Self::FollowTransactions { .. } => ("follow_transactions", Read, Replica),
             Self::LastTransactionId => ("last_transaction_id", Read, Replica),
+            Self::IdCounter(_) => ("id_counter", Read, Replica),
             Self::Watch(_) => ("watch", Read, Replica),
             Self::CountShards => ("count_shards", Read, Node),
             Self::Compact(_) => ("compact", Idempotent, Replica),

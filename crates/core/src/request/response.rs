@@ -10,7 +10,7 @@ use crate::keyvalue::{AppliedWithKeys, Output};
 use crate::mapping::MappedSerializedValue;
 use crate::query::include::Included;
 use crate::query::{Page, TransactionsAfter};
-use crate::record::OwnedDocument;
+use crate::record::{DocumentId, OwnedDocument};
 use crate::statement::{Explanation, Group};
 use crate::transaction::{Executed, OperationResult};
 use crate::{Error, Result};
@@ -91,6 +91,8 @@ responses! {
     Explanation(Explanation),
     /// Documents with the targets of their references.
     Included(Box<Included>),
+    /// A document id, if there is one.
+    Id(Option<DocumentId>),
 }
 
 #[cold]

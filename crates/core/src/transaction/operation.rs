@@ -69,6 +69,9 @@ pub enum Command {
     Read(Read),
     /// See [`Operation::skip_reference_checks`].
     SkipReferenceChecks,
+    /// Raises the id counter as if this id had been inserted, for an import. As the only operation, it applies to every shard.
+    #[doc(hidden)]
+    RaiseIdCounter(DocumentId),
 }
 
 /// The result of one operation.

@@ -33,7 +33,10 @@ impl Operation {
                 Target::Id(id) => Some(id),
                 Target::Ids(..) | Target::Query(_) => None,
             },
-            Command::Validate(_) | Command::SkipReferenceChecks | Command::Read(_) => None,
+            Command::Validate(_)
+            | Command::SkipReferenceChecks
+            | Command::RaiseIdCounter(_)
+            | Command::Read(_) => None,
         }
     }
 }

@@ -34,6 +34,7 @@ fn add_operation(hasher: &mut Hasher, operation: &Operation) {
         Command::Modify(_) => (12, None, None, None),
         Command::Validate(_) | Command::Read(_) => (13, None, None, None),
         Command::SkipReferenceChecks => (14, None, None, None),
+        Command::RaiseIdCounter(id) => (15, Some(id), None, None),
     };
     hasher.update(&[kind, u8::from(id.is_some()), u8::from(revision.is_some())]);
     if let Some(revision) = revision {

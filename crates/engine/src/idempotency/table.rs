@@ -283,6 +283,7 @@ fn decode(operations: &[Operation], outcome: &mut &[u8]) -> Option<Vec<Operation
             Command::Check { .. }
             | Command::Validate(_)
             | Command::SkipReferenceChecks
+            | Command::RaiseIdCounter(_)
             | Command::Read(_) => {
                 return Some(OperationResult::Success);
             }

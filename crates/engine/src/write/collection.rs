@@ -152,11 +152,24 @@ impl<'a> CollectionPlanner<'a> {
                 }
                 Ok(OperationResult::Success)
             }
+            Command::RaiseIdCounter(id) => self.raise_id_counter(plan, id),
             // The transaction plans these.
             Command::Modify(_) | Command::Validate(_) | Command::Read(_) => {
                 Err(Error::InternalCommunication)
             }
         }
+    }
+
+    #[cold]
+    fn raise_id_counter(
+        &mut self,
+        plan: &mut Plan<'_>,
+        id: &DocumentId,
+    ) -> Result<OperationResult> {
+        if self.collection.ids.is_sequential(id) {
+            self.ids.record_insert(plan, self.collection, id)?;
+        }
+        Ok(OperationResult::Success)
     }
 
     /// Deletes a document, which must be unchanged since `snapshot`. Returns whether the snapshot has it.

@@ -327,7 +327,10 @@ fn is_small(operations: &[Operation]) -> bool {
         command if command.count_queries() > 0 || command.count_items() > INLINE_ITEMS_MAX => {
             INLINE_BYTES_MAX
         }
-        Command::Validate(_) | Command::SkipReferenceChecks | Command::Read(_) => 0,
+        Command::Validate(_)
+        | Command::SkipReferenceChecks
+        | Command::RaiseIdCounter(_)
+        | Command::Read(_) => 0,
     });
     operations.len() <= INLINE_ITEMS_MAX && contents.sum::<usize>() < INLINE_BYTES_MAX
 }

@@ -20,6 +20,7 @@ pub(super) fn validate(
         Command::Modify(_)
         | Command::Validate(_)
         | Command::SkipReferenceChecks
+        | Command::RaiseIdCounter(_)
         | Command::Read(_)
         | Command::Delete { .. }
         | Command::Check { .. } => return Ok(()),

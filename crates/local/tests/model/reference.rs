@@ -99,6 +99,7 @@ impl Model {
             Command::Modify(_)
             | Command::Validate(_)
             | Command::SkipReferenceChecks
+            | Command::RaiseIdCounter(_)
             | Command::Read(_) => {
                 unreachable!("the model generates none")
             }

@@ -266,6 +266,7 @@ fn subject(request: &[u8]) -> Option<String> {
         Request::Get(collection, _)
         | Request::GetMultiple(collection, _)
         | Request::Count(collection, _)
+        | Request::IdCounter(collection)
         | Request::Select(Selection::Documents { collection, .. }) => Some(collection.to_string()),
         Request::Select(Selection::Find { query, .. })
         | Request::Aggregate(query, _)

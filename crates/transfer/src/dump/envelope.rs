@@ -247,7 +247,8 @@ impl EnvelopeWriter {
         record_ignored(&mut self.ignored, paths.unwrap_or_default());
     }
 
-    fn id(&self, id: &DocumentId) -> Result<String> {
+    /// Returns the JSON of an id.
+    pub fn id(&self, id: &DocumentId) -> Result<String> {
         let mut value = self
             .layout
             .decode(id)

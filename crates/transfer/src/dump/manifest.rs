@@ -31,6 +31,8 @@ pub struct Outline {
     pub name: String,
     pub version: u16,
     pub id: Hint,
+    /// The JSON of the greatest id that it ever had, if ids are sequential.
+    pub id_counter: Option<String>,
     /// The fields of a composite id. Those of a tuple have no names.
     pub id_parts: Vec<(Option<String>, Hint)>,
     /// The fields of the struct, if the program has it.
@@ -63,7 +65,11 @@ pub enum Hint {
 }
 
 impl Outline {
-    pub fn of(schematic: &Schematic, collection: &CollectionName) -> Result<Self> {
+    pub fn of(
+        schematic: &Schematic,
+        collection: &CollectionName,
+        id_counter: Option<String>,
+    ) -> Result<Self> {
         let layout = schematic
             .collection_key_layout(collection)
             .ok_or(Error::CollectionNotFound)?;
@@ -90,6 +96,7 @@ impl Outline {
             name: short_name(collection),
             version: schematic.collection_version(collection).unwrap_or(1),
             id: Hint::of(layout),
+            id_counter,
             id_parts: id_parts
                 .iter()
                 .map(|part| (part.name.clone(), Hint::of(&part.layout)))

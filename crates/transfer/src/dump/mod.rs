@@ -17,6 +17,7 @@ use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
 use bonsaidb_core::connection::{HasSchema, Page, Pages, Range, Selection, Sort};
+use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::request::{Request, Response, Service};
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::{Error, Result};
@@ -63,10 +64,18 @@ impl Dump {
         let (cursors, one_snapshot) = open_cursors(database, &names)?;
         let (mut collections, mut scans) = (Vec::new(), VecDeque::new());
         for (name, pages) in names.iter().zip(cursors) {
-            let outline = Outline::of(schematic, name)?;
+            let envelopes = EnvelopeWriter::new(schematic, name)?;
+            // The counter only grows, so it may be newer than the snapshot.
+            let id_counter =
+                Option::<DocumentId>::try_from(database.call(Request::IdCounter(name.clone()))?)?;
+            let outline = Outline::of(
+                schematic,
+                name,
+                id_counter.map(|id| envelopes.id(&id)).transpose()?,
+            )?;
             scans.push_back(Scan {
                 name: outline.name.clone(),
-                envelopes: EnvelopeWriter::new(schematic, name)?,
+                envelopes,
                 pages,
             });
             collections.push(outline);

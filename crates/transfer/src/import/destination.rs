@@ -3,8 +3,10 @@
 use bonsaidb_core as core;
 use bonsaidb_core::connection::{AccessPolicy, Sort, ViewQuery};
 use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::json::Json;
 use bonsaidb_core::request::{Request, Service};
 use bonsaidb_core::schema::{CollectionName, Qualified, Schematic};
+use bonsaidb_core::transaction::{Command, Operation};
 
 use super::batch::Batch;
 use super::checkpoint::Checkpoints;
@@ -23,6 +25,9 @@ pub(super) trait Destination: Sync {
     fn prepare(&self, mapping: &Mapping, batch: Batch) -> Self::Prepared;
 
     fn store(&self, prepared: Self::Prepared, commit: Commit) -> Result<Outcome>;
+
+    /// Makes new ids follow this one, which is JSON.
+    fn raise_id_counter(&self, id: &str) -> Result<()>;
 
     /// Checks the references of some documents after an id.
     fn check_page(&self, after: Option<DocumentId>) -> Result<Checked>;
@@ -117,6 +122,18 @@ impl Destination for Typed<'_> {
             commit,
         }
         .store(converted))
+    }
+
+    fn raise_id_counter(&self, id: &str) -> Result<()> {
+        // The collection cannot assign an id of another type.
+        if let Ok(id) = self.types.encode_id(Json::parse(id.as_bytes())?) {
+            let raise = Operation {
+                collection: self.name.clone(),
+                command: Command::RaiseIdCounter(id[..].try_into()?),
+            };
+            self.database.call(Request::Transaction(raise.into()))?;
+        }
+        Ok(())
     }
 
     fn check_page(&self, after: Option<DocumentId>) -> Result<Checked> {

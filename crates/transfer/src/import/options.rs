@@ -175,7 +175,9 @@ impl Import {
             match column.role {
                 _ if self.ignored.contains(&column.name) => column.role = Role::Ignored,
                 Role::Id | Role::IdAndField if self.ids.is_empty() => ids.push(index),
-                Role::Field if ids.contains(&index) => column.role = Role::IdAndField,
+                Role::Field | Role::JsonField if ids.contains(&index) => {
+                    column.role = Role::IdAndField
+                }
                 Role::IdAndField if !ids.contains(&index) => column.role = Role::Field,
                 _ => {}
             }

@@ -105,6 +105,11 @@ pub(super) fn run<D: Destination>(
             .and(read)
     });
     let result = result.and_then(|()| {
+        if let Some(id) = source.id_counter()
+            && mapping.keeps_ids_of(&description.columns)
+        {
+            destination.raise_id_counter(id)?;
+        }
         if writer.report.has_deferred_checks && !settings.precedes_targets {
             destination.check_references()?;
             writer.report.has_deferred_checks = false;

@@ -39,6 +39,7 @@ enum Call {
         batch: Batch,
     },
     CheckPage(Option<DocumentId>),
+    RaiseIdCounter(String),
 }
 
 /// A collection on a server.
@@ -66,6 +67,10 @@ impl Destination for Remote<'_> {
         self.call(&Call::Store { settings, batch })
     }
 
+    fn raise_id_counter(&self, id: &str) -> Result<()> {
+        self.call(&Call::RaiseIdCounter(id.to_owned()))
+    }
+
     fn check_page(&self, after: Option<DocumentId>) -> Result<Checked> {
         self.call(&Call::CheckPage(after))
     }
@@ -85,6 +90,7 @@ pub fn serve(
     let typed = Typed::find(database, database.schematic(), collection)?;
     match from_slice(call).map_err(core::Error::invalid_request)? {
         Call::Checkpoints(name) => encode(&typed.checkpoints(&name)?),
+        Call::RaiseIdCounter(id) => encode(&typed.raise_id_counter(&id)?),
         Call::CheckPage(after) => encode(&typed.check_page(after)?),
         Call::Store { settings, batch } => {
             if batch.numbers.len() > BATCH_ROWS || settings.len() > SETTINGS_BYTES_MAX {

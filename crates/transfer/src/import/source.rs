@@ -16,6 +16,11 @@ pub trait Source {
     /// Returns the name and the columns.
     fn describe(&self) -> Description;
 
+    /// Returns the JSON of the greatest id that a row ever had, if the source records it. New ids will follow it.
+    fn id_counter(&self) -> Option<&str> {
+        None
+    }
+
     /// Passes all rows to `push`. A resumed import reads from the start again, so the order must be stable.
     ///
     /// # Errors
@@ -52,6 +57,8 @@ pub struct Column {
 pub enum Role {
     /// A field of the document.
     Field,
+    /// A field whose text is JSON, also if it is no list or object. A `String` takes the text as it is.
+    JsonField,
     /// The id, unless the document has a natural id. It is never a field.
     Id,
     /// The id, and also a field if the type has it.

@@ -191,6 +191,7 @@ impl<'a> Inference<'a> {
         Table {
             collection: self.outline.name.clone(),
             version: self.outline.version,
+            id_counter: self.outline.id_counter.clone(),
             columns,
         }
     }

@@ -17,6 +17,8 @@ pub struct Table {
     pub collection: String,
     /// The version of the rows that name none.
     pub version: u16,
+    /// The JSON of the greatest id that the collection ever had.
+    pub id_counter: Option<String>,
     pub columns: Vec<Column>,
 }
 

@@ -257,3 +257,31 @@ fn a_small_file_cannot_generate_a_huge_row() {
         assert!(error.contains("too big"), "{error}");
     }
 }
+
+#[test]
+fn a_column_of_json_has_scalars_too() {
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "settings")]
+    struct Setting {
+        value: serde_json::Value,
+        raw: String,
+        word: serde_json::Value,
+        code: serde_json::Value,
+    }
+
+    let file = File::new();
+    file.execute(r#"CREATE TABLE settings (value TEXT, raw TEXT AS (value), word TEXT, code TEXT);
+        INSERT INTO settings VALUES ('true', 'true', '1'), ('null', 'no', '2'), ('"dark"', '1', '3'), ('1.50', '', '4')"#);
+    let settings = all::<Setting>(&file.import::<Setting>())
+        .into_iter()
+        .map(|(_, one)| format!("{} {} {} {}", one.value, one.raw, one.word, one.code));
+    assert_eq!(
+        settings.collect::<Vec<_>>(),
+        [
+            r#"true true "true" "1""#,
+            r#"null null "no" "2""#,
+            r#""dark" "dark" "1" "3""#,
+            r#"1.5 1.50 "" "4""#
+        ]
+    );
+}

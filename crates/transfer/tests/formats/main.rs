@@ -3,6 +3,7 @@
 mod export_files;
 mod export_tables;
 mod foreign_sqlite;
+mod id_counters;
 mod mongodb;
 mod references;
 mod round_trip;

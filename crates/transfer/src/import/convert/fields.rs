@@ -35,6 +35,13 @@ impl Mapping {
         self.columns.iter().map(|column| column.name.len()).sum()
     }
 
+    /// Returns whether the documents get the ids that a source with these columns gives them.
+    pub fn keeps_ids_of(&self, original: &[Column]) -> bool {
+        let ids = (0..original.len())
+            .filter(|index| matches!(original[*index].role, Role::Id | Role::IdAndField));
+        !self.renumbers && ids.eq(self.ids.iter().copied())
+    }
+
     pub fn check(&self) -> Result<()> {
         let count = |role| {
             self.columns
@@ -51,7 +58,9 @@ impl Mapping {
             .all(|index| *index < self.columns.len() && ids.insert(index))
         {
             "the columns of the id must be distinct"
-        } else if count(Role::Document) > 0 && count(Role::Document) + count(Role::Field) > 1 {
+        } else if count(Role::Document) > 0
+            && count(Role::Document) + count(Role::Field) + count(Role::JsonField) > 1
+        {
             "a column has whole documents, so the others can only have their ids"
         } else {
             return Ok(());
@@ -91,7 +100,9 @@ impl Field {
             });
             let is_only_id = (is_struct && found.is_none())
                 || (is_map && !mapping.renumbers && (found.is_none() || probe.has("\u{1}")));
-            if *role == Role::Field || (*role == Role::IdAndField && !is_only_id) {
+            if matches!(role, Role::Field | Role::JsonField)
+                || (*role == Role::IdAndField && !is_only_id)
+            {
                 let path = found.unwrap_or_else(|| vec![name.clone()]);
                 fields.push(Self {
                     column,

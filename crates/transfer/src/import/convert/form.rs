@@ -40,6 +40,8 @@ pub(super) enum Kind {
     Bytes,
     /// An enum, or a type that takes any value.
     Dynamic,
+    /// The same, for a column of JSON.
+    Json,
     /// A date, or a time without a zone, whose parser may drop the parts that this form lacks.
     Civil(TimeForm),
     Other,
@@ -58,6 +60,7 @@ impl Form {
             (Cell::Blob(_), _) => &[Plain, Bytes],
             (Cell::Integer(_) | Cell::Real(_), _) => &[Plain, Number, Bool, Text],
             (Cell::Untyped(_), Kind::Bytes) => &[Bytes, Json],
+            (_, Kind::Json) => &[Json, Plain],
             (_, Kind::Dynamic) => &[Inferred, Plain, Number, Bool, Json],
             // A decimal would round a number, but not its text.
             _ => &[Plain, Text, Number, Bool, Json, Bytes],

@@ -13,7 +13,7 @@ use super::time::{TimeForm, TupleOf};
 use super::types::{Codec, message, strip_path};
 use crate::Cell;
 use crate::error::{invalid, reason};
-use crate::import::source::Column;
+use crate::import::source::{Column, Role};
 
 const NOISE_DIGITS: &str = "73195804627";
 const NOISE: [Form; 2] = [
@@ -78,7 +78,13 @@ impl<'a> Search<'a> {
                 && matches!(cells[field.column], Cell::Text(text) | Cell::Untyped(text) if !text.is_empty())
                 && !document.ignored.contains(&field.path)
             {
-                let kind = self.find_kind(cells, index);
+                let kind = match (
+                    self.columns[field.column].role,
+                    self.find_kind(cells, index),
+                ) {
+                    (Role::JsonField, Kind::Dynamic) => Kind::Json,
+                    (_, kind) => kind,
+                };
                 self.learned[index].kind = Some(kind);
                 if kind != Kind::Other {
                     (self.learned[index].forms, is_final) = Default::default();
@@ -231,7 +237,7 @@ impl<'a> Search<'a> {
             Form::Time(_) => !is_buffered,
             _ => refuses_type && !is_buffered,
         };
-        if is_reusable && kind != Kind::Dynamic {
+        if is_reusable && !matches!(kind, Kind::Dynamic | Kind::Json) {
             self.learned[index].forms[class(cell)] = Some(self.forms[index]);
         } else {
             self.learned[index].is_searched_in_each_row = true;

@@ -46,7 +46,7 @@ impl<'a> Types<'a> {
     }
 
     /// Encodes an id from JSON.
-    pub(super) fn encode_id(self, json: Json<'_>) -> Result<Vec<u8>> {
+    pub fn encode_id(self, json: Json<'_>) -> Result<Vec<u8>> {
         envelope::read_id(self.id, json)
     }
 

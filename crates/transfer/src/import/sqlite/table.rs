@@ -25,6 +25,7 @@ pub struct SqliteTable {
     columns: Vec<Column>,
     /// The meaning of `columns`, if BonsaiDb has exported the table.
     definition: Option<Table>,
+    id_counter: Option<String>,
     rows: u64,
     is_numbered_by_rowid: bool,
 }
@@ -57,6 +58,10 @@ impl SqliteTable {
         let definition = definition.map_err(|column| {
             snapshot.error(format_args!("table `{name}` lacks its column `{column}`"))
         })?;
+        let id_counter = match &definition {
+            Some(table) => table.id_counter.clone(),
+            None => autoincrement(snapshot, &name)?,
+        };
         let columns = match &definition {
             Some(table) => table
                 .columns
@@ -66,7 +71,12 @@ impl SqliteTable {
                     role: Role::Field,
                 })
                 .collect(),
-            None => foreign_columns(&declared, rowid),
+            None => with_json_roles(
+                snapshot,
+                &name,
+                &declared,
+                foreign_columns(&declared, rowid),
+            )?,
         };
 
         let order = rowid.map_or_else(
@@ -103,6 +113,7 @@ impl SqliteTable {
             select,
             columns,
             definition,
+            id_counter,
             rows: rows.unsigned_abs(),
             is_numbered_by_rowid,
         })
@@ -165,6 +176,10 @@ impl Source for SqliteTable {
         }
     }
 
+    fn id_counter(&self) -> Option<&str> {
+        self.id_counter.as_deref()
+    }
+
     fn read(&mut self, push: &mut dyn FnMut(Row<'_>) -> Result<()>) -> Result<()> {
         let failed = |error: rusqlite::Error| self.snapshot.error(error);
         let connection = self.snapshot.connection();
@@ -220,6 +235,52 @@ fn foreign_columns(declared: &[Declared], rowid: Option<&str>) -> Vec<Column> {
             role: Role::Id,
         }))
         .collect()
+}
+
+/// Marks the columns whose text is all JSON, and not all numbers. The first other text ends the scan of a column.
+fn with_json_roles(
+    snapshot: &Snapshot,
+    table: &str,
+    declared: &[Declared],
+    mut columns: Vec<Column>,
+) -> Result<Vec<Column>> {
+    for (column, (_, declared_type, _)) in columns.iter_mut().zip(declared) {
+        let declared_type = declared_type.to_ascii_uppercase();
+        let has_text = declared_type.is_empty()
+            || ["ANY", "CHAR", "CLOB", "JSON", "TEXT"]
+                .iter()
+                .any(|word| declared_type.contains(word));
+        if column.role != Role::Field || !has_text {
+            continue;
+        }
+        let (table, name) = (quoted(table), quoted(&column.name));
+        // The numeric affinity of the declared type `JSON` stores numbers as such.
+        let is_json = format!("SELECT CASE
+                WHEN EXISTS (SELECT 1 FROM {table} WHERE typeof({name}) = 'text' AND NOT json_valid({name})) THEN 0
+                ELSE EXISTS (SELECT 1 FROM {table} WHERE typeof({name}) = 'text' AND ltrim({name}) NOT GLOB '[-0-9]*') END");
+        if snapshot.query::<(bool,)>(&is_json, [])? == [(true,)] {
+            column.role = Role::JsonField;
+        }
+    }
+    Ok(columns)
+}
+
+/// Returns the counter of a table with `AUTOINCREMENT`.
+fn autoincrement(snapshot: &Snapshot, table: &str) -> Result<Option<String>> {
+    if snapshot
+        .query::<(bool,)>(
+            "SELECT 1 FROM pragma_table_list('sqlite_sequence') WHERE type = 'table'",
+            [],
+        )?
+        .is_empty()
+    {
+        return Ok(None);
+    }
+    let mut counters = snapshot.query::<(i64,)>(
+        "SELECT seq FROM sqlite_sequence WHERE name = ? LIMIT 1",
+        [table],
+    )?;
+    Ok(counters.pop().map(|(counter,)| counter.to_string()))
 }
 
 /// Adapts a definition to dropped and added columns. Fails with the name of a dropped one that the rows depend on.
