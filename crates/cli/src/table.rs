@@ -51,7 +51,7 @@ impl Table {
         for (section, value) in item.fields().unwrap_or_default() {
             let is_form = |name: &str| name.starts_with('$');
             match (&*section, value.fields()) {
-                ("rev", _) => {}
+                ("rev" | "version", _) => {}
                 ("doc" | "fields" | "key" | "value", Some(fields)) if !matches!(&fields[..], [(name, _)] if is_form(name)) => {
                     for (name, value) in fields {
                         self.set(&section, &name, value);

@@ -24,6 +24,7 @@ pub struct Collection {
     pub name: CollectionName,
     pub layout: KeyLayout,
     json: Option<JsonDocuments>,
+    version: u16,
 }
 
 /// Returns whether `text` is this name. The authority `private` is optional.
@@ -64,6 +65,7 @@ impl Collection {
             name: name.clone(),
             layout: layout.unwrap_or_else(|| KeyLayout::Other(name.to_string())),
             json: schematic.json_documents(name),
+            version: schematic.collection_version(name).unwrap_or(1),
         }
     }
 
@@ -121,7 +123,7 @@ Problem::new(405, "type-unknown", detail)
         item.to_string().into_bytes()
     }
 
-    /// Appends a document with its id and revision.
+    /// Appends a document with its id and revision, and its version if the type has several.
     pub fn write_item(
         &self,
         id: &DocumentId,
@@ -132,6 +134,12 @@ Problem::new(405, "type-unknown", detail)
         let id = self.id_json(id);
         json.extend_from_slice(format!(r#"{{"id":{id},"rev":"{revision}","doc":"#).as_bytes());
         self.write(contents, json)?;
+        let version = self
+            .json
+            .map_or_else(|| versions::split(contents).0, |_| self.version);
+        if version.max(self.version) > 1 {
+            json.extend_from_slice(format!(r#","version":{version}"#).as_bytes());
+        }
         json.push(b'}');
         Ok(())
     }

@@ -55,8 +55,27 @@ struct Part {
     within: Ref<Part>,
 }
 
+#[derive(Debug, Serialize, Deserialize)]
+struct Euros {
+    amount: u32,
+}
+
+#[derive(Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "prices", previous = [Euros])]
+struct Cents {
+    amount: u32,
+}
+
+impl From<Euros> for Cents {
+    fn from(euros: Euros) -> Self {
+        Self {
+            amount: 100 * euros.amount,
+        }
+    }
+}
+
 #[derive(Debug, Schema)]
-#[schema(name = "shop", collections = [Sale, Odd, User, Thing, Reading, Part])]
+#[schema(name = "shop", collections = [Sale, Odd, User, Thing, Reading, Part, Cents])]
 struct Shop;
 
 struct Fixture(AsyncStorage, AsyncDatabase);
@@ -371,4 +390,25 @@ async fn an_import_checks_references_unless_it_is_told_not_to() {
             "document-referenced",
         )
         .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn listed_lines_keep_the_version_of_their_type() {
+    let fixture = Fixture::new().await;
+    let unversioned = r#"{"id": 1, "rev": "0-a", "doc": {"amount": 2}}"#;
+    fixture
+        .refuses(import("docs/prices", unversioned), 422, "`version`")
+        .await;
+
+    fixture
+        .text(import(
+            "docs/prices",
+            r#"{"doc": {"amount": 2}, "version": 1}"#,
+        ))
+        .await;
+    let listed = fixture.text(get("docs/prices")).await;
+    assert!(
+        listed.contains(r#""doc":{"amount":200},"version":2}"#),
+        "{listed}"
+    );
 }

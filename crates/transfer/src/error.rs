@@ -31,7 +31,7 @@ pub enum Error {
     #[error("{0}")]
     Checkpoint(String),
     /// All rows are stored, some of them before the targets of their references, and this target has not come.
-    #[error("all rows are stored, but {}. Mend that, and check again with `resume`", dangling(.0))]
+    #[error("all rows are stored, but {}. Mend that, and check again with `resume`", without_advice(&core::Error::ReferenceNotFound(.0.clone())))]
     Dangling(Box<core::BrokenReference>),
     /// The progress callback has stopped the work.
     #[error("the transfer was cancelled")]
@@ -82,13 +82,17 @@ pub(crate) fn invalid(reason: impl Display) -> core::Error {
 pub(crate) fn reason(error: &core::Error) -> String {
     match error {
         core::Error::InvalidJson(message) | core::Error::InvalidRequest(message) => message.clone(),
+        core::Error::DocumentConflict(..) => format!(
+            "{}: the id exists. `resume` continues an earlier import, and `existing` can skip or replace documents",
+            without_advice(error)
+        ),
         error => error.to_string(),
     }
 }
 
-/// Describes a reference, without the advice for a refused write.
-fn dangling(broken: &core::BrokenReference) -> String {
-    let message = core::Error::ReferenceNotFound(Box::new(broken.clone())).to_string();
+/// Returns a message without its advice for an ordinary write.
+fn without_advice(error: &core::Error) -> String {
+    let message = error.to_string();
     message
         .rsplit_once(": ")
         .map_or(&*message, |(fact, _)| fact)

@@ -137,9 +137,12 @@ fn with_status(error: ExportError) -> anyhow::Error {
                 "there are {count} collections: name one, or specify an output folder with `--to`"
             ),
         ),
-        ExportError::Unreadable { .. } => {
-            failure(DAMAGED, format!("{error}\nSee docs/operations/damage.md"))
-        }
+        ExportError::Unreadable { .. } => failure(
+            DAMAGED,
+            format!(
+                "{error}\nIf a newer program wrote them, export with that one, or with the plain `bonsaidb` binary. For damage, see docs/operations/damage.md"
+            ),
+        ),
         _ => error.into(),
     }
 }

@@ -5,7 +5,7 @@
 //! | `id` | the id. Integers beyond 2^53 are strings, and `{"$key": "00ff"}` has the bytes of an id without an exact JSON form |
 //! | `rev` | the revision, which an import ignores |
 //! | `doc` | the document, unless its format is unknown |
-//! | `version` | the version of the type that `doc` has. Without it, an import assumes the current one |
+//! | `version` | the version of the type that `doc` has. An import needs it if the type has several |
 //! | `stored` | the stored bytes, if `doc` may not determine them. An import uses them unless `doc` was edited |
 //! | `error` | instead of all but `id`: the reason why the document cannot be read |
 
@@ -66,11 +66,21 @@ impl<'a> Envelope<'a> {
         self.id.is_some() && self.rev.is_some() && has_contents && self.error.is_none()
     }
 
-    /// Returns the contents to store in `collection`, after checking them against its type.
-    pub fn restore(self, schematic: &Schematic, collection: &CollectionName) -> Result<FromJson> {
+    /// Returns the contents to store in `collection`, after checking them against its type. `read` converts JSON of the current version.
+    pub fn restore(
+        self,
+        schematic: &Schematic,
+        collection: &CollectionName,
+        read: &dyn Fn(&str) -> Result<FromJson>,
+    ) -> Result<FromJson> {
         let current = schematic
             .collection_version(collection)
             .ok_or(Error::CollectionNotFound)?;
+        if self.version.is_none() && self.rev.is_some() && current > 1 {
+            return Err(Error::invalid_json(format!(
+                "the line has no `version`: add that of the program that listed it, from 1 to {current}"
+            )));
+        }
         let version = self.version.map_or(Ok(current), |version| {
             json::parse(version.as_str().as_bytes())
         })?;
@@ -91,8 +101,8 @@ impl<'a> Envelope<'a> {
             }
             (Some(stored), ..) => stored,
             (None, None, _) => return Err(Error::invalid_json("the document is missing")),
-            (None, Some(doc), Some(codec)) if version == current => {
-                return codec.read(doc.as_str().as_bytes());
+            (None, Some(doc), Some(_)) if version == current => {
+                return read(doc.as_str());
             }
             (None, Some(doc), _)
                 if schematic.collection_format_name(collection) == DEFAULT_FORMAT =>

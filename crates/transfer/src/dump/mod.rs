@@ -20,7 +20,7 @@ use bonsaidb_core::connection::{HasSchema, Page, Pages, Range, Selection, Sort};
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::request::{Request, Response, Service};
 use bonsaidb_core::schema::CollectionName;
-use bonsaidb_core::{Error, Result};
+use bonsaidb_core::{Error, Result, StorageErrorKind};
 
 use self::envelope::EnvelopeWriter;
 use self::manifest::{Manifest, Outline, Trailer, short_name};
@@ -65,9 +65,15 @@ impl Dump {
         let (mut collections, mut scans) = (Vec::new(), VecDeque::new());
         for (name, pages) in names.iter().zip(cursors) {
             let envelopes = EnvelopeWriter::new(schematic, name)?;
-            // The counter only grows, so it may be newer than the snapshot.
-            let id_counter =
-                Option::<DocumentId>::try_from(database.call(Request::IdCounter(name.clone()))?)?;
+            // The counter only grows, so it may be newer than the snapshot. Its loss must not withhold the documents.
+            let id_counter: Option<DocumentId> =
+                match database.call(Request::IdCounter(name.clone())) {
+                    Err(Error::Storage {
+                        kind: StorageErrorKind::Damaged,
+                        ..
+                    }) => None,
+                    counter => counter?.try_into()?,
+                };
             let outline = Outline::of(
                 schematic,
                 name,

@@ -59,6 +59,15 @@ impl<R: Read> Csv<R> {
                 }
             };
             names.extend(parser.cells(&[])?.into_iter().map(name));
+            if let [only] = names[..]
+                && only.contains([',', ';', '\t'])
+                && !parser.raw.starts_with(b"\"")
+            {
+                return Err(parser.malformed(&format!(
+                    "the header has the single column {}: set the `delimiter`",
+                    Cell::Text(only)
+                )));
+            }
         }
         // An export begins with its ids, under a name that no field has.
         let id = names

@@ -11,7 +11,7 @@ use super::convert::Mapping;
 use super::destination::{Destination, Typed};
 use super::pipeline::{self, Observer, Settings};
 use super::remote::{Remote, Transport};
-use super::source::{Column, Role, Source};
+use super::source::{Role, Source};
 use crate::report::Report;
 use crate::{Error, Result};
 
@@ -142,12 +142,13 @@ impl Import {
         destination: &impl Destination,
         progress: Observer<'_>,
     ) -> Result<Report> {
-        let mapping = self.mapping(&source.describe().columns)?;
+        let mapping = self.mapping(source)?;
         pipeline::run(&self.settings, &mapping, source, destination, progress)
     }
 
     /// Applies the options to the columns of a source.
-    fn mapping(&self, original: &[Column]) -> Result<Mapping> {
+    fn mapping(&self, source: &dyn Source) -> Result<Mapping> {
+        let original = source.describe().columns;
         let find = |name: &String| {
             if original.is_empty() {
                 return Err(Error::Input(format!(
@@ -168,7 +169,7 @@ impl Import {
             .iter()
             .try_for_each(|name| find(name).map(drop))?;
         let (mut columns, mut ids) = (
-            original.to_vec(),
+            original.clone(),
             self.ids.iter().map(find).collect::<Result<Vec<_>>>()?,
         );
         for (index, column) in columns.iter_mut().enumerate() {
@@ -176,7 +177,7 @@ impl Import {
                 _ if self.ignored.contains(&column.name) => column.role = Role::Ignored,
                 Role::Id | Role::IdAndField if self.ids.is_empty() => ids.push(index),
                 Role::Field | Role::JsonField if ids.contains(&index) => {
-                    column.role = Role::IdAndField
+                    column.role = Role::IdAndField;
                 }
                 Role::IdAndField if !ids.contains(&index) => column.role = Role::Field,
                 _ => {}
@@ -189,6 +190,7 @@ impl Import {
             columns,
             ids,
             renumbers: self.renumbers,
+            strict_fields: source.strict_fields().iter().cloned().collect(),
         };
         mapping.check().map(|()| mapping)
     }

@@ -21,6 +21,12 @@ pub trait Source {
         None
     }
 
+    /// Returns the fields of whole documents that are an error if the type lacks them, as columns are.
+    #[doc(hidden)]
+    fn strict_fields(&self) -> &[String] {
+        &[]
+    }
+
     /// Passes all rows to `push`. A resumed import reads from the start again, so the order must be stable.
     ///
     /// # Errors

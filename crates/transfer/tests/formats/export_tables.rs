@@ -117,7 +117,7 @@ fn edits_come_back() {
          UPDATE books SET title = 1984, in_print = TRUE, rating = 0.1, added = datetime(added, '+1 day'), tags = json_insert(tags, '$[#]', 'new');
          INSERT INTO writers VALUES ('Homer');
          INSERT INTO books VALUES (NULL, '', 'Homer', 0, 2, 60, x'01', '[\n]');
-         ALTER TABLE stock_levels RENAME copies TO former;
+         ALTER TABLE stock_levels DROP copies;
          ALTER TABLE stock_levels ADD copies INTEGER DEFAULT 9",
     );
     let copy = file.import::<Library>();
@@ -158,6 +158,10 @@ fn a_bad_edit_is_named() {
             ["rowid 1", "title"],
         ),
         ("ALTER TABLE books RENAME id TO number", ["books", "`id`"]),
+        (
+            "ALTER TABLE books RENAME writer TO author",
+            ["rowid 1", "`author`"],
+        ),
         ("UPDATE _bonsaidb SET format = 2", ["out.db", "newer"]),
     ] {
         let file = File::export(&library());
@@ -232,4 +236,23 @@ fn csv_quotes_only_ambiguous_text_in_a_mixed_column() {
         .run(&mut Csv::new("input", &csv[..]).unwrap(), &copy, "settings")
         .unwrap();
     assert_eq!(all::<Setting>(&copy), all::<Setting>(&original));
+}
+
+#[test]
+fn an_edit_may_use_the_times_of_sqlite() {
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "loans")]
+    struct Loan {
+        due: jiff::Timestamp,
+    }
+
+    let loans = database::<Loan>();
+    Loan {
+        due: jiff::Timestamp::UNIX_EPOCH,
+    }
+    .push_into(&loans)
+    .unwrap();
+    let file = File::export(&loans);
+    file.execute("UPDATE loans SET due = datetime(due, '+1 minute')");
+    assert_eq!(all::<Loan>(&file.import::<Loan>())[0].1.due.as_second(), 60);
 }

@@ -165,3 +165,8 @@ proptest! {
         let _ = Csv::new("", csv.as_bytes()).and_then(|mut csv| rows(&mut csv));
     }
 }
+
+#[test]
+fn another_delimiter_is_suggested() {
+    fails(from_csv::<Note>("text;number\na;1,5"), "`delimiter`");
+}

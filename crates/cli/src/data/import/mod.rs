@@ -318,7 +318,7 @@ fn explain(error: Error, failed_request: Option<anyhow::Error>) -> anyhow::Error
             ..cause.into()
         },
     };
-    for option in ["renumber", "resume", "restart"] {
+    for option in ["delimiter", "existing", "renumber", "resume", "restart"] {
         problem.detail = problem
             .detail
             .replace(&format!("`{option}`"), &format!("`--{option}`"));

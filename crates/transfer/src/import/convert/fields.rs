@@ -23,6 +23,8 @@ pub(in crate::import) struct Mapping {
     /// The indexes of the id's columns, in the order of its fields.
     pub ids: Vec<usize>,
     pub renumbers: bool,
+    /// The fields of whole documents that must not be left out.
+    pub strict_fields: HashSet<String>,
 }
 
 impl Mapping {

@@ -35,20 +35,19 @@ pub(super) fn read(
     let id = ["_id", "id"]
         .into_iter()
         .find_map(|name| Some((name, field(&fields, name)?)));
-    let mut document =
-        if let Some(exported) = Envelope::from_fields(&fields).filter(Envelope::is_complete) {
-            exported.restore(types.schematic, types.name)?
-        } else if let Some(doc) = enveloped(read, line, &fields) {
-            read(doc.as_str())?
-        } else {
-            let mut document = read(line)?;
-            let is_id = |path: &mut String| id.is_some_and(|(name, _)| path == name);
-            let is_dropped = document.ignored.extract_if(.., is_id).count() > 0;
-            if document.id.is_some() && !is_dropped {
-                return Ok(document);
-            }
-            document
-        };
+    let envelope = Envelope::from_fields(&fields)
+        .filter(|envelope| envelope.is_complete() || is_partial_envelope(read, line, &fields));
+    let mut document = if let Some(envelope) = envelope {
+        envelope.restore(types.schematic, types.name, read)?
+    } else {
+        let mut document = read(line)?;
+        let is_id = |path: &mut String| id.is_some_and(|(name, _)| path == name);
+        let is_dropped = document.ignored.extract_if(.., is_id).count() > 0;
+        if document.id.is_some() && !is_dropped {
+            return Ok(document);
+        }
+        document
+    };
     if let Some((name, id)) = id.filter(|(_, id)| !renumber && id.as_str() != "null") {
         let id = match id.fields().as_deref() {
             Some([(name, inner)]) if WRAPPERS.contains(&&**name) => *inner,
@@ -59,15 +58,19 @@ pub(super) fn read(
     Ok(document)
 }
 
-/// Returns the document in an envelope that lacks `id` or `rev`. Such a line may also be a document with a field `doc`.
-fn enveloped<'a>(read: ReadDocument<'_>, line: &str, fields: &Fields<'a>) -> Option<Json<'a>> {
-    let doc = field(fields, "doc").filter(|_| has_only(fields, &["id", "rev", "doc"]))?;
+/// Returns whether a line is an envelope that lacks `id` or `rev`. It may also be a document with a field `doc`.
+fn is_partial_envelope(read: ReadDocument<'_>, line: &str, fields: &Fields<'_>) -> bool {
+    let Some(doc) =
+        field(fields, "doc").filter(|_| has_only(fields, &["id", "rev", "doc", "version"]))
+    else {
+        return false;
+    };
     let has_id = field(fields, "id").is_some();
 
     let is_likely = || has_id && doc.as_str().starts_with('{') && read(doc.as_str()).is_ok();
     let is_document =
         || read(line).is_ok_and(|whole| whole.ignored.iter().all(|path| path != "doc"));
-    (is_likely() || !is_document()).then_some(doc)
+    is_likely() || !is_document()
 }
 
 fn field<'a>(fields: &Fields<'a>, name: &str) -> Option<Json<'a>> {

@@ -27,6 +27,7 @@ use self::types::Codec;
 pub(super) use self::types::Types;
 use super::batch::Batch;
 use crate::Cell;
+use crate::error::invalid;
 use crate::report::record_ignored;
 
 /// The most bytes that the column names of a table may add to a batch.
@@ -104,6 +105,15 @@ impl Converted {
             };
             codec.check_budget()?;
             let document = document?;
+            if let Some(name) = document
+                .ignored
+                .iter()
+                .find(|path| mapping.strict_fields.contains(*path))
+            {
+                return Err(invalid(format_args!(
+                    "the type has no field for the new column `{name}`: rename it or drop it"
+                )));
+            }
             record_ignored(&mut self.ignored, document.ignored);
             let start = self.contents.len();
             self.contents.extend_from_slice(&document.contents);

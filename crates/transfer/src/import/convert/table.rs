@@ -56,6 +56,7 @@ impl<'a> Table<'a> {
             columns,
             ids,
             renumbers,
+            ..
         } = self.mapping;
         let is_field = |id: &usize| {
             !unused.contains(id) && self.search.fields.iter().any(|field| field.column == *id)

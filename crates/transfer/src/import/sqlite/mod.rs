@@ -2,6 +2,7 @@
 
 mod connection;
 mod plan;
+mod schema;
 mod table;
 
 use std::collections::BTreeMap;

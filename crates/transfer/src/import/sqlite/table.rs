@@ -5,11 +5,14 @@ use std::sync::Arc;
 use rusqlite::types::ValueRef;
 
 use super::connection::Snapshot;
+use super::schema::{
+    Declared, added_columns, after_alterations, autoincrement, foreign_columns, is_declared,
+    with_json_roles,
+};
 use crate::import::convert::exported_row;
 use crate::import::source::{Column, Description, Role, Row, Source};
-use crate::relational::column_type::ColumnType;
 use crate::relational::sql::{quoted, quoted_list};
-use crate::relational::table::{self as exported, Table};
+use crate::relational::table::Table;
 use crate::{Cell, Error, Result};
 
 /// A table or view of a [`SqliteFile`](super::SqliteFile).
@@ -25,13 +28,12 @@ pub struct SqliteTable {
     columns: Vec<Column>,
     /// The meaning of `columns`, if BonsaiDb has exported the table.
     definition: Option<Table>,
+    /// The columns that an edit has added to an exported table, or renamed.
+    added: Vec<String>,
     id_counter: Option<String>,
     rows: u64,
     is_numbered_by_rowid: bool,
 }
-
-/// The name and declared type of a column, and whether it is part of the primary key.
-type Declared = (String, String, bool);
 
 impl SqliteTable {
     pub(super) fn open(
@@ -52,6 +54,11 @@ impl SqliteTable {
         let rowid = ["rowid", "_rowid_", "oid"]
             .into_iter()
             .find(|alias| has_rowid && !is_declared(&declared, alias));
+        let added = definition
+            .iter()
+            .flat_map(|table| added_columns(table, &declared))
+            .map(|(name, ..)| name.clone())
+            .collect();
         let definition = definition
             .map(|definition| after_alterations(definition, &declared))
             .transpose();
@@ -113,6 +120,7 @@ impl SqliteTable {
             select,
             columns,
             definition,
+            added,
             id_counter,
             rows: rows.unsigned_abs(),
             is_numbered_by_rowid,
@@ -180,6 +188,10 @@ impl Source for SqliteTable {
         self.id_counter.as_deref()
     }
 
+    fn strict_fields(&self) -> &[String] {
+        &self.added
+    }
+
     fn read(&mut self, push: &mut dyn FnMut(Row<'_>) -> Result<()>) -> Result<()> {
         let failed = |error: rusqlite::Error| self.snapshot.error(error);
         let connection = self.snapshot.connection();
@@ -201,7 +213,7 @@ impl Source for SqliteTable {
             };
             match &self.definition {
                 Some(table) => push(Row {
-                    cells: &[Cell::Json(
+                    cells: &[Cell::Untyped(
                         &exported_row::envelope(table, row.cells).map_err(bad_row)?,
                     )],
                     ..row
@@ -211,108 +223,4 @@ impl Source for SqliteTable {
         }
         Ok(())
     }
-}
-
-fn is_declared(declared: &[Declared], wanted: &str) -> bool {
-    declared
-        .iter()
-        .any(|(name, ..)| name.eq_ignore_ascii_case(wanted))
-}
-
-fn foreign_columns(declared: &[Declared], rowid: Option<&str>) -> Vec<Column> {
-    let has_key = declared.iter().any(|(.., is_key)| *is_key);
-    let columns = declared.iter().map(|(name, _, is_key)| {
-        let is_id = *is_key || (!has_key && name.eq_ignore_ascii_case("id"));
-        Column {
-            name: name.clone(),
-            role: if is_id { Role::IdAndField } else { Role::Field },
-        }
-    });
-    let rowid = rowid.filter(|_| !has_key && !is_declared(declared, "id"));
-    columns
-        .chain(rowid.map(|name| Column {
-            name: name.to_owned(),
-            role: Role::Id,
-        }))
-        .collect()
-}
-
-/// Marks the columns whose text is all JSON, and not all numbers. The first other text ends the scan of a column.
-fn with_json_roles(
-    snapshot: &Snapshot,
-    table: &str,
-    declared: &[Declared],
-    mut columns: Vec<Column>,
-) -> Result<Vec<Column>> {
-    for (column, (_, declared_type, _)) in columns.iter_mut().zip(declared) {
-        let declared_type = declared_type.to_ascii_uppercase();
-        let has_text = declared_type.is_empty()
-            || ["ANY", "CHAR", "CLOB", "JSON", "TEXT"]
-                .iter()
-                .any(|word| declared_type.contains(word));
-        if column.role != Role::Field || !has_text {
-            continue;
-        }
-        let (table, name) = (quoted(table), quoted(&column.name));
-        // The numeric affinity of the declared type `JSON` stores numbers as such.
-        let is_json = format!("SELECT CASE
-                WHEN EXISTS (SELECT 1 FROM {table} WHERE typeof({name}) = 'text' AND NOT json_valid({name})) THEN 0
-                ELSE EXISTS (SELECT 1 FROM {table} WHERE typeof({name}) = 'text' AND ltrim({name}) NOT GLOB '[-0-9]*') END");
-        if snapshot.query::<(bool,)>(&is_json, [])? == [(true,)] {
-            column.role = Role::JsonField;
-        }
-    }
-    Ok(columns)
-}
-
-/// Returns the counter of a table with `AUTOINCREMENT`.
-fn autoincrement(snapshot: &Snapshot, table: &str) -> Result<Option<String>> {
-    if snapshot
-        .query::<(bool,)>(
-            "SELECT 1 FROM pragma_table_list('sqlite_sequence') WHERE type = 'table'",
-            [],
-        )?
-        .is_empty()
-    {
-        return Ok(None);
-    }
-    let mut counters = snapshot.query::<(i64,)>(
-        "SELECT seq FROM sqlite_sequence WHERE name = ? LIMIT 1",
-        [table],
-    )?;
-    Ok(counters.pop().map(|(counter,)| counter.to_string()))
-}
-
-/// Adapts a definition to dropped and added columns. Fails with the name of a dropped one that the rows depend on.
-fn after_alterations(definition: &Table, declared: &[Declared]) -> Result<Table, String> {
-    let mut table = definition.clone();
-    let dropped = table
-        .columns
-        .extract_if(.., |column| !is_declared(declared, &column.name));
-    for exported::Column { name, role, .. } in dropped {
-        if role.is_id() || role == exported::Role::Version {
-            return Err(name);
-        }
-    }
-    let added = declared.iter().filter(|(name, ..)| {
-        definition
-            .columns
-            .iter()
-            .all(|column| !column.name.eq_ignore_ascii_case(name))
-    });
-    table
-        .columns
-        .extend(added.map(|(name, declared_type, _)| exported::Column {
-            name: name.clone(),
-            column_type: match &*declared_type.to_ascii_uppercase() {
-                "BOOL" | "BOOLEAN" => ColumnType::Boolean,
-                "BLOB" => ColumnType::ByteList,
-                "DATETIME" => ColumnType::SystemTime,
-                "JSON" | "JSON TEXT" => ColumnType::Json,
-                "" | "REAL" => ColumnType::Number,
-                _ => ColumnType::Text,
-            },
-            role: exported::Role::SparseField(name.clone()),
-        }));
-    Ok(table)
 }
