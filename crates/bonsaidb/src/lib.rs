@@ -57,6 +57,7 @@
 //! | `encryption` | encryption at rest |
 //! | `password-hashing`, `token-authentication` | logins by password, and by token |
 //! | `instrument` | a `tracing` span, at the level `TRACE`, around each operation of `local`, with the database in the field `db.namespace` |
+//! | `json` | filters as text, and merge patches. `http` and `transfer` include it |
 //! | `uuid`, `jiff`, `time`, `chrono`, `rust_decimal` | the types of these crates as keys; `uuid` also generates ids |
 //! | `websockets` | WebSockets for `server` and `client` |
 //! | `http` | the module `http`: the JSON API, the console and metrics. Turns on `server` |

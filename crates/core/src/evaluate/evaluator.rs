@@ -186,6 +186,12 @@ impl Evaluator {
         Updater::bind(&self.source, update)
     }
 
+    /// Returns whether the type of the documents is known. Otherwise, expressions see their stored values.
+    #[cfg(feature = "json")]
+    pub fn has_type(&self) -> bool {
+        self.source.contents().is_some()
+    }
+
     /// Returns the canonical path of a nested field, given by its Rust names. `None` if it is not reflected.
     pub fn path_of(&self, rust_names: &[&str]) -> Option<Path> {
         path_of(self.source.contents()?, rust_names)

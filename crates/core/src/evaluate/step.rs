@@ -16,6 +16,7 @@ pub(super) enum Step {
     Element(&'static Container, i64),
     Entry(&'static Container, Arc<dyn Any + Send + Sync>),
     /// The first of these ways that exists: a field that several variants have.
+    #[cfg(feature = "json")]
     Either(Vec<Vec<Self>>),
 }
 
@@ -33,6 +34,7 @@ impl Step {
             Self::Some(wrapper) | Self::Pointer(wrapper) => (wrapper.get)(value),
             Self::Element(list, index) => (list.get)(value, &position(*index, list.len(value))?),
             Self::Entry(map, key) => (map.get)(value, &**key),
+            #[cfg(feature = "json")]
             Self::Either(ways) => ways.iter().find_map(|way| walk(way, value)),
         }
     }
@@ -47,6 +49,7 @@ impl Step {
                 (list.get_mut)(value, &position)
             }
             Self::Entry(map, key) => (map.get_mut)(value, &**key),
+            #[cfg(feature = "json")]
             Self::Either(ways) => {
                 walk_mut(ways.iter().find(|way| walk(way, value).is_some())?, value)
             }

@@ -202,3 +202,36 @@ fn a_misspelt_field_in_the_constant_of_an_update_is_refused() {
     line["feee"] = "2".into();
     assert_refused(set(line), "no field `feee`");
 }
+
+/// Regression: they matched nothing.
+#[test]
+fn aliases_of_lists_maps_and_structs_are_refused() {
+    #[derive(Default, Serialize, Deserialize)]
+    struct Size {
+        width: u8,
+        took: std::time::Duration,
+    }
+    #[derive(Default, Serialize, Deserialize)]
+    struct Details {
+        #[serde(alias = "labels")]
+        tags: Vec<String>,
+        #[serde(alias = "sums")]
+        counts: std::collections::BTreeMap<String, u8>,
+        #[serde(alias = "extent")]
+        size: Size,
+    }
+    #[derive(Default, Serialize, Deserialize, Collection)]
+    #[collection(name = "parcels")]
+    struct Parcel {
+        details: Details,
+    }
+    check::<Parcel>(
+        &Table::of(&[Parcel::default()]),
+        &[("details.size.width == 0", &[0])],
+        &[
+            ("details.labels.contains('a')", "alias of `tags`"),
+            ("details.sums.a == 1", "alias of `counts`"),
+            ("details.extent.width == 0", "alias of `size`"),
+        ],
+    );
+}

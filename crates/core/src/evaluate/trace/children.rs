@@ -2,7 +2,7 @@
 
 use super::{Entries, Frame, Fuel, NOISE, Trace};
 use crate::evaluate::dynamic::{key_of, position};
-use crate::evaluate::errors::{refused, uncheckable, unknown_field};
+use crate::evaluate::errors::{uncheckable, unknown_field};
 use crate::filter::Segment;
 use crate::serialization::Value;
 use crate::{Error, Result};
@@ -48,10 +48,11 @@ impl Trace {
             _ if self.may_be_map() => return Err(uncheckable(path)),
             _ => return Err(unknown_field(segment, &[])),
         };
-        match found.iter().find_map(Self::aliased_name) {
-            Some(name) => Err(refused(path, &format_args!("is only an alias of `{name}`"))),
-            None => Ok(found),
+        #[cfg(feature = "json")]
+        for field in &found {
+            field.refuse_alias(segment)?;
         }
+        Ok(found)
     }
 
     /// Returns the positions of the elements, or of a map's values, unless they are unknown.
@@ -75,7 +76,7 @@ impl Trace {
             .collect()
     }
 
-    fn within(&self, frame: Frame) -> Self {
+    pub(super) fn within(&self, frame: Frame) -> Self {
         let mut inner = self.clone();
         inner.frames.push(frame);
         inner
@@ -115,24 +116,10 @@ impl Trace {
     }
 
     /// Returns a value that the type takes, if it is a common scalar or an option.
-    fn example(&self) -> Option<Value> {
+    pub(super) fn example(&self) -> Option<Value> {
         examples(self.names(NOISE.into()))
             .into_iter()
             .find(|sample| self.accepts(sample.clone()))
-    }
-
-    /// Returns the name of the field, if its key is an alias. Serde tells it when the field is given twice.
-    fn aliased_name(&self) -> Option<String> {
-        let (mut twice, example) = (self.clone(), self.example()?);
-        let Some(Frame::Map(before, key)) = twice.frames.last_mut() else {
-            return None;
-        };
-        let key = key.clone();
-        before.push((key.clone(), example.clone()));
-        let message = twice.message(example);
-        named_field(&message, "duplicate")
-            .filter(|name| Some(*name) != key.as_str())
-            .map(str::to_owned)
     }
 
     /// Returns the entry that selects each variant, or no entry if `tag` is no tag.
@@ -190,7 +177,7 @@ fn examples(variants: &[&str]) -> [Value; 7] {
 }
 
 /// Returns the name in a message such as ``missing field `kind` ``.
-fn named_field<'a>(message: &'a str, fault: &str) -> Option<&'a str> {
+pub(super) fn named_field<'a>(message: &'a str, fault: &str) -> Option<&'a str> {
     message
         .strip_prefix(fault)?
         .strip_prefix(" field `")?

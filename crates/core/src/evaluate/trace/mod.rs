@@ -3,6 +3,8 @@
 //!
 //! Where a trace learns nothing, as in an untagged enum, it refuses the path: a misspelt field would be absent everywhere.
 
+#[cfg(feature = "json")]
+mod alias;
 mod children;
 mod set;
 

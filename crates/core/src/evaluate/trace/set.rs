@@ -31,6 +31,7 @@ impl Traces {
     }
 
     /// Adds the positions of another variant.
+    #[cfg(feature = "json")]
     pub fn append(&mut self, mut other: Self) {
         self.all.append(&mut other.all);
         self.is_complete &= other.is_complete;
