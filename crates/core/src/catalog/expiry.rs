@@ -11,6 +11,7 @@ use crate::key::time::limited::{
 use crate::key::timestamp::Timestamp;
 use crate::key::{KeyDescription, KeyEncoding};
 use crate::names::{CollectionName, Name, ViewName};
+use crate::record::{BorrowedDocument, OwnedDocument};
 
 /// The name of the index. It alone tells a tool without the program's types that a collection expires.
 const INDEX_NAME: &str = "_expiry";
@@ -147,6 +148,23 @@ impl Schematic {
             definition: None,
             keys: Box::new(move |contents| Ok(Vec::from_iter(read(contents)?.map(key)))),
         }))
+    }
+
+    /// Returns whether a document has expired by this machine's clock.
+    pub(crate) fn has_expired(
+        &self,
+        collection: &CollectionName,
+        document: &OwnedDocument,
+    ) -> bool {
+        let Some(index) = self.expiry_index(collection) else {
+            return false;
+        };
+        let document = BorrowedDocument {
+            header: document.header.clone(),
+            contents: document.contents[..].into(),
+        };
+        let now = index_key(nanos(Timestamp::now().into()));
+        matches!(index.map(&document).as_deref(), Ok([time]) if time.key[..] <= now[..])
     }
 
     /// Returns the index by expiry time, if the documents of `collection` expire.

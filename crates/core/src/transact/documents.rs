@@ -29,7 +29,9 @@ impl AsyncTx<'_> {
     ) -> Result<Option<CollectionDocument<C>>> {
         let id = DocumentId::new(id)?;
         let part = self.loaded(&C::collection_name(), &id).await?;
-        part.get(&id).map(CollectionDocument::try_from).transpose()
+        part.visible(&id)
+            .map(CollectionDocument::try_from)
+            .transpose()
     }
 
     /// Reads documents with one request, and returns those that exist in the order of `ids`.
@@ -49,7 +51,7 @@ impl AsyncTx<'_> {
         self.load(&collection, &ids).await?;
         let part = self.workspace_mut().collection(&collection);
         ids.iter()
-            .filter_map(|id| part.get(id))
+            .filter_map(|id| part.visible(id))
             .map(CollectionDocument::try_from)
             .collect()
     }
@@ -64,7 +66,7 @@ impl AsyncTx<'_> {
         id: &(impl KeyEncoding<C::PrimaryKey> + ?Sized),
     ) -> Result<&mut C::Contents> {
         let (collection, id) = (C::collection_name(), DocumentId::new(id)?);
-        let Some(document) = self.loaded(&collection, &id).await?.get(&id) else {
+        let Some(document) = self.loaded(&collection, &id).await?.visible(&id) else {
             return Err(Error::DocumentNotFound(collection, Box::new(id)));
         };
         let contents = Box::new(CollectionDocument::<C>::try_from(document)?.contents);
@@ -142,11 +144,10 @@ impl AsyncTx<'_> {
         id: &(impl KeyEncoding<C::PrimaryKey> + ?Sized),
     ) -> Result<bool> {
         let id = DocumentId::new(id)?;
-        Ok(self
-            .loaded(&C::collection_name(), &id)
-            .await?
-            .delete(&id)
-            .is_some())
+        let part = self.loaded(&C::collection_name(), &id).await?;
+        let existed = part.visible(&id).is_some();
+        part.delete(&id);
+        Ok(existed)
     }
 
     async fn insert_bytes(
@@ -156,7 +157,7 @@ impl AsyncTx<'_> {
         contents: Vec<u8>,
     ) -> Result<DocumentId> {
         if let Some(id) = &id
-            && let Some(taken) = self.loaded(&collection, id).await?.get(id)
+            && let Some(taken) = self.loaded(&collection, id).await?.visible(id)
         {
             return Err(Error::DocumentConflict(
                 collection,

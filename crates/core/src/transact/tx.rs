@@ -133,6 +133,7 @@ impl<'a> AsyncTx<'a> {
         {
             let mut workspace = self.workspace()?;
             let part = workspace.collection(collection);
+            part.hide_expired(self.database.schema(), collection, ids);
             missing.retain(|id| !part.is_cached(id));
         }
         if missing.is_empty() {

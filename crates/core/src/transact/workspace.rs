@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crate::document::{DocumentId, Header, OwnedDocument, Revision};
-use crate::schema::CollectionName;
+use crate::schema::{CollectionName, Schematic};
 use crate::transaction::reads::{QueryRead, Read, ReadResult, ReadSet};
 use crate::transaction::{Command, Operation, Transaction};
 use crate::{Error, Result};
@@ -49,6 +49,8 @@ struct Cached {
     stored: Option<Revision>,
     /// The document as the transaction sees it.
     current: Option<OwnedDocument>,
+    /// Whether it was written with a time that has passed. The commit still stores it, so that the database's clock decides.
+    has_expired: bool,
 }
 
 impl Workspace {
@@ -121,7 +123,13 @@ impl Workspace {
     pub fn into_commit(self) -> Transaction {
         let mut transaction = self.validation();
         for (collection, part) in self.collections {
-            for (id, Cached { stored, current }) in part.documents {
+            for (
+                id,
+                Cached {
+                    stored, current, ..
+                },
+            ) in part.documents
+            {
                 let collection = collection.clone();
                 transaction.push(match (stored, current) {
                     (None, Some(new)) => Operation::insert(collection, Some(id), new.contents),
@@ -149,6 +157,32 @@ impl CollectionWorkspace {
         self.documents.get(id)?.current.as_ref()
     }
 
+    /// Like [`get`](Self::get), without the writes that have expired.
+    pub fn visible(&self, id: &DocumentId) -> Option<&OwnedDocument> {
+        self.documents
+            .get(id)
+            .filter(|cached| !cached.has_expired)?
+            .current
+            .as_ref()
+    }
+
+    /// Hides the written documents among `ids` that have expired. The database hides the stored ones.
+    pub fn hide_expired(
+        &mut self,
+        schematic: &Schematic,
+        collection: &CollectionName,
+        ids: &[DocumentId],
+    ) {
+        for id in ids {
+            if let Some(cached) = self.documents.get_mut(id)
+                && let Some(written) = &cached.current
+                && cached.stored != Some(written.header.revision)
+            {
+                cached.has_expired = schematic.has_expired(collection, written);
+            }
+        }
+    }
+
     /// Caches a stored document, unless its id is cached.
     pub fn cache(&mut self, document: OwnedDocument) {
         self.documents
@@ -156,6 +190,7 @@ impl CollectionWorkspace {
             .or_insert(Cached {
                 stored: Some(document.header.revision),
                 current: Some(document),
+                has_expired: false,
             });
     }
 
@@ -163,6 +198,7 @@ impl CollectionWorkspace {
     pub fn put(&mut self, id: DocumentId, contents: Vec<u8>) -> &OwnedDocument {
         self.unsent.insert(id.clone());
         let cached = self.documents.entry(id.clone()).or_default();
+        cached.has_expired = false;
         let mut revision = Revision::new(&contents);
         if let Some(stored) = cached.stored {
             revision.id = stored

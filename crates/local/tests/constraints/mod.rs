@@ -1,6 +1,7 @@
 //! Tests of document expiry and of foreign keys, and their fixtures.
 
 mod expired_reads;
+mod expired_writes;
 mod expiring_targets;
 mod expiry;
 mod expiry_races;
