@@ -8,6 +8,7 @@
 //! detect a changed map function. A view that is reduced also has a [`reduce_tree`].
 
 mod build;
+mod duplicates;
 mod eager;
 mod emitted;
 mod entry;
@@ -40,6 +41,7 @@ mod update;
 mod verify;
 mod write;
 
+pub use duplicates::find_duplicate;
 pub use eager::{EagerUpdates, build_eager_views};
 pub(crate) use entry::{EntryRange, key_part, push_view_key};
 pub use expired::Expired;

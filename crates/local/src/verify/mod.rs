@@ -6,6 +6,7 @@
 mod documents;
 mod records;
 mod references;
+mod unique;
 
 use std::fmt::{self, Display};
 
@@ -96,7 +97,7 @@ impl Database {
     ///
     /// It checks data pages and values against their checksums, documents against their revisions, view entries against
     /// the recorded and the recomputed mappings, reduce trees against their entries, and key-value entries against the
-    /// expiration index. It also reports dangling references in fields with `#[references]`.
+    /// expiration index. It also reports dangling references in fields with `#[references]`, and duplicate unique keys.
     ///
     /// Reads and writes continue meanwhile. It reads the whole file, and maps every document for each view. Progress
     /// goes to [`on_verification_progress`](crate::config::Builder::on_verification_progress).
@@ -172,7 +173,7 @@ fn verify(
             .tables()
             .any(|(_, table)| table.scope() == store::Scope::Replicated)
     {
-        check.all()?;
+        check.all(stored.memory().bytes() / 4)?;
     }
     let (rows, problems) = (check.rows, check.problems);
     reporter.report(progress(rows, true));
@@ -180,13 +181,16 @@ fn verify(
 }
 
 impl Verifier<'_> {
-    fn all(&mut self) -> Result<()> {
+    fn all(&mut self, memory: usize) -> Result<()> {
         for (name, documents) in stored_collections(self.snapshot) {
             let checked = self.collection(&name, documents);
             self.record_error(Some(&name), None, checked)?;
         }
         let mut views = Vec::new();
-        let listed = stored_indexes(self.snapshot).map(|stored| views = stored);
+        let listed = stored_indexes(self.snapshot).and_then(|stored| {
+            views = stored;
+            self.check_unique_views(memory)
+        });
         self.record_error(None, None, listed)?;
         for view in views {
             let checked = self.check_index(&*view);

@@ -306,3 +306,48 @@ fn no_constraint_changes_a_newer_document() {
 
     assert_eq!(versioned::check(&open::<versioned::Tracker>(&folder)), 599);
 }
+
+/// Regression: it found nothing, while inserts failed.
+#[test]
+fn verify_finds_duplicates_that_an_older_program_left() {
+    let folder = tracker();
+    bug(300).push_into(&open::<Plain>(&folder)).unwrap();
+    let writable = StorageConfiguration::new(&folder);
+    for configuration in [writable.clone().read_only(), writable] {
+        let found = problems(&Database::open::<indexed::Tracker>(configuration).unwrap());
+        assert!(
+            matches!(&*found, [only] if only.contains("documents 300 and 601")),
+            "{found:?}"
+        );
+    }
+}
+
+#[test]
+fn verify_finds_a_duplicate_among_more_keys_than_fit_in_memory() {
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "pages")]
+    struct LaxPage {
+        url: String,
+    }
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "pages")]
+    #[index(url, unique)]
+    struct Page {
+        url: String,
+    }
+
+    let folder = tempfile::tempdir().unwrap();
+    let page = |number| LaxPage {
+        url: format!("{number:02000}"),
+    };
+    let verify = || {
+        let configuration = StorageConfiguration::new(&folder)
+            .memory_bytes(16 << 20)
+            .read_only();
+        problems(&Database::open::<Page>(configuration).unwrap()).concat()
+    };
+    LaxPage::push_all((1..=4_500).map(page), &open::<LaxPage>(&folder)).unwrap();
+    assert_eq!(verify(), "");
+    page(4_400).push_into(&open::<LaxPage>(&folder)).unwrap();
+    assert!(verify().contains("documents 4400 and 4501"));
+}
