@@ -24,6 +24,7 @@ mod program_bank;
 mod program_blog;
 mod program_keys;
 mod remote_transfer;
+mod restore_downgraded;
 mod restore_identity;
 mod v05_server;
 mod vault_rotation;

@@ -30,7 +30,7 @@ pub enum BackupsCommand {
         /// The folder of the backups, or `s3://BUCKET/PREFIX`
         folder: PathBuf,
     },
-    /// Restore the databases of a backup
+    /// Restore the databases of an incremental or full backup
     Restore {
         /// The folder of the backups, or `s3://BUCKET/PREFIX`
         folder: PathBuf,
@@ -55,6 +55,9 @@ pub enum BackupsCommand {
         /// The name of the restored database
         #[arg(long = "as", value_name = "NAME", requires = "only")]
         name: Option<String>,
+        /// Leave out the collections that this program's schema lacks
+        #[arg(long, conflicts_with = "until")]
+        skip_unknown_collections: bool,
     },
 }
 
@@ -116,12 +119,16 @@ impl BackupsCommand {
                 only,
                 until,
                 name,
+                skip_unknown_collections,
             } => {
                 let repository = open(&folder)?;
                 if let (Some(database), Some(until), Some(name)) = (&only, until, &name) {
                     return repository.restore_until(database, until, name);
                 }
                 let mut options = RestoreOptions::default();
+                if skip_unknown_collections {
+                    options = options.skip_unknown_collections();
+                }
                 if let Some(database) = &only {
                     options = options.only(database);
                     if let Some(name) = &name {
@@ -132,17 +139,17 @@ impl BackupsCommand {
                     let others: Result<Vec<_>, _> = with.iter().map(|path| open(path)).collect();
                     return repository.restore_together(&others?, &options);
                 }
-                let number = if let Some(number) = backup {
-                    number
-                } else {
-                    let last = repository.list()?.pop().ok_or(Error::NoBackup)?;
+                let restored = if let Some(number) = backup {
+                    repository.restore_backup(number, &options)
+                } else if let Some(last) = repository.list()?.pop() {
                     // Never fall back to an older backup silently.
                     let last = last.map_err(|unreadable| {
                         failed(format!("{unreadable}. Choose another one with --backup"))
                     });
-                    last?.number
+                    repository.restore_backup(last?.number, &options)
+                } else {
+                    storage.restore_with(&open_existing(&folder)?, &options)
                 };
-                let restored = repository.restore_backup(number, &options);
                 restored.map_err(|error| match error {
                     Error::Core(bonsaidb_core::Error::DocumentConflict(..)) => failed(
                         "some of these documents already exist: restore into a new folder, or choose a database with --only and a new name with --as",

@@ -75,6 +75,10 @@ const EQUIVALENTS: &[(&str, &str)] = &[
     ("`Storage::verify`", "`verify`"),
     ("`Storage::restore`", "`restore`"),
     ("`Storage::restore_with`", "`backups restore --only --as`"),
+    (
+        "`RestoreOptions::skip_unknown_collections`",
+        "`backups restore --skip-unknown-collections`",
+    ),
     ("`RestoreOptions::only`", "`backups restore --only`"),
     ("`IncrementalBackups::restore`, or the command ", ""),
     (
@@ -153,6 +157,10 @@ mod tests {
             core::Error::DatabaseNotFound(name()).into(),
             core::Error::SchemaNotRegistered("private.notes".parse().unwrap()).into(),
             local::Error::IsIncrementalBackup,
+            local::Error::UnknownCollectionInBackup {
+                database: name(),
+                collection: "private.pins".parse().unwrap(),
+            },
             local::Error::RestoreTooLarge { database: name() },
             local::Error::IncompleteBackup {
                 count: 1,

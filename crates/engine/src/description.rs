@@ -152,6 +152,23 @@ pub fn update(plan: &mut Plan<'_>, meta: TableId, schematic: &Schematic) -> Resu
     Ok(())
 }
 
+/// Records that a collection has documents of this version.
+pub(crate) fn raise_version(
+    plan: &mut Plan<'_>,
+    meta: TableId,
+    collection: &CollectionName,
+    version: u16,
+) -> Result<()> {
+    let row = collection_row(collection);
+    match Description::read(plan, meta, &row)? {
+        Some(mut stored) if stored.newest_version() < version => {
+            stored.newest = Some(version);
+            stored.store(plan, meta, row)
+        }
+        _ => Ok(()),
+    }
+}
+
 /// Formats the first of `count` document ids for a message, even if the description of their collection is damaged.
 pub fn format_ids(
     snapshot: &Snapshot,

@@ -162,7 +162,8 @@ pub enum Error {
     /// `RestoreOptions::skip_unknown_collections` accepts that.
     #[error(
         "the backup of database `{database}` has documents of `{collection}`, which the schema lacks: add that collection to the \
-         schema. A restore into a new database also keeps them, unless the backup is of 0.5 or a preview"
+         schema, or leave it out with `RestoreOptions::skip_unknown_collections`. A restore into a new database keeps them, \
+         unless the backup is of 0.5 or a preview"
     )]
     UnknownCollectionInBackup {
         /// The database.

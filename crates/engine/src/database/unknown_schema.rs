@@ -28,7 +28,7 @@ pub enum UnknownItem {
     Version {
         /// The collection.
         collection: CollectionName,
-        /// The greatest version that a program has opened it with.
+        /// The greatest version that a program has opened it with, or that a restore has brought.
         version: u16,
     },
 }

@@ -2,12 +2,14 @@
 //! collection's auto-increment counters.
 
 use bonsaidb_core::key::KeyLayout;
-use bonsaidb_core::schema::{CollectionName, Schematic};
+use bonsaidb_core::schema::{CollectionName, Schematic, versions};
+use bonsaidb_core::transaction::{Command, Operation};
 use bonsaidb_store::{Plan, Snapshot};
 use serde::{Deserialize, Serialize};
 
 use crate::Result;
 use crate::context::Context;
+use crate::description::raise_version;
 use crate::tables::{META_TABLE, id_keys, read_row};
 
 /// The extra state in a restore's transaction.
@@ -17,6 +19,33 @@ pub struct Restored {
     pub revisions: Vec<u32>,
     /// The id counters to merge.
     pub counters: Vec<IdCounters>,
+}
+
+/// Records the versions of restored documents that are newer than their type in this program.
+#[cold]
+pub(super) fn record_versions(
+    plan: &mut Plan<'_>,
+    context: &Context,
+    operations: &[Operation],
+) -> Result<()> {
+    for Operation {
+        collection,
+        command,
+    } in operations
+    {
+        // Raw bytes, which have no format, may begin like a version by chance.
+        if let Command::Insert { contents, .. } = command
+            && let (version @ 2.., _) = versions::split(contents)
+            && context.schematic.collection_version(collection) < Some(version)
+            && context
+                .schematic
+                .collection_format_name(collection)
+                .is_some()
+        {
+            raise_version(plan, context.meta, collection, version)?;
+        }
+    }
+    Ok(())
 }
 
 /// The [rows](id_keys) from which a collection assigns ids. With them, the ids of deleted documents stay used.

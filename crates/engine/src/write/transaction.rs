@@ -13,6 +13,7 @@ use super::expiry_fence::fence_reads;
 use super::head_query::check_query_count;
 use super::modify::Modifier;
 use super::reads::{Validator, misplaced_read};
+use super::restored::record_versions;
 use super::work::Work;
 use super::{Restored, Writer};
 use crate::documents::natural_ids;
@@ -180,6 +181,9 @@ impl<'a> TransactionPlanner<'a> {
     ) -> Result<Vec<OperationResult>> {
         if !self.writer.constraints.is_empty() {
             self.free_ids(plan, operations)?;
+        }
+        if self.restored.is_some() {
+            record_versions(plan, &self.writer.context, operations)?;
         }
         let mut results = Vec::with_capacity(steps.len());
         for (step, operation) in steps.iter_mut().zip(operations) {
