@@ -652,3 +652,53 @@ fn the_binary_exports_documents_and_files_without_their_types() {
         .unwrap();
     assert!(photo.contents().unwrap().into_vec().unwrap() == contents);
 }
+
+#[test]
+fn a_list_tells_what_it_could_not_know_or_read() {
+    use bonsaidb::core::schema::Collection;
+    use bonsaidb::core::serialization::to_vec;
+
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "jobs")]
+    struct Job {
+        error: u8,
+    }
+
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path();
+    let configuration = StorageConfiguration::new(path.join("db.bonsaidb"));
+    let storage = Storage::open(configuration.with_schema::<Job>().unwrap()).unwrap();
+    let database = storage.create_database::<Job>("theirs", false).unwrap();
+    for job in [serde_json::json!({"error": 1}), serde_json::json!({})] {
+        database
+            .collection::<Job>()
+            .push_bytes(to_vec(&job).unwrap())
+            .unwrap();
+    }
+    // The binary has the type of this collection, which has no eager view.
+    let admin = storage.admin();
+    admin
+        .collection::<AuthenticationToken>()
+        .insert_bytes(&1, to_vec(&1).unwrap())
+        .unwrap();
+    storage.close().unwrap();
+
+    let tokens = AuthenticationToken::collection_name().to_string();
+    let list = ["list", &tokens, "--database", "_admin", "--skip-unreadable"];
+    assert_eq!(lines(path, &list, "").len(), 1);
+    for (arguments, status, part) in [
+        (&list[..4], 1, "--skip-unreadable"),
+        (
+            &["list", "jobs", "--where", "error == 1"],
+            0,
+            "warning: `error` is absent from 1 ",
+        ),
+    ] {
+        let output = run(path, arguments, "");
+        assert_eq!(output.status.code(), Some(status), "{output:?}");
+        assert!(
+            !output.stdout.is_empty() && String::from_utf8_lossy(&output.stderr).contains(part),
+            "{output:?}"
+        );
+    }
+}

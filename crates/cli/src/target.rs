@@ -14,7 +14,7 @@ use bonsaidb_core::async_trait::async_trait;
 use bonsaidb_core::connection::{AsyncStorageConnection, Authentication, SensitiveString};
 use bonsaidb_core::{Error, boxed};
 use bonsaidb_http::gateway::{
-    Access, Body, BodyStream, Method, Problem, Request, Response, respond,
+    Access, Body, BodyStream, Method, Problem, Request, Response, WARNING, respond,
 };
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_local::cli::read_password_from_stdin;
@@ -210,6 +210,9 @@ impl Target {
                 result.map_err(|error| address.classify(client, error))?
             }
         };
+        if let Some((_, warning)) = response.headers.iter().find(|(name, _)| name == WARNING) {
+            eprintln!("warning: {warning}");
+        }
         if response.status < 400 {
             return Ok(response);
         }

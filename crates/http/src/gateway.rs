@@ -47,7 +47,9 @@ use bonsaidb_local::AsyncStorage;
 
 use crate::handlers::events;
 pub use crate::live::{Live, ResponseFuture};
-pub use crate::message::{Body, BodyStream, EVENT_STREAM, Method, NDJSON, Request, Response};
+pub use crate::message::{
+    Body, BodyStream, EVENT_STREAM, Method, NDJSON, Request, Response, WARNING,
+};
 pub use crate::problem::Problem;
 use crate::query::Query;
 use crate::request_context::RequestContext;

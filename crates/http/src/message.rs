@@ -9,6 +9,11 @@ use serde::{Deserialize, Deserializer, Serialize};
 /// The media type of newline-delimited JSON.
 pub const NDJSON: &str = "application/x-ndjson";
 
+/// The header of a response whose result may differ from that of a program with the documents' type.
+pub const WARNING: &str = "bonsaidb-warning";
+
+const WARNING_BYTES_MAX: usize = 2_000;
+
 /// The media type of server-sent events.
 pub const EVENT_STREAM: &str = "text/event-stream";
 
@@ -148,6 +153,18 @@ impl Response {
     pub(crate) fn json(status: u16, value: &impl Serialize) -> Result<Self> {
         let body = serde_json::to_vec(value).map_err(Error::internal)?;
         Ok(Self::new(status, body))
+    }
+
+    /// Adds the header [`WARNING`], in ASCII, and short enough for proxies.
+    pub(crate) fn with_warnings(self, warnings: &[String]) -> Self {
+        if warnings.is_empty() {
+            return self;
+        }
+        let mut text = warnings.join(". ").escape_default().to_string();
+        if text.len() > WARNING_BYTES_MAX {
+            text.replace_range(WARNING_BYTES_MAX.., "..");
+        }
+        self.with_header(WARNING, text)
     }
 
     /// Returns 204 No Content.

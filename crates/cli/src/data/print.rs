@@ -37,13 +37,14 @@ pub(super) enum Shape {
 }
 
 impl Presentation {
-    /// Prints the result of a query of `collection`.
+    /// Prints the result of a query of `collection`. Afterwards, it fails if a document was unreadable, unless it is watching.
     pub async fn show(
         self,
         target: &Target,
         (database, collection): (&str, &str),
         request: Request,
         shape: Shape,
+        skip_unreadable: bool,
         output: &Output,
     ) -> Result<()> {
         let mut request = request.with_header("accept", NDJSON);
@@ -55,6 +56,7 @@ impl Presentation {
         let printer = || Printer {
             table: is_table.then(Table::default),
             is_preview,
+            unreadable: (!skip_unreadable && !self.watch && shape != Shape::Value).then_some(0),
             ..Printer::json(output)
         };
         if !self.watch {
@@ -105,6 +107,8 @@ struct Printer<'a> {
     table: Option<Table>,
     rows: u64,
     is_preview: bool,
+    /// The number of unreadable documents, if they are an error.
+    unreadable: Option<usize>,
 }
 
 impl<'a> Printer<'a> {
@@ -114,6 +118,7 @@ impl<'a> Printer<'a> {
             table: None,
             rows: 0,
             is_preview: false,
+            unreadable: None,
         }
     }
 
@@ -128,6 +133,11 @@ impl<'a> Printer<'a> {
             ),
             1 => eprintln!("(1 row)"),
             rows => eprintln!("({} rows)", HumanCount(rows)),
+        }
+        if let Some(count @ 1..) = self.unreadable {
+            anyhow::bail!(
+                "{count} of the documents could not be read: their rows have the reason, and `--skip-unreadable` accepts them"
+            );
         }
         Ok(())
     }
@@ -161,6 +171,12 @@ impl<'a> Printer<'a> {
 
     /// Takes JSON lines, each of which is a row or an array of rows.
     fn push(&mut self, lines: &[u8]) -> Result<()> {
+        if let Some(count) = &mut self.unreadable {
+            *count += String::from_utf8_lossy(lines)
+                .lines()
+                .filter(|line| is_error_item(line))
+                .count();
+        }
         if self.table.is_none() {
             self.output.print_lines(lines);
             return Ok(());
@@ -207,4 +223,11 @@ impl<'a> Printer<'a> {
             );
         }
     }
+}
+
+/// Returns whether a line stands for an unreadable document.
+fn is_error_item(line: &str) -> bool {
+    line.contains(r#""error":"#)
+        && serde_json::from_str::<serde_json::Value>(line)
+            .is_ok_and(|item| item["error"].is_string())
 }

@@ -89,7 +89,7 @@ impl List {
         }
         let source = (database, &*self.collection);
         self.presentation
-            .show(target, source, request, shape, output)
+            .show(target, source, request, shape, self.skip_unreadable, output)
             .await
     }
 }
@@ -139,7 +139,14 @@ impl Query {
         };
         let request = self.range.add_to_query(with_flags(request, flags));
         self.presentation
-            .show(target, (database, collection), request, shape, output)
+            .show(
+                target,
+                (database, collection),
+                request,
+                shape,
+                self.skip_unreadable,
+                output,
+            )
             .await
     }
 }

@@ -36,7 +36,6 @@ async fn take_query(
     }
     let mut query = CollectionQuery::take(database, collection, parameters)?;
     query.query.limit = parameters.take_number("limit")?;
-    query.check_untyped_write().await?;
     Ok(query)
 }
 
@@ -50,6 +49,7 @@ async fn apply(
         !parameters.take_flag("non_atomic")?,
     );
     parameters.finish()?;
+    let warnings = query.check_untyped_write().await?;
     let (database, name) = (&query.database, query.collection.name.clone());
     let matched = if is_atomic {
         let mut modification = Modification::new(Target::Query(query.query), mutation);
@@ -68,8 +68,8 @@ async fn apply(
     } else {
         modify_in_batches_async(database, query.query, mutation).await?
     };
-    Ok(Response::json(
-        200,
-        &json!({ "matched": matched, "dry_run": dry_run }),
-    )?)
+    Ok(
+        Response::json(200, &json!({ "matched": matched, "dry_run": dry_run }))?
+            .with_warnings(&warnings),
+    )
 }

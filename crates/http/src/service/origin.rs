@@ -66,7 +66,7 @@ impl Origin {
         if let Self::Allowed(origin) = self {
             let headers = response.headers_mut();
             headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin.clone());
-            let exposed = HeaderValue::from_static("etag, retry-after");
+            let exposed = HeaderValue::from_static("etag, retry-after, bonsaidb-warning");
             headers.insert(header::ACCESS_CONTROL_EXPOSE_HEADERS, exposed);
             headers.insert(header::VARY, HeaderValue::from_static("origin"));
         }

@@ -2,7 +2,7 @@
 
 use bonsaidb_core::connection::AsyncLowLevelConnection;
 use bonsaidb_core::filter::{Path, parse_paths};
-use bonsaidb_core::find::{Aggregate, Aggregation, Group, Partial, values};
+use bonsaidb_core::find::{self, Aggregate, Aggregation, Group, Partial, values};
 use bonsaidb_core::{Error, request};
 
 use super::CollectionQuery;
@@ -73,9 +73,14 @@ impl Aggregates {
             .functions
             .iter()
             .filter_map(|(_, field)| field.as_ref());
-        query
-            .check_untyped(self.group_by.iter().chain(reduced).collect())
-            .await?;
+        let fields: Vec<_> = self.group_by.iter().chain(reduced).collect();
+        let extremes: Vec<_> = self
+            .functions
+            .iter()
+            .filter(|(function, _)| matches!(function, Aggregate::Min(_) | Aggregate::Max(_)))
+            .filter_map(|(_, field)| field.as_ref())
+            .collect();
+        let warnings = query.check_untyped(&fields, &extremes).await?;
         let aggregation = Aggregation {
             group_by: self
                 .group_by
@@ -92,12 +97,16 @@ impl Aggregates {
             return query.explain(Some(aggregation)).await;
         }
         if self.is_count {
-            return Ok(Response::new(200, query.count().await?.to_string()));
+            return Ok(
+                Response::new(200, query.count().await?.to_string()).with_warnings(&warnings)
+            );
         }
-        let groups = query.aggregate(aggregation).await?;
+        let groups = query.aggregate(query.query.clone(), aggregation).await?;
         run_cpu_bound(groups.iter().map(Group::bytes).sum(), || {
             query.check_untyped_groups(&self.group_by, &groups)?;
-            self.response(&groups, request.accepts_ndjson())
+            Ok(self
+                .response(&groups, request.accepts_ndjson())?
+                .with_warnings(&warnings))
         })
     }
 
@@ -154,15 +163,23 @@ impl Aggregates {
 impl CollectionQuery {
     /// Returns the number of documents.
     pub async fn count(&self) -> Result<u64, Error> {
-        let groups = self.aggregate(Aggregate::Count.into()).await?;
+        self.count_of(self.query.clone()).await
+    }
+
+    pub(super) async fn count_of(&self, query: find::Query) -> Result<u64, Error> {
+        let groups = self.aggregate(query, Aggregate::Count.into()).await?;
         match groups.first().and_then(|group| group.results.first()) {
             Some(Partial::Count(count)) => Ok(*count),
             _ => Err(Error::protocol("the response is no count")),
         }
     }
 
-    async fn aggregate(&self, aggregation: Aggregation) -> Result<Vec<Group>, Error> {
-        let request = request::Request::Aggregate(Box::new(self.query.clone()), aggregation);
+    async fn aggregate(
+        &self,
+        query: find::Query,
+        aggregation: Aggregation,
+    ) -> Result<Vec<Group>, Error> {
+        let request = request::Request::Aggregate(Box::new(query), aggregation);
         match self.database.execute_request(request).await? {
             request::Response::Aggregated(groups) => Ok(groups),
             _ => Err(Error::protocol("the response has no groups")),

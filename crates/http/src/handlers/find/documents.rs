@@ -39,7 +39,7 @@ pub async fn respond(
         return Err(Problem::invalid("`include` is for pages, not for NDJSON"));
     }
     parameters.finish()?;
-    source.check_untyped(fields.iter().collect()).await?;
+    let warnings = source.check_untyped(&Vec::from_iter(&fields), &[]).await?;
     if is_explained {
         return source.explain(None).await;
     }
@@ -62,10 +62,11 @@ pub async fn respond(
         includes,
         pages,
     };
-    match page_limit {
-        Some(limit) => Ok(documents.page(request, limit as usize).await?),
-        None => Ok(Response::ndjson(documents)),
-    }
+    let response = match page_limit {
+        Some(limit) => documents.page(request, limit as usize).await?,
+        None => Response::ndjson(documents),
+    };
+    Ok(response.with_warnings(&warnings))
 }
 
 /// Returns the first document of a query.

@@ -1,70 +1,31 @@
-//! The check of a query's fields against the stored documents, in a program that lacks their type.
+//! The check that some document has each field of a query, with a value of its constant's kind.
 //!
 //! Without it, a misspelt field, or a date compared with a time that is stored as a number, would select no document, or all.
 
 use std::collections::HashSet;
 
 use bonsaidb_core::Error;
-use bonsaidb_core::document::OwnedDocument;
 use bonsaidb_core::filter::{Comparison, DisplayPath, Filter, Literal, Path, Segment, Test};
-use bonsaidb_core::find::{self, Group};
-use bonsaidb_core::serialization::Value;
 
-use super::CollectionQuery;
-use super::documents::first;
-use super::field::Field;
+use super::{CollectionQuery, Field, limit_probes};
 use crate::handlers::{Problem, Result};
-
-/// The most probes for one query. Each reads documents up to its first match.
-const PROBES_MAX: usize = 64;
 
 /// For a write, the outcome of a condition that selects documents: false below a negation. `None` for a read.
 type Selects = Option<bool>;
 
 /// A condition that some document has to meet.
 struct Probe {
+    /// The probe applies only if some document matches this.
+    premise: Filter,
     filter: Filter,
     /// The object of "no document has".
     lacking: String,
 }
 
 impl CollectionQuery {
-    /// Fails if no document has one of `fields`, or a field of the filter or the order.
-    pub async fn check_untyped(&self, fields: Vec<&Field>) -> Result<()> {
-        self.probe(fields, None).await
-    }
-
-    /// Also fails if the filter selects documents for lacking a field or a text that none has, such as a misspelt variant.
-    pub async fn check_untyped_write(&self) -> Result<()> {
-        self.probe(Vec::new(), Some(true)).await
-    }
-
-    /// Fails if two groups differ only in the spelling of a number or a time.
-    pub(super) fn check_untyped_groups(&self, fields: &[Field], groups: &[Group]) -> Result<()> {
-        if self.collection.codec().is_ok() {
-            return Ok(());
-        }
-        let mut seen = HashSet::new();
-        for group in groups {
-            let values = find::values(&group.values)?;
-            let key = fields
-                .iter()
-                .zip(&values)
-                .map(|(field, value)| field.column.affinity_key(value));
-            if !seen.insert(key.collect::<Vec<_>>()) {
-                let values = Value::List(values).to_string();
-                return Err(Problem::invalid(format!(
-                    "the group {values:.200} has another spelling, and only the program with the documents' type knows whether they are equal: use that, or group by `lower(field)` for the text"
-                )));
-            }
-        }
-        Ok(())
-    }
-
-    async fn probe(&self, fields: Vec<&Field>, selects: Selects) -> Result<()> {
-        if self.collection.codec().is_ok() {
-            return Ok(());
-        }
+    /// Fails if no document has one of `fields`, or a field of the filter or the order. A write also fails if it selects documents
+    /// for lacking a field or a text that none has, such as a misspelt variant.
+    pub(super) async fn probe(&self, fields: &[&Field], selects: Selects) -> Result<()> {
         let ordered = self.query.order.iter().map(|key| &key.path);
         let mut all = probes(&self.query.filter, selects);
         all.extend(
@@ -74,12 +35,18 @@ impl CollectionQuery {
         );
         let mut seen = HashSet::new();
         all.retain(|probe| seen.insert(probe.lacking.clone()));
-        if all.len() > PROBES_MAX {
-            return Err(Problem::invalid(
-                "the query has too many fields and constants to check them without the documents' type: split it, or use the program that has the type",
-            ));
-        }
-        for Probe { filter, lacking } in all {
+        limit_probes(all.len())?;
+        for Probe {
+            premise,
+            filter,
+            lacking,
+        } in all
+        {
+            let is_conditional = premise != Filter::TRUE;
+            let example = self.first(premise).await.ok().flatten();
+            if is_conditional && example.is_none() {
+                continue;
+            }
             let is_met = match self.first(filter).await {
                 // The probe has reached a value whose order is unknown. If that matters, the query reports it.
                 Err(Error::Unsupported(_)) => true,
@@ -90,7 +57,7 @@ impl CollectionQuery {
                 }
                 found => found?.is_some(),
             };
-            if !is_met && let Ok(Some(example)) = self.first(Filter::TRUE).await {
+            if !is_met && let Some(example) = example {
                 let mut json = Vec::new();
                 self.collection.write(&example.contents, &mut json)?;
                 let example = String::from_utf8_lossy(&json);
@@ -105,13 +72,6 @@ impl CollectionQuery {
             }
         }
         Ok(())
-    }
-
-    /// Returns the first document that matches another filter.
-    async fn first(&self, filter: Filter) -> Result<Option<OwnedDocument>, Error> {
-        let mut probe = find::Query::new(self.collection.name.clone()).and(filter);
-        (probe.skip_unreadable, probe.scan_budget) = (true, self.query.scan_budget);
-        first(&self.database, probe).await
     }
 }
 
@@ -130,15 +90,38 @@ fn probes(filter: &Filter, selects: Selects) -> Vec<Probe> {
         _ => return Vec::new(),
     };
     let mut all = Vec::from_iter(existence(path));
+    let any = |filter| Filter::Field(path.clone(), Test::Any(Box::new(filter)));
     let in_elements = |probe: Probe| Probe {
-        filter: Filter::Field(path.clone(), Test::Any(Box::new(probe.filter))),
+        premise: if probe.premise == Filter::TRUE {
+            probe.premise
+        } else {
+            any(probe.premise)
+        },
+        filter: any(probe.filter),
         lacking: format!("{} in an element of `{}`", probe.lacking, DisplayPath(path)),
     };
     match test {
         Test::Compare(_, literal) => all.extend(kind(path, literal)),
-        Test::In(literals) => all.extend(literals.first().and_then(|literal| kind(path, literal))),
+        Test::In(literals) => {
+            let mut kinds = HashSet::new();
+            let firsts = literals
+                .iter()
+                .filter(|literal| kinds.insert(std::mem::discriminant(*literal)));
+            all.extend(firsts.filter_map(|literal| kind(path, literal)));
+        }
         Test::StartsWith(part) | Test::EndsWith(part) => {
             all.extend(kind(path, &Literal::Text(part.clone())));
+        }
+        Test::Contains(literal) => {
+            // Text, and empty lists, have no element of any kind.
+            all.extend(
+                kind(&Path::new(), literal)
+                    .map(in_elements)
+                    .map(|probe| Probe {
+                        premise: any(Filter::TRUE),
+                        ..probe
+                    }),
+            );
         }
         Test::CompareField(_, other) => all.extend(existence(other)),
         Test::Any(inner) => all.extend(probes(inner, selects).into_iter().map(in_elements)),
@@ -156,6 +139,7 @@ fn probes(filter: &Filter, selects: Selects) -> Vec<Probe> {
         .iter()
         .filter(|literal| matches!(literal, Literal::Text(_)));
     all.extend(texts.map(|text| Probe {
+        premise: Filter::TRUE,
         filter: Filter::Field(
             path.clone(),
             match test {
@@ -177,6 +161,7 @@ fn existence(mut path: &[Segment]) -> Option<Probe> {
         path = field;
     }
     (*path.first()? != Segment::Id).then(|| Probe {
+        premise: Filter::TRUE,
         filter: !Filter::Field(path.to_vec(), Test::IsMissing),
         lacking: format!("a field `{}`", DisplayPath(path)),
     })
@@ -187,6 +172,7 @@ fn kind(path: &Path, literal: &Literal) -> Option<Probe> {
     let compare =
         |comparison| Filter::Field(path.clone(), Test::Compare(comparison, literal.clone()));
     (*literal != Literal::Null).then(|| Probe {
+        premise: Filter::TRUE,
         filter: compare(Comparison::Less)
             | compare(Comparison::Equal)
             | compare(Comparison::Greater),
