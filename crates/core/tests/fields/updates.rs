@@ -122,7 +122,14 @@ fn an_edit_that_does_not_fit_fails() {
             untyped("labels", Edit::Push(Literal::of(&1))),
             "expected text",
         ),
-        (untyped("lables", Edit::Unset), "did you mean `labels`?"),
+        (
+            untyped("lables", Edit::Unset),
+            if cfg!(feature = "json") {
+                "did you mean `labels`?"
+            } else {
+                "`lables` is unknown"
+            },
+        ),
     ] {
         assert_refused(
             Evaluator::of::<Bug>().update(&changes.into_update()),

@@ -35,7 +35,7 @@ impl CollectionQuery {
             }
             Err(error) => return Err(error.into()),
         };
-        let text = format!(
+        let doubt = format!(
             "{operand} {finding}, and counts as `null` there, although their type may have a default"
         );
         if is_write
@@ -45,10 +45,10 @@ impl CollectionQuery {
                 .is_some()
         {
             return Err(Problem::invalid(format!(
-                "{text}: include or exclude them with `is_missing()`"
+                "{doubt}: include or exclude them with `is_missing()`"
             )));
         }
-        Ok(Some(text))
+        Ok(Some(doubt))
     }
 }
 
