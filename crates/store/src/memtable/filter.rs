@@ -41,8 +41,8 @@ impl BloomFilter {
         let hash = foldhash::quality::FixedState::default().hash_one(row_key);
         let bits = (0..BITS_PER_ROW).fold(0, |bits, n| bits | 1_u64 << (hash >> (6 * n) & 63));
         let word = hash >> (6 * BITS_PER_ROW);
-        let mask = self.words.len() - 1;
-        let word = usize::try_from(word).unwrap_or(usize::MAX) & mask;
+        let mask = self.words.len() as u64 - 1;
+        let word = usize::try_from(word & mask).unwrap_or_default();
         (&self.words[word], bits)
     }
 }
