@@ -131,6 +131,24 @@ impl<'r, 'de> Reader<'r, 'de> {
         Ok(node)
     }
 
+    /// Returns the node for a type that takes several kinds of value. A decimal gets a long number as text, since an `f64` would round it.
+    fn node_for(self, expected: &dyn Expected) -> Result<Node<'de>> {
+        match self.node()? {
+            Node::Number(digits)
+                if digits.len() > f64::DIGITS as usize
+                    && expected.to_string().starts_with("a Decimal") =>
+            {
+                Ok(Node::Text(digits))
+            }
+            node => {
+                if matches!(node, Node::Object(_)) {
+                    self.reading.has_maps.set(true);
+                }
+                Ok(node)
+            }
+        }
+    }
+
     /// Parses a number or `bool` from its digits, so that it is rounded once at most.
     fn scalar<T: FromStr>(self) -> Result<Result<(T, bool), Node<'de>>> {
         if let Ok(value) = self.json.as_str().parse() {
@@ -286,11 +304,7 @@ impl<'de> Deserializer<'de> for Reader<'_, 'de> {
         if let Some(text) = self.json.unescaped() {
             return visitor.visit_borrowed_str(text);
         }
-        let node = self.node()?;
-        if matches!(node, Node::Object(_)) {
-            self.reading.has_maps.set(true);
-        }
-        self.visit(&node, visitor)
+        self.visit(&self.node_for(&visitor)?, visitor)
     }
 
     fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {

@@ -302,3 +302,10 @@ fn a_padded_decimal_keeps_its_digits() {
         assert_eq!(found.unwrap(), json!(["12345678901234567.89"]));
     }
 }
+
+#[test]
+fn a_json_number_keeps_its_digits_in_a_decimal() {
+    for found in convert("decimal", &[Cell::Json("12345678901234567.89")]) {
+        assert_eq!(found.unwrap(), json!(["12345678901234567.89"]));
+    }
+}
