@@ -409,7 +409,7 @@ mod tests {
 
     #[test]
     fn names_and_the_errors_that_hold_them_are_small() {
-        assert_eq!(size_of::<Name>(), 16);
+        assert_eq!(size_of::<Name>(), 2 * size_of::<usize>());
         assert!(size_of::<crate::Error>() <= 96);
     }
 

@@ -90,8 +90,14 @@ proptest! {
     #[test]
     fn times_decode_only_from_canonical_bytes(bytes in noise()) {
         decode_strict! { &bytes;
-            Duration, SystemTime, Timestamp, Days, Nanoseconds, SecondsSinceUnixEpoch,
+            Duration, Timestamp, Days, Nanoseconds, SecondsSinceUnixEpoch,
             TimestampAsNanoseconds, TimestampAsWeeks,
+        }
+        if cfg!(windows) {
+            // Its `SystemTime` rounds to 100 ns.
+            decode_lenient! { &bytes; SystemTime, (Duration, SystemTime), }
+        } else {
+            decode_strict! { &bytes; SystemTime, (Duration, SystemTime), }
         }
     }
 
@@ -99,7 +105,7 @@ proptest! {
     fn tuples_decode_only_from_canonical_bytes(bytes in noise()) {
         decode_strict! { &bytes;
             (u8,), (Vec<u8>,), (String, u8), (usize, isize), (u16, Vec<u8>, Cow<'_, [u8]>),
-            ((Vec<u8>, u8), Vec<u8>), ((Vec<u8>, u8),), (Duration, SystemTime),
+            ((Vec<u8>, u8), Vec<u8>), ((Vec<u8>, u8),), (Duration, Duration),
         }
     }
 

@@ -149,13 +149,13 @@ keys! {
     unsigned_32: u32 = integer!(u32);
     unsigned_64: u64 = integer!(u64);
     unsigned_128: u128 = integer!(u128);
-    unsigned_size: usize = integer!(u64).prop_map(|value| usize::try_from(value).unwrap());
+    unsigned_size: usize = integer!(usize);
     signed_8: i8 = integer!(i8);
     signed_16: i16 = integer!(i16);
     signed_32: i32 = integer!(i32);
     signed_64: i64 = integer!(i64);
     signed_128: i128 = integer!(i128);
-    signed_size: isize = integer!(i64).prop_map(|value| isize::try_from(value).unwrap());
+    signed_size: isize = integer!(isize);
 
     non_zero_unsigned_8: NonZeroU8 = non_zero!(NonZeroU8, u8);
     non_zero_unsigned_16: NonZeroU16 = non_zero!(NonZeroU16, u16);

@@ -150,7 +150,7 @@ fn imported_rows_behave_like_any_other() {
                     for _ in 0..random.below(most) {
                         let which = random.below(2);
                         number = (number + 1 + random.below(step)) % 20_000;
-                        let key = number.to_be_bytes()[6..].to_vec();
+                        let key = (number as u64).to_be_bytes()[6..].to_vec();
                         let value = vec![random.number().to_le_bytes()[0]; random.below(90)];
                         if models[which].contains_key(&key) {
                             continue;

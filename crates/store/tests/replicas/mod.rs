@@ -122,7 +122,7 @@ impl RunningNode {
         let marks = marks(&installed.database, "marks");
         let made = installed.database.derive(|plan| {
             let noted = plan.table("noted", Scope::Node)?;
-            for (place, mark) in marks.iter().enumerate() {
+            for (place, mark) in (0_u64..).zip(&marks) {
                 plan.put(
                     noted,
                     place.to_be_bytes().to_vec(),

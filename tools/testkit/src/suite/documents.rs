@@ -223,16 +223,17 @@ mod behaviours_async {
             .take(3_000_001)
             .collect();
         lines.push_bytes(Vec::new()).await.unwrap();
-        lines.push_bytes(large.clone()).await.unwrap();
+        // A cluster skips an id if a slow write is retried.
+        let id = lines.push_bytes(large.clone()).await.unwrap().id;
 
         let empty = lines.get(&1).await.unwrap().unwrap();
         assert!(empty.contents.is_empty());
         assert_eq!(empty.header.revision, Revision::new(b""));
-        let mut read = lines.get(&2).await.unwrap().unwrap();
+        let mut read = lines.get(&id).await.unwrap().unwrap();
         assert!(read.contents.as_slice() == large);
         read.contents = b"small".to_vec().into();
         lines.update(&mut read).await.unwrap();
-        let read = lines.get(&2).await.unwrap().unwrap();
+        let read = lines.get(&id).await.unwrap().unwrap();
         assert_eq!(read.contents.as_slice(), b"small");
     }
 

@@ -154,7 +154,7 @@ fn batch(
                 }
                 continue;
             }
-            let mut id = random.below(documents).to_be_bytes()[6..].to_vec();
+            let mut id = (random.below(documents) as u64).to_be_bytes()[6..].to_vec();
             if bench.layout == Layout::Unique {
                 id = b"any".to_vec();
             } else if id == [0, 0] {

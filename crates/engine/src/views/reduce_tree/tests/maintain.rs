@@ -76,7 +76,7 @@ fn changes(random: &mut Random, count: usize) -> Vec<Change> {
         .map(|_| {
             let key = [0, 1, 2, 30, 200][random.below(5)];
             let key = vec![u8::try_from(random.below(key + 1)).unwrap()];
-            let id = random.below(40).to_be_bytes()[7..].to_vec();
+            let id = (random.below(40) as u64).to_be_bytes()[7..].to_vec();
             let value = random.number().to_le_bytes().to_vec();
             (key, id, random.chance(70).then_some(value))
         })
