@@ -69,7 +69,13 @@ fn data_file(folder: &Path) -> PathBuf {
 }
 
 fn file_bytes(folder: &Path) -> u64 {
-    fs::metadata(data_file(folder)).unwrap().len()
+    // The name is missing for a moment while a compaction swaps the file.
+    let mut found = None;
+    wait_until(|| {
+        found = fs::metadata(data_file(folder)).ok();
+        found.is_some()
+    });
+    found.unwrap().len()
 }
 
 #[track_caller]
