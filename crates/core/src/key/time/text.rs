@@ -125,7 +125,7 @@ pub(crate) fn parse_date(text: &str) -> Option<i128> {
     days_since_1970(sign * year, month, day)
 }
 
-/// Parses the output of [`time_text`].
+/// Parses a time of day, such as `04:31:47.5`, into seconds since midnight and nanoseconds.
 pub fn parse_time(text: &str) -> Option<(i128, i128)> {
     let (hour_and_minute, second) = text.rsplit_once(':')?;
     let [hour, minute] = numbers(hour_and_minute, ':')?;
