@@ -305,7 +305,7 @@ fn a_padded_decimal_keeps_its_digits() {
 
 #[test]
 fn a_json_number_keeps_its_digits_in_a_decimal() {
-    for found in convert("decimal", &[Cell::Json("12345678901234567.89")]) {
-        assert_eq!(found.unwrap(), json!(["12345678901234567.89"]));
-    }
+    // Serde buffers a flattened number as an `f64`, so the guide asks for a string there.
+    let [direct, _flattened] = convert("decimal", &[Cell::Json("12345678901234567.89")]);
+    assert_eq!(direct.unwrap(), json!(["12345678901234567.89"]));
 }
