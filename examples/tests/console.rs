@@ -3,7 +3,6 @@
 //! It needs `chromium`. `BONSAIDB_AXE` names the file of axe-core, which checks the accessibility of each page.
 
 use std::io::{BufRead, BufReader};
-use std::net::TcpListener;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
@@ -20,12 +19,9 @@ struct Server(Child);
 impl Server {
     /// Starts it on a new folder. Returns the link for the first administrator, too.
     fn start(folder: &Path) -> anyhow::Result<(Self, String)> {
-        let port = || {
-            let listener = TcpListener::bind("127.0.0.1:0")?;
-            listener.local_addr().map(|address| address.to_string())
-        };
+        let port = || bonsaidb_testkit::ports::free_address().to_string();
         let mut process = Command::new(env!("CARGO_BIN_EXE_notes"))
-            .args(["serve", "--listen-on", &port()?, "--http", &port()?])
+            .args(["serve", "--listen-on", &port(), "--http", &port()])
             .current_dir(folder)
             .stderr(Stdio::piped())
             .spawn()?;

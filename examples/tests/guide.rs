@@ -3,7 +3,6 @@
 //! Each page gets its own folder and shell. In expected output, `..` is a wildcard.
 
 use std::fs;
-use std::net::TcpListener;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
@@ -43,10 +42,7 @@ fn steps(page: &str) -> Vec<Step<'_>> {
 
 /// Returns the commands as a script. Servers run in the background, on free addresses.
 fn script(steps: &[Step]) -> String {
-    let free = || {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        listener.local_addr().unwrap().to_string()
-    };
+    let free = || bonsaidb_testkit::ports::free_address().to_string();
     let (http, quic) = (free(), free());
     let port = http.replace(':', "/");
     let begin = format!(

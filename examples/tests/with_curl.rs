@@ -3,7 +3,6 @@
 use std::fmt::Write as _;
 use std::fs;
 use std::io::{BufRead, BufReader, Write};
-use std::net::TcpListener;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
@@ -94,10 +93,7 @@ impl Server {
         ] {
             assert!(notes(folder, arguments).status().unwrap().success());
         }
-        let port = || {
-            let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-            listener.local_addr().unwrap().to_string()
-        };
+        let port = || bonsaidb_testkit::ports::free_address().to_string();
         let (quic, address) = (port(), port());
         let mut serve = notes(folder, &["serve", "-l", &quic, "--http", &address]);
         let process = serve.stderr(Stdio::piped()).spawn().unwrap();

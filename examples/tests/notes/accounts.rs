@@ -5,11 +5,7 @@ use super::*;
 #[test]
 fn a_link_makes_the_first_administrator_once() {
     let folder = Folder::new();
-    let port = TcpListener::bind("127.0.0.1:0")
-        .unwrap()
-        .local_addr()
-        .unwrap()
-        .to_string();
+    let port = bonsaidb_testkit::ports::free_address().to_string();
     let serve = ["serve", "-l", "127.0.0.1:0", "--http", &port];
     let mut process = folder.command(&serve).spawn().unwrap();
     let errors = BufReader::new(process.stderr.take().unwrap());

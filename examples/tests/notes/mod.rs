@@ -8,7 +8,7 @@ mod usage;
 
 use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
-use std::net::{TcpListener, TcpStream};
+use std::net::TcpStream;
 use std::path::Path;
 use std::process::{Child, Command, Output, Stdio};
 
@@ -91,10 +91,7 @@ struct Server {
 
 impl Server {
     fn start(folder: &Folder) -> Self {
-        let port = || {
-            let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-            listener.local_addr().unwrap().to_string()
-        };
+        let port = || bonsaidb_testkit::ports::free_address().to_string();
         let (quic, http) = (port(), port());
         let process = folder
             .command(&["serve", "-l", &quic, "--http", &http, "--scan-budget", "2"])

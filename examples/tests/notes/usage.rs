@@ -65,7 +65,7 @@ fn the_shell_runs_commands_that_take_no_database() {
 fn the_environment_sets_the_log_level() {
     let folder = Folder::new();
     // The server ends, since its port is taken.
-    let taken = TcpListener::bind("127.0.0.1:0").unwrap();
+    let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let address = taken.local_addr().unwrap().to_string();
     for (levels, is_logged) in [
         ("", true),
