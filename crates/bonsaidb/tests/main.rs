@@ -28,3 +28,4 @@ mod restore_downgraded;
 mod restore_identity;
 mod v05_server;
 mod vault_rotation;
+mod without_types;
