@@ -125,7 +125,7 @@ pub(crate) fn read_erased(
     slot: &mut dyn Slot,
 ) -> Result<Vec<String>> {
     let reading = read_in(json, outermost, slot)?;
-    reading.find_dropped(json, slot);
+    reading.find_dropped(json, slot)?;
     Ok(reading.ignored(|_| true))
 }
 
@@ -159,7 +159,7 @@ pub(crate) fn patch_erased(value: &dyn Writable, patch: &[u8], slot: &mut dyn Sl
         patch::merge(Some(Json::parse(&before)?), patch, absent, &mut after).map_err(invalid)?;
         let (after, reading) = (Json::parse(&after)?, Reading::new(Mode::Patched));
         slot.read(&reading, after)?;
-        reading.find_dropped(after, slot);
+        reading.find_dropped(after, slot)?;
         let unknown = reading.ignored(|steps| patch::names(patch, steps));
         let holds = holds_forms(slot, &reading);
         Ok::<_, Error>((unknown.into_iter().next(), holds))

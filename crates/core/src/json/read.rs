@@ -86,7 +86,7 @@ impl<'de> Reading<'de> {
     }
 }
 
-fn format_path(path: &[Step<'_>]) -> String {
+pub(super) fn format_path(path: &[Step<'_>]) -> String {
     let mut text = String::new();
     for step in path {
         let dot = if text.is_empty() { "" } else { "." };

@@ -1,28 +1,29 @@
 //! Detection of unknown JSON fields within `#[serde(flatten)]`, `tag` and `untagged`, which serde drops silently.
 //!
 //! An input field that is missing after a round trip may also be an alias, or skipped when empty. It is unknown if the
-//! value still deserializes with garbage in that field.
+//! value still deserializes with garbage in that field. The same round trip shows a decimal that serde has rounded there.
 
 use std::collections::{HashMap, HashSet};
 
 use super::node::{Json, Node};
 use super::patch::identity;
-use super::read::{Reading, Step};
+use super::read::{Reading, Step, format_path};
 use super::rewrite;
 use super::slot::Slot;
+use crate::Result;
 
 /// The maximum number of fields probed per value. Each probe deserializes the whole value.
 const PROBES_MAX: usize = 16;
 const GARBAGE: &str = r#"[[{"":[]}],0,""]"#;
 
 impl<'de> Reading<'de> {
-    /// Adds the fields of `input` that serde has dropped from `value` to those that were ignored.
-    pub fn find_dropped(&self, input: Json<'de>, value: &dyn Slot) {
+    /// Adds the fields of `input` that serde has dropped from `value` to those that were ignored. Fails if it has rounded a decimal.
+    pub fn find_dropped(&self, input: Json<'de>, value: &dyn Slot) -> Result<()> {
         let Some(output) = self.has_maps.get().then(|| rewrite(value)).flatten() else {
-            return;
+            return Ok(());
         };
         let Ok(written) = Json::parse(&output.json) else {
-            return;
+            return Ok(());
         };
         let mut ignored = self.ignored.borrow_mut();
         let known = ignored.iter().filter_map(|path| match path.last()? {
@@ -34,7 +35,7 @@ impl<'de> Reading<'de> {
             path: Vec::new(),
             found: Vec::new(),
         };
-        missing.compare(input, written);
+        missing.compare(input, written)?;
         for (path, field) in missing.found {
             let (text, field) = (input.as_str(), field.as_str());
             let start = field.as_ptr().addr() - text.as_ptr().addr();
@@ -48,6 +49,7 @@ impl<'de> Reading<'de> {
                 ignored.push(path);
             }
         }
+        Ok(())
     }
 }
 
@@ -61,7 +63,7 @@ struct Missing<'de> {
 }
 
 impl<'de> Missing<'de> {
-    fn compare(&mut self, input: Json<'de>, output: Json<'_>) {
+    fn compare(&mut self, input: Json<'de>, output: Json<'_>) -> Result<()> {
         match (input.node(), output.node()) {
             (Ok(Node::Object(input)), Ok(Node::Object(output))) => {
                 let output = output
@@ -71,7 +73,7 @@ impl<'de> Missing<'de> {
                 for (key, value) in input {
                     self.path.push(Step::Key(key));
                     if let Some(&written) = output.get(&*identity(key)) {
-                        self.compare(value, written);
+                        self.compare(value, written)?;
                     } else if self.found.len() < PROBES_MAX
                         && !self.known.contains(&key.as_str().as_ptr().addr())
                     {
@@ -83,11 +85,31 @@ impl<'de> Missing<'de> {
             (Ok(Node::Array(input)), Ok(Node::Array(output))) => {
                 for (index, (item, written)) in input.into_iter().zip(output).enumerate() {
                     self.path.push(Step::Index(index));
-                    self.compare(item, written);
+                    self.compare(item, written)?;
                     self.path.pop();
                 }
             }
+            (Ok(Node::Number(number)), Ok(Node::Text(text))) if is_rounded(&number, &text) => {
+                let path = format_path(&self.path);
+                return Err(super::invalid(format_args!(
+                    "{path}: the number would be rounded to {text}: write it as a string"
+                )));
+            }
             _ => {}
         }
+        Ok(())
     }
+}
+
+/// Returns whether `text` is `number` after a conversion to `f64` that has changed its digits.
+fn is_rounded(number: &str, text: &str) -> bool {
+    let digits = |number: &str| {
+        let mantissa = number.split(['e', 'E']).next().unwrap_or(number);
+        mantissa
+            .replace(['-', '.'], "")
+            .trim_matches('0')
+            .to_owned()
+    };
+    let float = |number: &str| number.parse().ok().map(f64::to_bits);
+    float(number) == float(text) && digits(number) != digits(text)
 }

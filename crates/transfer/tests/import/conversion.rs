@@ -305,7 +305,12 @@ fn a_padded_decimal_keeps_its_digits() {
 
 #[test]
 fn a_json_number_keeps_its_digits_in_a_decimal() {
-    // Serde buffers a flattened number as an `f64`, so the guide asks for a string there.
-    let [direct, _flattened] = convert("decimal", &[Cell::Json("12345678901234567.89")]);
+    let [direct, flattened] = convert("decimal", &[Cell::Json("12345678901234567.89")]);
     assert_eq!(direct.unwrap(), json!(["12345678901234567.89"]));
+    // Serde buffers a flattened number as an `f64`.
+    let error = flattened.unwrap_err().to_string();
+    assert!(error.contains("write it as a string"), "{error}");
+    for found in convert("decimal", &[Cell::Json("-0.10"), Cell::Json("25e2")]) {
+        assert_eq!(found.unwrap(), json!(["-0.1", "2500"]));
+    }
 }
