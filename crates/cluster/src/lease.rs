@@ -8,10 +8,10 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures_util::future::{join, join_all};
-use tokio::time::{sleep, timeout, timeout_at};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use crate::local_node::LocalNode;
 use crate::protocol::PeerRequest;
@@ -85,7 +85,7 @@ impl Leases {
         others.remove(&self.node.id);
         let request = &PeerRequest::Apply(index);
         let applied = others.into_keys().map(|node| {
-            timeout_at(self.expires_at(node, term).into(), async move {
+            timeout_at(self.expires_at(node, term), async move {
                 while self.node.call::<()>(node, request).await.is_err() {
                     sleep(RETRY_INTERVAL).await;
                 }

@@ -6,12 +6,12 @@ use std::net::Ipv6Addr;
 use std::ops::Deref;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
-use std::time::Instant;
 
 use bonsaidb_local::Storage;
 use bonsaidb_store::Store;
 use serde::de::DeserializeOwned;
 use tokio::runtime::Handle;
+use tokio::time::Instant;
 
 use crate::catalog::Catalog;
 use crate::epoch::EpochId;

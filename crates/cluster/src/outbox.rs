@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::transaction::WriteToken;
 use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
 
 const QUEUE_BYTES_MAX: usize = 16 << 20;
 const BATCH_BYTES: usize = 256 << 10;

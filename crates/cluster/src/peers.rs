@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bonsaidb_core::serialization;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
+use tokio::time::Instant;
 
 use crate::epoch::{EpochId, Lineage};
 use crate::member::MemberList;

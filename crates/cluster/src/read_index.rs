@@ -2,10 +2,9 @@
 //! leader.
 
 use std::sync::{Arc, Mutex};
-use std::time::Instant;
 
 use bonsaidb_core::keyvalue::Timestamp;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use crate::catalog::ADMIN_GROUP;
 use crate::epoch::channel;

@@ -2,10 +2,10 @@
 //! leader.
 
 use std::sync::{Arc, Mutex, MutexGuard};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures_util::future::join_all;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use crate::epoch::Lineage;
 use crate::local_node::LocalNode;

@@ -6,9 +6,10 @@
 //! ```
 
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use aws_lc_rs::constant_time::verify_slices_are_equal;
+use tokio::time::Instant;
 
 use super::gossip::Gossip;
 use super::membership::Membership;

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use futures_util::future::join;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::gossip::Gossip;
 use crate::error::refused;

@@ -10,7 +10,6 @@ mod dispatch;
 mod services;
 
 use std::sync::Arc;
-use std::time::Instant;
 
 use bonsaidb_core::boxed;
 use bonsaidb_core::opaque::Opaque;
@@ -18,7 +17,7 @@ use bonsaidb_local::Storage;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use tokio::runtime::{Builder, Runtime};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use self::services::{JOIN_TIMEOUT, Services};
 use crate::error::refused;

@@ -5,7 +5,7 @@
 
 use std::io;
 use std::sync::{Arc, Mutex, Weak};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bonsaidb_core::admin::User;
 use bonsaidb_core::connection::StorageConnection;
@@ -14,7 +14,7 @@ use bonsaidb_local::Storage;
 use bonsaidb_local::node_support::{Cluster, apply_remote_entry};
 use tokio::runtime::Handle;
 use tokio::task::JoinSet;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use crate::control::{Failover, Gossip, Invitations, Membership, Monitor, Placer, Reconciler};
 use crate::lease::Leases;

@@ -3,12 +3,11 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::Instant;
 
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_local::node_support::ELSEWHERE_FILE;
 use bonsaidb_store::EntryId;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::running_group::RunningGroup;
 use super::{GroupRegistry, LifecycleGuard, NOT_SYNCED, group_of_channel};

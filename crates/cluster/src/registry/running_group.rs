@@ -3,11 +3,11 @@
 
 use std::io;
 use std::sync::Mutex;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bonsaidb_core::connection::ReadLevel;
 use bonsaidb_store::EntryId;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use crate::epoch::EpochId;
 use crate::group::Group;

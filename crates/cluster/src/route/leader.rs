@@ -8,7 +8,6 @@
 //! 4. A change of `_admin` is acknowledged when no node can check permissions without it.
 
 use std::sync::Arc;
-use std::time::Instant;
 
 use bonsaidb_core as core;
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
@@ -19,6 +18,7 @@ use bonsaidb_engine::sync::WaitPolicy;
 use bonsaidb_engine::{Error, write};
 use bonsaidb_local::node_support::LocalService;
 use bonsaidb_local::{Database, DatabaseNonBlocking};
+use tokio::time::Instant;
 
 use super::backoff::Backoff;
 use super::peers::{LeaderRequest, Peers, Write, WriteResult, deadline};

@@ -2,7 +2,7 @@
 //! wait for replication. Also the message types that it forwards.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use async_trait::async_trait;
 use bonsaidb_core::connection::{AsyncPages, ReadLevel, Selection, ViewQuery};
@@ -12,6 +12,7 @@ use bonsaidb_core::transaction::{Transaction, WriteToken};
 use bonsaidb_core::{Error, Result};
 use bonsaidb_engine::write::Restored;
 use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
 
 use super::tokens::Tokens;
 use crate::outbox::PubSubMessage;

@@ -1,8 +1,6 @@
 //! The routing of reads in a cluster: to this node's replica once it is fresh enough for the requested consistency
 //! level, and otherwise to another node.
 
-use std::time::Instant;
-
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::connection::{HasSession, ReadLevel};
 use bonsaidb_core::keyvalue::Output;
@@ -11,6 +9,7 @@ use bonsaidb_core::{Error, Result};
 use bonsaidb_engine::tables::ABSENT;
 use bonsaidb_local::node_support::LocalService;
 use bonsaidb_local::{Database, DatabaseNonBlocking};
+use tokio::time::Instant;
 
 use super::backoff::Backoff;
 use super::leader;

@@ -6,7 +6,7 @@ use bonsaidb_core::transaction::WriteToken;
 
 use bonsaidb_core::{Error, Result};
 
-use crate::lock;
+use crate::{lock, random};
 
 /// The pool of free slots. Reusing them bounds the results that databases store.
 #[derive(Clone, Debug, Default)]
@@ -33,10 +33,8 @@ impl Tokens {
 }
 
 fn new_slot() -> Result<WriteToken> {
-    let mut client = [0; 16];
-    getrandom::fill(&mut client).map_err(Error::no_entropy)?;
     Ok(WriteToken {
-        client,
+        client: random().map_err(Error::no_entropy)?,
         slot: 0,
         number: 0,
     })

@@ -8,7 +8,7 @@ mod storage;
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use async_trait::async_trait;
 use bonsaidb_core as core;
@@ -18,7 +18,7 @@ use bonsaidb_core::keyvalue::Timestamp;
 use bonsaidb_core::request::RequestContext;
 use bonsaidb_local::node_support::Cluster;
 use tokio::sync::Semaphore;
-use tokio::time::{timeout, timeout_at};
+use tokio::time::{Instant, timeout, timeout_at};
 
 use self::remote::RemotePages;
 use crate::catalog::ADMIN_GROUP;
@@ -132,7 +132,7 @@ impl Router {
                 })
             };
             let confirmed = abort_if(is_needless, this.reads.confirm(&running, since));
-            timeout_at(deadline.into(), confirmed).await?
+            timeout_at(deadline, confirmed).await?
         });
         confirmed.await.is_ok()
     }

@@ -7,9 +7,9 @@
 //!    no candidate that lacks this entry. Otherwise former members with empty logs could elect one of them.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::Reconciler;
 use crate::mesh::encode;
