@@ -187,13 +187,17 @@ impl CachedFile {
         Ok(())
     }
 
+    /// Returns whether the memtables of all databases are so large that writers may have to wait.
+    pub(crate) fn is_over_budget(&self) -> bool {
+        !self.checkpointer.manual_checkpoints
+            && self.cache.memory.reserved_bytes(Usage::Memtables) > self.pipeline.limits.memtable
+    }
+
     /// Checkpoints the largest other database if the store's memtables are over budget. Its own writers see any
     /// failure.
     fn checkpoint_largest_other(&self) {
         let limit = self.pipeline.limits.memtable;
-        if self.checkpointer.manual_checkpoints
-            || self.cache.memory.reserved_bytes(Usage::Memtables) <= limit
-        {
+        if !self.is_over_budget() {
             return;
         }
         let others = self.cache.all().into_iter().filter(|other| {

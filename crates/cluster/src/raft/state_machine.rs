@@ -115,15 +115,15 @@ impl StateMachine {
         let _running = self.handle.lock_running().await?;
         let replica = self.handle.get();
         let index = entry_id(Some(&last)).index;
-        if !replica.is_leading() {
-            let local_effects = Arc::clone(&self.local_effects);
-            return blocking(move || replica.apply(index, &*local_effects)).await;
+        let was_leading = replica.is_leading();
+        match replica.try_apply(index, &*self.local_effects) {
+            Err(Error::WouldBlock) => {
+                let (replica, local_effects) = (replica.clone(), Arc::clone(&self.local_effects));
+                blocking(move || replica.apply(index, &*local_effects)).await?;
+            }
+            applied => applied.map_err(io::Error::other)?,
         }
-        // This does not block: the leader has the rows in memory.
-        replica
-            .apply(index, &*self.local_effects)
-            .map_err(io::Error::other)?;
-        if !replica.is_leading() {
+        if was_leading && !replica.is_leading() {
             self.interrupted.notify_one();
         }
         Ok(())

@@ -9,9 +9,10 @@
 //! follower                                       append, sync -> committed -> apply
 //! ```
 //!
-//! Replicated tables are identical on all nodes. Applying an entry logs a record with the node-local writes and the
+//! Replicated tables are identical on all nodes. Applying entries logs a record with the node-local writes and the
 //! applied index, so a crash leaves the state after some entry.
 
+mod apply;
 mod opening;
 mod snapshot_format;
 mod snapshot_receiver;
@@ -19,6 +20,7 @@ mod snapshot_sender;
 
 use std::sync::Arc;
 
+pub use self::apply::LocalEffects;
 pub use self::snapshot_format::BlockHash;
 pub use self::snapshot_receiver::SnapshotReceiver;
 pub use self::snapshot_sender::{RaftSnapshot, RaftSnapshotMeta};
@@ -26,15 +28,10 @@ use crate::error::{Error, Result};
 use crate::fs::OpenMode;
 use crate::ids::LogIndex;
 use crate::instance::Instance;
-use crate::raft_log::{
-    Content, Entry, EntryId, Members, Proposal, RaftLog, last_entry, read_members,
-};
+use crate::raft_log::{EntryId, Members, Proposal, RaftLog, last_entry, read_members};
 use crate::registry::Registry;
-use crate::txn::{Plan, Quorum, WriteKind};
+use crate::txn::Quorum;
 use crate::wal::WalClient;
-
-/// A callback that adds node-local writes to an entry from another leader.
-pub type LocalEffects<'a> = &'a dyn Fn(&mut Plan<'_>, &Entry) -> Result<()>;
 
 /// The consensus protocol's handle of a replicated database; see [`Store::replica`](crate::Store::replica). Other code
 /// uses an ordinary [`Database`](crate::Database), which accepts transactions on the leader.
@@ -68,6 +65,11 @@ impl Replica {
     /// Read errors.
     pub fn applied(&self) -> Result<EntryId> {
         last_entry(&*self.inner.file.published()?)
+    }
+
+    /// Returns the index of the last entry that is applied. Unlike [`applied`](Self::applied), it reads nothing.
+    pub fn applied_index(&self) -> LogIndex {
+        self.inner.pipeline.last_published().progress.index
     }
 
     /// Returns a Raft snapshot of the applied state, for a follower that needs purged entries. The follower calls
@@ -163,32 +165,6 @@ impl Replica {
         Ok(())
     }
 
-    /// Applies the committed entries through `up_to`. `local_effects` adds node-local rows to entries from another
-    /// leader.
-    ///
-    /// # Errors
-    ///
-    /// Those of [`transact`](crate::Database::transact) and of `local_effects`. Earlier entries stay applied.
-    pub fn apply(&self, up_to: LogIndex, local_effects: LocalEffects<'_>) -> Result<()> {
-        let after = LogIndex::from(self.quorum().committed());
-        let applied = self
-            .raft_log
-            .read(after, up_to)
-            .iter()
-            .try_for_each(|entry| {
-                if !self.is_own_proposal(entry) {
-                    return self.apply_foreign(entry, local_effects);
-                }
-                self.quorum().commit(entry.id.index);
-                Ok(())
-            });
-        // Waiters wake once, and find their writes published.
-        self.inner.pipeline.publish();
-        self.quorum().notify();
-        self.inner.checkpointer.start_due_checkpoint();
-        applied
-    }
-
     /// Checkpoints the applied state, so that a copy of the file needs no WAL. Rolls back queued writes, so the Raft group must
     /// have stopped permanently.
     ///
@@ -211,43 +187,6 @@ impl Replica {
             .stored
             .btree
             .mark_clean()
-    }
-
-    /// Returns whether `entry` is this node's own queued proposal.
-    fn is_own_proposal(&self, entry: &Entry) -> bool {
-        matches!(entry.content, Content::Writes(_))
-            && entry.id.term == self.quorum().term()
-            && entry.id.index <= self.inner.pipeline.last_index()
-    }
-
-    /// Applies an entry that another node planned.
-    fn apply_foreign(&self, entry: &Entry, local_effects: LocalEffects<'_>) -> Result<()> {
-        let pipeline = &self.inner.pipeline;
-        // A transaction that is admitted meanwhile would take the index of this entry.
-        self.follow();
-        // Back-pressure may wait for a thread that is waiting for the earlier entries.
-        self.quorum().notify();
-        if pipeline.last_index().as_u64() > self.quorum().committed() {
-            // The entry displaces this node's proposals.
-            let cause = Arc::new(Error::Displaced {
-                database: self.inner.name.clone(),
-            });
-            pipeline.roll_back(self.quorum().committed(), &cause);
-        }
-        let submitted =
-            self.inner
-                .submit(WriteKind::Foreign(entry.sequence()), true, &mut |plan| {
-                    plan.apply_foreign(entry)?;
-                    local_effects(plan, entry)
-                });
-        // It is known to be committed, so there is nothing to wait for.
-        let mut pending = submitted?;
-        pending.take_result()?;
-        if matches!(entry.content, Content::Writes(_)) {
-            self.quorum().count_foreign_write();
-        }
-        self.quorum().commit(entry.id.index);
-        pending.commit.wait()
     }
 
     /// Purges checkpointed entries through `index`. A follower that lacks them then needs a snapshot.

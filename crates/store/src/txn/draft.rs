@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::CommitQueueEntry;
 use super::read_set::ReadSet;
 use crate::catalog::Catalog;
-use crate::ids::{Progress, Scope, Sequence, TableId};
+use crate::ids::{LogIndex, Progress, Scope, Sequence, TableId};
 use crate::key::Key;
 use crate::write_set::{Effect, Writes};
 
@@ -21,8 +21,8 @@ pub(crate) enum WriteKind {
     Derived,
     /// The store's own unreplicated writes, such as the sweep of a dropped table.
     Internal,
-    /// A Raft entry that another node planned, with its sequence.
-    Foreign(Sequence),
+    /// Consecutive Raft entries that another node planned, with the index of the last one.
+    Foreign(LogIndex),
 }
 
 /// A key that is updated by a max merge.
@@ -55,6 +55,8 @@ pub(crate) struct Append {
     pub(crate) value: Vec<u8>,
     /// Whether the number is a new one, and not that of the entry before.
     pub(crate) is_first: bool,
+    /// The Raft entry that it belongs to, in a batch from another node.
+    pub(crate) index: Option<LogIndex>,
 }
 
 /// A change of the catalog. It conflicts with any other catalog change.
@@ -178,18 +180,18 @@ impl Draft {
 
     /// Assigns the draft's progress after `before`, and numbers its appended rows.
     pub(super) fn assign_progress(&mut self, before: Progress, is_replicated: bool) -> Progress {
-        let index = before.index.plus(u64::from(is_replicated));
-        let mut sequence = match self.kind {
-            WriteKind::Foreign(sequence) => sequence.max(before.sequence),
-            _ => before.sequence.max(self.sequence_min),
+        let index = match self.kind {
+            WriteKind::Foreign(last) => last,
+            _ => before.index.plus(u64::from(is_replicated)),
         };
+        let mut sequence = before.sequence.max(self.sequence_min);
         for mut append in self.appends.drain(..) {
             let number = match append.table.scope() {
                 Scope::Replicated => {
                     sequence = sequence.plus(u64::from(append.is_first));
                     sequence.as_u64()
                 }
-                Scope::Node => index.as_u64(),
+                Scope::Node => append.index.unwrap_or(index).as_u64(),
             };
             append.key[..NUMBER_BYTES].copy_from_slice(&number.to_be_bytes());
             let value = Effect::Put(append.value.into());
@@ -218,7 +220,6 @@ impl Draft {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ids::LogIndex;
 
     const TABLE: TableId = TableId::new(20);
 

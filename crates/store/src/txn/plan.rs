@@ -140,6 +140,8 @@ impl<'a> Plan<'a> {
             info.corrupted(format!("entry {} cannot be read", entry.id.index))
         };
         let writes = entry.writes().ok_or_else(corrupted)?;
+        self.draft.kind = WriteKind::Foreign(entry.id.index);
+        self.draft.sequence_min = self.draft.sequence_min.max(entry.sequence());
         for (table, rows) in writes.into_tables() {
             for (key, effect) in rows {
                 if table == TableId::CATALOG {
@@ -247,10 +249,10 @@ impl<'a> Plan<'a> {
     }
 
     fn push_append(&mut self, table: TableId, suffix: &[u8], value: Vec<u8>, is_first: bool) {
-        let is_possible = match self.draft.kind {
-            WriteKind::Transaction => true,
-            WriteKind::Foreign(_) => table.scope() == Scope::Node,
-            WriteKind::Derived | WriteKind::Internal => false,
+        let (is_possible, index) = match self.draft.kind {
+            WriteKind::Transaction => (true, None),
+            WriteKind::Foreign(index) => (table.scope() == Scope::Node, Some(index)),
+            WriteKind::Derived | WriteKind::Internal => (false, None),
         };
         if !is_possible {
             self.write_error
@@ -264,6 +266,7 @@ impl<'a> Plan<'a> {
                 key,
                 value,
                 is_first,
+                index,
             });
         }
     }

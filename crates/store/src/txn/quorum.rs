@@ -151,9 +151,9 @@ impl Quorum {
         true
     }
 
-    /// Counts a write set from another leader.
-    pub(crate) fn count_foreign_write(&self) {
-        self.foreign_writes.fetch_add(1, Ordering::Release);
+    /// Counts write sets from another leader.
+    pub(crate) fn count_foreign_writes(&self, count: u64) {
+        self.foreign_writes.fetch_add(count, Ordering::Release);
     }
 
     pub(crate) fn foreign_writes(&self) -> u64 {

@@ -1,5 +1,6 @@
 //! Tests of Raft replicas in the storage engine, and their fixture: a running node with a counter workload.
 
+mod batches;
 mod entries;
 mod simulation;
 mod snapshots;
