@@ -14,6 +14,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::epoch::{EpochId, Lineage};
+use crate::lease_duration::LeaseDuration;
 use crate::member::GroupMembers;
 use crate::mesh::{decode, encode};
 use crate::placement::{DatabaseRecord, FailoverRecord, Layout, NodeRecord, Placement};
@@ -23,6 +24,7 @@ use crate::{Mode, NodeId, Result, Settings};
 pub(crate) const ADMIN_GROUP: u64 = u64::MAX;
 pub(crate) const TABLE: &str = "cluster";
 const MODE: &[u8] = b"mode";
+const LEASE: &[u8] = b"lease";
 const SETTINGS: &[u8] = b"settings";
 /// Key prefixes, each followed by a big-endian id.
 const NODE: &[u8] = b"node/";
@@ -61,6 +63,7 @@ impl Catalog {
                 let (key, value) = row?;
                 match (&key[..], key.split_last_chunk()) {
                     (MODE, _) => layout.mode = decode(&value)?,
+                    (LEASE, _) => layout.lease = from_row(&value)?,
                     (SETTINGS, _) => layout.settings = from_row(&value)?,
                     (_, Some((NODE, id))) => {
                         _ = layout
@@ -146,6 +149,7 @@ impl BootstrapConfig {
 pub(crate) enum Row {
     Mode(Option<Mode>),
     Settings(Settings),
+    Lease(LeaseDuration),
     Node(NodeId, Option<NodeRecord>),
     Placement(u64, Option<Placement>),
 }
@@ -156,6 +160,7 @@ impl Row {
         let (key, value) = match self {
             Self::Mode(mode) => (MODE.to_vec(), Some(encode(mode))),
             Self::Settings(settings) => (SETTINGS.to_vec(), Some(to_row(settings))),
+            Self::Lease(lease) => (LEASE.to_vec(), Some(to_row(lease))),
             Self::Node(id, record) => (key(NODE, id), record.as_ref().map(to_row)),
             Self::Placement(id, placement) => (key(PLACEMENT, id), placement.as_ref().map(to_row)),
         };

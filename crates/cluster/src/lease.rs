@@ -1,5 +1,5 @@
 //! Time-based read leases on `_admin`, the replicated system database of users and permissions. They let a node
-//! authorize requests from its own replica, for [`LEASE`] after it last confirmed with the leader that the replica is
+//! authorize requests from its own replica, for a [`LeaseDuration`] after it last confirmed with the leader that the replica is
 //! current.
 //!
 //! Invariant: a change of `_admin` is acknowledged only when each node has applied it, or its earlier lease has
@@ -10,18 +10,22 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use futures_util::future::{join, join_all};
-use tokio::time::{Instant, sleep, timeout, timeout_at};
+use tokio::time::{Instant, sleep, sleep_until};
 
+use crate::catalog::Catalog;
+use crate::lease_duration::{LEASE_MIN, LeaseDuration, RENEWAL_PAUSE};
 use crate::local_node::LocalNode;
 use crate::protocol::PeerRequest;
 use crate::read_index::ReadIndex;
-use crate::registry::{GroupRegistry, LEASE};
+use crate::registry::GroupRegistry;
 use crate::tasks::RETRY_INTERVAL;
 use crate::{NodeId, Result, lock};
 
-/// Failures of this duration are not explained by an election.
-const ISOLATED_AFTER: Duration = Duration::from_secs(4);
+/// An election does not explain failures that last this long after the first renewal has timed out.
+const CUT_OFF_AFTER: Duration = Duration::from_millis(900);
+const FAIL_FAST_AFTER: Duration = Duration::from_secs(5);
 
 /// The lease of this node, and those that it grants as the leader of `_admin`.
 #[derive(bonsaidb_core::Inject)]
@@ -35,6 +39,8 @@ pub(crate) struct Leases {
     granted: Mutex<BTreeMap<NodeId, Instant>>,
     /// A term in which this node leads, and a time after which no earlier leader has granted a lease.
     leader_since: Mutex<Option<(u64, Instant)>>,
+    /// The stored duration with the count of writes by other leaders, and a time since which both are unchanged.
+    duration_since: Mutex<Option<((LeaseDuration, u64), Instant)>>,
 }
 
 impl Leases {
@@ -42,12 +48,20 @@ impl Leases {
         lock(&self.isolated_since).is_some()
     }
 
+    /// Whether this node has reached no leader for longer than an election takes: two seconds on a fast network.
+    #[allow(dead_code)]
+    pub fn is_cut_off(&self) -> bool {
+        self.is_isolated_for(CUT_OFF_AFTER)
+    }
+
+    fn is_isolated_for(&self, time: Duration) -> bool {
+        lock(&self.isolated_since).is_some_and(|at| at.elapsed() > self.node.timing.scale(time))
+    }
+
     /// Shortens a deadline if this node has long been isolated, so that requests fail fast.
     pub fn cap_deadline(&self, deadline: Instant) -> Instant {
-        let is_long_isolated =
-            lock(&self.isolated_since).is_some_and(|at| at.elapsed() > ISOLATED_AFTER);
-        if is_long_isolated {
-            deadline.min(Instant::now() + LEASE / 4)
+        if self.is_isolated_for(FAIL_FAST_AFTER) {
+            deadline.min(Instant::now() + self.node.timing.scale(RENEWAL_PAUSE))
         } else {
             deadline
         }
@@ -57,13 +71,22 @@ impl Leases {
         lock(&self.granted).insert(node, Instant::now());
     }
 
-    /// The time at which all current leases of `node` have expired.
-    fn expires_at(&self, node: NodeId, term: u64) -> Instant {
+    /// The duration that the leader should store instead of the one in `catalog`, if any.
+    pub fn next_duration(&self, catalog: &Catalog) -> Option<LeaseDuration> {
+        let (stored, mut known) = (catalog.layout.lease, lock(&self.duration_since));
+        let version = (stored, catalog.foreign_writes);
+        known.take_if(|(known, _)| *known != version);
+        let (_, since) = known.get_or_insert_with(|| (version, Instant::now()));
+        Some(stored.adapt(since.elapsed(), self.node.timing.delay())).filter(|next| *next != stored)
+    }
+
+    /// A time before which all current leases of `node` have begun.
+    fn granted_at(&self, node: NodeId, term: u64) -> Instant {
         let mut leader_since = lock(&self.leader_since);
         leader_since.take_if(|(known, _)| *known != term);
         let (_, since) = *leader_since.get_or_insert_with(|| (term, Instant::now()));
         let granted = lock(&self.granted).get(&node).copied();
-        granted.map_or(since, |granted| granted.max(since)) + LEASE + LEASE / 10
+        granted.map_or(since, |granted| granted.max(since))
     }
 
     pub async fn renew_lease(&self) {
@@ -72,7 +95,10 @@ impl Leases {
                 .confirm(&*self.groups.admin()?, Instant::now())
                 .await
         };
-        let is_renewed = matches!(timeout(LEASE, renewed).await, Ok(Ok(())));
+        let is_renewed = matches!(
+            self.node.timing.timeout(LEASE_MIN, renewed).await,
+            Ok(Ok(()))
+        );
         let mut isolated_since = lock(&self.isolated_since);
         *isolated_since = (!is_renewed).then(|| isolated_since.unwrap_or_else(Instant::now));
     }
@@ -84,13 +110,29 @@ impl Leases {
         let (mut others, _) = admin.group.members();
         others.remove(&self.node.id);
         let request = &PeerRequest::Apply(index);
-        let applied = others.into_keys().map(|node| {
-            timeout_at(self.expires_at(node, term), async move {
-                while self.node.call::<()>(node, request).await.is_err() {
-                    sleep(RETRY_INTERVAL).await;
+        let mut result = Ok(());
+        let awaited = async {
+            result = self.groups.sync_catalog().await; // An earlier catalog may have shorter leases.
+            self.groups.catalog().layout.lease.awaited * 11 / 10
+        };
+        let awaited = awaited.shared();
+        let applied = join_all(others.into_keys().map(|node| {
+            let (granted_at, awaited) = (self.granted_at(node, term), awaited.clone());
+            async move {
+                let expired = async { sleep_until(granted_at + awaited.await).await };
+                let applied = async {
+                    while self.node.call::<()>(node, request).await.is_err() {
+                        sleep(RETRY_INTERVAL).await;
+                    }
+                };
+                tokio::select! {
+                    biased;
+                    () = applied => {}
+                    () = expired => {}
                 }
-            })
-        });
-        join(self.groups.sync_catalog(), join_all(applied)).await.0
+            }
+        }));
+        join(awaited, applied).await;
+        result
     }
 }

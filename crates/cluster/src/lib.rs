@@ -15,6 +15,7 @@ mod epoch;
 mod error;
 mod group;
 mod lease;
+mod lease_duration;
 mod local_node;
 mod locator;
 mod member;
@@ -38,6 +39,7 @@ mod sha256;
 mod simulation;
 mod status;
 mod tasks;
+mod timing;
 
 use bonsaidb_store::sync::lock;
 

@@ -19,6 +19,7 @@ use crate::member::MemberList;
 use crate::mesh::Mesh;
 use crate::node_file::{NodeFile, NodeState};
 use crate::protocol::PeerRequest;
+use crate::timing::Timing;
 use crate::{NodeId, Result, lock, random};
 
 pub(crate) struct LocalNode {
@@ -28,6 +29,7 @@ pub(crate) struct LocalNode {
     pub started: Instant,
     pub storage: Storage,
     pub mesh: Arc<Mesh>,
+    pub timing: Arc<Timing>,
     pub runtime: Handle,
     file: Mutex<NodeFile>,
     /// Held while the file is written. Readers do not wait for it.
@@ -51,6 +53,7 @@ impl LocalNode {
             started: Instant::now(),
             storage: storage.clone(),
             mesh: Arc::new(mesh),
+            timing: Arc::default(),
             runtime: Handle::current(),
             file: Mutex::new(file),
             writing_file: Mutex::default(),

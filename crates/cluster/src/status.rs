@@ -30,7 +30,7 @@ pub struct Status {
     pub is_changing: bool,
     /// All nodes.
     pub nodes: BTreeMap<NodeId, NodeStatus>,
-    /// The placement settings.
+    /// The settings.
     pub settings: Settings,
     /// The placement of each database, by name.
     pub placements: BTreeMap<String, DatabaseStatus>,
@@ -67,6 +67,10 @@ pub struct NodeStatus {
     pub labels: Labels,
     /// The age of its last heartbeat. `None` if the reporting node has received none.
     pub heartbeat_age: Option<Duration>,
+    /// The round trip from the reporting node, if it was measured lately.
+    pub round_trip: Option<Duration>,
+    /// Its effective [election timeout](Settings::election_timeout), for its slowest peer.
+    pub election_timeout: Duration,
     /// The version of BonsaiDb that it runs.
     pub version: String,
     /// Its replicas, by database name.

@@ -48,7 +48,9 @@ impl Failover {
                 sleep(POLL_INTERVAL).await;
             }
         };
-        let has_leader = timeout(LEADER_TIMEOUT, confirmed).await.is_ok();
+        let has_leader = timeout(self.node.timing.scale(LEADER_TIMEOUT), confirmed)
+            .await
+            .is_ok();
         let mut status = self.monitor.refresh_status().await;
         status.leader = has_leader.then(|| admin.group.leader().unwrap_or(self.node.id));
         if has_leader {
@@ -98,7 +100,7 @@ impl Failover {
                 sleep(POLL_INTERVAL).await;
             }
         };
-        let _ = timeout(LEADER_TIMEOUT, elected).await; // Quiesced groups elect on demand.
+        let _ = timeout(self.node.timing.scale(LEADER_TIMEOUT), elected).await; // Quiesced groups elect on demand.
         Ok(())
     }
 

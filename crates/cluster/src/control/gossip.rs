@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
 
 use crate::epoch::Lineage;
 use crate::local_node::LocalNode;
@@ -17,9 +17,8 @@ use crate::registry::{GroupRegistry, RunningGroup};
 use crate::replica_files::ReplicaFiles;
 use crate::roster::{Roster, RosterDelta};
 use crate::tasks::Offload;
+use crate::timing::ELECTION_TIMEOUT;
 use crate::{NodeId, NodeStatus, ReplicaStatus, lock};
-
-const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Sends and serves heartbeats.
 #[derive(bonsaidb_core::Inject)]
@@ -65,7 +64,8 @@ impl Gossip {
         let begun = Instant::now();
         let heartbeat = self.heartbeat(node, RosterDelta::default);
         let response = self.node.mesh.call(node, Lane::Gossip, &heartbeat);
-        if let Ok(Ok(heartbeat)) = timeout(HEARTBEAT_TIMEOUT, response).await {
+        if let Ok(Ok(heartbeat)) = self.node.timing.timeout(ELECTION_TIMEOUT, response).await {
+            self.node.timing.record(node, begun.elapsed());
             self.peers.record(heartbeat, true);
         } else if self.peers.mark_down(node, begun) {
             tracing::warn!(node = format!("{node:016x}"), "a peer is down");
@@ -116,6 +116,7 @@ impl Gossip {
             is_up: true,
             is_eligible: self.groups.is_eligible(),
             heartbeat_age: Some(Duration::ZERO),
+            election_timeout: self.node.timing.election_timeout(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             quarantined: self.files.quarantine_folders(),
             ..NodeStatus::default()

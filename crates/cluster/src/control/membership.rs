@@ -74,7 +74,9 @@ impl Membership {
                 response.and_then(|response| response.map_err(Error::Refused))
             };
             match changed {
-                Err(Error::NoLeader) if begun.elapsed() < LEADER_TIMEOUT => {
+                Err(Error::NoLeader)
+                    if begun.elapsed() < self.node.timing.scale(LEADER_TIMEOUT) =>
+                {
                     sleep(POLL_INTERVAL).await;
                 }
                 changed => return changed,
@@ -128,7 +130,7 @@ impl Membership {
         let begun = Instant::now();
         self.gossip.broadcast_heartbeat().await; // Detects a node that has just died.
         while admin.group.caught_up().len() < self.node.members().len()
-            && begun.elapsed() < Duration::from_secs(1)
+            && begun.elapsed() < self.node.timing.scale(Duration::from_secs(1))
         {
             sleep(POLL_INTERVAL).await;
         }
@@ -169,7 +171,11 @@ impl Membership {
             return Ok(());
         };
         members.remove(&node);
-        timeout(LEADER_TIMEOUT, self.reconfigure(&admin, &members, &voters)).await??;
+        timeout(
+            self.node.timing.scale(LEADER_TIMEOUT),
+            self.reconfigure(&admin, &members, &voters),
+        )
+        .await??;
         let mut rows = Vec::new();
         for (id, database) in &catalog.layout.databases {
             if database.placement.policy.nodes.contains(&node) {
@@ -255,7 +261,11 @@ impl Membership {
     /// they wake.
     pub async fn transfer_leaderships(&self) {
         self.node.set_stopping();
-        let _ = timeout(POLL_INTERVAL * 2, self.gossip.broadcast_heartbeat()).await; // So that no peer transfers them back.
+        let _ = timeout(
+            POLL_INTERVAL * 2 + self.node.timing.delay(),
+            self.gossip.broadcast_heartbeat(),
+        )
+        .await; // So that no peer transfers them back.
         let _guard = self.change_lock.lock().await;
         let resigned = self.groups.running().into_iter().map(|running| async move {
             let group = &running.group;
@@ -278,13 +288,17 @@ impl Membership {
             .await
     }
 
-    /// Completes removals and repairs placements, if this node leads `_admin`.
+    /// Adapts leases, completes removals and repairs placements, if this node leads `_admin`.
     pub async fn maintain_layout(&self) -> Result<()> {
         let _guard = self.change_lock.lock().await;
-        if !(self.groups.admin()?.group.is_leading() && self.groups.is_eligible()) {
+        if !self.groups.admin()?.group.is_leading() {
             return Ok(());
         }
         self.groups.sync_catalog().await?;
+        self.placer.adapt_leases().await?; // A lease that is too short makes no node eligible.
+        if !self.groups.is_eligible() {
+            return Ok(());
+        }
         let (catalog, status) = (self.groups.catalog(), self.monitor.status());
         self.finish_removal(&catalog, &status).await?;
         self.placer.repair(status).await

@@ -50,6 +50,7 @@ impl Monitor {
                 status.replicas = replicas;
             }
             status.address = member.address;
+            status.round_trip = self.node.timing.round_trip(id);
             status.labels = layout.labels(id).clone();
             status.is_leaving = layout.is_leaving(id);
             (id, status)

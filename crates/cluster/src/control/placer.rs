@@ -232,6 +232,13 @@ impl Placer {
         written.await.map_err(|_| Error::NoLeader)?;
         self.leases.await_admin_applied().await
     }
+
+    /// Adapts the duration of leases to the measured round trip. The caller holds the change lock.
+    pub async fn adapt_leases(self: &Arc<Self>) -> Result<()> {
+        let catalog = self.groups.catalog();
+        let row = self.leases.next_duration(&catalog).map(Row::Lease);
+        self.write_layout(&catalog, Vec::from_iter(row)).await
+    }
 }
 
 pub(crate) fn rows(planner: &Planner) -> impl Iterator<Item = Row> {
@@ -278,6 +285,9 @@ fn apply_layout_change(
                 return refused(
                     "a database needs at least one replica, and the copy rate must be at least 1 MB per second",
                 );
+            }
+            if !(500..=60_000).contains(&settings.election_timeout.as_millis()) {
+                return refused("the election timeout must be from 500 ms to 60 s");
             }
             planner.layout.settings = settings.clone();
             return Ok(Some(Row::Settings(settings)));

@@ -29,6 +29,7 @@ use crate::raft::{
     self, LocalEffects, LogStore, LogSyncer, Network, Payload, Raft, ReplicaHandle,
     SnapshotTransfer, StateMachine, Throttle,
 };
+use crate::timing::Timing;
 
 /// This node's member of a Raft group.
 pub(crate) struct Group {
@@ -50,6 +51,7 @@ pub(crate) struct GroupContext<T = Mesh> {
     pub writer: LogSyncer,
     pub local_effects: LocalEffects,
     pub throttle: Arc<Throttle>,
+    pub timing: Arc<Timing>,
 }
 
 /// The maximum election timeout is also the leader's lease. Followers wait for the lease and then for their timeout, so

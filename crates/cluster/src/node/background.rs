@@ -10,7 +10,8 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use super::services::Services;
-use crate::registry::{GroupRegistry, LEASE, RunningGroup};
+use crate::lease_duration::RENEWAL_PAUSE;
+use crate::registry::{GroupRegistry, RunningGroup};
 use crate::tasks::{Offload, POLL_INTERVAL};
 use crate::{Result, lock};
 
@@ -21,15 +22,18 @@ const SECOND: Duration = Duration::from_secs(1);
 
 impl Services {
     pub fn spawn_background_tasks(self: &Arc<Self>) {
-        self.every(LEASE / 4, "renewing the lease", |services| async move {
+        self.every(RENEWAL_PAUSE, "renewing the lease", |services| async move {
             services.leases.renew_lease().await;
             Ok(())
         });
         self.every(POLL_INTERVAL, "changing members", |services| async move {
             // A step waits for its quorum, which may be lost.
-            timeout(SECOND * 5, services.membership.reconcile_admin())
-                .await
-                .unwrap_or(Ok(()))
+            timeout(
+                services.node.timing.scale(SECOND * 5),
+                services.membership.reconcile_admin(),
+            )
+            .await
+            .unwrap_or(Ok(()))
         });
         self.every(POLL_INTERVAL, "adopting an epoch", |services| async move {
             let mut guard = services.groups.lock().await;

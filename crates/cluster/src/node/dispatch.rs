@@ -7,9 +7,9 @@ use tokio::time::timeout;
 
 use super::services::Services;
 use crate::catalog::ADMIN_GROUP;
+use crate::lease_duration::LEASE_MIN;
 use crate::mesh::{Caller, Lane, Responder, Stream, StreamKind, decode, encode};
 use crate::protocol::PeerRequest;
-use crate::registry::LEASE;
 use crate::{Error, Result};
 
 impl Services {
@@ -108,7 +108,11 @@ impl Services {
             }
             PeerRequest::Apply(index) => {
                 let admin = self.groups.admin()?;
-                timeout(LEASE * 2, admin.group.wait_applied(index)).await??;
+                timeout(
+                    self.node.timing.scale(LEASE_MIN * 2),
+                    admin.group.wait_applied(index),
+                )
+                .await??;
                 self.groups.sync_catalog().await?;
                 Vec::new()
             }

@@ -67,6 +67,7 @@ impl Services {
             writer: LogSyncer::start()?,
             local_effects: Arc::new(apply_remote_entry),
             throttle: Arc::default(),
+            timing: Arc::clone(&node.timing),
         };
         let files = ReplicaFiles::new(&node);
         let groups = GroupRegistry::new(&node, &files, &Arc::new(context));
@@ -135,7 +136,7 @@ impl Services {
 
     pub async fn stop(self: Arc<Self>) -> Result<()> {
         let _ = timeout(
-            Duration::from_secs(2),
+            self.node.timing.scale(Duration::from_secs(2)),
             self.membership.transfer_leaderships(),
         )
         .await; // Otherwise there is an election.

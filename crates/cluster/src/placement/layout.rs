@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Labels, Nodes, PlacementPolicy, Replicas, Settings};
 use crate::epoch::Fork;
+use crate::lease_duration::LeaseDuration;
 use crate::member::VOTERS_MAX;
 use crate::{Mode, NodeId};
 
@@ -15,6 +16,7 @@ pub(crate) struct Layout {
     /// The mode of the cluster. Without one, it has a quorum from three nodes on.
     pub mode: Option<Mode>,
     pub settings: Settings,
+    pub lease: LeaseDuration,
     pub nodes: BTreeMap<NodeId, NodeRecord>,
     /// The databases by group id. `_admin` is not among them.
     pub databases: BTreeMap<u64, DatabaseRecord>,

@@ -1,4 +1,4 @@
-//! Cluster-wide placement settings and the maintenance window.
+//! Cluster-wide settings and the maintenance window.
 
 use std::fmt;
 use std::str::FromStr;
@@ -8,11 +8,12 @@ use serde::{Deserialize, Serialize};
 
 use super::Replicas;
 use crate::error::refused;
+use crate::timing::ELECTION_TIMEOUT;
 use crate::{Error, Result};
 
 const DAY_MINUTES: u64 = 24 * 60;
 
-/// The cluster-wide settings for placing and moving databases.
+/// The cluster-wide settings for placing and moving databases, and for detecting failures.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 #[serde(default)]
@@ -28,6 +29,9 @@ pub struct Settings {
     pub replace_after: Option<Duration>,
     /// The rate limit of each node for snapshots, in each direction. Defaults to 50 MB/s; the minimum is 1 MB/s.
     pub copy_bytes_per_second: u64,
+    /// The silence after which a leader is replaced, from 0.5 to 60 seconds. Defaults to 1.2 seconds. Each node adds four
+    /// times the round trip that it measures, and lengthens its other timeouts in proportion.
+    pub election_timeout: Duration,
 }
 
 impl Default for Settings {
@@ -38,6 +42,7 @@ impl Default for Settings {
             maintenance: None,
             replace_after: Some(Duration::from_secs(15 * 60)),
             copy_bytes_per_second: 50_000_000,
+            election_timeout: ELECTION_TIMEOUT,
         }
     }
 }

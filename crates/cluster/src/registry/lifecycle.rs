@@ -82,6 +82,7 @@ impl GroupRegistry {
                 self.start_group(id, guard).await;
             }
         }
+        *lock(&self.lease) = catalog.layout.lease.held;
         catalog.is_applied.store(true, Ordering::Release);
         self.synced_index.store(catalog.index, Ordering::Release);
         Ok(())
@@ -96,6 +97,11 @@ impl GroupRegistry {
             return Ok(());
         }
         let catalog = Arc::new(self.read_catalog().await?);
+        let lease = catalog.layout.lease.held.min(*lock(&self.lease));
+        *lock(&self.lease) = lease;
+        self.context
+            .timing
+            .configure(catalog.layout.settings.election_timeout);
         let former = std::mem::replace(&mut *lock(&self.catalog), Arc::clone(&catalog));
         self.context
             .throttle

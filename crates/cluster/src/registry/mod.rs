@@ -14,13 +14,11 @@ use self::routes::Routes;
 pub(crate) use self::running_group::RunningGroup;
 use crate::catalog::{ADMIN_GROUP, Catalog};
 use crate::epoch::{Fork, channel};
+use crate::lease_duration::LEASE_MIN;
 use crate::local_node::LocalNode;
 use crate::placement::AdminGroup;
 use crate::replica_files::ReplicaFiles;
 use crate::{Error, Goal, Result, group, lock};
-
-/// The duration of a read lease on `_admin`.
-pub(crate) const LEASE: Duration = Duration::from_secs(1);
 
 /// Proof that the caller holds the lifecycle lock.
 #[derive(Default)]
@@ -46,6 +44,9 @@ pub(crate) struct GroupRegistry {
     #[init(AtomicU64::new(NOT_SYNCED))]
     synced_index: AtomicU64,
     catalog: Mutex<Arc<Catalog>>,
+    /// The duration of this node's lease. It shrinks when a catalog is read, and grows once that is applied.
+    #[init(Mutex::new(LEASE_MIN))]
+    lease: Mutex<Duration>,
     pub routes: Routes,
 }
 
@@ -116,7 +117,7 @@ impl GroupRegistry {
             .admin()
             .ok()
             .and_then(|admin| admin.barrier.confirmed_at());
-        confirmed_at.is_some_and(|confirmed_at| confirmed_at.elapsed() < LEASE)
+        confirmed_at.is_some_and(|confirmed_at| confirmed_at.elapsed() < *lock(&self.lease))
     }
 
     /// Whether this node is eligible for replicas and leaderships.

@@ -77,7 +77,7 @@ impl Reconciler {
         let response = self
             .locator
             .try_next(group, |node| self.node.call(node, &request));
-        timeout(RELEASE_TIMEOUT, response).await?
+        timeout(self.node.timing.delay() * 4 + RELEASE_TIMEOUT, response).await?
     }
 
     pub async fn serve_release(&self, channel: u64, node: NodeId) -> Result<Vec<u8>> {

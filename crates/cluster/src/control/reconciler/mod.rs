@@ -252,13 +252,19 @@ impl Reconciler {
                 let _ = self
                     .offload(move |this| Ok(this.node.storage.build_lazy_views(&name)?))
                     .await;
-                timeout(SCAN_INTERVAL, self.reads.confirm(running, running.started))
-                    .await
-                    .unwrap_or(Ok(()))
-            }
-            Action::Step(_) => timeout(STEP_TIMEOUT, self.take_step(running))
+                timeout(
+                    self.node.timing.scale(SCAN_INTERVAL),
+                    self.reads.confirm(running, running.started),
+                )
                 .await
-                .unwrap_or(Ok(())),
+                .unwrap_or(Ok(()))
+            }
+            Action::Step(_) => timeout(
+                self.node.timing.scale(STEP_TIMEOUT),
+                self.take_step(running),
+            )
+            .await
+            .unwrap_or(Ok(())),
         }
     }
 
