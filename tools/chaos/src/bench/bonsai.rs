@@ -2,18 +2,19 @@
 
 use std::time::Duration;
 
-use anyhow::{Context, Result};
-use bonsaidb::client::AsyncClient;
+use anyhow::{Context, Result, bail};
+use bonsaidb::client::{AsyncClient, AsyncRemoteDatabase};
 use bonsaidb::core::Error;
 use bonsaidb::core::api::Api;
 use bonsaidb::core::async_trait::async_trait;
 use bonsaidb::core::connection::{AsyncConnection, AsyncStorageConnection};
 use bonsaidb::core::schema::Collection;
 use bonsaidb::server::api::{Handler, HandlerResult, HandlerSession};
+use bonsaidb::server::cluster::Status;
 use serde::{Deserialize, Serialize};
 
 use super::measure::{Client, Sample, VALUE_BYTES, measure};
-use super::workload::Workload;
+
 use crate::cluster::Server;
 
 /// Documents that are plain bytes.
@@ -21,7 +22,7 @@ use crate::cluster::Server;
 #[collection(name = "blobs", serialization = None)]
 pub struct Blob;
 
-struct Blobs<Database>(Database);
+pub struct Blobs<Database = AsyncRemoteDatabase>(Database);
 
 impl<Database: AsyncConnection + 'static> Client for Blobs<Database> {
     async fn insert(&mut self) -> Result<u64> {
@@ -39,9 +40,10 @@ impl<Database: AsyncConnection + 'static> Client for Blobs<Database> {
 #[derive(Debug, Serialize, Deserialize, Api)]
 #[api(name = "in-process", response = Sample)]
 pub struct InProcess {
-    writers: usize,
-    databases: usize,
-    time: Duration,
+    pub writers: usize,
+    pub databases: usize,
+    pub time: Duration,
+    pub process_ids: Vec<u32>,
 }
 
 #[async_trait]
@@ -52,9 +54,54 @@ impl Handler<Self> for InProcess {
             let name = name(writer % request.databases);
             writers.push(Blobs(session.server.database::<Blob>(&name).await?));
         }
-        let sample = measure(writers, false, request.time).await;
+        let sample = measure(writers, false, request.time, &request.process_ids).await;
         Ok(sample.map_err(|error| Error::other("bench", error))?)
     }
+}
+
+/// A request for the cluster status, as one node sees it.
+#[derive(Debug, Serialize, Deserialize, Api)]
+#[api(name = "status", response = Status)]
+pub struct ReadStatus;
+
+#[async_trait]
+impl Handler<Self> for ReadStatus {
+    async fn handle(session: HandlerSession<'_>, _: Self) -> HandlerResult<Self> {
+        let status = async {
+            let node = session
+                .server
+                .node()
+                .context("the server is in no cluster")?;
+            anyhow::Ok(node.status().await?)
+        };
+        Ok(status.await.map_err(|error| Error::other("bench", error))?)
+    }
+}
+
+pub async fn call<A: Api>(server: &Server, request: &A) -> Result<A::Response> {
+    Ok(AsyncClient::new(server.url("ws")?)?
+        .send_api_request(request)
+        .await?)
+}
+
+/// Fails unless every node is healthy, and one leads all databases.
+pub async fn leader(servers: &[Server]) -> Result<usize> {
+    let mut leader = None;
+    for (node, server) in servers.iter().enumerate() {
+        let status = call(server, &ReadStatus).await?;
+        if let Some(problem) = status.problem() {
+            bail!("node {node}: {problem}");
+        }
+        let leads = |name| {
+            status
+                .leader_of(name)
+                .is_some_and(|(id, _)| id == status.node)
+        };
+        if status.databases().all(leads) {
+            leader = Some(node);
+        }
+    }
+    leader.context("no node leads all databases")
 }
 
 pub async fn create_databases(server: &Server, count: usize) -> Result<()> {
@@ -65,29 +112,9 @@ pub async fn create_databases(server: &Server, count: usize) -> Result<()> {
     Ok(())
 }
 
-pub async fn run(
-    server: &Server,
-    workload: Workload,
-    clients: usize,
-    time: Duration,
-) -> Result<Sample> {
-    let (url, databases) = (server.url("ws")?, workload.databases());
-    if workload.is_in_process() {
-        let request = InProcess {
-            writers: clients,
-            databases,
-            time,
-        };
-        return Ok(AsyncClient::new(url)?.send_api_request(&request).await?);
-    }
-    let mut connections = Vec::new();
-    for number in 0..clients {
-        let client = AsyncClient::new(url.clone())?;
-        connections.push(Blobs(
-            client.database::<Blob>(&name(number % databases)).await?,
-        ));
-    }
-    measure(connections, workload.is_reading(), time).await
+pub async fn connect(server: &Server, database: usize) -> Result<Blobs> {
+    let client = AsyncClient::new(server.url("ws")?)?;
+    Ok(Blobs(client.database::<Blob>(&name(database)).await?))
 }
 
 fn name(number: usize) -> String {

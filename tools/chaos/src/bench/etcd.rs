@@ -1,84 +1,63 @@
-//! The baseline of the cluster benchmark: a three-member etcd cluster with default settings.
+//! The baseline of the cluster benchmarks: members of etcd with default settings.
 
-use std::fs::File;
 use std::io::{self, Write};
-use std::net::{SocketAddr, TcpStream};
+use std::net::TcpStream;
 use std::path::Path;
-use std::process::{Child, Command};
-use std::time::Duration;
+use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 
-use super::etcd_client::EtcdClient;
-use super::measure::{Sample, measure};
-use super::workload::Workload;
-use crate::cluster::{RETRY_TIMEOUT, free_address, output, retry};
+use crate::cluster::{RETRY_TIMEOUT, Server, output};
 
-/// The processes, and where clients reach them. Dropping it kills them.
-pub struct Etcd(Vec<(Child, SocketAddr)>);
-
-impl Etcd {
-    pub fn version() -> Result<String> {
-        let printed = output(Command::new("etcd").arg("--version"))?;
-        Ok(printed.lines().take(1).collect())
-    }
-
-    pub fn start(folder: &Path) -> Result<Self> {
-        let peers = [free_address()?, free_address()?, free_address()?];
-        let members = peers.map(|peer| format!("{}=http://{peer}", peer.port()));
-        let mut etcd = Self(Vec::new());
-        for peer in peers {
-            let (name, address) = (peer.port(), free_address()?);
-            let process = Command::new("etcd")
-                .current_dir(folder)
-                .arg(format!("--name={name}"))
-                .arg(format!("--initial-cluster={}", members.join(",")))
-                .arg(format!("--listen-peer-urls=http://{peer}"))
-                .arg(format!("--initial-advertise-peer-urls=http://{peer}"))
-                .arg(format!("--listen-client-urls=http://{address}"))
-                .arg(format!("--advertise-client-urls=http://{address}"))
-                .stdout(std::process::Stdio::null())
-                .stderr(File::create(folder.join(format!("{name}.log")))?)
-                .spawn()?;
-            etcd.0.push((process, address));
-        }
-        Ok(etcd)
-    }
-
-    pub async fn run(&self, workload: Workload, clients: usize, time: Duration) -> Result<Sample> {
-        let member = retry(|| self.leader())? + usize::from(workload.is_at_follower());
-        let (_, address) = self.0[member % self.0.len()];
-        let mut connections = Vec::new();
-        for _ in 0..clients {
-            connections.push(EtcdClient::connect(address).await?);
-        }
-        measure(connections, workload.is_reading(), time).await
-    }
-
-    fn leader(&self) -> Result<usize> {
-        let mut leader = None;
-        for (member, (_, address)) in self.0.iter().enumerate() {
-            let mut stream = TcpStream::connect(address)?;
-            stream.set_read_timeout(Some(RETRY_TIMEOUT))?;
-            stream.write_all(b"GET /metrics HTTP/1.0\r\n\r\n")?;
-            let metrics = io::read_to_string(stream)?;
-            ensure!(
-                metrics.contains("\netcd_server_has_leader 1"),
-                "a member of etcd has no leader"
-            );
-            if metrics.contains("\netcd_server_is_leader 1") {
-                leader = Some(member);
-            }
-        }
-        leader.context("no member of etcd leads")
-    }
+pub fn version(program: &Path) -> Result<String> {
+    let printed = output(Command::new(program).arg("--version"))?;
+    Ok(printed.lines().take(1).collect())
 }
 
-impl Drop for Etcd {
-    fn drop(&mut self) {
-        for (process, _) in &mut self.0 {
-            let _ = process.kill();
-            let _ = process.wait();
+/// Starts etcd as the process of one of the servers.
+pub fn start(program: &Path, servers: &mut [Server], member: usize) -> Result<()> {
+    let members = servers.iter().enumerate();
+    let members = members.map(|(name, server)| format!("{name}=http://{}", server.peer_address));
+    let members = members.collect::<Vec<_>>().join(",");
+    let server = &mut servers[member];
+    let (peer, address) = (server.peer_address, server.address);
+    let mut command = server.launcher();
+    command
+        .args(["setpriv", "--pdeathsig=KILL"]) // No member outlives its benchmark.
+        .arg(program)
+        .arg(format!("--name={member}"))
+        .arg(format!("--data-dir={}", server.folder.display()))
+        .arg(format!("--initial-cluster={members}"))
+        .arg(format!("--listen-peer-urls=http://{peer}"))
+        .arg(format!("--initial-advertise-peer-urls=http://{peer}"))
+        .arg(format!("--listen-client-urls=http://{address}"))
+        .arg(format!("--advertise-client-urls=http://{address}"));
+    server.spawn(&mut command)
+}
+
+/// Fails unless every member knows a leader, and exactly one leads.
+pub fn leader(servers: &[Server]) -> Result<usize> {
+    let mut leaders = Vec::new();
+    for (member, server) in servers.iter().enumerate() {
+        ensure!(
+            metric(server, "has_leader")? == 1,
+            "member {member} of etcd has no leader"
+        );
+        if metric(server, "is_leader")? == 1 {
+            leaders.push(member);
         }
     }
+    ensure!(leaders.len() == 1, "the leaders of etcd are {leaders:?}");
+    Ok(leaders[0])
+}
+
+fn metric(server: &Server, name: &str) -> Result<u64> {
+    let mut stream = TcpStream::connect(server.address)?;
+    stream.set_read_timeout(Some(RETRY_TIMEOUT))?;
+    stream.write_all(b"GET /metrics HTTP/1.0\r\n\r\n")?;
+    let (metrics, prefix) = (io::read_to_string(stream)?, format!("etcd_server_{name} "));
+    let value = metrics.lines().find_map(|line| line.strip_prefix(&prefix));
+    Ok(value
+        .with_context(|| format!("etcd lacks the metric {name}"))?
+        .parse()?)
 }

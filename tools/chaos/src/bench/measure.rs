@@ -6,6 +6,8 @@ use anyhow::{Result, ensure};
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 
+use super::usage::cpu_time;
+
 /// The size of a document, and of a value in etcd.
 pub const VALUE_BYTES: usize = 200;
 
@@ -23,17 +25,21 @@ pub struct Sample {
     pub per_second: f64,
     pub p50_ms: f64,
     pub p99_ms: f64,
+    /// The processor time of all servers for one request.
+    pub cpu_us: f64,
 }
 
 impl Sample {
-    pub fn new(mut latencies: Vec<Duration>, time: Duration) -> Result<Self> {
+    pub fn new(mut latencies: Vec<Duration>, time: Duration, cpu: Duration) -> Result<Self> {
         ensure!(!latencies.is_empty(), "nothing was measured");
         latencies.sort_unstable();
         let percentile = |rank: usize| latencies[latencies.len() * rank / 100].as_secs_f64() * 1e3;
+        let count = f64::from(u32::try_from(latencies.len())?);
         Ok(Self {
-            per_second: f64::from(u32::try_from(latencies.len())?) / time.as_secs_f64(),
+            per_second: count / time.as_secs_f64(),
             p50_ms: percentile(50),
             p99_ms: percentile(99),
+            cpu_us: cpu.as_secs_f64() * 1e6 / count,
         })
     }
 
@@ -48,6 +54,7 @@ impl Sample {
             per_second: median(|sample| sample.per_second),
             p50_ms: median(|sample| sample.p50_ms),
             p99_ms: median(|sample| sample.p99_ms),
+            cpu_us: median(|sample| sample.cpu_us),
         }
     }
 }
@@ -56,13 +63,14 @@ pub async fn measure(
     clients: Vec<impl Client>,
     is_reading: bool,
     time: Duration,
+    process_ids: &[u32],
 ) -> Result<Sample> {
     // The first request connects, and is not measured.
     let ready = clients
         .into_iter()
         .map(|mut client| async move { anyhow::Ok((client.insert().await?, client)) });
     let ready = ready.collect::<JoinSet<_>>().join_all().await;
-    let begin = Instant::now();
+    let (cpu_before, begin) = (cpu_time(process_ids)?, Instant::now());
     let tasks = ready.into_iter().map(|ready| async move {
         let (key, mut client) = ready?;
         let mut latencies = Vec::new();
@@ -82,5 +90,6 @@ pub async fn measure(
     Sample::new(
         latencies.into_iter().collect::<Result<Vec<_>>>()?.concat(),
         time,
+        cpu_time(process_ids)?.saturating_sub(cpu_before),
     )
 }

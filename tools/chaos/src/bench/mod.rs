@@ -4,6 +4,7 @@
 
 mod bonsai;
 pub mod database_move;
+mod deployment;
 mod etcd;
 mod etcd_client;
 mod latencies;
@@ -16,18 +17,17 @@ mod usage;
 mod workload;
 
 use std::io::Write;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use tokio::runtime::Runtime;
 
-pub use self::bonsai::{Blob, InProcess};
-use self::etcd::Etcd;
-use self::measure::{Sample, VALUE_BYTES};
+pub use self::bonsai::{Blob, InProcess, ReadStatus};
+use self::deployment::{Deployment, Setup, System};
+use self::measure::{Sample, VALUE_BYTES, measure};
 use self::table::Table;
 use self::workload::Workload;
-use crate::cluster::Cluster;
 
 #[derive(clap::Args)]
 pub struct Options {
@@ -47,113 +47,76 @@ pub struct Options {
     /// Only these workloads
     #[arg(long, value_delimiter = ',')]
     only: Vec<Workload>,
-    /// Only this number of clients: 1, 16 or 64
-    #[arg(long)]
-    clients: Option<usize>,
-    /// A folder on the disk to use
-    #[arg(long, default_value_os_t = std::env::temp_dir())]
-    folder: PathBuf,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, clap::ValueEnum)]
-enum System {
-    /// One node, without a cluster
-    Single,
-    /// Three voters
-    Quorum,
-    /// One leader with two replicas
-    Leader,
-    /// Three members of etcd
-    Etcd,
-}
-
-struct Bench<'a> {
-    runtime: &'a Runtime,
-    time: Duration,
-    rows: Vec<(Workload, usize)>,
-    table: Table,
+    /// The numbers of clients; 1, 16 and 64 unless set
+    #[arg(long, value_delimiter = ',', value_parser = clap::value_parser!(u16).range(1..))]
+    clients: Vec<u16>,
+    #[command(flatten)]
+    setup: Setup,
 }
 
 pub fn run(options: &Options, runtime: &Runtime) -> Result<()> {
-    let mut systems = options.systems.clone();
-    if systems.contains(&System::Etcd) {
-        let version = Etcd::version().context("install etcd, or leave it out of --systems")?;
-        println!("{version}.");
-    }
-    if cfg!(debug_assertions) {
-        println!("This build is not optimized: use --release for figures.");
-    }
+    let (setup, mut systems) = (&options.setup, options.systems.clone());
+    setup.print_version(&systems)?;
     let (rounds, time) = (options.rounds, Duration::from_millis(options.milliseconds));
-    let rows = Workload::rows().filter(|(workload, clients)| {
-        (options.only.is_empty() || options.only.contains(workload))
-            && options.clients.is_none_or(|only| only == *clients)
-    });
-    let mut bench = Bench {
-        runtime,
-        time,
-        rows: rows.collect(),
-        table: Table::default(),
-    };
-    let mut syncs = Vec::new();
+    let rows = Workload::rows(&options.clients)
+        .filter(|(workload, _)| options.only.is_empty() || options.only.contains(workload))
+        .collect::<Vec<_>>();
+    let (mut table, mut syncs) = (Table::default(), Vec::new());
     for round in 1..=rounds {
         for &system in &systems {
             eprintln!("round {round} of {rounds}: {system:?}");
-            let folder = tempfile::TempDir::with_prefix_in("bonsaidb-bench-", &options.folder)?;
-            syncs.push(measure_syncs(folder.path())?);
-            let measured = match system {
-                System::Etcd => bench.measure_etcd(folder.path()),
-                _ => bench.measure_bonsai(system, folder.path()),
-            };
-            measured.with_context(|| format!("logs are in {}", folder.keep().display()))?;
+            syncs.push(measure_syncs(&setup.folder)?);
+            setup.deploy(system, None, runtime, |deployment| {
+                for &(workload, clients) in rows.iter().filter(|(row, _)| row.runs_on(system)) {
+                    let sample = measure_row(deployment, workload, clients, time);
+                    table.add(system, workload, clients, sample.context(workload.title())?);
+                }
+                Ok(())
+            })?;
         }
         systems.rotate_left(1);
     }
     let Sample { p50_ms, p99_ms, .. } = Sample::median(&syncs);
     println!("Documents of {VALUE_BYTES} bytes, medians of {rounds} rounds of {time:?}.");
     println!("A raw append and sync takes {p50_ms:.2} ms (p99 {p99_ms:.2} ms).\n");
-    bench.table.print();
+    table.print(&options.systems, &rows);
     Ok(())
 }
 
-impl Bench<'_> {
-    fn measure_bonsai(&mut self, system: System, folder: &Path) -> Result<()> {
-        let is_single = system == System::Single;
-        let mut cluster = Cluster::new(folder, if is_single { 1 } else { 3 }, None)?;
-        cluster.form()?;
-        if system == System::Leader {
-            cluster.servers[0].run("cluster mode leader --force")?;
-        }
-        for &(workload, clients) in &self.rows {
-            if is_single && workload.is_at_follower() {
-                continue;
-            }
-            let created = bonsai::create_databases(&cluster.servers[0], workload.databases());
-            self.runtime.block_on(created)?;
-            let leader = if is_single {
-                0
-            } else {
-                cluster.wait_until_healthy()?
-            };
-            let node = leader + usize::from(workload.is_at_follower());
-            let server = &cluster.servers[node % cluster.servers.len()];
-            let sample = bonsai::run(server, workload, clients, self.time);
-            let sample = self.runtime.block_on(sample).context(workload.title())?;
-            self.table.add(system, workload, clients, sample);
-        }
-        Ok(())
+fn measure_row(
+    deployment: &Deployment,
+    workload: Workload,
+    clients: usize,
+    time: Duration,
+) -> Result<Sample> {
+    let (runtime, servers) = (deployment.runtime, &deployment.cluster.servers);
+    let (databases, process_ids) = (workload.databases(), deployment.process_ids()?);
+    if databases > 1 {
+        deployment.create_databases(databases)?;
     }
-
-    fn measure_etcd(&mut self, folder: &Path) -> Result<()> {
-        let etcd = Etcd::start(folder)?;
-        for &(workload, clients) in &self.rows {
-            if !workload.is_in_process() && workload.databases() == 1 {
-                let sample = etcd.run(workload, clients, self.time);
-                let sample = self.runtime.block_on(sample).context(workload.title())?;
-                self.table.add(System::Etcd, workload, clients, sample);
-            }
-        }
-        Ok(())
+    let leader = deployment.leader()?;
+    let node = (leader + usize::from(workload.is_at_follower())) % servers.len();
+    let sample = if workload.is_in_process() {
+        let request = InProcess {
+            writers: clients,
+            databases,
+            time,
+            process_ids,
+        };
+        runtime.block_on(bonsai::call(&servers[node], &request))?
+    } else {
+        let clients = (0..clients).map(|number| deployment.connect(node, number % databases));
+        let clients = clients.collect::<Result<_>>()?;
+        runtime.block_on(measure(clients, workload.is_reading(), time, &process_ids))?
+    };
+    if deployment.leader()? != leader {
+        println!(
+            "{:?} has changed its leader during {}.",
+            deployment.system,
+            workload.title()
+        );
     }
+    Ok(sample)
 }
 
 /// Measures the bare disk.
@@ -166,5 +129,5 @@ fn measure_syncs(folder: &Path) -> Result<Sample> {
         file.as_file().sync_data()?;
         latencies.push(sent_at.elapsed());
     }
-    Sample::new(latencies, begin.elapsed())
+    Sample::new(latencies, begin.elapsed(), Duration::ZERO)
 }

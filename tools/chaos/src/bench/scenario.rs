@@ -9,23 +9,36 @@ use bonsaidb::core::connection::AsyncConnection;
 use tokio::task::JoinSet;
 
 use super::Blob;
-use crate::cluster::{Cluster, RETRY_TIMEOUT, Server};
+use crate::cluster::{Cluster, Network, RETRY_TIMEOUT, Server};
 
 /// The timeout for a node to catch up.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// Forms a cluster and measures it. After a failure the logs stay, but not the data.
+/// Forms a cluster and measures it.
 pub fn with_cluster(
     folder: &Path,
     nodes: u8,
+    measure: impl FnOnce(&mut Cluster) -> Result<()>,
+) -> Result<()> {
+    with_servers(folder, nodes, None, |cluster| {
+        cluster.form()?;
+        measure(cluster)
+    })
+}
+
+/// Provides servers that do not run yet. After a failure their logs stay, but not their data.
+pub fn with_servers(
+    folder: &Path,
+    nodes: u8,
+    network: Option<Network>,
     measure: impl FnOnce(&mut Cluster) -> Result<()>,
 ) -> Result<()> {
     if cfg!(debug_assertions) {
         println!("This build is not optimized: use --release for figures.");
     }
     let folder = tempfile::TempDir::with_prefix_in("bonsaidb-bench-", folder)?;
-    let mut cluster = Cluster::new(folder.path(), nodes, None)?;
-    let measured = cluster.form().and_then(|()| measure(&mut cluster));
+    let mut cluster = Cluster::new(folder.path(), nodes, network)?;
+    let measured = measure(&mut cluster);
     for server in &mut cluster.servers {
         server.kill()?;
         let _ = std::fs::remove_dir_all(&server.folder); // It may never have started.

@@ -19,12 +19,6 @@ pub struct Usage {
 impl Usage {
     pub fn of(server: &Server) -> Result<Self> {
         let process = server.process_id()?;
-        let stat = fs::read_to_string(format!("/proc/{process}/stat"))?;
-        let (_, fields) = stat.rsplit_once(')').context("a process has no name")?;
-        let user_and_system = fields.split_whitespace().skip(11).take(2);
-        let ticks = user_and_system
-            .map(str::parse::<u32>)
-            .sum::<Result<u32, _>>()?;
         let status = fs::read_to_string(format!("/proc/{process}/status"))?;
         let mib = |name| {
             let kib = status
@@ -34,7 +28,7 @@ impl Usage {
             anyhow::Ok(kib.context("a server has ended")?.parse::<u32>()? / 1024)
         };
         Ok(Self {
-            cpu: TICK * ticks,
+            cpu: cpu_time(&[process])?,
             rss_mib: mib("VmRSS:")?,
             peak_rss_mib: mib("VmHWM:")?,
         })
@@ -46,4 +40,17 @@ impl Usage {
             "5",
         )?)
     }
+}
+
+/// The user and system time that these processes have used together.
+pub fn cpu_time(process_ids: &[u32]) -> Result<Duration> {
+    let mut ticks = 0;
+    for process in process_ids {
+        let stat = fs::read_to_string(format!("/proc/{process}/stat"))?;
+        let (_, fields) = stat.rsplit_once(')').context("a process has no name")?;
+        for user_or_system in fields.split_whitespace().skip(11).take(2) {
+            ticks += user_or_system.parse::<u32>()?;
+        }
+    }
+    Ok(TICK * ticks)
 }

@@ -1,5 +1,7 @@
 //! The workload definitions of the cluster benchmark.
 
+use super::deployment::System;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, clap::ValueEnum)]
 pub enum Workload {
     Write,
@@ -23,15 +25,17 @@ impl Workload {
         Self::SpreadInProcess,
     ];
 
-    /// Each workload with each of its numbers of clients.
-    pub fn rows() -> impl Iterator<Item = (Self, usize)> {
-        Self::ALL.into_iter().flat_map(|workload| {
-            let clients: &[usize] = match workload {
-                Self::Write | Self::WriteAtFollower | Self::WriteInProcess => &[1, 16, 64],
-                Self::Read | Self::ReadAtFollower => &[1, 16],
-                Self::Spread | Self::SpreadInProcess => &[16],
+    /// Each workload with each of these numbers of clients, or by default with its own.
+    pub fn rows(clients: &[u16]) -> impl Iterator<Item = (Self, usize)> {
+        Self::ALL.into_iter().flat_map(move |workload| {
+            let clients: &[u16] = match clients {
+                [] if workload.databases() == 1 => &[1, 16, 64],
+                [] => &[16],
+                chosen => chosen,
             };
-            clients.iter().map(move |clients| (workload, *clients))
+            clients
+                .iter()
+                .map(move |clients| (workload, usize::from(*clients)))
         })
     }
 
@@ -51,6 +55,14 @@ impl Workload {
         match self {
             Self::Spread | Self::SpreadInProcess => 10,
             _ => 1,
+        }
+    }
+
+    pub fn runs_on(self, system: System) -> bool {
+        match system {
+            System::Single => !self.is_at_follower(),
+            System::Etcd => !self.is_in_process() && self.databases() == 1,
+            System::Quorum | System::Leader => true,
         }
     }
 

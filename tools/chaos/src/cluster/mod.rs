@@ -102,7 +102,7 @@ impl Cluster {
 }
 
 /// Returns a new loopback address. Its port is below the ephemeral range, so no client takes it while its server restarts.
-pub fn free_address() -> Result<SocketAddr> {
+fn free_address() -> Result<SocketAddr> {
     static TAKEN: AtomicU32 = AtomicU32::new(0);
     retry(|| {
         let offset = std::process::id() * 100 + TAKEN.fetch_add(1, Ordering::Relaxed);

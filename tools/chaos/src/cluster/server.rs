@@ -60,15 +60,13 @@ impl Server {
     }
 
     pub fn start(&mut self) -> Result<()> {
-        // In a session of its own, Ctrl-C does not reach it. Each of these programs replaces itself with the next.
-        let mut command = Command::new("setsid");
-        self.enter_namespace(&mut command);
+        let mut command = self.launcher();
         if let Some(library) = &self.faketime {
             self.preload_faketime(&mut command, library);
         }
         self.name_program(&mut command);
         let address = self.address.to_string();
-        let log = File::options().create(true).append(true).open(self.log())?;
+
         command
             .args(self.is_faulty.then_some("--faulty"))
             .arg("--supervised")
@@ -81,7 +79,22 @@ impl Server {
                 &address,
                 "--http",
                 &address,
-            ])
+            ]);
+        self.spawn(&mut command)
+    }
+
+    /// A command that runs its arguments in the namespace of this server.
+    pub fn launcher(&self) -> Command {
+        // In a session of its own, Ctrl-C does not reach it. Each of these programs replaces itself with the next.
+        let mut command = Command::new("setsid");
+        self.enter_namespace(&mut command);
+        command
+    }
+
+    /// Starts a [`launcher`](Self::launcher) as the process of this server.
+    pub fn spawn(&mut self, command: &mut Command) -> Result<()> {
+        let log = File::options().create(true).append(true).open(self.log())?;
+        command
             .stdin(Stdio::piped())
             .stdout(log.try_clone()?)
             .stderr(log);

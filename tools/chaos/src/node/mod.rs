@@ -15,7 +15,7 @@ use bonsaidb::local::config::Builder;
 use bonsaidb::server::{NoBackend, ServerConfiguration};
 
 use self::slow_disk::SlowFolder;
-use crate::bench::{Blob, InProcess};
+use crate::bench::{Blob, InProcess, ReadStatus};
 use crate::schema;
 
 /// Small enough for checkpoints and WAL rotations in a short run.
@@ -60,7 +60,8 @@ impl CommandLine for Options {
         let mut configuration = ServerConfiguration::new(&self.folder)
             .default_permissions(Permissions::allow_all())
             .with_schema::<Blob>()?
-            .with_api::<InProcess, InProcess>()?;
+            .with_api::<InProcess, InProcess>()?
+            .with_api::<ReadStatus, ReadStatus>()?;
         if self.faulty {
             configuration.storage = configuration
                 .storage

@@ -1,0 +1,168 @@
+//! A running system under measurement. `BonsaiDb` and etcd get the same processes, network and operations.
+
+use std::path::PathBuf;
+
+use anyhow::{Context, Result};
+use tokio::runtime::Runtime;
+
+use super::bonsai::{self, Blobs};
+use super::etcd;
+use super::etcd_client::EtcdClient;
+use super::measure::Client;
+use super::scenario::with_servers;
+use crate::cluster::{Cluster, Network, Server, retry};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, clap::ValueEnum)]
+pub enum System {
+    /// One node, without a cluster
+    Single,
+    /// Three voters
+    Quorum,
+    /// One leader with two replicas
+    Leader,
+    /// Three members of etcd
+    Etcd,
+}
+
+impl System {
+    pub fn title(self) -> &'static str {
+        match self {
+            Self::Single => "one node",
+            Self::Quorum => "quorum",
+            Self::Leader => "one leader",
+            Self::Etcd => "etcd",
+        }
+    }
+
+    pub fn nodes(self) -> u8 {
+        if self == Self::Single { 1 } else { 3 }
+    }
+}
+
+/// The options of every comparison with etcd.
+#[derive(clap::Args)]
+pub struct Setup {
+    /// The program of etcd
+    #[arg(long, default_value = "etcd", global = true)]
+    etcd: PathBuf,
+    /// A folder on the disk to use
+    #[arg(long, default_value_os_t = std::env::temp_dir(), global = true)]
+    pub folder: PathBuf,
+}
+
+impl Setup {
+    pub fn print_version(&self, systems: &[System]) -> Result<()> {
+        if systems.contains(&System::Etcd) {
+            let version = etcd::version(&self.etcd);
+            println!(
+                "{}.",
+                version.context("install etcd, or leave it out of --systems")?
+            );
+        }
+        Ok(())
+    }
+
+    /// Starts a system with new processes and one empty database, and measures it.
+    pub fn deploy(
+        &self,
+        system: System,
+        network: Option<Network>,
+        runtime: &Runtime,
+        measure: impl FnOnce(&mut Deployment) -> Result<()>,
+    ) -> Result<()> {
+        with_servers(&self.folder, system.nodes(), network, |cluster| {
+            let mut deployment = Deployment {
+                system,
+                cluster,
+                runtime,
+                setup: self,
+            };
+            deployment.form()?;
+            deployment.leader()?;
+            measure(&mut deployment)
+        })
+    }
+}
+
+pub struct Deployment<'a> {
+    pub system: System,
+    pub cluster: &'a mut Cluster,
+    pub runtime: &'a Runtime,
+    setup: &'a Setup,
+}
+
+impl Deployment<'_> {
+    fn form(&mut self) -> Result<()> {
+        if self.system == System::Etcd {
+            return (0..self.cluster.servers.len()).try_for_each(|node| self.start(node));
+        }
+        self.cluster.form()?;
+        if self.system == System::Leader {
+            self.cluster.servers[0].run("cluster mode leader --force")?;
+        }
+        self.create_databases(1)
+    }
+
+    pub fn start(&mut self, node: usize) -> Result<()> {
+        match self.system {
+            System::Etcd => etcd::start(&self.setup.etcd, &mut self.cluster.servers, node),
+            _ => self.cluster.servers[node].start(),
+        }
+    }
+
+    pub fn create_databases(&self, count: usize) -> Result<()> {
+        self.runtime
+            .block_on(bonsai::create_databases(&self.cluster.servers[0], count))
+    }
+
+    /// Waits until the system is healthy and one node leads all databases. Returns that node.
+    pub fn leader(&self) -> Result<usize> {
+        let servers = &self.cluster.servers;
+        retry(|| match self.system {
+            System::Single => Ok(0),
+            System::Etcd => etcd::leader(servers),
+            _ => self.runtime.block_on(bonsai::leader(servers)),
+        })
+    }
+
+    /// A client with a connection of its own, which knows only this node.
+    pub fn connect(&self, node: usize, database: usize) -> Result<Connection> {
+        let server = &self.cluster.servers[node];
+        self.runtime.block_on(async {
+            Ok(match self.system {
+                System::Etcd => Connection::Etcd(EtcdClient::connect(server.address).await?),
+                _ => Connection::Bonsai(bonsai::connect(server, database).await?),
+            })
+        })
+    }
+
+    pub fn process_ids(&self) -> Result<Vec<u32>> {
+        self.cluster
+            .servers
+            .iter()
+            .map(Server::process_id)
+            .collect()
+    }
+}
+
+/// A client of either system.
+pub enum Connection {
+    Bonsai(Blobs),
+    Etcd(EtcdClient),
+}
+
+impl Client for Connection {
+    async fn insert(&mut self) -> Result<u64> {
+        match self {
+            Self::Bonsai(client) => client.insert().await,
+            Self::Etcd(client) => client.insert().await,
+        }
+    }
+
+    async fn read(&mut self, key: u64) -> Result<()> {
+        match self {
+            Self::Bonsai(client) => client.read(key).await,
+            Self::Etcd(client) => client.read(key).await,
+        }
+    }
+}
