@@ -40,20 +40,20 @@ mod simulation;
 mod status;
 mod tasks;
 mod timing;
+mod version;
 
 use bonsaidb_store::sync::lock;
 
 pub use error::Error;
 use error::Result;
 pub use member::{Invitation, Member, Mode, NodeId};
-#[doc(hidden)] // for the control socket of a server
-pub use mesh::rpc;
 pub use node::Node;
 pub use node_file::is_node;
 pub use placement::{
     Goal, Hours, Labels, Load, Move, PlacementPolicy, Plan, Replicas, SelectNodes, Settings,
 };
 pub use status::{DatabaseStatus, NodeStatus, ReplicaStatus, Status};
+pub use version::ProtocolVersions;
 
 fn random<const N: usize>() -> std::io::Result<[u8; N]> {
     let mut bytes = [0; N];

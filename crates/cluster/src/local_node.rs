@@ -44,7 +44,7 @@ impl LocalNode {
         let port = file.port()?;
         let address = (Ipv6Addr::UNSPECIFIED, port).into();
         let mesh = Mesh::listen(&file.identity, address).map_err(|error| {
-            let text = format!("cannot listen to other nodes on UDP port {port}: {error}");
+            let text = format!("cannot listen to other nodes on TCP port {port}: {error}");
             io::Error::new(error.kind(), text)
         })?;
         Ok(Arc::new(Self {
@@ -119,8 +119,8 @@ impl LocalNode {
     pub fn configure_mesh(&self) {
         let (file, mesh) = (self.file(), &self.mesh);
         mesh.set_epoch(file.state.lineage.id());
-        mesh.set_members(file.state.members.list.clone());
         mesh.set_removed(file.state.removed.clone());
+        mesh.set_members(file.state.members.list.clone());
     }
 
     pub async fn call<A: DeserializeOwned>(

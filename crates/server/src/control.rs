@@ -56,7 +56,7 @@ impl ControlSocket {
         let serve = move |stream| async move {
             match read_hello(stream).await? {
                 #[cfg(feature = "cluster")]
-                (bonsaidb_cluster::rpc::IDENTITY, stream) => {
+                (admin::IDENTITY, stream) => {
                     admin::serve(stream, cluster, storage).await;
                 }
                 (_, stream) => lock(&clients).as_ref()?.send(stream).ok()?,

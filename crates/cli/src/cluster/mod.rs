@@ -240,7 +240,7 @@ async fn join(
     let mut joined = Err(addresses::no_free_port());
     for own in addresses::candidates(&host) {
         print(&format!(
-            "Waiting up to 30 s to be reached at {own} (UDP)..."
+            "Waiting up to 30 s to be reached at {own} (TCP)..."
         ))?;
         joined = Node::join(storage.as_blocking(), &own, address, token).await;
         // A port may only look free because its node is stopped.

@@ -78,10 +78,7 @@ impl Gossip {
 
     pub fn serve_heartbeat(&self, heartbeat: Heartbeat) -> Heartbeat {
         let (node, (incarnation, version)) = (heartbeat.node, heartbeat.roster_version);
-        if self.peers.record(heartbeat, false) {
-            // The peer has restarted, and the stale connection would take seconds to time out.
-            self.node.mesh.disconnect(node);
-        }
+        self.peers.record(heartbeat, false);
         let since = if incarnation == self.node.incarnation {
             version
         } else {

@@ -1,174 +1,186 @@
-//! The mesh: QUIC connections between nodes, with mutual TLS.
+//! The mesh: the connections between nodes, with mutual TLS over TCP.
 //!
-//! A node opens one connection to each peer. Raft groups, snapshots and RPC lanes have separate streams in it, which
-//! avoids head-of-line blocking.
+//! A node keeps one connection open to each peer for each traffic class, so that a heartbeat never queues behind an
+//! entry or a snapshot. The streams of all Raft groups and calls of a class are multiplexed on its connection.
 
-mod coalescing;
-#[doc(hidden)]
-pub mod rpc;
+mod connection;
+mod dialer;
+mod flow;
+mod frame;
+mod hello;
+mod listener;
+mod multiplexer;
+mod platform;
+mod rpc;
+mod sockets;
 mod stream;
+mod tcp;
 #[cfg(test)]
 mod tests;
+mod ticks;
 mod tls;
 
-use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
-use std::io;
-use std::net::{Ipv6Addr, SocketAddr};
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::{self, ErrorKind};
+use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 
-use bonsaidb_wire::socket::bind_udp;
-use quinn::{Connection, ConnectionError, Endpoint, EndpointConfig, VarInt};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use tokio::net::lookup_host;
-use tokio::task::AbortHandle;
-use tokio::time::{sleep, timeout};
+use tokio::runtime::Handle;
+use tokio::sync::SetOnce;
+use tokio::task::JoinSet;
 
-use self::coalescing::Coalescing;
-use self::rpc::Client;
-pub(crate) use self::rpc::{Call, Lane, Responder};
-pub(crate) use self::stream::Stream;
+use self::connection::Connection;
+use self::dialer::{Dialer, Endpoint};
+use self::hello::Role;
+pub(crate) use self::listener::Caller;
+use self::multiplexer::Limits;
+pub(crate) use self::rpc::{Call, Responder};
+#[cfg(test)]
+pub(crate) use self::sockets::{ByteStream, Handshake};
+pub(crate) use self::sockets::{Io, Sockets};
+pub(crate) use self::stream::{Lane, Stream, StreamKind};
+pub(crate) use self::tcp::TlsSockets;
+use self::ticks::{CONNECT_TICKS, JOIN_TICKS, within};
 pub(crate) use self::tls::Identity;
 use crate::epoch::EpochId;
-use crate::{Member, NodeId, lock};
+use crate::{Member, NodeId, ProtocolVersions, lock};
 
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
-/// The time that a non-member may stay connected.
-const NON_MEMBER_TIMEOUT: Duration = Duration::from_secs(60);
-/// Each non-member has one stream, which buffers up to 1.25 MB.
-const NON_MEMBERS_MAX: usize = 64;
-/// The most concurrent handshakes. A further one aborts the oldest.
-const HANDSHAKES_MAX: usize = 256;
-const MEMBERSHIP_POLL_INTERVAL: Duration = Duration::from_millis(20);
-/// The most concurrent streams of a member.
-const STREAMS_MAX: VarInt = VarInt::from_u32(10_000);
-/// The wait for peers to receive the close frames at shutdown.
-const CLOSE_TIMEOUT: Duration = Duration::from_millis(300);
-/// QUIC close codes.
-const NOT_A_MEMBER: VarInt = VarInt::from_u32(1);
-const REMOVED: VarInt = VarInt::from_u32(2);
-
-/// The content of a stream, declared in its header.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum StreamKind {
-    /// Raft RPCs for the group on this channel.
-    Raft(u64),
-    /// A snapshot for the group on this channel.
-    Snapshot(u64),
-    /// Multiplexed requests.
-    Rpc(Lane),
-}
-
-/// The node that opened a stream, and its epoch at that time.
-#[derive(Clone, Copy)]
-pub(crate) struct Caller {
-    pub certificate: [u8; 32],
-    epoch: EpochId,
-}
-
-/// A lazily opened connection. The task that opens it holds the lock.
-type Slot<T> = Arc<tokio::sync::Mutex<Option<T>>>;
-type ClientSlot = Slot<(EpochId, Arc<Client>)>;
-
-/// The connections of a node to all others.
-#[derive(Debug)]
+/// The connections of a node to all others. Any thread may use it.
 pub(crate) struct Mesh {
-    endpoint: Endpoint,
+    endpoint: Arc<Endpoint>,
+    certificate: [u8; 32],
+    runtime: Handle,
+    state: Mutex<State>,
+    closed: SetOnce<()>,
+}
+
+#[derive(Default)]
+struct State {
     /// Sent in the header of each stream.
-    epoch: Mutex<EpochId>,
-    members: Mutex<BTreeMap<NodeId, Member>>,
+    epoch: EpochId,
+    members: BTreeMap<NodeId, Member>,
     /// The certificates of former members.
-    removed: Mutex<BTreeSet<[u8; 32]>>,
-    is_removed: Arc<AtomicBool>,
-    non_members: Mutex<VecDeque<Connection>>,
-    connections: Mutex<HashMap<NodeId, Slot<Connection>>>,
-    clients: Mutex<HashMap<(NodeId, Lane), ClientSlot>>,
+    removed: BTreeSet<[u8; 32]>,
+    dialers: BTreeMap<NodeId, Arc<Dialer>>,
+}
+
+impl State {
+    fn role(&self, certificate: [u8; 32]) -> Role {
+        if self.removed.contains(&certificate) {
+            Role::Removed
+        } else if self
+            .members
+            .values()
+            .any(|one| one.certificate == certificate)
+        {
+            Role::Member
+        } else {
+            Role::NonMember
+        }
+    }
 }
 
 impl Mesh {
-    /// Binds the endpoint.
+    /// Binds the TCP port, in the current runtime.
     pub fn listen(identity: &Identity, address: SocketAddr) -> io::Result<Self> {
-        let (server, client) = identity.configurations()?;
-        let (socket, runtime) = (bind_udp(address, false)?, Arc::new(Coalescing));
-        let mut endpoint = Endpoint::new(EndpointConfig::default(), Some(server), socket, runtime)?;
-        endpoint.set_default_client_config(client);
-        Ok(Self {
-            endpoint,
-            epoch: Mutex::default(),
-            members: Mutex::default(),
-            removed: Mutex::default(),
-            is_removed: Arc::default(),
-            non_members: Mutex::default(),
-            connections: Mutex::default(),
-            clients: Mutex::default(),
-        })
+        Ok(Self::new(
+            TlsSockets::bind(identity, address)?,
+            identity.certificate(),
+        ))
     }
 
-    /// Sets the nodes that are admitted, and disconnects from those that have changed.
+    /// Creates the mesh of the node with this certificate. Its tasks run in the current runtime.
+    pub fn new(sockets: impl Sockets, certificate: [u8; 32]) -> Self {
+        Self {
+            endpoint: Arc::new(Endpoint {
+                sockets: Box::new(sockets),
+                versions: ProtocolVersions::SUPPORTED,
+                is_removed: AtomicBool::new(false),
+            }),
+            certificate,
+            runtime: Handle::current(),
+            state: Mutex::default(),
+            closed: SetOnce::new(),
+        }
+    }
+
+    /// Sets the nodes that are admitted. It connects to the new ones, and disconnects from those that have changed.
     pub fn set_members(&self, members: BTreeMap<NodeId, Member>) {
-        let known = std::mem::replace(&mut *lock(&self.members), members);
-        for (node, member) in known {
-            if lock(&self.members).get(&node) != Some(&member) {
-                self.disconnect(node);
+        let mut state = lock(&self.state);
+        state.dialers.retain(|node, dialer| {
+            let is_current = members.get(node) == Some(&dialer.member);
+            if !is_current {
+                dialer.close();
+            }
+            is_current
+        });
+        state.members.clone_from(&members);
+        for (node, member) in members {
+            if member.certificate != self.certificate {
+                self.dialer(&mut state, node);
             }
         }
     }
 
-    /// Closes the connection to a node. The next use reconnects.
-    pub fn disconnect(&self, node: NodeId) {
-        lock(&self.clients).retain(|(peer, _), _| *peer != node);
-        if let Some(slot) = lock(&self.connections).remove(&node)
-            && let Ok(mut connection) = slot.try_lock()
-            && let Some(connection) = connection.take()
-        {
-            connection.close(NOT_A_MEMBER, b"not needed any more");
-        }
+    /// Returns the dialer of a member, and starts it if necessary.
+    fn dialer(&self, state: &mut State, node: NodeId) -> Option<Arc<Dialer>> {
+        let member = state
+            .members
+            .get(&node)
+            .filter(|_| !self.closed.initialized())?;
+        Some(Arc::clone(state.dialers.entry(node).or_insert_with(|| {
+            let dialer = Dialer::new(&self.endpoint, member.clone());
+            self.runtime.spawn(Arc::clone(&dialer).run());
+            dialer
+        })))
     }
 
     /// Refuses new streams and requests of other epochs.
     pub fn set_epoch(&self, epoch: EpochId) {
-        *lock(&self.epoch) = epoch;
+        lock(&self.state).epoch = epoch;
     }
 
-    /// Sets the former members, whose connections are closed with [`REMOVED`].
+    /// Sets the former members, which are told of their removal when they connect.
     pub fn set_removed(&self, removed: BTreeSet<[u8; 32]>) {
-        *lock(&self.removed) = removed;
+        lock(&self.state).removed = removed;
     }
 
     /// Whether a peer has reported that this node was removed.
     pub fn is_removed(&self) -> bool {
-        self.is_removed.load(Ordering::Acquire)
+        self.endpoint.is_removed.load(Ordering::Acquire)
     }
 
-    /// Opens a stream to a node.
-    pub async fn open(&self, node: NodeId, kind: StreamKind) -> io::Result<Stream> {
-        let epoch = *lock(&self.epoch);
-        self.open_in(epoch, node, kind).await
-    }
-
-    /// Callers read `epoch` before they wait for anything: a message of one epoch must not arrive in the next.
-    async fn open_in(&self, epoch: EpochId, node: NodeId, kind: StreamKind) -> io::Result<Stream> {
-        let slot = Arc::clone(lock(&self.connections).entry(node).or_default());
-        let mut slot = slot.lock().await;
-        let current = slot.as_ref();
-        let current = current.filter(|connection| connection.close_reason().is_none());
-        let connection = if let Some(connection) = current {
-            connection.clone()
-        } else {
-            let connection = timeout(CONNECT_TIMEOUT, self.connect(node)).await;
-            let connection = connection.map_err(|_| io::ErrorKind::TimedOut)??;
-            slot.insert(connection).clone()
+    /// Waits up to two seconds until each member is connected or has refused. A dial takes three round trips, which would
+    /// use up the timeout of the first call.
+    pub async fn wait_for_dials(&self) {
+        let dialers = lock(&self.state).dialers.clone();
+        let dialed = async {
+            for dialer in dialers.values() {
+                let _ = dialer
+                    .connection(StreamKind::Rpc(Lane::Gossip).class())
+                    .await;
+            }
+            Ok(())
         };
-        drop(slot);
-        let (send, receive) = connection.open_bi().await?;
-        if matches!(kind, StreamKind::Snapshot(_)) {
-            send.set_priority(-1)?; // The lowest priority of all streams.
-        }
-        let mut stream = Stream { send, receive };
-        stream.write(&encode(&(epoch, kind))?).await?;
-        Ok(stream)
+        let _ = within(CONNECT_TICKS, dialed).await;
+    }
+
+    /// Opens a stream to a member, without a round trip. It waits for a dial that is in progress, and fails at once if
+    /// the member is known to be unreachable. Cancelling it does not cancel the dial.
+    pub async fn open(&self, node: NodeId, kind: StreamKind) -> io::Result<Stream> {
+        // The epoch is read before any wait: a message of one epoch must not arrive in the next.
+        let (epoch, dialer) = {
+            let mut state = lock(&self.state);
+            (state.epoch, self.dialer(&mut state, node))
+        };
+        let dialer = dialer.ok_or(ErrorKind::NotConnected)?;
+        Stream::open(
+            dialer.connection(kind.class()).await?,
+            encode(&(epoch, kind))?,
+        )
     }
 
     /// Sends a request, and returns its response of one message.
@@ -184,174 +196,44 @@ impl Mesh {
             .await
     }
 
-    /// Sends a request on the long-lived connection of its lane.
+    /// Sends a request on the standing connection of its lane.
     pub async fn send(&self, node: NodeId, lane: Lane, request: Vec<u8>) -> io::Result<Call> {
-        let epoch = *lock(&self.epoch);
-        let slot = Arc::clone(lock(&self.clients).entry((node, lane)).or_default());
-        let mut slot = slot.lock().await;
-        let client = match &*slot {
-            Some((opened_in, client)) if *opened_in == epoch && client.is_open() => client,
-            _ => {
-                let stream = Box::pin(self.open_in(epoch, node, StreamKind::Rpc(lane))).await?;
-                &slot
-                    .insert((epoch, Client::connect(stream.into_io()).await?))
-                    .1
-            }
-        };
-        Arc::clone(client).send(request)
+        Call::start(self.open(node, StreamKind::Rpc(lane)).await?, request).await
     }
 
-    /// Serves the requests on a stream. Each is admitted separately, since the stream may outlive the caller's membership or epoch.
-    pub async fn serve_requests(
+    /// Sends a join request as a non-member, on a connection of its own. The error is [`ErrorKind::Unsupported`] if the
+    /// nodes have no protocol version in common.
+    pub async fn join<A: DeserializeOwned>(
         &self,
-        caller: Caller,
-        lane: Lane,
-        stream: Stream,
-        handle: impl Fn(Vec<u8>, Responder) + Sync,
-    ) {
-        let is_admitted = || self.admits(caller, StreamKind::Rpc(lane));
-        rpc::serve(stream.into_io(), lane, is_admitted, handle).await;
+        host: &Member,
+        request: &impl Serialize,
+    ) -> io::Result<A> {
+        let (hello, handshake) = (
+            self.endpoint.hello(Role::NonMember),
+            self.endpoint.connect(host).await?,
+        );
+        let (socket, reply) = hello.exchange(handshake, host.certificate).await?;
+        let connection = Connection::new(hello.agree(reply)?, Limits::LISTENER);
+        let _task = JoinSet::from_iter([connection.run(socket, |_, _| {})]);
+        let header = encode(&(EpochId::default(), StreamKind::Rpc(Lane::Join)))?;
+        let mut call = Call::start(Stream::open(connection, header)?, encode(request)?).await?;
+        within(JOIN_TICKS, call.receive()).await
     }
 
-    async fn connect(&self, node: NodeId) -> io::Result<Connection> {
-        let member = lock(&self.members).get(&node).cloned();
-        let member = member.ok_or_else(|| io::Error::other("this node is not a member"))?;
-        let address = lookup_host(&member.address).await?.next();
-        let address = address.ok_or_else(|| io::Error::other("this host has no address"))?;
-        let connecting = self.endpoint.connect(address, tls::NAME);
-        let connection = connecting.map_err(io::Error::other)?.await?;
-        if tls::certificate_of(&connection) != Some(member.certificate) {
-            connection.close(NOT_A_MEMBER, b"another node has this address");
-            return Err(io::Error::other("another node has this address"));
-        }
-        let (watched, is_removed) = (connection.clone(), Arc::clone(&self.is_removed));
-        tokio::spawn(async move {
-            if let ConnectionError::ApplicationClosed(closed) = watched.closed().await
-                && closed.error_code == REMOVED
-            {
-                is_removed.store(true, Ordering::Release);
-            }
-        });
-        Ok(connection)
-    }
-
-    /// Passes admitted streams to `on_stream`, until the endpoint is [closed](Self::close).
-    pub async fn serve(
-        self: Arc<Self>,
-        on_stream: impl Fn(Caller, StreamKind, Stream) + Send + Sync + 'static,
-    ) {
-        let on_stream = Arc::new(on_stream);
-        let mut handshakes = VecDeque::<AbortHandle>::new();
-        while let Some(incoming) = self.endpoint.accept().await {
-            if handshakes.len() >= HANDSHAKES_MAX {
-                handshakes.retain(|handshake| !handshake.is_finished());
-            }
-            if handshakes.len() >= HANDSHAKES_MAX
-                && let Some(oldest) = handshakes.pop_front()
-            {
-                oldest.abort();
-            }
-            let handshake = tokio::spawn(incoming.into_future());
-            handshakes.push_back(handshake.abort_handle());
-            let (mesh, on_stream) = (Arc::clone(&self), Arc::clone(&on_stream));
-            tokio::spawn(async move {
-                let served =
-                    async { mesh.serve_connection(handshake.await??, on_stream).await }.await;
-                if let Err(error) = served {
-                    tracing::debug!(%error, "a connection of another node has ended");
-                }
-            });
-        }
-    }
-
-    fn admits(&self, Caller { certificate, epoch }: Caller, kind: StreamKind) -> bool {
-        match kind {
-            StreamKind::Rpc(Lane::Join) => true,
-            StreamKind::Rpc(Lane::Gossip) => self.is_member(certificate),
-            _ => self.is_member(certificate) && epoch == *lock(&self.epoch),
-        }
-    }
-
-    fn is_member(&self, certificate: [u8; 32]) -> bool {
-        let members = lock(&self.members);
-        members.values().any(|one| one.certificate == certificate)
-    }
-
-    async fn serve_connection(
-        self: &Arc<Self>,
-        connection: Connection,
-        on_stream: Arc<impl Fn(Caller, StreamKind, Stream) + Send + Sync + 'static>,
-    ) -> io::Result<()> {
-        let certificate =
-            tls::certificate_of(&connection).ok_or(io::ErrorKind::PermissionDenied)?;
-        if self.is_member(certificate) {
-            connection.set_max_concurrent_bi_streams(STREAMS_MAX);
-        } else {
-            self.add_non_member(connection.clone());
-            tokio::spawn(Arc::clone(self).watch_non_member(connection.clone(), certificate));
-        }
-        loop {
-            let (send, receive) = connection.accept_bi().await?;
-            if lock(&self.removed).contains(&certificate) {
-                connection.close(REMOVED, b"this node was removed from the cluster");
-                return Ok(());
-            }
-            let (mesh, on_stream) = (Arc::clone(self), Arc::clone(&on_stream));
-            tokio::spawn(async move {
-                let mut stream = Stream { send, receive };
-                if let Ok(Some(kind)) = stream.read_header().await
-                    && let Ok((epoch, kind)) = decode(&kind)
-                    && let caller = (Caller { certificate, epoch })
-                    && mesh.admits(caller, kind)
-                {
-                    on_stream(caller, kind, stream);
-                }
-            });
-        }
-    }
-
-    /// Registers a non-member. At the limit, it evicts the oldest connection of the address that has the most.
-    fn add_non_member(&self, connection: Connection) {
-        let mut non_members = lock(&self.non_members);
-        if non_members.len() >= NON_MEMBERS_MAX {
-            let ip = |at: usize| non_members[at].remote_address().ip();
-            let ips = (0..non_members.len()).map(ip).collect::<Vec<_>>();
-            let count = |at: &usize| ips.iter().filter(|ip| **ip == ips[*at]).count();
-            let oldest = (0..ips.len()).rev().max_by_key(count);
-            if let Some(oldest) = oldest.and_then(|at| non_members.remove(at)) {
-                oldest.close(NOT_A_MEMBER, b"too many non-members are connected");
-            }
-        }
-        non_members.push_back(connection);
-    }
-
-    /// Closes the connection unless the peer becomes a member in time.
-    async fn watch_non_member(self: Arc<Self>, connection: Connection, certificate: [u8; 32]) {
-        let admitted = async {
-            while !self.is_member(certificate) {
-                sleep(MEMBERSHIP_POLL_INTERVAL).await;
-            }
-        };
-        tokio::select! {
-            () = admitted => connection.set_max_concurrent_bi_streams(STREAMS_MAX),
-            _ = timeout(NON_MEMBER_TIMEOUT, connection.closed()) => connection.close(NOT_A_MEMBER, b"not a member"),
-        }
-        lock(&self.non_members).retain(|other| other.stable_id() != connection.stable_id());
-    }
-
-    /// Ends all connections.
+    /// Ends all connections. The port is free when this returns.
     pub fn close(&self) {
-        self.endpoint.close(VarInt::from_u32(0), b"the node stops");
+        let _ = self.closed.set(());
+        self.endpoint.sockets.close();
+        for dialer in lock(&self.state).dialers.values() {
+            dialer.close();
+        }
     }
 
-    /// Waits until the peers are notified, and releases the port.
-    pub async fn wait_closed(&self) {
-        let _ = timeout(CLOSE_TIMEOUT, self.endpoint.wait_idle()).await;
-        // The endpoint is dropped later, with its last user. It retains its previous socket, so this rebinds twice.
-        for _ in 0..2 {
-            if let Ok(other) = bind_udp((Ipv6Addr::UNSPECIFIED, 0).into(), false) {
-                let _ = self.endpoint.rebind(other);
-            }
+    async fn until_closed<T>(&self, work: impl Future<Output = T>) -> Option<T> {
+        tokio::select! {
+            biased;
+            () = self.closed.wait() => None,
+            result = work => Some(result),
         }
     }
 }

@@ -1,63 +1,110 @@
-//! Length-prefixed messages on a QUIC stream, for Raft RPCs and snapshots.
+//! The handle of a multiplexed message stream between two nodes, and the kinds of streams.
 
+use std::future::poll_fn;
 use std::io;
+use std::sync::Arc;
 
-use quinn::{ReadExactError, RecvStream, SendStream};
+use serde::{Deserialize, Serialize};
 
-/// The initial allocation for a message. It doubles as bytes arrive.
-const INITIAL_BYTES: usize = 64 << 10;
+use super::connection::Connection;
 
-const HEADER_BYTES_MAX: usize = 4 << 10;
+/// A class of requests. Each has its own connection, so that none queues behind another.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Lane {
+    /// Join requests: the only lane that is open to non-members.
+    Join,
+    /// The heartbeats of nodes, which also pass between epochs.
+    Gossip,
+    /// Small requests that leases, read barriers and administration wait for.
+    Control,
+    /// Forwarded requests and pub/sub messages, of any size.
+    Data,
+}
 
-/// An ordered, bidirectional message stream.
-#[derive(Debug)]
+/// The content of a stream, declared in its header.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum StreamKind {
+    /// Appends for the group on this channel.
+    Raft(u64),
+    /// A snapshot for the group on this channel.
+    Snapshot(u64),
+    /// One request and its response.
+    Rpc(Lane),
+    /// Heartbeats, votes and leadership transfers for the group on this channel.
+    Heartbeat(u64),
+}
+
+/// The number of traffic classes, and so of the standing connections to a peer.
+pub(super) const CLASSES: usize = 6;
+
+impl StreamKind {
+    /// The traffic class. The first one connects a round trip before the others.
+    pub(super) const fn class(self) -> usize {
+        match self {
+            Self::Rpc(Lane::Gossip | Lane::Join) => 0,
+            Self::Heartbeat(_) => 1,
+            Self::Rpc(Lane::Control) => 2,
+            Self::Raft(_) => 3,
+            Self::Rpc(Lane::Data) => 4,
+            Self::Snapshot(_) => 5,
+        }
+    }
+}
+
+/// An ordered, bidirectional message stream, for one sender and one receiver at a time, on any thread.
+///
+/// The peer learns of it with its first message. Dropping it ends it after the queued messages, except that the node
+/// that opened it discards a backlog of more than 16 KiB.
 pub(crate) struct Stream {
-    pub(super) send: SendStream,
-    pub(super) receive: RecvStream,
+    connection: Arc<Connection>,
+    id: u64,
+    last: Option<Vec<u8>>,
 }
 
 impl Stream {
-    pub async fn write(&mut self, message: &[u8]) -> io::Result<()> {
-        let length = u32::try_from(message.len()).map_err(io::Error::other)?;
-        // One write, so that the prefix does not get its own packet.
-        let framed = [&length.to_le_bytes(), message].concat();
-        self.send.write_chunk(framed.into()).await?;
-        Ok(())
-    }
-
-    /// Returns the next message, or `None` when the other node has ended the stream.
-    pub async fn read(&mut self) -> io::Result<Option<Vec<u8>>> {
-        self.read_up_to(usize::MAX).await
-    }
-
-    /// Returns the unframed byte stream.
-    pub(super) fn into_io(self) -> tokio::io::Join<RecvStream, SendStream> {
-        tokio::io::join(self.receive, self.send)
-    }
-
-    /// Reads a message of limited size, since the peer is not admitted yet.
-    pub(super) async fn read_header(&mut self) -> io::Result<Option<Vec<u8>>> {
-        self.read_up_to(HEADER_BYTES_MAX).await
-    }
-
-    async fn read_up_to(&mut self, bytes_max: usize) -> io::Result<Option<Vec<u8>>> {
-        let mut length = [0; 4];
-        match self.receive.read_exact(&mut length).await {
-            Ok(()) => {}
-            Err(ReadExactError::FinishedEarly(0)) => return Ok(None),
-            Err(error) => return Err(io::Error::other(error)),
+    pub(super) const fn new(connection: Arc<Connection>, id: u64) -> Self {
+        Self {
+            connection,
+            id,
+            last: None,
         }
-        let length = u32::from_le_bytes(length) as usize;
-        if length > bytes_max {
-            return Err(io::ErrorKind::InvalidData.into());
-        }
-        let mut message = Vec::new();
-        while message.len() < length {
-            let begin = message.len();
-            message.resize(length.min(begin + INITIAL_BYTES.max(begin)), 0);
-            let read = self.receive.read_exact(&mut message[begin..]).await;
-            read.map_err(io::Error::other)?;
-        }
-        Ok(Some(message))
+    }
+
+    pub(super) fn open(connection: Arc<Connection>, header: Vec<u8>) -> io::Result<Self> {
+        let id = connection.with(|streams| streams.open(header))?;
+        Ok(Self::new(connection, id))
+    }
+
+    /// The protocol version that the messages of this stream must have.
+    pub fn version(&self) -> u16 {
+        self.connection.version
+    }
+
+    /// Queues a message. It waits only for flow control, and sends nothing if it is cancelled.
+    pub async fn send(&self, mut message: Vec<u8>) -> io::Result<()> {
+        let Self { connection, id, .. } = self;
+        poll_fn(|context| {
+            connection.with(|streams| streams.poll_send(*id, &mut message, context.waker()))
+        })
+        .await
+    }
+
+    /// Returns the next message, or `None` when the other node has ended the stream. It is cancel-safe.
+    pub async fn receive(&self) -> io::Result<Option<Vec<u8>>> {
+        let Self { connection, id, .. } = self;
+        poll_fn(|context| connection.with(|streams| streams.poll_receive(*id, context.waker())))
+            .await
+    }
+
+    /// Sends a last message and the end of the stream in one write.
+    pub(super) fn finish(mut self, message: Vec<u8>) {
+        self.last = Some(message);
+    }
+}
+
+impl Drop for Stream {
+    fn drop(&mut self) {
+        self.connection
+            .with(|streams| streams.release(self.id, self.last.take()));
     }
 }

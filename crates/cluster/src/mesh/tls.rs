@@ -3,10 +3,7 @@
 
 use std::io;
 use std::sync::Arc;
-use std::time::Duration;
 
-use quinn::crypto::rustls::{QuicClientConfig, QuicServerConfig};
-use quinn::{IdleTimeout, TransportConfig, VarInt};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{CryptoProvider, aws_lc_rs, verify_tls13_signature};
 use rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer, ServerName, UnixTime};
@@ -18,8 +15,8 @@ use crate::sha256::hash;
 
 /// The subject name of all certificates.
 pub(super) const NAME: &str = "bonsaidb-node";
-const PROTOCOL: &[u8] = b"bonsaidb-cluster/5";
-const IDLE_TIMEOUT: Duration = Duration::from_secs(4);
+/// The ALPN name. The hello negotiates the version.
+const PROTOCOL: &[u8] = b"bonsaidb-cluster";
 
 /// The certificate of a node, with its key.
 #[derive(Debug)]
@@ -63,8 +60,10 @@ impl Identity {
         NodeId::from_be_bytes(id)
     }
 
-    /// The QUIC configurations for accepting and for connecting.
-    pub(super) fn configurations(&self) -> io::Result<(quinn::ServerConfig, quinn::ClientConfig)> {
+    /// The TLS configurations for accepting and for connecting.
+    pub(super) fn configurations(
+        &self,
+    ) -> io::Result<(rustls::ServerConfig, rustls::ClientConfig)> {
         let provider = Arc::new(aws_lc_rs::default_provider());
         let verifier = Arc::new(AnyCertificate(Arc::clone(&provider)));
         let (chain, key) = (vec![self.certificate.clone()], self.key.clone_key());
@@ -84,34 +83,11 @@ impl Identity {
             .map_err(io::Error::other)?;
         client.alpn_protocols = vec![PROTOCOL.to_vec()];
 
-        let server = QuicServerConfig::try_from(server).map_err(io::Error::other)?;
-        let client = QuicClientConfig::try_from(client).map_err(io::Error::other)?;
-        let mut server = quinn::ServerConfig::with_crypto(Arc::new(server));
-        let mut client = quinn::ClientConfig::new(Arc::new(client));
-        let mut transport = TransportConfig::default();
-        transport
-            // Members get more streams after the handshake. QUIC cannot revoke granted streams.
-            .max_concurrent_bidi_streams(VarInt::from_u32(1))
-            .max_concurrent_uni_streams(VarInt::from_u32(0))
-            .datagram_receive_buffer_size(None)
-            // Each snapshot can fill 1.25 MB of it on a slow link. A full window blocks streams of any priority.
-            .send_window(64 << 20)
-            // Retransmits handshakes early, to reconnect quickly.
-            .initial_rtt(Duration::from_millis(20))
-            .max_idle_timeout(IdleTimeout::try_from(IDLE_TIMEOUT).ok())
-            .keep_alive_interval(Some(IDLE_TIMEOUT / 4));
-        let transport = Arc::new(transport);
-        server.transport_config(Arc::clone(&transport));
-        client.transport_config(transport);
+        // Each connection proves both keys again.
+        server.send_tls13_tickets = 0;
+        client.resumption = rustls::client::Resumption::disabled();
         Ok((server, client))
     }
-}
-
-/// The fingerprint of the peer's certificate.
-pub(super) fn certificate_of(connection: &quinn::Connection) -> Option<[u8; 32]> {
-    let presented = connection.peer_identity()?;
-    let chain = presented.downcast::<Vec<CertificateDer<'static>>>().ok()?;
-    Some(hash(chain.first()?))
 }
 
 /// Verifies only that the peer has the key of its certificate. The mesh checks the fingerprint before it uses the

@@ -16,41 +16,39 @@ impl Services {
     /// Serves peers until this node stops.
     pub async fn serve(self: Arc<Self>) {
         let this = Arc::downgrade(&self);
-        let serve = Arc::clone(&self.node.mesh).serve(move |caller, kind, stream| {
+        let on_stream = move |_, kind, stream: Stream| {
             let Some(services) = this.upgrade() else {
                 return;
             };
             tokio::spawn(async move {
-                if let Err(error) = services.serve_stream(caller, kind, stream).await {
-                    tracing::debug!(%error, ?kind, "a peer's stream has failed");
+                let version = stream.version();
+                if let Err(error) = services.serve_stream(kind, stream).await {
+                    tracing::debug!(%error, ?kind, version, "a peer's stream has failed");
                 }
             });
-        });
-        serve.await;
+        };
+        let this = Arc::downgrade(&self);
+        let on_request = move |caller, lane, request, responder| {
+            if let Some(services) = this.upgrade() {
+                tokio::spawn(services.serve_request(caller, lane, request, responder));
+            }
+        };
+        Arc::clone(&self.node.mesh)
+            .serve(on_stream, on_request)
+            .await;
     }
 
-    async fn serve_stream(
-        self: &Arc<Self>,
-        caller: Caller,
-        kind: StreamKind,
-        stream: Stream,
-    ) -> Result<()> {
+    async fn serve_stream(&self, kind: StreamKind, stream: Stream) -> Result<()> {
         match kind {
             StreamKind::Snapshot(channel) => {
                 let running = self.groups.start_on_demand(channel).await?;
                 running.receive(stream).await?;
             }
-            StreamKind::Raft(channel) => {
+            StreamKind::Raft(channel) | StreamKind::Heartbeat(channel) => {
                 let running = self.groups.start_on_demand(channel).await?;
                 running.group.serve(kind, stream).await?;
             }
-            StreamKind::Rpc(lane) => {
-                let handle = |request, responder| {
-                    tokio::spawn(Arc::clone(self).serve_request(caller, lane, request, responder));
-                };
-                let mesh = &self.node.mesh;
-                mesh.serve_requests(caller, lane, stream, handle).await;
-            }
+            StreamKind::Rpc(_) => {} // The mesh passes these to `serve_request`.
         }
         Ok(())
     }

@@ -34,7 +34,7 @@ pub struct Node {
 
 impl Node {
     /// Creates a cluster of one node from a storage, which may be in use. The node advertises `address` (`host:port`),
-    /// and listens on that UDP port on all interfaces.
+    /// and listens on that TCP port on all interfaces.
     ///
     /// # Errors
     ///

@@ -20,7 +20,6 @@ use crate::control::{Failover, Gossip, Invitations, Membership, Monitor, Placer,
 use crate::lease::Leases;
 use crate::local_node::LocalNode;
 use crate::locator::Locator;
-use crate::mesh::Lane;
 use crate::node_file::{NodeFile, Transition};
 use crate::peers::PeerTable;
 use crate::protocol::{JoinRequest, JoinResponse};
@@ -124,6 +123,7 @@ impl Services {
         self.files.offload(ReplicaFiles::finish_transition).await?;
         lock(&self.tasks).spawn(Arc::clone(&self).serve());
         // Before any write is admitted: a failover may have been forced while this node was down.
+        self.node.mesh.wait_for_dials().await;
         self.gossip.broadcast_heartbeat().await;
         if self.node.mesh.is_removed() {
             return Err(Error::Removed);
@@ -150,7 +150,6 @@ impl Services {
             .await; // Otherwise offline commands report a new database as lost.
         self.groups.stop_groups(&mut guard).await;
         self.node.mesh.close();
-        self.node.mesh.wait_closed().await;
         Ok(())
     }
 
@@ -162,16 +161,18 @@ impl Services {
             node: self.node.id,
             address: address.clone(),
         };
-        self.node.mesh.set_members([(0, host.clone())].into());
         let response = self.node.mesh
-            .call(0, Lane::Join, &request)
+            .join(&host, &request)
             .await
             .map_err(|error| {
+                if error.kind() == io::ErrorKind::Unsupported {
+                    return Error::Refused(format!("cannot join the node at {}: {error}", host.address));
+                }
                 let text = format!(
-                    "the node that issued the invitation does not respond at {} (UDP): {error}. Give address and token as `cluster add` has printed them",
+                    "the node that issued the invitation does not respond at {} (TCP): {error}. Give address and token as `cluster add` has printed them",
                     host.address
                 );
-                io::Error::new(error.kind(), text)
+                io::Error::new(error.kind(), text).into()
             })?;
         let (members, lineage) = match response {
             JoinResponse::Admitted(members, lineage) => (members, lineage),
@@ -187,7 +188,7 @@ impl Services {
         let admin = self.groups.admin()?;
         timeout(JOIN_TIMEOUT, self.reads.confirm(&admin, Instant::now())).await.map_err(|_| {
             Error::Refused(format!(
-                "the leader does not reach this node at {address} (UDP): open that port and `serve`, or `cluster remove {:016x}` and join with a new folder",
+                "the leader does not reach this node at {address} (TCP): open that port and `serve`, or `cluster remove {:016x}` and join with a new folder",
                 self.node.id
             ))
         })?

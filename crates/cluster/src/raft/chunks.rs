@@ -53,7 +53,7 @@ mod tests {
 
     use super::*;
     use crate::raft::Throttle;
-    use crate::raft::transport::Io;
+    use crate::raft::transport::{Halves, Io};
 
     impl MessageStream for VecDeque<Vec<u8>> {
         fn write<'a>(&'a mut self, message: &'a [u8]) -> Io<'a, ()> {
@@ -63,6 +63,10 @@ mod tests {
 
         fn read(&mut self) -> Io<'_, Option<Vec<u8>>> {
             Box::pin(async { Ok(self.pop_front()) })
+        }
+
+        fn split(self: Box<Self>) -> Halves {
+            unreachable!("snapshots use whole streams")
         }
     }
 

@@ -8,13 +8,15 @@ use std::sync::{Arc, Mutex, MutexGuard, Weak};
 use std::time::Duration;
 
 use tokio::sync::mpsc;
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep_until};
 
 use super::runtime::{chance, up_to_ms};
 use crate::NodeId;
 use crate::group::Group;
 use crate::mesh::StreamKind;
-use crate::raft::transport::{Io, MessageStream, Transport};
+use crate::raft::transport::{
+    Halves, Io, MessageReceiver, MessageSender, MessageStream, Transport,
+};
 
 /// The longest time until a broken stream is detected.
 const FAILURE_DETECTION_MS_MAX: u64 = 1_000;
@@ -60,17 +62,26 @@ pub(super) struct SimulatedTransport(pub Network, pub NodeId);
 
 impl Transport for SimulatedTransport {
     fn open(&self, to: NodeId, kind: StreamKind) -> Io<'_, Box<dyn MessageStream>> {
-        let (StreamKind::Raft(group) | StreamKind::Snapshot(group)) = kind else {
+        let (StreamKind::Raft(group) | StreamKind::Heartbeat(group) | StreamKind::Snapshot(group)) =
+            kind
+        else {
             unreachable!("groups open no other streams");
         };
         let [there, back] = [(); 2].map(|()| mpsc::unbounded_channel());
-        let end = |link, sender, receiver| End {
-            network: self.0.clone(),
-            link,
-            is_snapshot: matches!(kind, StreamKind::Snapshot(_)),
-            is_responding: link.0 == to,
-            sender,
-            receiver,
+        let end = |link, sender, receiver| {
+            End(
+                Sender {
+                    network: self.0.clone(),
+                    link,
+                    is_snapshot: matches!(kind, StreamKind::Snapshot(_)),
+                    is_responding: link.0 == to,
+                    sender,
+                },
+                Receiver {
+                    messages: receiver,
+                    next: None,
+                },
+            )
         };
         let (near, far) = (
             end((self.1, to), there.0, back.1),
@@ -93,17 +104,38 @@ impl Transport for SimulatedTransport {
 type Sent = Option<(Instant, Vec<u8>)>;
 
 /// One end of a stream.
-struct End {
+struct End(Sender, Receiver);
+
+struct Sender {
     network: Network,
     link: (NodeId, NodeId),
     is_snapshot: bool,
     is_responding: bool,
     sender: mpsc::UnboundedSender<Sent>,
-    receiver: mpsc::UnboundedReceiver<Sent>,
+}
+
+struct Receiver {
+    messages: mpsc::UnboundedReceiver<Sent>,
+    /// The time of the next message, or of the failure.
+    next: Option<(Instant, Option<Vec<u8>>)>,
 }
 
 impl MessageStream for End {
     fn write<'a>(&'a mut self, message: &'a [u8]) -> Io<'a, ()> {
+        self.0.send(message.to_vec())
+    }
+
+    fn read(&mut self) -> Io<'_, Option<Vec<u8>>> {
+        self.1.receive()
+    }
+
+    fn split(self: Box<Self>) -> Halves {
+        (Box::new(self.0), Box::new(self.1))
+    }
+}
+
+impl MessageSender for Sender {
+    fn send(&mut self, message: Vec<u8>) -> Io<'_, ()> {
         let mut links = self.network.links();
         let mut is_lost = links.partitions.contains(&self.link) || chance(links.loss_percent);
         let is_late = chance(links.loss_percent);
@@ -113,20 +145,27 @@ impl MessageStream for End {
             is_lost |= links.loses_snapshot_ends && !self.is_responding && message.is_empty();
             links.snapshots += usize::from(self.is_responding && message.is_empty());
         }
-        (self.link, delay, message).hash(&mut links.digest);
+        (self.link, delay, &message).hash(&mut links.digest);
         let _ = self
             .sender
-            .send((!is_lost).then(|| (Instant::now() + delay, message.to_vec())));
+            .send((!is_lost).then(|| (Instant::now() + delay, message)));
         Box::pin(async { Ok(()) })
     }
+}
 
-    fn read(&mut self) -> Io<'_, Option<Vec<u8>>> {
+impl MessageReceiver for Receiver {
+    fn receive(&mut self) -> Io<'_, Option<Vec<u8>>> {
         Box::pin(async {
-            let Some((arrival, message)) = self.receiver.recv().await.flatten() else {
-                sleep(up_to_ms(FAILURE_DETECTION_MS_MAX)).await;
-                return Err(io::ErrorKind::ConnectionReset.into());
+            let (arrival, message) = match &mut self.next {
+                Some(next) => next,
+                next => next.insert(match self.messages.recv().await.flatten() {
+                    Some((arrival, message)) => (arrival, Some(message)),
+                    None => (Instant::now() + up_to_ms(FAILURE_DETECTION_MS_MAX), None),
+                }),
             };
-            sleep_until(arrival).await;
+            sleep_until(*arrival).await;
+            let message = message.take().ok_or(io::ErrorKind::ConnectionReset)?;
+            self.next = None;
             Ok(Some(message))
         })
     }

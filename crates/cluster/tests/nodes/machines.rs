@@ -1,6 +1,5 @@
 //! The test harness: clusters of real nodes in one process.
 
-use std::net::Ipv6Addr;
 use std::path::PathBuf;
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -119,8 +118,6 @@ impl Machine {
     pub fn kill(&mut self) {
         self.node = None;
         self.storage.clone().close().unwrap();
-        let port = self.address.rsplit_once(':').unwrap().1.parse().unwrap();
-        wait(|| bonsaidb_wire::socket::bind_udp((Ipv6Addr::UNSPECIFIED, port).into(), false));
     }
 
     pub fn start(&mut self) -> Result<(), Error> {

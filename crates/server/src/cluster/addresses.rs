@@ -1,9 +1,9 @@
-//! Local address detection and the search for a free UDP port, which give a cluster node its default address.
+//! Local address detection and the search for a free TCP port, which give a cluster node its default address.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
 use std::ops::Range;
 
-use bonsaidb_wire::socket::bind_udp;
+use bonsaidb_wire::socket::bind_tcp;
 
 use crate::cluster::NodeError;
 
@@ -42,13 +42,13 @@ pub fn candidates(address: &str) -> Vec<String> {
     if port(address).is_some() {
         return vec![address.to_owned()];
     }
-    let free = PORTS.filter(|port| bind_udp((Ipv6Addr::UNSPECIFIED, *port).into(), false).is_ok());
+    let free = PORTS.filter(|port| bind_tcp([(Ipv6Addr::UNSPECIFIED, *port).into()]).is_ok());
     free.map(|port| format!("{address}:{port}")).collect()
 }
 
 pub fn no_free_port() -> NodeError {
     NodeError::Refused(format!(
-        "the UDP ports from {} on are taken: name an address with another one",
+        "the TCP ports from {} on are taken: name an address with another one",
         PORTS.start
     ))
 }

@@ -5,20 +5,26 @@
 //! upgrade the command line is newer than the running server.
 
 use std::io;
+use std::mem::take;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use bonsaidb_cluster::rpc;
 use bonsaidb_local::AsyncStorage;
+use bonsaidb_wire::{Driver, Event, Identity, Limits, Side};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::sync::mpsc;
 
 use super::{Cluster, Labels, Mode, NodeError, NodeId, PlacementPolicy, Plan, Settings, addresses};
 use crate::Result;
 use crate::control_socket;
 use crate::service::BoxedStream;
+
+/// The identity in the hello that selects this service.
+pub(crate) const IDENTITY: Identity = [0; 16];
 
 /// A request to the node. Unless noted, the response is the result of the [`Node`](super::Node) method that it calls.
 #[derive(Serialize, Deserialize)]
@@ -53,29 +59,60 @@ pub async fn call<T: DeserializeOwned>(folder: &Path, request: &AdminRequest) ->
             _ => format!("no server runs on {folder}: start it with `serve`"),
         })
     })?;
-    let exchange = async {
-        let client = rpc::Client::connect(stream).await?;
-        let mut call = client.send(serde_json::to_vec(request)?)?;
-        call.receive::<Result<String, String>>().await
-    };
-    let lost = |_| io::Error::other("the server has ended before it responded");
-    let json = exchange.await.map_err(lost)?.map_err(NodeError::Refused)?;
+    let request = serde_json::to_vec(request).map_err(io::Error::from)?;
+    let response = exchange(stream, request).await;
+    let response =
+        response.and_then(|body| bonsaidb_wire::decode::<Result<String, String>>(&body).ok());
+    let lost = || io::Error::other("the server has ended before it responded");
+    let json = response.ok_or_else(lost)?.map_err(NodeError::Refused)?;
     Ok(serde_json::from_str(&json).map_err(io::Error::from)?)
+}
+
+/// Sends one request, and closes the connection after its response.
+async fn exchange(stream: impl AsyncRead + AsyncWrite, mut request: Vec<u8>) -> Option<Vec<u8>> {
+    let driver = Driver::new(Side::Client, IDENTITY, Limits::new(Side::Client));
+    let (sender, mut response) = mpsc::unbounded_channel();
+    let on_event = |event| match event {
+        Event::Ready(_)
+            if driver
+                .with(|wire| wire.request(take(&mut request), false))
+                .is_ok() => {}
+        Event::Response(_, body) => _ = sender.send(Some(body)),
+        _ => _ = sender.send(None),
+    };
+    tokio::select! {
+        _ = driver.run(stream, on_event) => response.try_recv().ok()?,
+        body = response.recv() => body?,
+    }
 }
 
 /// Serves one connection. A request runs to its end, even if the command is interrupted.
 pub(crate) async fn serve(stream: BoxedStream, cluster: Arc<Cluster>, storage: AsyncStorage) {
-    let handle = |body: Vec<u8>, responder: rpc::Responder| {
-        let (cluster, storage) = (Arc::clone(&cluster), storage.clone());
+    let driver = Arc::new(Driver::new(
+        Side::Server,
+        IDENTITY,
+        Limits::new(Side::Server),
+    ));
+    let handle = |id, body: Vec<u8>| {
+        let (driver, cluster, storage) =
+            (Arc::clone(&driver), Arc::clone(&cluster), storage.clone());
         tokio::spawn(async move {
-            let response = match execute(&body, &cluster, &storage).await {
+            // In a task of its own, so that the command gets a response even after a panic.
+            let task = tokio::spawn(async move { execute(&body, &cluster, &storage).await });
+            let response = match task.await.unwrap_or_else(|error| Err(error.into())) {
                 Ok(value) => Ok(value.to_string()),
                 Err(error) => Err(error.to_string()),
             };
-            bonsaidb_wire::encode(&response).map(|body| responder.respond(body))
+            let body = bonsaidb_wire::encode(&response).unwrap_or_default();
+            driver.with(|wire| wire.respond(id, body, false));
         });
     };
-    rpc::serve(stream, rpc::Lane::Control, || true, handle).await;
+    let on_event = |event| match event {
+        Event::Request(id, body) => handle(id, body),
+        Event::Large(id, length) => _ = driver.with(|wire| wire.admit(id, length)),
+        _ => {}
+    };
+    driver.run(stream, on_event).await;
 }
 
 async fn execute(

@@ -16,7 +16,7 @@ impl<B: Backend> CustomServer<B> {
             .filter(|_| self.session().is_none())
     }
 
-    /// Bootstraps a one-node cluster from this running server. Other nodes reach it at `address`, a host and a UDP
+    /// Bootstraps a one-node cluster from this running server. Other nodes reach it at `address`, a host and a TCP
     /// port.
     ///
     /// # Errors
