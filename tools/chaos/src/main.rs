@@ -15,6 +15,8 @@ enum Command {
     Run(run::Options),
     /// Measure one node, three nodes and etcd
     Bench(bench::Options),
+    /// Compare three nodes with etcd under delay, starvation, overload and failures
+    Stability(bench::stability::Options),
     /// Measure the move of a large database under load
     Move(bench::database_move::Options),
     /// Measure three nodes with many databases
@@ -30,6 +32,7 @@ fn main() -> anyhow::Result<()> {
     match command {
         Command::Run(options) => run::run(&options, &runtime),
         Command::Bench(options) => bench::run(&options, &runtime),
+        Command::Stability(options) => bench::stability::run(&options, &runtime),
         Command::Move(options) => bench::database_move::run(&options, &runtime),
         Command::Many(options) => bench::many_databases::run(&options, &runtime),
         Command::Node(options) => runtime.block_on(node::run(options)),

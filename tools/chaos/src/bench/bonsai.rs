@@ -13,7 +13,7 @@ use bonsaidb::server::api::{Handler, HandlerResult, HandlerSession};
 use bonsaidb::server::cluster::Status;
 use serde::{Deserialize, Serialize};
 
-use super::measure::{Client, Sample, VALUE_BYTES, measure};
+use super::measure::{Client, Sample, measure};
 
 use crate::cluster::Server;
 
@@ -22,12 +22,13 @@ use crate::cluster::Server;
 #[collection(name = "blobs", serialization = None)]
 pub struct Blob;
 
+#[derive(Clone)]
 pub struct Blobs<Database = AsyncRemoteDatabase>(Database);
 
 impl<Database: AsyncConnection + 'static> Client for Blobs<Database> {
-    async fn insert(&mut self) -> Result<u64> {
+    async fn insert(&mut self, value: Vec<u8>) -> Result<u64> {
         let blobs = self.0.collection::<Blob>();
-        Ok(blobs.push_bytes(vec![b'x'; VALUE_BYTES]).await?.id)
+        Ok(blobs.push_bytes(value).await?.id)
     }
 
     async fn read(&mut self, key: u64) -> Result<()> {
@@ -112,8 +113,18 @@ pub async fn create_databases(server: &Server, count: usize) -> Result<()> {
     Ok(())
 }
 
-pub async fn connect(server: &Server, database: usize) -> Result<Blobs> {
-    let client = AsyncClient::new(server.url("ws")?)?;
+/// The sum of the terms of all groups. Each new leader of a group adds at least one.
+pub async fn elections(leader: &Server) -> Result<u64> {
+    let status = call(leader, &ReadStatus).await?;
+    let terms = status
+        .databases()
+        .map(|name| Some(status.leader_of(name)?.1.term));
+    terms
+        .sum::<Option<u64>>()
+        .context("a database has no leader")
+}
+
+pub async fn open(client: AsyncClient, database: usize) -> Result<Blobs> {
     Ok(Blobs(client.database::<Blob>(&name(database)).await?))
 }
 

@@ -14,9 +14,9 @@ use tokio::runtime::Runtime;
 
 use super::open_loop::{self, Request};
 use super::scenario::{Document, client, concurrently, wait_until_caught_up, with_cluster};
-use super::usage::Usage;
+
 use super::{Blob, latencies};
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, Usage};
 
 const DATABASE: &str = "moved";
 /// With its key and header, it nearly fills a page of 64 KiB.

@@ -1,6 +1,6 @@
 //! A running system under measurement. `BonsaiDb` and etcd get the same processes, network and operations.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 use tokio::runtime::Runtime;
@@ -10,7 +10,7 @@ use super::etcd;
 use super::etcd_client::EtcdClient;
 use super::measure::Client;
 use super::scenario::with_servers;
-use crate::cluster::{Cluster, Network, Server, retry};
+use crate::cluster::{Cluster, Network, RETRY_TIMEOUT, Server, client, retry};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, clap::ValueEnum)]
 pub enum System {
@@ -37,6 +37,15 @@ impl System {
     pub fn nodes(self) -> u8 {
         if self == Self::Single { 1 } else { 3 }
     }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Environment {
+    Loopback,
+    /// The loopback interface, with the servers at `nice 19`.
+    Nice,
+    /// The emulated network, at first without faults.
+    Namespaces,
 }
 
 /// The options of every comparison with etcd.
@@ -66,21 +75,30 @@ impl Setup {
     pub fn deploy(
         &self,
         system: System,
-        network: Option<Network>,
+        environment: Environment,
         runtime: &Runtime,
         measure: impl FnOnce(&mut Deployment) -> Result<()>,
     ) -> Result<()> {
-        with_servers(&self.folder, system.nodes(), network, |cluster| {
-            let mut deployment = Deployment {
-                system,
-                cluster,
-                runtime,
-                setup: self,
-            };
-            deployment.form()?;
-            deployment.leader()?;
-            measure(&mut deployment)
-        })
+        let network =
+            (environment == Environment::Namespaces).then(|| Network::create(system.nodes()));
+        with_servers(
+            &self.folder,
+            system.nodes(),
+            network.transpose()?,
+            |cluster| {
+                for server in &mut cluster.servers {
+                    server.is_nice = environment == Environment::Nice;
+                }
+                let mut deployment = Deployment {
+                    system,
+                    cluster,
+                    runtime,
+                };
+                deployment.form(&self.etcd)?;
+                deployment.leader()?;
+                measure(&mut deployment)
+            },
+        )
     }
 }
 
@@ -88,26 +106,19 @@ pub struct Deployment<'a> {
     pub system: System,
     pub cluster: &'a mut Cluster,
     pub runtime: &'a Runtime,
-    setup: &'a Setup,
 }
 
 impl Deployment<'_> {
-    fn form(&mut self) -> Result<()> {
+    fn form(&mut self, etcd: &Path) -> Result<()> {
         if self.system == System::Etcd {
-            return (0..self.cluster.servers.len()).try_for_each(|node| self.start(node));
+            return (0..self.cluster.servers.len())
+                .try_for_each(|node| etcd::start(etcd, &mut self.cluster.servers, node));
         }
         self.cluster.form()?;
         if self.system == System::Leader {
             self.cluster.servers[0].run("cluster mode leader --force")?;
         }
         self.create_databases(1)
-    }
-
-    pub fn start(&mut self, node: usize) -> Result<()> {
-        match self.system {
-            System::Etcd => etcd::start(&self.setup.etcd, &mut self.cluster.servers, node),
-            _ => self.cluster.servers[node].start(),
-        }
     }
 
     pub fn create_databases(&self, count: usize) -> Result<()> {
@@ -125,15 +136,44 @@ impl Deployment<'_> {
         })
     }
 
+    /// Waits until the system is healthy, and returns a counter of the elections in all its groups.
+    pub fn elections(&self) -> Result<u64> {
+        let (servers, leader) = (&self.cluster.servers, self.leader()?);
+        match self.system {
+            System::Single => Ok(0),
+            System::Etcd => etcd::elections(servers),
+            _ => self.runtime.block_on(bonsai::elections(&servers[leader])),
+        }
+    }
+
     /// A client with a connection of its own, which knows only this node.
     pub fn connect(&self, node: usize, database: usize) -> Result<Connection> {
-        let server = &self.cluster.servers[node];
+        self.connect_to([&self.cluster.servers[node]], "ws", database)
+    }
+
+    /// A client that knows these servers. That of etcd always speaks gRPC, and has one database.
+    pub fn connect_to<'a>(
+        &self,
+        servers: impl IntoIterator<Item = &'a Server>,
+        scheme: &str,
+        database: usize,
+    ) -> Result<Connection> {
         self.runtime.block_on(async {
-            Ok(match self.system {
-                System::Etcd => Connection::Etcd(EtcdClient::connect(server.address).await?),
-                _ => Connection::Bonsai(bonsai::connect(server, database).await?),
-            })
+            if self.system == System::Etcd {
+                return Ok(Connection::Etcd(EtcdClient::connect(servers).await?));
+            }
+            let client = client(servers, scheme, RETRY_TIMEOUT)?;
+            Ok(Connection::Bonsai(bonsai::open(client, database).await?))
         })
+    }
+
+    /// Clients that are spread evenly over the nodes.
+    pub fn connect_many(&self, clients: usize) -> Result<Vec<Connection>> {
+        let nodes = (0..self.cluster.servers.len()).cycle();
+        nodes
+            .take(clients)
+            .map(|node| self.connect(node, 0))
+            .collect()
     }
 
     pub fn process_ids(&self) -> Result<Vec<u32>> {
@@ -145,17 +185,18 @@ impl Deployment<'_> {
     }
 }
 
-/// A client of either system.
+/// A client of either system. Its clones share its connection.
+#[derive(Clone)]
 pub enum Connection {
     Bonsai(Blobs),
     Etcd(EtcdClient),
 }
 
 impl Client for Connection {
-    async fn insert(&mut self) -> Result<u64> {
+    async fn insert(&mut self, value: Vec<u8>) -> Result<u64> {
         match self {
-            Self::Bonsai(client) => client.insert().await,
-            Self::Etcd(client) => client.insert().await,
+            Self::Bonsai(client) => client.insert(value).await,
+            Self::Etcd(client) => client.insert(value).await,
         }
     }
 

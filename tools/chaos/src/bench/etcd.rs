@@ -1,13 +1,11 @@
 //! The baseline of the cluster benchmarks: members of etcd with default settings.
 
-use std::io::{self, Write};
-use std::net::TcpStream;
 use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 
-use crate::cluster::{RETRY_TIMEOUT, Server, output};
+use crate::cluster::{Server, output};
 
 pub fn version(program: &Path) -> Result<String> {
     let printed = output(Command::new(program).arg("--version"))?;
@@ -51,13 +49,14 @@ pub fn leader(servers: &[Server]) -> Result<usize> {
     Ok(leaders[0])
 }
 
+/// The most leaders that any member has seen.
+pub fn elections(servers: &[Server]) -> Result<u64> {
+    servers.iter().try_fold(0, |most, server| {
+        Ok(metric(server, "leader_changes_seen_total")?.max(most))
+    })
+}
+
 fn metric(server: &Server, name: &str) -> Result<u64> {
-    let mut stream = TcpStream::connect(server.address)?;
-    stream.set_read_timeout(Some(RETRY_TIMEOUT))?;
-    stream.write_all(b"GET /metrics HTTP/1.0\r\n\r\n")?;
-    let (metrics, prefix) = (io::read_to_string(stream)?, format!("etcd_server_{name} "));
-    let value = metrics.lines().find_map(|line| line.strip_prefix(&prefix));
-    Ok(value
-        .with_context(|| format!("etcd lacks the metric {name}"))?
-        .parse()?)
+    let value = server.metric(&format!("etcd_server_{name}"))?;
+    value.with_context(|| format!("etcd lacks the metric {name}"))
 }

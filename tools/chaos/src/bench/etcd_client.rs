@@ -1,7 +1,6 @@
 //! A minimal gRPC client for etcd's `Put` and `Range`. The messages are encoded by hand, so the build needs no
 //! `protoc`.
 
-use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use anyhow::{Result, ensure};
@@ -10,26 +9,38 @@ use h2::client::SendRequest;
 use tokio::net::TcpStream;
 
 use super::measure::{Client, VALUE_BYTES};
+use crate::cluster::Server;
 
-pub struct EtcdClient(SendRequest<Bytes>);
+/// A connection to each known member. Requests use the first, until one fails there.
+#[derive(Clone)]
+pub struct EtcdClient(Vec<SendRequest<Bytes>>);
 
 impl EtcdClient {
-    pub async fn connect(address: SocketAddr) -> Result<Self> {
-        let stream = TcpStream::connect(address).await?;
-        stream.set_nodelay(true)?;
-        let (sender, connection) = h2::client::handshake(stream).await?;
-        tokio::spawn(connection);
-        Ok(Self(sender))
+    pub async fn connect(servers: impl IntoIterator<Item = &Server>) -> Result<Self> {
+        let mut senders = Vec::new();
+        for server in servers {
+            let stream = TcpStream::connect(server.address).await?;
+            stream.set_nodelay(true)?;
+            let (sender, connection) = h2::client::handshake(stream).await?;
+            tokio::spawn(connection);
+            senders.push(sender);
+        }
+        Ok(Self(senders))
     }
 
     /// Returns the length of the response.
     async fn call(&mut self, method: &str, fields: &[&[u8]]) -> Result<usize> {
+        let result = self.call_first(method, fields).await;
+        result.inspect_err(|_| self.0.rotate_left(1))
+    }
+
+    async fn call_first(&mut self, method: &str, fields: &[&[u8]]) -> Result<usize> {
         let request = http::Request::post(format!("http://etcd/etcdserverpb.KV/{method}"))
             .header("content-type", "application/grpc")
             .header("te", "trailers")
             .body(())?;
-        std::future::poll_fn(|context| self.0.poll_ready(context)).await?;
-        let (response, mut stream) = self.0.send_request(request, false)?;
+        std::future::poll_fn(|context| self.0[0].poll_ready(context)).await?;
+        let (response, mut stream) = self.0[0].send_request(request, false)?;
         stream.send_data(encode(fields)?, true)?;
         let (head, mut body) = response.await?.into_parts();
         let mut length = 0;
@@ -45,12 +56,11 @@ impl EtcdClient {
 }
 
 impl Client for EtcdClient {
-    async fn insert(&mut self) -> Result<u64> {
+    async fn insert(&mut self, value: Vec<u8>) -> Result<u64> {
         // Keys ascend, as the ids of documents do.
         static NEXT: AtomicU64 = AtomicU64::new(1);
         let key = NEXT.fetch_add(1, Ordering::Relaxed);
-        self.call("Put", &[&key.to_be_bytes(), &[b'x'; VALUE_BYTES]])
-            .await?;
+        self.call("Put", &[&key.to_be_bytes(), &value]).await?;
         Ok(key)
     }
 

@@ -12,9 +12,9 @@ use tokio::runtime::Runtime;
 
 use super::measure::VALUE_BYTES;
 use super::scenario::{Document, client, concurrently, wait_until_caught_up, with_cluster};
-use super::usage::Usage;
+
 use super::{Blob, latencies};
-use crate::cluster::{Cluster, RETRY_TIMEOUT};
+use crate::cluster::{Cluster, RETRY_TIMEOUT, Usage};
 
 /// Databases quiesce within this time.
 const QUIESCE_TIME: Duration = Duration::from_secs(8);

@@ -6,15 +6,22 @@ use anyhow::{Result, ensure};
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 
-use super::usage::cpu_time;
+use crate::cluster::cpu_time;
 
 /// The size of a document, and of a value in etcd.
 pub const VALUE_BYTES: usize = 200;
 
+/// Random bytes, so that compression helps neither system.
+pub fn value(bytes: usize) -> Vec<u8> {
+    let mut value = vec![0; bytes];
+    fastrand::fill(&mut value);
+    value
+}
+
 /// A client of the system that is measured.
 pub trait Client: Send + 'static {
     /// Commits a new value, and returns its key.
-    fn insert(&mut self) -> impl Future<Output = Result<u64>> + Send;
+    fn insert(&mut self, value: Vec<u8>) -> impl Future<Output = Result<u64>> + Send;
 
     /// Reads a value, and fails if it is missing.
     fn read(&mut self, key: u64) -> impl Future<Output = Result<()>> + Send;
@@ -66,9 +73,9 @@ pub async fn measure(
     process_ids: &[u32],
 ) -> Result<Sample> {
     // The first request connects, and is not measured.
-    let ready = clients
-        .into_iter()
-        .map(|mut client| async move { anyhow::Ok((client.insert().await?, client)) });
+    let ready = clients.into_iter().map(|mut client| async move {
+        anyhow::Ok((client.insert(value(VALUE_BYTES)).await?, client))
+    });
     let ready = ready.collect::<JoinSet<_>>().join_all().await;
     let (cpu_before, begin) = (cpu_time(process_ids)?, Instant::now());
     let tasks = ready.into_iter().map(|ready| async move {
@@ -79,7 +86,7 @@ pub async fn measure(
             if is_reading {
                 client.read(key).await?;
             } else {
-                client.insert().await?;
+                client.insert(value(VALUE_BYTES)).await?;
             }
             latencies.push(sent_at.elapsed());
         }

@@ -12,8 +12,8 @@ pub mod many_databases;
 mod measure;
 mod open_loop;
 mod scenario;
+pub mod stability;
 mod table;
-mod usage;
 mod workload;
 
 use std::io::Write;
@@ -24,7 +24,7 @@ use anyhow::{Context, Result};
 use tokio::runtime::Runtime;
 
 pub use self::bonsai::{Blob, InProcess, ReadStatus};
-use self::deployment::{Deployment, Setup, System};
+use self::deployment::{Deployment, Environment, Setup, System};
 use self::measure::{Sample, VALUE_BYTES, measure};
 use self::table::Table;
 use self::workload::Workload;
@@ -34,9 +34,9 @@ pub struct Options {
     /// The number of measurements of each figure
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..))]
     rounds: u32,
-    /// The duration of one measurement
-    #[arg(long, default_value_t = 800)]
-    milliseconds: u64,
+    /// The duration of one measurement; 800, or 100 round trips, unless set
+    #[arg(long)]
+    milliseconds: Option<u64>,
     /// The systems to measure
     #[arg(
         long,
@@ -50,6 +50,9 @@ pub struct Options {
     /// The numbers of clients; 1, 16 and 64 unless set
     #[arg(long, value_delimiter = ',', value_parser = clap::value_parser!(u16).range(1..))]
     clients: Vec<u16>,
+    /// The round trip between nodes, in milliseconds. Needs root
+    #[arg(long)]
+    round_trip: Option<u64>,
     #[command(flatten)]
     setup: Setup,
 }
@@ -57,7 +60,15 @@ pub struct Options {
 pub fn run(options: &Options, runtime: &Runtime) -> Result<()> {
     let (setup, mut systems) = (&options.setup, options.systems.clone());
     setup.print_version(&systems)?;
-    let (rounds, time) = (options.rounds, Duration::from_millis(options.milliseconds));
+    let (environment, default_ms) = match options.round_trip {
+        Some(round_trip) => (
+            Environment::Namespaces,
+            round_trip.saturating_mul(100).max(800),
+        ),
+        None => (Environment::Loopback, 800),
+    };
+    let rounds = options.rounds;
+    let time = Duration::from_millis(options.milliseconds.unwrap_or(default_ms));
     let rows = Workload::rows(&options.clients)
         .filter(|(workload, _)| options.only.is_empty() || options.only.contains(workload))
         .collect::<Vec<_>>();
@@ -66,7 +77,10 @@ pub fn run(options: &Options, runtime: &Runtime) -> Result<()> {
         for &system in &systems {
             eprintln!("round {round} of {rounds}: {system:?}");
             syncs.push(measure_syncs(&setup.folder)?);
-            setup.deploy(system, None, runtime, |deployment| {
+            setup.deploy(system, environment, runtime, |deployment| {
+                if let Some(round_trip) = options.round_trip {
+                    deployment.cluster.network()?.set_round_trip_ms(round_trip);
+                }
                 for &(workload, clients) in rows.iter().filter(|(row, _)| row.runs_on(system)) {
                     let sample = measure_row(deployment, workload, clients, time);
                     table.add(system, workload, clients, sample.context(workload.title())?);
@@ -78,6 +92,9 @@ pub fn run(options: &Options, runtime: &Runtime) -> Result<()> {
     }
     let Sample { p50_ms, p99_ms, .. } = Sample::median(&syncs);
     println!("Documents of {VALUE_BYTES} bytes, medians of {rounds} rounds of {time:?}.");
+    if let Some(round_trip) = options.round_trip {
+        println!("The round trip between nodes is {round_trip} ms.");
+    }
     println!("A raw append and sync takes {p50_ms:.2} ms (p99 {p99_ms:.2} ms).\n");
     table.print(&options.systems, &rows);
     Ok(())

@@ -9,7 +9,7 @@ use bonsaidb::core::connection::AsyncConnection;
 use tokio::task::JoinSet;
 
 use super::Blob;
-use crate::cluster::{Cluster, Network, RETRY_TIMEOUT, Server};
+use crate::cluster::{self, Cluster, Network, RETRY_TIMEOUT, Server};
 
 /// The timeout for a node to catch up.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(600);
@@ -65,13 +65,7 @@ pub fn wait_until_caught_up(cluster: &mut Cluster) -> Result<usize> {
 
 /// A client that knows all nodes, and begins with this one.
 pub fn client(cluster: &Cluster, node: usize) -> Result<AsyncClient> {
-    let servers = &cluster.servers;
-    let url = |offset: usize| servers[(node + offset) % servers.len()].url("ws");
-    let mut client = AsyncClient::build(url(0)?).with_request_timeout(RETRY_TIMEOUT);
-    for offset in 1..servers.len() {
-        client = client.with_url(url(offset)?);
-    }
-    Ok(client.build()?)
+    cluster::client(cluster.servers_from(node), "ws", RETRY_TIMEOUT)
 }
 
 /// Runs requests, `concurrency` at a time. The responses are unordered.

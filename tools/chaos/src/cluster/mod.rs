@@ -1,23 +1,27 @@
 //! The cluster under test: server processes, controlled through the public command line.
 
 mod command;
+mod link;
 mod network;
 mod server;
+mod usage;
 
-use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream, UdpSocket};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 use std::path::Path;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use anyhow::{Context, Result};
 
 pub use self::command::{RETRY_TIMEOUT, output, retry};
+pub use self::link::Impairment;
 pub use self::network::Network;
-pub use self::server::Server;
+pub use self::server::{Server, client};
+pub use self::usage::{Usage, cpu_time};
 
 pub struct Cluster {
     pub servers: Vec<Server>,
     /// None if the servers use the loopback interface.
-    pub network: Option<Network>,
+    network: Option<Network>,
 }
 
 impl Cluster {
@@ -35,6 +39,7 @@ impl Cluster {
                 program: std::env::current_exe()?,
                 release: 1,
                 is_faulty: false,
+                is_nice: false,
                 faketime: None,
                 namespace: network.as_ref().map(|network| network.namespace(node)),
                 process: None,
@@ -44,11 +49,22 @@ impl Cluster {
         Ok(Self { servers, network })
     }
 
+    pub fn network(&self) -> Result<&Network> {
+        self.network
+            .as_ref()
+            .context("the servers have no namespaces")
+    }
+
+    /// All servers, beginning with this one.
+    pub fn servers_from(&self, node: usize) -> impl Iterator<Item = &Server> {
+        self.servers[node..].iter().chain(&self.servers[..node])
+    }
+
     /// Starts the first server and has the others join it. A single server stays without replication.
     pub fn form(&mut self) -> Result<()> {
         let (first, others) = self.servers.split_first_mut().context("no servers")?;
         first.start()?;
-        retry(|| Ok(TcpStream::connect(first.address)?))?;
+        retry(|| first.http_get("/readyz"))?;
         if others.is_empty() {
             return Ok(());
         }
@@ -62,6 +78,7 @@ impl Cluster {
             server.run(&format!("{join} --reached-at {}", server.peer_address))?;
             server.start()?;
             retry(|| server.run("cluster status"))?;
+            retry(|| server.http_get("/readyz"))?;
         }
         self.wait_until_healthy().map(drop)
     }

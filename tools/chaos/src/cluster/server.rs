@@ -2,11 +2,15 @@
 //! folder.
 
 use std::fs::{self, File};
-use std::net::SocketAddr;
+use std::io::{self, Write};
+use std::net::{SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
+use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
+use bonsaidb::client::AsyncClient;
+use bonsaidb::client::fabruic::Certificate;
 use bonsaidb::client::url::Url;
 
 use super::command::{RETRY_TIMEOUT, output, retry};
@@ -21,6 +25,8 @@ pub struct Server {
     pub program: PathBuf,
     pub release: u8,
     pub is_faulty: bool,
+    /// Whether it runs at `nice 19`.
+    pub is_nice: bool,
     /// The path of libfaketime, if its wall clock can jump.
     pub faketime: Option<PathBuf>,
     pub(super) namespace: Option<String>,
@@ -30,6 +36,29 @@ pub struct Server {
 impl Server {
     pub fn url(&self, scheme: &str) -> Result<Url> {
         Ok(format!("{scheme}://{}", self.address).parse()?)
+    }
+
+    /// Returns the response with its head. Fails unless the status is 200.
+    pub fn http_get(&self, path: &str) -> Result<String> {
+        let mut stream = TcpStream::connect(self.address)?;
+        stream.set_read_timeout(Some(RETRY_TIMEOUT))?;
+        let request = format!("GET {path} HTTP/1.0\r\nHost: {}\r\n\r\n", self.address);
+        stream.write_all(request.as_bytes())?;
+        let response = io::read_to_string(stream)?;
+        ensure!(
+            response.split(' ').nth(1) == Some("200"),
+            "{path}: {response}"
+        );
+        Ok(response)
+    }
+
+    /// The value of an integer metric without labels, if the server has it.
+    pub fn metric(&self, name: &str) -> Result<Option<u64>> {
+        let metrics = self.http_get("/metrics")?;
+        let value = metrics
+            .lines()
+            .find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
+        Ok(value.map(str::parse).transpose()?)
     }
 
     /// Runs a command on its folder, and returns what that prints.
@@ -47,10 +76,7 @@ impl Server {
         self.enter_namespace(&mut command);
         self.name_program(&mut command);
         command.arg(&self.folder).args(arguments.split_whitespace());
-        let status = command
-            .stdin(Stdio::null())
-            .stdout(std::io::stderr())
-            .status()?;
+        let status = command.stdin(Stdio::null()).stdout(io::stderr()).status()?;
         ensure!(status.success(), "`{arguments}`: {status}");
         Ok(())
     }
@@ -87,6 +113,11 @@ impl Server {
     pub fn launcher(&self) -> Command {
         // In a session of its own, Ctrl-C does not reach it. Each of these programs replaces itself with the next.
         let mut command = Command::new("setsid");
+        if self.is_nice {
+            // Linux schedules each session as a group (autogroup), so niceness counts only within the session of the competitors.
+            command = Command::new("nice");
+            command.arg("-n19");
+        }
         self.enter_namespace(&mut command);
         command
     }
@@ -188,4 +219,23 @@ impl Drop for Server {
     fn drop(&mut self) {
         let _ = self.kill();
     }
+}
+
+/// A client that knows these servers, and begins with the first. The scheme is `ws`, or `bonsaidb` for QUIC.
+pub fn client<'a>(
+    servers: impl IntoIterator<Item = &'a Server>,
+    scheme: &str,
+    timeout: Duration,
+) -> Result<AsyncClient> {
+    let mut servers = servers.into_iter();
+    let first = servers.next().context("no servers")?;
+    let mut client = AsyncClient::build(first.url(scheme)?).with_request_timeout(timeout);
+    for server in servers {
+        client = client.with_url(server.url(scheme)?);
+    }
+    if scheme == "bonsaidb" {
+        let certificate = fs::read(first.folder.join("pinned-certificate.der"))?;
+        client = client.with_certificate(Certificate::from_der(certificate)?);
+    }
+    Ok(client.build()?)
 }

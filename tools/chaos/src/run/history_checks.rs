@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use anyhow::{Result, bail, ensure};
 use porcupine_rs::CheckResult;
 
+use super::fault::{Fault, Timeline};
 use super::history::{Call, Event, Kind};
 use super::linearizability;
-use super::nemesis::{Fault, Timeline};
 
 pub fn check_linearizable(events: &[Event], timeline: &Timeline) -> Result<String> {
     // In leader mode, replicas may serve stale reads.
@@ -42,7 +42,7 @@ pub fn check_linearizable(events: &[Event], timeline: &Timeline) -> Result<Strin
     Ok(summary)
 }
 
-/// Planned changes must not fail a request of a client that has all addresses.
+/// Planned changes and a slow network must not fail a request of a client that has all addresses.
 pub fn check_available(events: &[Event], timeline: &Timeline) -> Result<String> {
     let failed = events
         .iter()
@@ -50,10 +50,8 @@ pub fn check_available(events: &[Event], timeline: &Timeline) -> Result<String> 
     let failed = failed.collect::<Vec<_>>();
     for (fault, time) in &timeline.faults {
         let mut during = failed.iter().filter(|event| time.contains(&event.begin));
-        if matches!(
-            fault,
-            Fault::Upgrade | Fault::Mode | Fault::Promote | Fault::Move
-        ) && let Some(first) = during.next()
+        if fault.is_transparent()
+            && let Some(first) = during.next()
         {
             let count = during.count() + 1;
             bail!("{count} requests failed during {fault:?}, first {first:?}");
@@ -61,7 +59,7 @@ pub fn check_available(events: &[Event], timeline: &Timeline) -> Result<String> 
     }
     let count = failed.len();
     Ok(format!(
-        "clients with all addresses: {count} failed requests, none in planned changes"
+        "clients with all addresses: {count} failed requests, none in planned changes or from a slow network"
     ))
 }
 
@@ -80,8 +78,9 @@ pub fn check_coverage(events: &[Event], nodes: usize) -> Result<String> {
     }
     let count = |test: fn(&Event) -> bool| events.iter().filter(|event| test(event)).count();
     Ok(format!(
-        "{} requests, {} acknowledged writes, {} unknown outcomes",
+        "every node has served every kind of request\n        totals: requests={} acknowledged_reads={} acknowledged_writes={} unknown_outcomes={}",
         events.len(),
+        count(|event| event.call == Call::Read && !event.is_unknown()),
         count(Event::is_acknowledged_write),
         count(Event::is_unknown)
     ))

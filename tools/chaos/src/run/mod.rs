@@ -2,6 +2,7 @@
 
 mod client;
 mod contents;
+mod fault;
 mod history;
 mod history_checks;
 mod linearizability;
@@ -13,15 +14,16 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use clap::ValueEnum;
 use fastrand::Rng;
 use tokio::runtime::Runtime;
 
+use self::fault::{Fault, Timeline};
 use self::history::History;
 use self::load::Load;
-use self::nemesis::{Fault, Nemesis, Timeline};
-use crate::cluster::{Cluster, Network};
+use self::nemesis::Nemesis;
+use crate::cluster::{Cluster, Network, Server, Usage};
 
 #[derive(clap::Args)]
 pub struct Options {
@@ -37,9 +39,15 @@ pub struct Options {
     /// The faults to inject; all that this machine supports unless set
     #[arg(long, value_delimiter = ',')]
     faults: Vec<Fault>,
+    /// Fail if this machine does not support a fault
+    #[arg(long)]
+    no_skip: bool,
     /// Upgrade to another build of this program, instead of to a schema with more views
     #[arg(long, value_name = "PROGRAM")]
     upgrade_to: Option<PathBuf>,
+    /// Test the checker: allow some reads to be stale by this many milliseconds, so that the run should fail
+    #[arg(long)]
+    staleness: Option<u64>,
 }
 
 pub fn run(options: &Options, runtime: &Runtime) -> Result<()> {
@@ -64,13 +72,21 @@ fn test(options: &Options, runtime: &Runtime, folder: &Path, mut random: Rng) ->
     let (mut cluster, mut faults) = prepare(options, folder)?;
     cluster.form()?;
     let history = Arc::new(History::new());
-    let load = runtime.block_on(Load::start(&cluster.servers, &history, random.fork()))?;
+    let staleness = options.staleness.map(Duration::from_millis);
+    let load = Load::start(&cluster.servers, &history, staleness, random.fork());
+    let load = runtime.block_on(load)?;
     let mut timeline = Timeline::default();
     let mut nemesis = Nemesis {
         cluster: &mut cluster,
         history: &history,
         timeline: &mut timeline,
         upgrade_to: options.upgrade_to.as_deref(),
+        impairments: faults
+            .iter()
+            .copied()
+            .filter(|fault| fault.is_impairment())
+            .collect(),
+        is_impaired: false,
         random: random.fork(),
     };
     // Every fault comes once before any comes again.
@@ -85,13 +101,13 @@ fn test(options: &Options, runtime: &Runtime, folder: &Path, mut random: Rng) ->
     history.announce("stop the load");
     runtime.block_on(load.stop());
 
-    let mut has_passed = report(injected.map(|()| summarize(&mut timeline)));
+    let mut has_passed = report(injected.map(|()| timeline.summarize()));
     if has_passed {
         has_passed &= check_data(&mut cluster, &history, runtime);
     }
     has_passed &= report(replicas::check_logs(&cluster.servers));
     drop(cluster);
-    history.save(&folder.join("history.txt"))?;
+
     let events = history.events();
     has_passed &= report(history_checks::check_coverage(
         &events,
@@ -99,7 +115,11 @@ fn test(options: &Options, runtime: &Runtime, folder: &Path, mut random: Rng) ->
     ));
     has_passed &= report(history_checks::check_available(&events, &timeline));
     has_passed &= report(history_checks::check_linearizable(&events, &timeline));
-    ensure!(has_passed, "a check has failed");
+    drop(events);
+    if !has_passed {
+        history.save(&folder.join("history.txt"))?;
+        bail!("a check has failed");
+    }
     Ok(())
 }
 
@@ -109,12 +129,15 @@ fn prepare(options: &Options, folder: &Path) -> Result<(Cluster, Vec<Fault>)> {
     if faults.is_empty() {
         faults.extend(Fault::value_variants());
     }
+    let may_skip = options.faults.is_empty() && !options.no_skip;
     let (mut network, mut faketime) = (None, None);
-    if faults.iter().any(|fault| fault.is_partition()) {
+    if faults.iter().any(|fault| fault.needs_namespaces()) {
         match Network::create(options.nodes) {
-            Err(error) if options.faults.is_empty() => {
-                println!("skipped: partitions, since network namespaces cannot be made: {error:#}");
-                faults.retain(|fault| !fault.is_partition());
+            Err(error) if may_skip => {
+                println!(
+                    "skipped: partitions, delay and loss, since the network cannot be emulated: {error:#}"
+                );
+                faults.retain(|fault| !fault.needs_namespaces());
             }
             created => network = Some(created?),
         }
@@ -122,7 +145,7 @@ fn prepare(options: &Options, folder: &Path) -> Result<(Cluster, Vec<Fault>)> {
     if faults.contains(&Fault::Clock) {
         faketime = find_faketime();
         if faketime.is_none() {
-            ensure!(options.faults.is_empty(), "clock jumps need libfaketime");
+            ensure!(may_skip, "clock jumps need libfaketime");
             println!("skipped: clock jumps, since libfaketime is missing");
             faults.retain(|fault| *fault != Fault::Clock);
         }
@@ -150,6 +173,7 @@ fn check_data(cluster: &mut Cluster, history: &Arc<History>, runtime: &Runtime) 
     let mut has_passed = report(runtime.block_on(contents::read_all(servers, history)));
     has_passed &= report(runtime.block_on(contents::check_inserts(servers, history)));
     has_passed &= report(runtime.block_on(contents::check_views(servers)));
+    has_passed &= report(peak_memory(servers));
     // Followers learn of the last commit with the next heartbeat.
     std::thread::sleep(Duration::from_secs(1));
     has_passed &= report(
@@ -160,14 +184,14 @@ fn check_data(cluster: &mut Cluster, history: &Arc<History>, runtime: &Runtime) 
     has_passed & report(replicas::verify(&cluster.servers))
 }
 
-fn summarize(timeline: &mut Timeline) -> String {
-    let (faults, times) = (timeline.faults.len(), &mut timeline.failovers);
-    times.sort_unstable();
-    let Some(longest) = times.last() else {
-        return format!("{faults} faults");
-    };
-    let (kills, median) = (times.len(), times[times.len() / 2]);
-    format!("{faults} faults, {kills} failovers: median {median:.2?}, longest {longest:.2?}")
+fn peak_memory(servers: &[Server]) -> Result<String> {
+    let peaks = servers
+        .iter()
+        .map(|server| Ok(Usage::of(server)?.peak_rss_mib));
+    let peaks = peaks.collect::<Result<Vec<_>>>()?;
+    Ok(format!(
+        "peak memory of the nodes since their last start: {peaks:?} MiB"
+    ))
 }
 
 /// Prints the result of a check, and returns whether it passed.

@@ -1,5 +1,5 @@
 //! The nemesis, which injects and repairs one fault at a time. After each, the cluster must become healthy and accept
-//! writes.
+//! writes. One fault in three happens on an impaired network, and so does the recovery from it.
 
 use std::ops::Range;
 use std::path::Path;
@@ -7,67 +7,22 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use clap::ValueEnum;
+
 use fastrand::Rng;
 
+use super::fault::{Fault, Timeline};
 use super::history::History;
-use crate::cluster::{Cluster, Server, retry};
+use crate::cluster::{Cluster, Impairment, Server, retry};
 use crate::schema::DATABASE;
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum Fault {
-    /// Partition a minority from the other nodes
-    Partition,
-    /// Break the link between the leader and one follower
-    PartialPartition,
-    /// Drop what one node sends to the others, or what it receives from them
-    OneWayPartition,
-    /// Pause a minority with SIGSTOP
-    Pause,
-    /// Pause all followers, so that the lease of the leader lapses
-    PauseFollowers,
-    /// Kill a minority with SIGKILL
-    Kill,
-    /// Kill all nodes
-    KillAll,
-    /// Delay the syncs of some nodes
-    SlowDisk,
-    /// Move all wall clocks by up to a day, then kill the leader
-    Clock,
-    /// Transfer the leadership to a follower
-    Promote,
-    /// Switch to one leader, and back to a quorum
-    Mode,
-    /// Restart one node after the other with a new release
-    Upgrade,
-    /// Move the database between nodes twice, and back to all
-    Move,
-    /// The same, while nodes are killed or paused
-    BrokenMove,
-}
-
-impl Fault {
-    pub fn is_partition(self) -> bool {
-        matches!(
-            self,
-            Self::Partition | Self::PartialPartition | Self::OneWayPartition
-        )
-    }
-}
-
-/// The record of faults that the checks need.
-#[derive(Default)]
-pub struct Timeline {
-    pub faults: Vec<(Fault, Range<Duration>)>,
-    /// The time from each kill of the leader to the first acknowledged write.
-    pub failovers: Vec<Duration>,
-}
 
 pub struct Nemesis<'a> {
     pub cluster: &'a mut Cluster,
     pub history: &'a History,
     pub timeline: &'a mut Timeline,
     pub upgrade_to: Option<&'a Path>,
+    /// The faults that may accompany others.
+    pub impairments: Vec<Fault>,
+    pub is_impaired: bool,
     pub random: Rng,
 }
 
@@ -78,10 +33,22 @@ impl Nemesis<'_> {
         let begin = self.history.now();
         self.history
             .announce(format!("{fault:?}, while node {leader} leads"));
+        if !fault.is_impairment()
+            && self.random.u8(..3) == 0
+            && let Some(&impairment) = self.random.choice(&self.impairments)
+        {
+            self.impair(impairment)?;
+            self.timeline.combined += 1;
+            self.hold(0..2000);
+        }
         let result = self.apply(fault, leader).and_then(|()| {
             self.cluster.wait_until_healthy()?;
             self.wait_for_write(self.history.now())
         });
+        if std::mem::take(&mut self.is_impaired) {
+            self.note("end the impairment");
+            self.cluster.network()?.set_round_trip_ms(0);
+        }
         self.timeline
             .faults
             .push((fault, begin..self.history.now()));
@@ -114,6 +81,12 @@ impl Nemesis<'_> {
                 self.partition(&nodes[..1], &nodes[1..], false)
             }
             Fault::OneWayPartition => self.partition(&nodes[1..], &nodes[..1], false),
+            Fault::Delay | Fault::Jitter | Fault::SlowLink | Fault::SlowNode | Fault::Loss => {
+                self.impair(fault)?;
+                self.hold(3000..7000);
+                Ok(())
+            }
+            Fault::DeposedLeader => self.depose(leader),
             Fault::Pause => self.pause(minority, 2500..4500),
             Fault::PauseFollowers => self.pause(&followers, 2000..3000),
             Fault::Kill => self.kill(minority, minority.contains(&leader)),
@@ -138,20 +111,69 @@ impl Nemesis<'_> {
     }
 
     fn partition(&mut self, senders: &[usize], receivers: &[usize], both_ways: bool) -> Result<()> {
-        let network = self.cluster.network.as_ref().context("no namespaces")?;
-        for &from in senders {
-            for &to in receivers {
-                network.partition(from, to)?;
-                if both_ways {
-                    network.partition(to, from)?;
-                }
-            }
-        }
+        let is_cut = |from, to| senders.contains(&from) && receivers.contains(&to);
+        self.cluster
+            .network()?
+            .cut(|from, to| is_cut(from, to) || both_ways && is_cut(to, from));
         let arrow = if both_ways { "<->" } else { "->" };
         self.note(&format!("partition {senders:?} {arrow} {receivers:?}"));
-        sleep(Duration::from_millis(self.random.u64(3000..6000)));
+        self.hold(3000..6000);
+        self.heal()
+    }
+
+    fn heal(&self) -> Result<()> {
         self.note("heal the network");
-        network.heal()
+        self.cluster.network()?.heal();
+        Ok(())
+    }
+
+    fn impair(&mut self, fault: Fault) -> Result<()> {
+        let mut nodes = (0..self.cluster.servers.len()).collect::<Vec<_>>();
+        self.random.shuffle(&mut nodes);
+        let constant =
+            Impairment::round_trip_ms([10, 40, 100, 200, 400, 400][self.random.usize(..6)]);
+        let impairment = match fault {
+            Fault::Jitter => Impairment {
+                jitter: constant.delay,
+                ..Impairment::default()
+            },
+            Fault::Loss => Impairment {
+                loss_percent: self.random.u8(1..=10),
+                ..Impairment::round_trip_ms(self.random.u64(..=20))
+            },
+            _ => constant,
+        };
+        let (network, one, other) = (self.cluster.network()?, nodes[0], nodes[1]);
+        let links = match fault {
+            Fault::SlowLink => {
+                network.impair(impairment, |from, to| (from, to) == (one, other));
+                format!("{one} -> {other}")
+            }
+            Fault::SlowNode => {
+                network.impair(impairment, |from, to| from == one || to == one);
+                format!("the links of {one}")
+            }
+            _ => {
+                network.impair(impairment, |_, _| true);
+                "all links".to_owned()
+            }
+        };
+        self.note(&format!("{impairment:?} on {links}"));
+        self.is_impaired = true;
+        Ok(())
+    }
+
+    /// The old leader wakes to reads of what its successor has written, and cannot learn of the new term.
+    fn depose(&mut self, leader: usize) -> Result<()> {
+        self.each("pause and isolate", &[leader], |server| {
+            server.signal("STOP")
+        })?;
+        self.cluster.network()?.isolate(leader);
+        self.wait_for_write(self.history.now())?;
+        self.hold(200..1000);
+        self.each("resume", &[leader], |server| server.signal("CONT"))?;
+        self.hold(1000..2500);
+        self.heal()
     }
 
     fn pause(&mut self, nodes: &[usize], time_ms: Range<u64>) -> Result<()> {
@@ -165,7 +187,9 @@ impl Nemesis<'_> {
         if is_failover {
             let time = self.wait_for_write(self.history.now())?;
             self.note(&format!("first acknowledged write after {time:.2?}"));
-            self.timeline.failovers.push(time);
+            if !self.is_impaired {
+                self.timeline.failovers.push(time);
+            }
         }
         self.hold(0..1500);
         self.each("start", nodes, Server::start)

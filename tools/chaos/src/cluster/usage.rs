@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 
-use crate::cluster::Server;
+use super::server::Server;
 
 /// The unit of times in `/proc`.
 const TICK: Duration = Duration::from_millis(10);
