@@ -46,7 +46,7 @@ pub struct TestNode {
     folder: TempDir,
 }
 
-async fn wait_until(mut is_so: impl AsyncFnMut() -> bool) {
+pub async fn wait_until(mut is_so: impl AsyncFnMut() -> bool) {
     for _ in 0..1_200 {
         if is_so().await {
             return;
@@ -92,7 +92,7 @@ impl TestNode {
         machine
     }
 
-    async fn start(&mut self) {
+    pub async fn start(&mut self) {
         let configuration = ServerConfiguration::new(self.folder.path())
             .default_permissions(Permissions::allow_all())
             .authenticated_permissions(Permissions::allow_all());
@@ -109,15 +109,15 @@ impl TestNode {
         self.server = Some(server);
     }
 
-    async fn stop(&mut self) {
+    pub async fn stop(&mut self) {
         self.server.take().unwrap().close().await.unwrap();
     }
 
-    fn server(&self) -> &Server {
+    pub fn server(&self) -> &Server {
         self.server.as_ref().unwrap()
     }
 
-    fn node(&self) -> &Node {
+    pub fn node(&self) -> &Node {
         self.server().node().unwrap()
     }
 
@@ -126,9 +126,13 @@ impl TestNode {
     }
 
     async fn get(&self, path: &str) -> String {
+        self.request("GET", path).await
+    }
+
+    pub async fn request(&self, method: &str, path: &str) -> String {
         let mut stream = TcpStream::connect(&self.address).await.unwrap();
         let request =
-            format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
+            format!("{method} {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
         stream.write_all(request.as_bytes()).await.unwrap();
         let mut response = String::new();
         stream.read_to_string(&mut response).await.unwrap();
@@ -211,7 +215,7 @@ async fn a_replica_serves_apis_json_and_metrics() {
         include_str!("../../../docs/operations/cluster.md")
             .contains(&format!("`bonsaidb_cluster_{name}`"))
     };
-    assert_eq!(names.filter(documented).count(), 10, "{metrics}");
+    assert_eq!(names.filter(documented).count(), 11, "{metrics}");
 
     leader.stop().await;
     wait_until(async || replica.get("/readyz").await.starts_with("HTTP/1.1 503")).await;

@@ -657,6 +657,13 @@ fn rare_errors(page: &mut Page) {
         ),
         ("Too many logins are tried.", Local::TooManyLogins.into()),
         (
+            "A cluster gets more writes than it can commit.",
+            Error::Overloaded {
+                database: "garden".to_owned(),
+                retry_after: std::time::Duration::from_millis(600),
+            },
+        ),
+        (
             "The folder of a database was put there by hand.",
             Local::UnlistedDatabase { path: path() }.into(),
         ),

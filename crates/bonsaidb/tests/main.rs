@@ -3,6 +3,8 @@
 mod after_shutdown;
 mod any_server;
 mod cluster_clients;
+mod cluster_messages;
+mod cluster_overload;
 mod command_line;
 #[cfg(unix)] // The page that it generates has the paths and system messages of Unix.
 mod error_messages;

@@ -68,9 +68,16 @@ impl<Mode> Builder<Mode> {
     }
 
     /// Adds another address of the server, or of another node of its cluster. Requests and subscribers fail over to the
-    /// next address when one does not respond.
+    /// next address when a server does not respond, or is cut off from its cluster.
     pub fn with_url(mut self, url: Url) -> Self {
         self.urls.push(url);
+        self
+    }
+
+    /// Adds a custom connector as another address.
+    #[doc(hidden)]
+    pub fn with_connector(mut self, connector: Arc<dyn Connect>) -> Self {
+        self.connectors.push(connector);
         self
     }
 

@@ -57,6 +57,8 @@ pub(crate) struct Connection {
     runtime: Handle,
     /// The identity of the server, after the handshake.
     server: watch::Sender<Option<Identity>>,
+    /// Whether the connection has ended, or the client has left it for another.
+    is_retired: watch::Sender<bool>,
 }
 
 #[derive(Default)]
@@ -147,6 +149,7 @@ impl Connection {
             capacity: Notify::new(),
             runtime: runtime.clone(),
             server: watch::Sender::new(None),
+            is_retired: watch::Sender::new(false),
         });
         let driven = Arc::clone(&connection);
         runtime.spawn(async move {
@@ -188,12 +191,37 @@ impl Connection {
         }
     }
 
-    /// Takes no new requests, and ends all subscribers.
-    pub fn stop_listening(&self) {
+    /// Returns the time for which the server has not answered a ping.
+    pub fn silence(&self) -> Duration {
+        self.driver.silence()
+    }
+
+    /// Waits until the connection has ended, or the client has left it.
+    pub async fn retired(&self) {
+        let _ = self
+            .is_retired
+            .subscribe()
+            .wait_for(|is_retired| *is_retired)
+            .await;
+    }
+
+    /// Awaits `work`, unless the connection is retired first.
+    pub async fn unless_retired<T>(&self, work: impl Future<Output = T>) -> Option<T> {
+        tokio::select! {
+            biased;
+            output = work => Some(output),
+            () = self.retired() => None,
+        }
+    }
+
+    /// Takes no new requests, and ends all subscribers. Requests in flight may still complete.
+    pub fn retire(&self) {
         let mut in_flight = self.lock();
         in_flight.is_closed = true;
         let listening = std::mem::take(&mut in_flight.listening);
         drop(in_flight);
+        self.is_retired.send_replace(true);
+        self.capacity.notify_waiters();
         for id in listening.into_keys() {
             self.driver.with(|connection| connection.cancel(id));
         }
@@ -230,6 +258,7 @@ impl Connection {
         }
         drop(listening); // This disconnects the subscribers.
         self.server.send_modify(|_| ());
+        self.is_retired.send_replace(true);
         self.capacity.notify_waiters();
     }
 
@@ -263,7 +292,7 @@ impl Connection {
             Event::Bye(code, text) => {
                 let mut in_flight = self.lock();
                 if code == BYE_REJECTED {
-                    in_flight.rejection = Some(Error::transport("server", text));
+                    in_flight.rejection = Some(Error::rejected(&text));
                 }
                 in_flight.has_shut_down = code == BYE_SHUTDOWN;
                 // Requests in flight complete; the next one uses a new connection.
@@ -368,9 +397,14 @@ impl Connection {
         Ok(self.exchange(request, None).await?.1)
     }
 
-    /// Sends a request with a timeout, and returns its response.
+    /// Sends a request with a timeout, and returns its response. Fails if the connection is retired.
     pub async fn call_within(&self, request: Vec<u8>, time: Duration) -> Result<EncodedResponse> {
-        let response = async { Ok(self.call(request).await?) };
+        let response = async {
+            Ok(self
+                .unless_retired(self.call(request))
+                .await
+                .ok_or(Failure::Lost)??)
+        };
         within(&self.runtime, time, response).await
     }
 

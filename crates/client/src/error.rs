@@ -10,6 +10,8 @@ type WebSocketError = std::sync::Arc<tokio_tungstenite::tungstenite::Error>;
 #[cfg(target_family = "wasm")]
 type WebSocketError = String;
 
+const REJECTION_ORIGIN: &str = "server";
+
 /// An error of a client.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum Error {
@@ -51,6 +53,33 @@ impl Error {
         Self::Core(core::Error::Networking(networking::Error::Connect(
             format!("{origin}: {error}"),
         )))
+    }
+
+    /// Whether a failure to connect may pass when a server starts, unlike a wrong certificate or protocol version.
+    pub(crate) fn is_unreachable(&self) -> bool {
+        match self {
+            #[cfg(all(feature = "websockets", not(target_family = "wasm")))]
+            Self::WebSocket(error) => {
+                use tokio_tungstenite::tungstenite::Error::{Http, Io};
+                match &**error {
+                    Io(error) => error.kind() != std::io::ErrorKind::InvalidData, // TLS reports its errors so.
+                    Http(response) => response.status().is_server_error(),
+                    _ => true,
+                }
+            }
+            #[cfg(target_family = "wasm")]
+            Self::WebSocket(_) => true,
+            Self::Network(error) | Self::Core(core::Error::Networking(error)) => match error {
+                networking::Error::Connect(text) => !text.starts_with(REJECTION_ORIGIN),
+                error => matches!(error, networking::Error::Disconnected),
+            },
+            _ => false,
+        }
+    }
+
+    /// The server's rejection of this client.
+    pub(crate) fn rejected(reason: &str) -> Self {
+        Self::transport(REJECTION_ORIGIN, reason)
     }
 
     /// A failure of QUIC. The API of 0.5 prescribes its form.

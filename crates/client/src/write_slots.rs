@@ -1,5 +1,5 @@
 //! The allocator of idempotency keys for a client's writes. Each write in flight takes a slot from a fixed pool, and
-//! that slot's next sequence number. The server recognizes a retry by this pair.
+//! the client's next sequence number. The server recognizes a retry by this pair.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -9,7 +9,7 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 /// The most writes in flight. It exceeds the request limit of every server.
 const SLOTS: usize = 4_096;
 
-/// The free slots of a client, each with the number of its last write.
+/// The free slots of a client, and the number of its last write.
 #[derive(Debug)]
 pub(crate) struct WriteSlots {
     slots: Mutex<Slots>,
@@ -18,8 +18,9 @@ pub(crate) struct WriteSlots {
 
 #[derive(Debug, Default)]
 struct Slots {
-    free: Vec<WriteNumber>,
+    free: Vec<u16>,
     next: u16,
+    last_number: u64,
 }
 
 /// A write in flight, which owns a slot.
@@ -47,14 +48,14 @@ impl WriteSlots {
     pub async fn begin(&self) -> WriteSlot<'_> {
         let permit = self.unused.acquire().await.ok(); // The semaphore is never closed.
         let mut slots = self.lock();
-        let last = slots.free.pop().unwrap_or_else(|| {
-            let slot = slots.next;
+        let slot = slots.free.pop().unwrap_or_else(|| {
             slots.next += 1;
-            WriteNumber { slot, number: 0 }
+            slots.next - 1
         });
+        slots.last_number += 1;
         let number = WriteNumber {
-            number: last.number + 1,
-            ..last
+            slot,
+            number: slots.last_number,
         };
         WriteSlot {
             write_slots: self,
@@ -73,6 +74,6 @@ impl WriteSlot<'_> {
 impl Drop for WriteSlot<'_> {
     /// Frees the slot. If a cancelled write arrives after the slot's next one, the server refuses it.
     fn drop(&mut self) {
-        self.write_slots.lock().free.push(self.number);
+        self.write_slots.lock().free.push(self.number.slot);
     }
 }

@@ -4,6 +4,7 @@ mod blocking_in_task;
 mod certificates;
 mod change_feed;
 mod conformance;
+mod failover;
 mod large_messages;
 mod misbehaving_peers;
 mod nagle;

@@ -49,7 +49,6 @@ impl Leases {
     }
 
     /// Whether this node has reached no leader for longer than an election takes: two seconds on a fast network.
-    #[allow(dead_code)]
     pub fn is_cut_off(&self) -> bool {
         self.is_isolated_for(CUT_OFF_AFTER)
     }

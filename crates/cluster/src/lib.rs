@@ -9,6 +9,7 @@
 //! replica satisfies their [level](bonsaidb_core::connection::ReadLevel), or are forwarded to a node that has a
 //! replica.
 
+mod admission;
 mod catalog;
 mod control;
 mod epoch;
@@ -20,6 +21,7 @@ mod local_node;
 mod locator;
 mod member;
 mod mesh;
+mod message_filter;
 mod node;
 mod node_file;
 mod outbox;

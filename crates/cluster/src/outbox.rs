@@ -20,6 +20,7 @@ pub(crate) struct PubSubMessage {
     pub database: String,
     pub topics: Vec<Vec<u8>>,
     pub payload: Bytes,
+    /// The publisher and its number for the message. Without one, the node assigns its own.
     pub token: Option<WriteToken>,
 }
 

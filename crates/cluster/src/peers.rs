@@ -30,6 +30,8 @@ pub(crate) struct Heartbeat {
     /// In a response: the changes since that version.
     #[serde(serialize_with = "by_names", deserialize_with = "from_names")]
     pub changes: RosterDelta,
+    /// The time since the sender has heard each of its live peers.
+    pub heard: BTreeMap<NodeId, Duration>,
 }
 
 /// Encodes with field names, so that versions with different fields interoperate in a rolling upgrade.
@@ -80,6 +82,34 @@ impl PeerTable {
             .get(&node)
             .map_or(Some(started), |peer| (!peer.is_up).then_some(peer.seen_at))
             .map(|seen_at| seen_at.elapsed())
+    }
+
+    /// The time since the last heartbeat of each live peer.
+    pub fn heard(&self) -> BTreeMap<NodeId, Duration> {
+        let peers = lock(&self.0);
+        let up = peers.iter().filter(|(_, peer)| peer.is_up);
+        up.map(|(node, peer)| (*node, peer.seen_at.elapsed()))
+            .collect()
+    }
+
+    /// Whether the leader of some database is down for this node, although a peer has heard it over `margin` later.
+    pub fn lacks_link_to_leader(&self, margin: Duration) -> bool {
+        let peers = lock(&self.0);
+        peers
+            .iter()
+            .filter(|(_, peer)| !peer.is_up)
+            .any(|(node, down)| {
+                let is_witness = |peer: &PeerState| {
+                    let later = peer.seen_at.saturating_duration_since(down.seen_at);
+                    peer.is_up
+                        && peer
+                            .heartbeat
+                            .heard
+                            .get(node)
+                            .is_some_and(|age| later.saturating_sub(*age) > margin)
+                };
+                peers.values().any(is_witness) && down.roster.leads_any()
+            })
     }
 
     /// Whether any live peer lacks a lease of this epoch.

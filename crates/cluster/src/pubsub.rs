@@ -3,25 +3,28 @@
 //! Invariants:
 //! 1. One batch is in flight to each peer, and is retried until it is acknowledged, so messages arrive in order.
 //! 2. Retried batches are deduplicated, and so are messages that a client retries through another node.
+//! 3. All nodes deliver the messages of one node in the same order.
+//! 4. A message is counted as lost if a later one of its publisher has arrived through another node.
 
 use std::borrow::Cow;
-use std::collections::{BTreeMap, HashSet, VecDeque};
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use bonsaidb_core::circulate::Message;
 use bonsaidb_core::transaction::WriteToken;
+use bonsaidb_wire::{Recent, encode};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 
 use crate::local_node::LocalNode;
+use crate::message_filter::MessageFilter;
 use crate::outbox::{Batch, Outbox, PubSubMessage};
 use crate::peers::PeerTable;
 use crate::protocol::{Delivery, PeerRequest};
 use crate::tasks::POLL_INTERVAL;
 use crate::{NodeId, lock};
-
-/// The size of the deduplication window.
-const TOKENS_MAX: usize = 100_000;
 
 /// Sends, receives and deduplicates published messages.
 #[derive(bonsaidb_core::Inject)]
@@ -30,26 +33,14 @@ pub(crate) struct PubSub {
     peers: Arc<PeerTable>,
     outboxes: Mutex<BTreeMap<NodeId, Outbox>>,
     published: Notify,
-    /// The incarnation of each peer, and the number of its last batch.
-    received: Mutex<BTreeMap<NodeId, (u64, u64)>>,
-    tokens: Mutex<(HashSet<WriteToken>, VecDeque<WriteToken>)>,
+    /// The number of the last batch from each incarnation of a peer.
+    received: Mutex<Recent<(NodeId, u64), u64>>,
+    filter: Mutex<MessageFilter>,
+    /// The number of messages that were published here without a token.
+    own_messages: AtomicU64,
 }
 
 impl PubSub {
-    fn is_new(&self, token: WriteToken) -> bool {
-        let (known, order) = &mut *lock(&self.tokens);
-        if !known.insert(token) {
-            return false;
-        }
-        order.push_back(token);
-        if order.len() > TOKENS_MAX
-            && let Some(oldest) = order.pop_front()
-        {
-            known.remove(&oldest);
-        }
-        true
-    }
-
     async fn next_batch(&self, node: NodeId) -> Batch {
         loop {
             let published = self.published.notified();
@@ -60,10 +51,16 @@ impl PubSub {
         }
     }
 
-    pub fn broadcast(&self, message: PubSubMessage) {
-        self.deliver(&message);
+    pub fn broadcast(&self, mut message: PubSubMessage) {
+        let mut outboxes = lock(&self.outboxes); // Invariant 3.
+        message.token.get_or_insert_with(|| WriteToken {
+            client: u128::from(self.node.incarnation).to_le_bytes(),
+            slot: 0,
+            number: self.own_messages.fetch_add(1, Ordering::Relaxed),
+        });
+        // Other nodes may lack a message that is a duplicate here.
+        self.deliver(&message, self.node.incarnation);
         let message = Arc::new(message);
-        let mut outboxes = lock(&self.outboxes);
         let file = self.node.file();
         let members = &file.state.members.list;
         outboxes.retain(|node, _| members.contains_key(node));
@@ -77,11 +74,23 @@ impl PubSub {
         self.published.notify_waiters();
     }
 
-    fn deliver(&self, message: &PubSubMessage) {
-        if message.token.is_none_or(|token| self.is_new(token))
+    fn deliver(&self, message: &PubSubMessage, origin: u64) {
+        // Locked until the message is queued, so that no later one overtakes it.
+        let mut filter = lock(&self.filter);
+        if let Some(stamp) = message.token.and_then(|token| filter.stamp(token, origin))
             && let Some(relay) = self.node.storage.relay(&message.database)
+            && let Ok(encoded) = encode(&Some(stamp))
         {
-            relay.publish_raw_to_all(message.topics.iter().cloned(), message.payload.to_vec());
+            let payload = if stamp.is_late {
+                Vec::new()
+            } else {
+                message.payload.to_vec()
+            };
+            let mut delivered = Message::raw(Vec::new(), payload);
+            for topic in &message.topics {
+                delivered.topic = topic.clone().into();
+                relay.publish_stamped(&delivered, &encoded, stamp.is_late);
+            }
         }
     }
 
@@ -112,11 +121,11 @@ impl PubSub {
 
     pub fn receive(&self, delivery: &Delivery) {
         let mut received = lock(&self.received);
-        let last = received.entry(delivery.from).or_default();
-        if last.0 == delivery.incarnation && last.1 >= delivery.sequence {
+        let last = received.entry((delivery.from, delivery.incarnation));
+        if *last >= delivery.sequence {
             return;
         }
-        *last = (delivery.incarnation, delivery.sequence);
+        *last = delivery.sequence;
         // Skips messages from before this node's start, which precede all its subscribers.
         let uptime = self.node.started.elapsed().saturating_sub(delivery.delay);
         let mut messages = delivery
@@ -132,6 +141,6 @@ impl PubSub {
                 }
             }
         }
-        messages.for_each(|(_, message)| self.deliver(message));
+        messages.for_each(|(_, message)| self.deliver(message, delivery.incarnation));
     }
 }

@@ -33,6 +33,10 @@ impl Roster {
         Some(&self.replicas.get(database)?.1)
     }
 
+    pub fn leads_any(&self) -> bool {
+        self.replicas.values().any(|(_, status)| status.is_leading)
+    }
+
     pub fn all(&self) -> BTreeMap<String, ReplicaStatus> {
         self.since(0).replicas
     }

@@ -105,6 +105,23 @@ pub fn authorize(
         .map_err(|problem| for_anonymous(problem, storage, access))
 }
 
+/// Returns the database whose documents or key-value entries a request writes.
+pub(crate) fn written_database(method: Method, target: &str) -> Option<String> {
+    if method == Method::Get {
+        return None;
+    }
+    let (route, params) = routes::find(method, target.split('?').next()?).ok()?;
+    let part = route
+        .path
+        .strip_prefix("/db/{database}/")?
+        .split('/')
+        .next()?;
+    params
+        .into_iter()
+        .next()
+        .filter(|_| matches!(part, "docs" | "kv" | "transaction"))
+}
+
 fn authorized_route(
     storage: &AsyncStorage,
     method: Method,

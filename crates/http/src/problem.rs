@@ -36,6 +36,9 @@ pub struct Problem {
     /// The error value of a custom API.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<Box<serde_json::Value>>,
+    /// The seconds to wait before a retry, which go into the header `Retry-After`.
+    #[serde(skip)]
+    pub retry_after: Option<u8>,
 }
 
 impl Problem {
@@ -50,6 +53,7 @@ impl Problem {
             parameter: None,
             column: None,
             error: None,
+            retry_after: None,
         }
     }
 
@@ -109,8 +113,15 @@ impl From<Error> for Problem {
             Error::InvalidJson(message) => message.clone(),
             error => error.to_string(),
         };
+        let retry_after = match &error {
+            Error::Overloaded { retry_after, .. } => {
+                retry_after.as_millis().div_ceil(1_000).try_into().ok()
+            }
+            _ => None,
+        };
         Self {
             revision,
+            retry_after,
             ..Self::new(status, kind, detail)
         }
     }
@@ -201,6 +212,7 @@ const fn classify(error: &Error) -> (u16, &'static str) {
         Error::Storage { .. } => (500, "storage"),
         Error::UserCode(_) => (500, "user-code"),
         Error::Protocol(_) => (502, "protocol"),
+        Error::Overloaded { .. } => (503, "overloaded"),
         Error::Unavailable(_) => (503, "unavailable"),
         Error::Networking(_) => (504, "networking"),
         Error::DiskFull(_) => (507, "disk-full"),
@@ -211,7 +223,11 @@ impl From<Problem> for Response {
     fn from(problem: Problem) -> Self {
         let body = serde_json::to_vec(&problem).unwrap_or_default();
         let media_type = "application/problem+json";
-        Self::with_type(problem.status, media_type, Body::Whole(body))
+        let response = Self::with_type(problem.status, media_type, Body::Whole(body));
+        match problem.retry_after {
+            Some(seconds) => response.with_header("retry-after", seconds.to_string()),
+            None => response,
+        }
     }
 }
 

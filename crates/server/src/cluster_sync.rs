@@ -1,5 +1,5 @@
-//! Background tasks of a clustered server: they relay broadcast messages from other nodes to its clients, reload the
-//! shared TLS certificate, and delete expired sessions.
+//! Background tasks of a clustered server: they relay broadcast messages and the node's health to its clients, reload
+//! the shared TLS certificate, and delete expired sessions.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -18,6 +18,7 @@ const BROADCASTS: &[u8] = b"broadcasts";
 /// The interval for reloading the certificate, which another node may replace, and the polls between session sweeps.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 const POLLS_PER_SWEEP: usize = 30;
+const HEALTH_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Starts the tasks. They are idle until the server is part of a cluster, and do not keep it open.
 pub(crate) fn start(state: &Arc<ServerState>) -> Result<()> {
@@ -28,6 +29,7 @@ pub(crate) fn start(state: &Arc<ServerState>) -> Result<()> {
         tokio::select! {
             _ = relay_broadcasts(&state, subscriber) => {}
             _ = poll(&state) => {}
+            _ = relay_health(&state) => {}
         }
     });
     Ok(())
@@ -52,6 +54,17 @@ async fn relay_broadcasts(state: &Weak<ServerState>, subscriber: Subscriber) -> 
         {
             state.clients.send_to_all(message);
         }
+    }
+}
+
+async fn relay_health(state: &Weak<ServerState>) -> Option<()> {
+    let sender = state.upgrade()?.clients.health.clone();
+    loop {
+        let health = state.upgrade()?.cluster.node().map(Node::health);
+        if let Some(health) = health {
+            sender.send_if_modified(|last| std::mem::replace(last, health) != health);
+        }
+        sleep(health.map_or(POLL_INTERVAL, |_| HEALTH_INTERVAL)).await;
     }
 }
 

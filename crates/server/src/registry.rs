@@ -6,8 +6,8 @@ use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
 
 use bonsaidb_engine::sync::lock;
-use bonsaidb_wire::Identity;
-use tokio::sync::Notify;
+use bonsaidb_wire::{Health, Identity};
+use tokio::sync::{Notify, watch};
 
 use crate::client::Client;
 use crate::quota::REQUEST_BYTES;
@@ -24,6 +24,8 @@ pub(crate) struct Clients {
     by_connection: Mutex<HashMap<u64, Arc<Client>>>,
     /// The close signal of each client's newest connection.
     by_identity: Mutex<HashMap<Identity, Arc<Notify>>>,
+    /// The health of this server, for the clients that can fail over.
+    pub health: watch::Sender<Health>,
 }
 
 impl Clients {

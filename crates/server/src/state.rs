@@ -164,6 +164,20 @@ impl ServerState {
         None
     }
 
+    /// Refuses a write to an overloaded database of a cluster.
+    ///
+    /// # Errors
+    ///
+    /// [`Overloaded`](bonsaidb_core::Error::Overloaded).
+    #[cfg_attr(not(feature = "cluster"), allow(unused_variables))]
+    pub fn check_load(&self, database: &str) -> bonsaidb_core::Result<()> {
+        #[cfg(feature = "cluster")]
+        if let Some(node) = self.cluster.node() {
+            node.check_load(database)?;
+        }
+        Ok(())
+    }
+
     /// Runs in the background the migrations that a standalone storage runs while opening. A node needs a leader for
     /// them.
     fn upgrade_storage(&self) {

@@ -36,6 +36,26 @@ pub enum Control {
     Http(Bytes),
     /// Tunnels a `GET`. An [`HttpResponse`] without a body is pushed first, and then the chunks of the body, which may never end.
     HttpStream(Bytes),
+    /// Opens the channel on which the server pushes its [`Health`]: at once, and after each change.
+    WatchHealth,
+    /// Like `CreateSubscriber`, but each topic begins with an optional [`Stamp`](crate::Stamp).
+    CreateStampedSubscriber(String),
+}
+
+/// The ability of a server to execute requests, from best to worst.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Health {
+    /// It is a single server, or a node that reaches its leaders.
+    #[default]
+    Ready,
+    /// It reaches no leader, which an election may explain.
+    Electing,
+    /// It does not reach the leader of some database, although another node does.
+    Degraded,
+    /// It has reached no leader for longer than an election takes.
+    CutOff,
+    /// It does not answer pings. No server reports this.
+    Silent,
 }
 
 /// The ways to begin a session.
@@ -68,7 +88,10 @@ impl Control {
             Self::Login(Login::AssumeIdentity(_)) => ("assume_identity", Effect::Read),
             Self::Login(Login::Resume(_)) => ("resume_session", Effect::Read),
             Self::EndSession => ("end_session", Effect::Read),
-            Self::CreateSubscriber(_) => ("create_subscriber", Effect::Read),
+            Self::WatchHealth => ("watch_health", Effect::Read),
+            Self::CreateSubscriber(_) | Self::CreateStampedSubscriber(_) => {
+                ("create_subscriber", Effect::Read)
+            }
             Self::Subscribe(..) => ("subscribe", Effect::Read),
             Self::Unsubscribe(..) => ("unsubscribe", Effect::Read),
             Self::EndSubscriber(_) => ("end_subscriber", Effect::Read),

@@ -84,6 +84,12 @@ impl Driver {
         work(&mut self.lock().connection)
     }
 
+    /// Returns the time for which the peer has not answered a ping.
+    pub fn silence(&self) -> Duration {
+        let pinged_at = self.lock().connection.pinged_at();
+        pinged_at.map_or(Duration::ZERO, |at| self.begin.elapsed().saturating_sub(at))
+    }
+
     fn lock(&self) -> MutexGuard<'_, DriverState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }

@@ -42,7 +42,7 @@ impl<'a> Envelope<'a> {
 pub struct WriteNumber {
     /// Each write in flight has its own slot.
     pub slot: u16,
-    /// The number of writes that the slot has had.
+    /// The number of writes that the client has begun, in any slot. It also orders the messages that the client publishes.
     pub number: u64,
 }
 

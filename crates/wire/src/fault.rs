@@ -178,6 +178,10 @@ mod tests {
                 known_version: 2,
                 unknown_fields: vec![text()],
             })),
+            Error::Overloaded {
+                database: text(),
+                retry_after: std::time::Duration::from_millis(250),
+            },
         ]
     }
 

@@ -9,6 +9,8 @@ mod driver;
 mod envelope;
 mod fault;
 mod frame;
+mod recent;
+mod stamp;
 
 #[cfg(feature = "quic")]
 pub mod quic;
@@ -25,7 +27,9 @@ pub use codec::{decode, decode_prefix, encode};
 pub use connection::{
     Connection, Event, Identity, Limits, Refused, Side, Unsent, Violation, WINDOW_BYTES,
 };
-pub use control::{ApiMessage, Control, Delivery, HttpResponse, Login, NewSession, Secret};
+pub use control::{ApiMessage, Control, Delivery, Health, HttpResponse, Login, NewSession, Secret};
 pub use driver::Driver;
 pub use envelope::{ClusterOptions, Envelope, WriteNumber};
 pub use fault::Fault;
+pub use recent::Recent;
+pub use stamp::{OrderFilter, Stamp};

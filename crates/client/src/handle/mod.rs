@@ -3,6 +3,7 @@
 mod client;
 mod database;
 mod gateway;
+mod inbox;
 mod pages;
 mod subscriber;
 

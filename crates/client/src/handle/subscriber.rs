@@ -5,29 +5,28 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use bonsaidb_core::circulate::Queue;
 use bonsaidb_core::pubsub::{AsyncSubscriber, Receiver};
 use bonsaidb_core::{Error, Result};
+use bonsaidb_wire::runtime::Instant;
 use bonsaidb_wire::{Control, Delivery, decode};
 use tokio::sync::{Mutex, oneshot};
 
 use super::AsyncClient;
+use super::inbox::Inbox;
 use crate::connection::{Connection, ConnectionGuard, disconnected, encode_control};
 use crate::deadline::pause;
 use crate::link::Link;
 use crate::session::RemoteSession;
 
-/// The capacity of a subscriber's queue. Beyond it, the oldest messages are dropped.
-const QUEUE_BYTES: usize = 16 << 20;
-/// The number of failover attempts, and the interval between them.
-const FAILOVER_ATTEMPTS: usize = 20;
+/// The time for which a subscriber looks for another server, and the interval between its attempts.
+const FAILOVER_TIMEOUT: Duration = Duration::from_secs(60);
 const FAILOVER_INTERVAL: Duration = Duration::from_millis(500);
 
 /// A subscriber of a database on a server. Dropping it ends its subscriptions. Its [`Receiver`] is disconnected when
 /// the connection is lost.
 ///
 /// If the client has several addresses, it fails over to the next server instead. It misses the messages published in
-/// between, which [`Receiver::lost`] counts as one.
+/// between, which [`Receiver::lost`] counts as one. It gets no message twice, and those of each publisher in order.
 #[derive(Debug)]
 pub struct AsyncRemoteSubscriber {
     subscription: Arc<Mutex<Subscription>>,
@@ -41,7 +40,7 @@ struct Subscription {
     session: Option<Weak<RemoteSession>>,
     timeout: Duration,
     database: String,
-    queue: Weak<Queue>,
+    inbox: Weak<Inbox>,
     topics: BTreeSet<Vec<u8>>,
     registration: Registration,
 }
@@ -62,20 +61,21 @@ impl Registration {
     async fn create(
         client: &AsyncClient,
         database: &str,
-        queue: &Arc<Queue>,
+        inbox: &Arc<Inbox>,
     ) -> Result<Self, crate::Error> {
         let listen = |connection: Arc<ConnectionGuard>, request| async move {
-            let (queue, mut lost_before) = (Arc::clone(queue), 0);
+            let (inbox, mut lost_before) = (Arc::clone(inbox), 0);
             let (alive, ended) = oneshot::channel();
+            let path = connection.number;
             let on_message = move |message: Vec<u8>| {
                 let _ = &alive;
-                match decode::<Delivery>(&message) {
-                    Ok(Delivery { lost, message }) => {
-                        queue.add_lost(lost.saturating_sub(lost_before));
-                        lost_before = lost;
-                        queue.push(message);
-                    }
-                    Err(error) => tracing::warn!(%error, "a message cannot be read"),
+                let pushed = decode(&message).and_then(|Delivery { lost, message }| {
+                    inbox.queue.add_lost(lost.saturating_sub(lost_before));
+                    lost_before = lost;
+                    inbox.push(message, path)
+                });
+                if let Err(error) = pushed {
+                    tracing::warn!(%error, "a message cannot be read");
                 }
             };
             let id = connection.listen(request, Box::new(on_message)).await?;
@@ -85,7 +85,11 @@ impl Registration {
                 ended: Some(ended),
             })
         };
-        let control = Control::CreateSubscriber(database.to_owned());
+        let control = if client.link.can_fail_over() {
+            Control::CreateStampedSubscriber(database.to_owned())
+        } else {
+            Control::CreateSubscriber(database.to_owned())
+        };
         let prepared = client.prepare(None, &control, control.effect())?;
         client.link.call_with(&prepared, listen).await
     }
@@ -132,16 +136,21 @@ impl Subscription {
 
     /// Subscribes to the same topics on another connection. Returns whether it succeeded.
     async fn fail_over(&mut self) -> bool {
-        for _ in 0..FAILOVER_ATTEMPTS {
-            let (Some(client), Some(queue)) = (self.client(), self.queue.upgrade()) else {
+        let begun = Instant::now();
+        while begun.elapsed() < FAILOVER_TIMEOUT {
+            let (Some(client), Some(inbox)) = (self.client(), self.inbox.upgrade()) else {
                 break;
             };
-            if let Ok(registration) = self.resubscribe(&client, &queue).await {
-                queue.add_lost(1);
-                self.registration = registration;
-                return true;
+            inbox.begin_gap();
+            match self.resubscribe(&client, &inbox).await {
+                Ok(registration) => {
+                    inbox.end_gap();
+                    self.registration = registration;
+                    return true;
+                }
+                Err(crate::Error::Core(Error::PermissionDenied(_))) => break,
+                Err(_) => pause(&client.link.runtime, FAILOVER_INTERVAL).await,
             }
-            pause(&client.link.runtime, FAILOVER_INTERVAL).await;
         }
         false
     }
@@ -158,9 +167,9 @@ impl Subscription {
     async fn resubscribe(
         &self,
         client: &AsyncClient,
-        queue: &Arc<Queue>,
+        inbox: &Arc<Inbox>,
     ) -> Result<Registration, crate::Error> {
-        let registration = Registration::create(client, &self.database, queue).await?;
+        let registration = Registration::create(client, &self.database, inbox).await?;
         for topic in &self.topics {
             match registration
                 .call(Control::Subscribe, topic, self.timeout)
@@ -174,8 +183,8 @@ impl Subscription {
     }
 }
 
-/// Fails over whenever the connection is lost. The queue stays open meanwhile.
-async fn supervise(subscription: Weak<Mutex<Subscription>>, _queue: Arc<Queue>) -> Option<()> {
+/// Fails over whenever the connection is lost. The inbox stays open meanwhile.
+async fn supervise(subscription: Weak<Mutex<Subscription>>, _inbox: Arc<Inbox>) -> Option<()> {
     loop {
         let ended = {
             let mut subscription = subscription.upgrade()?.lock_owned().await;
@@ -190,22 +199,22 @@ async fn supervise(subscription: Weak<Mutex<Subscription>>, _queue: Arc<Queue>) 
 
 impl AsyncRemoteSubscriber {
     pub(super) async fn create(client: &AsyncClient, database: &str) -> Result<Self, crate::Error> {
-        let queue = Arc::new(Queue::new(QUEUE_BYTES));
-        let receiver = Receiver::of_queue(&queue);
+        let inbox = Arc::new(Inbox::new(client.link.can_fail_over()));
+        let receiver = Receiver::of_queue(&inbox.queue);
         let subscription = Arc::new(Mutex::new(Subscription {
-            registration: Registration::create(client, database, &queue).await?,
+            registration: Registration::create(client, database, &inbox).await?,
             link: Arc::downgrade(&client.link),
             session: client.session.as_ref().map(Arc::downgrade),
             timeout: client.timeout,
             database: database.to_owned(),
-            queue: Arc::downgrade(&queue),
+            inbox: Arc::downgrade(&inbox),
             topics: BTreeSet::new(),
         }));
         if client.link.can_fail_over() {
             client
                 .link
                 .runtime
-                .spawn(supervise(Arc::downgrade(&subscription), queue));
+                .spawn(supervise(Arc::downgrade(&subscription), inbox));
         }
         Ok(Self {
             subscription,

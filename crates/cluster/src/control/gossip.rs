@@ -55,6 +55,7 @@ impl Gossip {
             lineage,
             members,
             status: self.local_status(),
+            heard: self.peers.heard(),
             roster_version: roster_version.unwrap_or_default(),
             changes: changes(), // Read after the status: an eligible node has started all its groups.
         }

@@ -8,6 +8,7 @@ mod admin;
 mod background;
 mod dispatch;
 mod services;
+mod serving;
 
 use std::sync::Arc;
 

@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use super::tokens::Tokens;
+use crate::admission::Admission;
 use crate::outbox::PubSubMessage;
 
 /// The time that a request waits for a leader. An election takes less than two seconds.
@@ -63,6 +64,8 @@ pub(crate) trait Peers: Send + Sync {
     fn now(&self) -> Timestamp;
 
     fn tokens(&self) -> &Tokens;
+
+    fn admission(&self) -> &Admission;
 }
 
 /// A request that only the leader of a database executes.

@@ -14,6 +14,7 @@ use bonsaidb_engine::DeletionRetries;
 use bonsaidb_engine::write::Restored;
 use bonsaidb_local::node_support::LocalService;
 use bonsaidb_local::{Database, DatabaseNonBlocking};
+use postcard::experimental::serialized_size;
 
 use super::leader;
 use super::peers::{
@@ -91,6 +92,8 @@ impl Writer<'_> {
                 "the list of databases changes only by `create_database` and `delete_database`",
             ));
         }
+        let bytes = serialized_size(&(&documents, &keys)).map_err(Error::protocol)?;
+        let _permit = self.peers.admission().enter(self.local.name(), bytes).await;
         let context = self.local.context();
         let slot = self.peers.tokens().take(context.token)?;
         let write = Arc::new(Write {

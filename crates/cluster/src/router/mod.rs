@@ -21,6 +21,7 @@ use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use self::remote::RemotePages;
+use crate::admission::Admission;
 use crate::catalog::ADMIN_GROUP;
 use crate::control::Placer;
 use crate::lease::Leases;
@@ -56,6 +57,7 @@ pub(crate) struct Router {
     pubsub: Arc<PubSub>,
     this: Weak<Self>,
     tokens: Tokens,
+    admission: Admission,
     #[init(Semaphore::new(FORWARDED_READS_MAX))]
     forwarded_reads: Semaphore,
 }
@@ -322,6 +324,10 @@ impl Peers for Router {
 
     fn now(&self) -> Timestamp {
         self.reads.leader_time()
+    }
+
+    fn admission(&self) -> &Admission {
+        &self.admission
     }
 
     fn tokens(&self) -> &Tokens {

@@ -1,7 +1,7 @@
 //! The bounded message queue of one pub/sub subscriber.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 
 use super::Message;
 
@@ -25,6 +25,8 @@ struct Counters {
     lost: AtomicU64,
     /// The messages lost by all subscribers.
     all_lost: Arc<AtomicU64>,
+    /// Whether topics begin with a stamp.
+    is_stamped: AtomicBool,
 }
 
 impl Queue {
@@ -41,6 +43,7 @@ impl Queue {
             bytes_max,
             lost: AtomicU64::new(0),
             all_lost: Arc::clone(all_lost),
+            is_stamped: AtomicBool::new(false),
         }));
         Self {
             sender,
@@ -52,6 +55,18 @@ impl Queue {
     /// Records that `count` messages were lost upstream.
     pub fn add_lost(&self, count: u64) {
         self.backlog.0.lost.fetch_add(count, Ordering::Relaxed);
+    }
+
+    /// Adds a published message, or counts it as lost if it `is_late`. A stamped queue leaves that to its reader.
+    pub(super) fn deliver(&self, message: &Message, stamp: &[u8], is_late: bool) {
+        if self.backlog.0.is_stamped.load(Ordering::Relaxed) {
+            let topic = [stamp, &message.topic].concat();
+            self.push(Message::raw(topic, message.payload.clone()));
+        } else if is_late {
+            self.add_lost(1);
+        } else {
+            self.push(message.clone());
+        }
     }
 
     /// Adds a message. Never waits.
@@ -73,6 +88,10 @@ impl Queue {
 }
 
 impl Backlog {
+    pub(crate) fn enable_stamps(&self) {
+        self.0.is_stamped.store(true, Ordering::Relaxed);
+    }
+
     /// Records that a message was dequeued.
     pub(crate) fn received(&self, message: &Message) {
         self.0.bytes.fetch_sub(message.bytes(), Ordering::Relaxed);

@@ -39,6 +39,9 @@ struct RelayState {
 
 type Topic = Arc<[u8]>;
 
+/// The encoding of an absent stamp.
+const NO_STAMP: &[u8] = &[0];
+
 /// Invariant: `topics` has a subscriber under a topic if and only if `connected` has the topic under the subscriber.
 #[derive(Debug, Default)]
 struct Subscribers {
@@ -149,9 +152,16 @@ impl Relay {
 
     /// Publishes a message.
     pub fn publish_message(&self, message: &Message) {
+        self.publish_stamped(message, NO_STAMP, false);
+    }
+
+    /// Publishes a message of a cluster. The encoded `stamp` names its publisher and number, for subscribers that move
+    /// between nodes. The others count a message that `is_late` as lost.
+    #[doc(hidden)]
+    pub fn publish_stamped(&self, message: &Message, stamp: &[u8], is_late: bool) {
         if let Some(subscribers) = self.read().topics.get(&message.topic[..]) {
             for queue in subscribers.values() {
-                queue.push(message.clone());
+                queue.deliver(message, stamp, is_late);
             }
         }
     }

@@ -8,6 +8,7 @@ mod insert;
 mod newer_document;
 
 use std::fmt::Display;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
@@ -240,6 +241,15 @@ pub enum Error {
     /// A write would replace a document that a newer program wrote, and lose a part of it.
     #[error("{0}: update the program to change it")]
     NewerDocument(Box<NewerDocument>),
+    /// A cluster node has refused a write, since too many wait for its database. Nothing was written. A client retries
+    /// by itself, and returns this error when its timeout leaves no time for that.
+    #[error("database `{database}` is overloaded, and nothing was written: try again in {} ms", retry_after.as_millis())]
+    Overloaded {
+        /// The database that was written to.
+        database: String,
+        /// The time to wait before a retry.
+        retry_after: Duration,
+    },
 }
 
 /// The class of an [`Error::Storage`].
@@ -373,6 +383,7 @@ impl Error {
             Self::DocumentReferenced(..) => 44,
             Self::TransactionConflict { .. } => 45,
             Self::NewerDocument(..) => 46,
+            Self::Overloaded { .. } => 47,
         }
     }
 

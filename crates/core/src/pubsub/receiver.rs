@@ -128,7 +128,16 @@ impl Receiver {
         Ok(self.received(self.messages.try_recv()?))
     }
 
-    /// Returns the number of messages that this subscriber has lost to a full queue.
+    /// Prefixes the topics of later messages with their [stamps](crate::circulate::Relay::publish_stamped).
+    #[doc(hidden)]
+    pub fn enable_stamps(&self) {
+        if let Some(backlog) = &self.backlog {
+            backlog.enable_stamps();
+        }
+    }
+
+    /// Returns the number of messages that this subscriber has lost to a full queue. In a cluster it also counts those
+    /// that later ones of their publisher have overtaken, and one for each move to another node.
     pub fn lost(&self) -> u64 {
         self.backlog.as_ref().map_or(0, Backlog::lost)
     }

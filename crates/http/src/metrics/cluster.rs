@@ -1,7 +1,7 @@
 //! The Prometheus metrics of a cluster, such as leadership, node liveness and replication lag. Each node reports its
 //! view of all nodes.
 
-use bonsaidb_server::cluster::{NodeId, Status};
+use bonsaidb_server::cluster::{Node, NodeId};
 
 use super::exposition::{Exposition, Kind, Metric};
 
@@ -14,11 +14,13 @@ super::metrics! {
     LAG Gauge "cluster_node_lag_entries" "Committed entries that a node lacks";
     BYTES Gauge "cluster_node_bytes" "The size of the replicas of a node";
     LEADERS Gauge "cluster_node_leaders" "The number of databases for which a node is the leader";
+    REFUSED Counter "cluster_writes_refused_total" "Writes that this node has refused because their database was overloaded";
     STEPS Gauge "cluster_steps" "The number of databases and nodes being reconfigured";
     WITHOUT_QUORUM Gauge "cluster_databases_without_quorum" "The number of databases that reject writes because nodes are down";
 }
 
-pub(crate) fn text(status: &Status) -> String {
+pub(crate) fn text(node: &Node) -> String {
+    let status = &node.last_status();
     let mut text = Exposition::default();
     text.begin(HAS_LEADER)
         .add(&[], u8::from(status.leader.is_some()));
@@ -26,6 +28,7 @@ pub(crate) fn text(status: &Status) -> String {
         .add(&[], u8::from(status.leader == Some(status.node)));
     text.begin(VOTERS).add(&[], status.voters.len());
     text.begin(EPOCH).add(&[], status.epoch);
+    text.begin(REFUSED).add(&[], node.writes_refused());
     text.begin(STEPS).add(&[], status.steps().len());
     let stalled = status.databases().filter(|name| !status.has_quorum(name));
     text.begin(WITHOUT_QUORUM).add(&[], stalled.count());

@@ -105,6 +105,11 @@ impl Http {
             ..self.state.access(state)
         };
         gateway::authorize(auth.storage(), access, method, &target)?;
+        if state.node_id().is_some()
+            && let Some(database) = gateway::written_database(method, &target)
+        {
+            state.check_load(&database)?;
+        }
         let response = async {
             let (body, _memory) = body::read(request, quota.map(|quota| &**quota)).await?;
             let request = gateway::Request {

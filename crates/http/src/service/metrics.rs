@@ -111,7 +111,7 @@ impl Http {
         let text = render(&state.metrics, &self.state.labels, &statistics, expiry);
         #[cfg(feature = "cluster")]
         let text = match state.cluster.node() {
-            Some(node) => text + &crate::metrics::cluster::text(&node.last_status()),
+            Some(node) => text + &crate::metrics::cluster::text(node),
             None => text,
         };
         let mut response = Response::new(HttpBody::whole(text));

@@ -15,6 +15,7 @@ pub use crate::database_name::ELSEWHERE_FILE;
 pub use crate::host::Placement;
 #[cfg(feature = "async")]
 pub use crate::service::LocalService;
+pub use crate::shards::name::base_name;
 use crate::{Error, Result, Storage};
 
 /// Whether a catalog name is this database, or one of its shards.

@@ -10,8 +10,8 @@ use bonsaidb_core::Error;
 use bonsaidb_core::pubsub::Receiver;
 use bonsaidb_engine::sync::lock;
 use bonsaidb_local::CpuMeter;
-use bonsaidb_wire::{Delivery, Driver, Fault, Unsent, encode};
-use tokio::sync::{Notify, mpsc};
+use bonsaidb_wire::{Delivery, Driver, Fault, Health, Unsent, encode};
+use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::Instant;
 
 use super::quota::ConnectionQuota;
@@ -53,6 +53,8 @@ pub(super) enum Messages {
     Subscriber(Receiver),
     /// Unsolicited responses of custom APIs.
     Apis(mpsc::Receiver<Vec<u8>>),
+    /// The changes of the server's health.
+    Health(watch::Receiver<Health>),
 }
 
 impl Messages {
@@ -64,6 +66,10 @@ impl Messages {
                 encode(&Delivery { lost, message }).ok()
             }
             Self::Apis(messages) => messages.recv().await,
+            Self::Health(health) => {
+                health.changed().await.ok()?;
+                encode(&*health.borrow_and_update()).ok()
+            }
         }
     }
 }

@@ -41,6 +41,19 @@ impl Connection {
                 let receiver = self.create_subscriber(id, &storage, &name).await?;
                 return Ok(Reply::Messages(Messages::Subscriber(receiver)));
             }
+            Control::CreateStampedSubscriber(name) => {
+                let receiver = self.create_subscriber(id, &storage, &name).await?;
+                receiver.enable_stamps();
+                return Ok(Reply::Messages(Messages::Subscriber(receiver)));
+            }
+            Control::WatchHealth => {
+                if std::mem::replace(&mut self.lock().watches_health, true) {
+                    return Err(Error::protocol("the client is already watching").into());
+                }
+                let mut health = self.server.state.clients.health.subscribe();
+                health.mark_changed();
+                return Ok(Reply::Messages(Messages::Health(health)));
+            }
             Control::Subscribe(id, topic) => {
                 encode(&self.subscriber(id)?.subscribe_to_bytes(topic)?)
             }

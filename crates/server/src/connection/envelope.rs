@@ -3,7 +3,7 @@
 
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::connection::{Bookmark, HasSession};
-use bonsaidb_core::request::{Effect, Needs, Request, RequestContext};
+use bonsaidb_core::request::{Effect, Needs, Request, RequestContext, Scope};
 use bonsaidb_core::transaction::WriteToken;
 use bonsaidb_core::{Error, networking};
 use bonsaidb_local::AsyncStorage;
@@ -52,6 +52,12 @@ impl Connection {
                     .check(storage.session(), name)
                     .and(Err(error))
             })?;
+            if request.scope() == Scope::Leader
+                && let Err(overloaded) = self.server.state.check_load(name)
+            {
+                request.needs().check(storage.session(), name)?;
+                return Err(overloaded);
+            }
             (request.effect(), Operation::database(request, body.len()))
         } else {
             let control = decode::<Control>(envelope.operation)?;

@@ -61,6 +61,7 @@ struct Connection {
 #[derive(Default)]
 struct State {
     is_admitted: bool,
+    watches_health: bool,
     /// Requests that wait for admission, or for the send buffer to drain.
     waiting: Option<VecDeque<(u32, Vec<u8>)>>,
     running: HashMap<u32, AbortHandle>,

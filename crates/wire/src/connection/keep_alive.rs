@@ -13,7 +13,7 @@ pub(super) struct KeepAlive {
     /// The start of the incomplete frame.
     frame_started_at: Option<Duration>,
     /// The time of the unanswered ping.
-    pinged_at: Option<Duration>,
+    pub pinged_at: Option<Duration>,
 }
 
 impl KeepAlive {

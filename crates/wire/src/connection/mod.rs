@@ -89,7 +89,7 @@ impl Limits {
         Self {
             idle_ping_interval: Duration::from_secs(1),
             busy_ping_interval: Duration::from_millis(300),
-            ping_timeout: Duration::from_millis(1_500),
+            ping_timeout: Duration::from_secs(10),
             ..self
         }
     }
@@ -311,6 +311,11 @@ impl Connection {
     /// Returns the time of the next [`tick`](Self::tick).
     pub fn deadline(&self) -> Duration {
         self.keep_alive.deadline(self.in_flight > 0)
+    }
+
+    /// Returns the time of the last ping, if nothing has arrived since.
+    pub const fn pinged_at(&self) -> Option<Duration> {
+        self.keep_alive.pinged_at
     }
 
     /// Pings an idle peer.

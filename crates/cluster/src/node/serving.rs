@@ -1,0 +1,43 @@
+//! The signals by which a server steers its clients: the health of its node, and the load of each database.
+
+use bonsaidb_wire::Health;
+
+use super::Node;
+use crate::route::Peers;
+use crate::timing::ELECTION_TIMEOUT;
+
+impl Node {
+    /// Returns whether this node reaches its leaders. Clients leave it for a healthier one.
+    #[doc(hidden)] // for the server
+    pub fn health(&self) -> Health {
+        let services = &self.services;
+        let margin = services.node.timing.scale(ELECTION_TIMEOUT);
+        if self.is_stopped() || services.leases.is_cut_off() {
+            Health::CutOff
+        } else if services.peers.lacks_link_to_leader(margin) {
+            Health::Degraded
+        } else if services.leases.is_isolated() {
+            Health::Electing
+        } else {
+            Health::Ready
+        }
+    }
+
+    /// Checks that another write to `database` would not wait too long. The server does so for its clients. Embedded
+    /// writes wait instead, so a program that takes requests of its own can call this to shed load.
+    ///
+    /// # Errors
+    ///
+    /// [`Overloaded`](bonsaidb_core::Error::Overloaded), with the time to wait.
+    pub fn check_load(&self, database: &str) -> bonsaidb_core::Result<()> {
+        self.services
+            .router
+            .admission()
+            .check(database, &self.services.node.timing)
+    }
+
+    /// Returns how often [`check_load`](Self::check_load) has failed since the node's start.
+    pub fn writes_refused(&self) -> u64 {
+        self.services.router.admission().refused()
+    }
+}
