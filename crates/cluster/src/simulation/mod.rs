@@ -17,6 +17,7 @@
 mod cluster;
 mod faults;
 mod history;
+mod liveness;
 mod network;
 mod node;
 pub(crate) mod runtime;

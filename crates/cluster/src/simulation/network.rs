@@ -33,6 +33,10 @@ pub(super) struct Links {
     /// The percentage of messages that are lost. The same share is delayed by up to two seconds.
     pub loss_percent: usize,
     pub delay_ms_max: u64,
+    /// The least delay of a message.
+    pub latency: Duration,
+    /// The time until which the messages from and to a node are held back.
+    pub stalled_until: BTreeMap<NodeId, Instant>,
     /// The extra latency of snapshot messages.
     pub snapshot_delay: Duration,
     /// Whether the end marker of a snapshot is lost.
@@ -140,6 +144,9 @@ impl MessageSender for Sender {
         let mut is_lost = links.partitions.contains(&self.link) || chance(links.loss_percent);
         let is_late = chance(links.loss_percent);
         let mut delay = up_to_ms(if is_late { 2_000 } else { links.delay_ms_max });
+        let stalls = [self.link.0, self.link.1].map(|node| links.stalled_until.get(&node));
+        let resumed = stalls.into_iter().flatten().max();
+        delay += links.latency + resumed.map_or(Duration::ZERO, |at| *at - Instant::now());
         if self.is_snapshot {
             delay += links.snapshot_delay;
             is_lost |= links.loses_snapshot_ends && !self.is_responding && message.is_empty();
