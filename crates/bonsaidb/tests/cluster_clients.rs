@@ -215,7 +215,7 @@ async fn a_replica_serves_apis_json_and_metrics() {
         include_str!("../../../docs/operations/cluster.md")
             .contains(&format!("`bonsaidb_cluster_{name}`"))
     };
-    assert_eq!(names.filter(documented).count(), 11, "{metrics}");
+    assert_eq!(names.filter(documented).count(), 14, "{metrics}");
 
     leader.stop().await;
     wait_until(async || replica.get("/readyz").await.starts_with("HTTP/1.1 503")).await;

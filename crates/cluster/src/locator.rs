@@ -31,16 +31,16 @@ impl Locator {
     }
 
     /// Keeps a group awake, and campaigns at once if it lost its leader during quiescence.
-    pub async fn wake(&self, running: &RunningGroup) {
+    pub fn wake(&self, running: &RunningGroup) {
         if running.group.touch() && self.live_leader(running).is_none() {
-            running.group.campaign().await;
+            running.group.campaign();
         }
     }
 
     /// Returns the group that a peer addresses, if this node leads it.
-    pub async fn require_leader(&self, channel: u64) -> Result<Arc<RunningGroup>> {
+    pub fn require_leader(&self, channel: u64) -> Result<Arc<RunningGroup>> {
         let running = self.groups.on_channel(channel)?;
-        self.wake(&running).await;
+        self.wake(&running);
         Some(running)
             .filter(|running| running.group.is_elected())
             .ok_or(Error::NoLeader)
@@ -64,7 +64,7 @@ impl Locator {
                 .is_none_or(|node| node == self.node.id || self.peers.is_down(node))
         };
         if running.group.touch() && leader.is_none() && is_preferred() {
-            running.group.campaign().await;
+            running.group.campaign();
             return Err(Error::NoLeader);
         }
         let response = async {

@@ -160,14 +160,12 @@ impl PeerTable {
             .is_some_and(|peer| peer.seen_at < since && std::mem::take(&mut peer.is_up))
     }
 
-    /// Records a heartbeat. Returns whether its sender has restarted.
-    pub fn record(&self, heartbeat: Heartbeat, is_response: bool) -> bool {
-        let (node, incarnation) = (heartbeat.node, heartbeat.incarnation);
+    pub fn record(&self, heartbeat: Heartbeat, is_response: bool) {
+        let node = heartbeat.node;
         let before = self.insert(heartbeat, is_response);
         if !before.as_ref().is_some_and(|peer| peer.is_up) {
             tracing::info!(node = format!("{node:016x}"), "a peer is up");
         }
-        before.is_some_and(|peer| peer.heartbeat.incarnation != incarnation)
     }
 
     pub fn retain(&self, members: &MemberList) {

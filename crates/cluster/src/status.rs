@@ -71,6 +71,8 @@ pub struct NodeStatus {
     pub round_trip: Option<Duration>,
     /// Its effective [election timeout](Settings::election_timeout), for its slowest peer.
     pub election_timeout: Duration,
+    /// The number of leader changes that it has seen since its start, over all its replicas.
+    pub leader_changes: u64,
     /// The version of BonsaiDb that it runs.
     pub version: String,
     /// Its replicas, by database name.
@@ -132,6 +134,12 @@ impl Status {
     /// The names of the databases in the reporting node's catalog.
     pub fn databases(&self) -> impl Iterator<Item = &str> {
         self.placements.keys().map(String::as_str)
+    }
+
+    /// The round trip from the reporting node to its most distant peer; zero without a measurement.
+    pub fn round_trip(&self) -> Duration {
+        let measured = self.nodes.values().filter_map(|node| node.round_trip);
+        measured.max().unwrap_or_default()
     }
 
     /// The replica of a database on a node.

@@ -30,6 +30,7 @@ const OUTLIERS: usize = 2;
 
 /// The source of all timeouts that wait for a peer.
 pub(crate) struct Timing {
+    started: Instant,
     links: Mutex<BTreeMap<NodeId, Link>>,
     /// The configured election timeout.
     base_ms: AtomicU32,
@@ -56,6 +57,7 @@ struct Bucket {
 impl Default for Timing {
     fn default() -> Self {
         Self {
+            started: Instant::now(),
             links: Mutex::default(),
             base_ms: millis(ELECTION_TIMEOUT).into(),
             delay_ms: 0.into(),
@@ -112,7 +114,22 @@ impl Timing {
         self.timeout_at_delay(self.delay())
     }
 
-    fn timeout_at_delay(&self, delay: Duration) -> Duration {
+    /// The longest round trip that recurs with one peer.
+    pub fn delay_of(&self, node: NodeId) -> Duration {
+        lock(&self.links)
+            .get(&node)
+            .map_or(Duration::ZERO, |link| link.delay)
+    }
+
+    /// The time of the next tick. All groups tick together, so that their heartbeats share packets and wake-ups.
+    pub fn next_tick(&self) -> Instant {
+        let now = Instant::now();
+        let phase = (now - self.started).subsec_nanos() % TICK.subsec_nanos();
+        now + TICK - Duration::from_nanos(phase.into())
+    }
+
+    /// The election timeout for a peer with this delay.
+    pub fn timeout_at_delay(&self, delay: Duration) -> Duration {
         Duration::from_millis(self.base_ms.load(Ordering::Relaxed).into()) + delay * DELAY_FACTOR
     }
 
@@ -179,6 +196,7 @@ mod tests {
             timing.record(1, Duration::from_millis(*sample));
             sleep(BUCKET).await;
         }
+        assert_eq!(timing.delay_of(2), Duration::ZERO);
         millis(timing.election_timeout())
     }
 

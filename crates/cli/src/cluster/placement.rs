@@ -94,6 +94,9 @@ pub struct Set {
     /// The limit on snapshot transfers per node and direction, in megabytes per second
     #[arg(long, value_name = "MB")]
     copy_rate: Option<u32>,
+    /// The silence after which a leader is replaced, in milliseconds. Nodes add four measured round trips
+    #[arg(long, value_name = "MS")]
+    election_timeout: Option<u64>,
     /// Allow fewer than three replicas
     #[arg(long)]
     force: bool,
@@ -274,6 +277,9 @@ impl Set {
         settings.replace_after = self.replace_after.unwrap_or(settings.replace_after);
         if let Some(rate) = self.copy_rate {
             settings.copy_bytes_per_second = u64::from(rate) * 1_000_000;
+        }
+        if let Some(timeout_ms) = self.election_timeout {
+            settings.election_timeout = Duration::from_millis(timeout_ms);
         }
         let request = AdminRequest::Configure(settings.clone());
         if settings.replicas != status.settings.replicas {

@@ -69,6 +69,10 @@ pub(super) fn settings(settings: &Settings) -> String {
         ("--maintenance", or_never(maintenance)),
         ("--replace-after", or_never(replace_after)),
         ("--copy-rate", format!("{megabytes} MB a second")),
+        (
+            "--election-timeout",
+            format!("{} ms", settings.election_timeout.as_millis()),
+        ),
     ];
     let rows = rows.map(|(name, value)| [name.to_owned(), value]);
     table(["SETTING", "VALUE"], rows.into_iter())
@@ -197,8 +201,15 @@ pub(super) fn status(status: &Status) -> String {
             status.state(*id),
         ]
     });
+    let own = status.nodes.get(&status.node);
     let mut parts = vec![
-        format!("Mode {}, epoch {}.", status.mode, status.epoch),
+        format!(
+            "Mode {}, epoch {}. Round trip up to {} ms, election timeout {} ms.",
+            status.mode,
+            status.epoch,
+            status.round_trip().as_micros().div_ceil(1_000),
+            or_dash(own.map(|own| own.election_timeout.as_millis()))
+        ),
         table(
             [
                 "NODE",

@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use crate::epoch::Lineage;
 use crate::local_node::LocalNode;
 use crate::member::MemberList;
-use crate::mesh::Lane;
+use crate::mesh::{Call, Lane, StreamKind, encode};
 use crate::node_file::Members;
 use crate::peers::{Heartbeat, PeerTable};
 use crate::registry::{GroupRegistry, RunningGroup};
@@ -19,6 +19,9 @@ use crate::roster::{Roster, RosterDelta};
 use crate::tasks::Offload;
 use crate::timing::ELECTION_TIMEOUT;
 use crate::{NodeId, NodeStatus, ReplicaStatus, lock};
+
+/// The first heartbeat after a start takes four round trips, of which none is measured yet.
+const FIRST_TIMEOUT: Duration = Duration::from_millis(3_500);
 
 /// Sends and serves heartbeats.
 #[derive(bonsaidb_core::Inject)]
@@ -62,11 +65,24 @@ impl Gossip {
     }
 
     pub async fn send_heartbeat(&self, node: NodeId) {
-        let begun = Instant::now();
-        let heartbeat = self.heartbeat(node, RosterDelta::default);
-        let response = self.node.mesh.call(node, Lane::Gossip, &heartbeat);
-        if let Ok(Ok(heartbeat)) = self.node.timing.timeout(ELECTION_TIMEOUT, response).await {
-            self.node.timing.record(node, begun.elapsed());
+        let (begun, LocalNode { mesh, timing, .. }) = (Instant::now(), &*self.node);
+        let response = async {
+            let stream = mesh.open(node, StreamKind::Rpc(Lane::Gossip)).await?; // It may wait for a handshake.
+            let (heartbeat, sent) = (self.heartbeat(node, RosterDelta::default), Instant::now());
+            let response = Call::start(stream, encode(&heartbeat)?)
+                .await?
+                .receive()
+                .await;
+            response.inspect(|_| timing.record(node, sent.elapsed()))
+        };
+        let is_first =
+            begun < self.node.started + FIRST_TIMEOUT && self.peers.versions(node).is_none();
+        let time = if is_first {
+            FIRST_TIMEOUT
+        } else {
+            ELECTION_TIMEOUT
+        };
+        if let Ok(Ok(heartbeat)) = timing.timeout(time, response).await {
             self.peers.record(heartbeat, true);
         } else if self.peers.mark_down(node, begun) {
             tracing::warn!(node = format!("{node:016x}"), "a peer is down");
@@ -114,6 +130,7 @@ impl Gossip {
             is_up: true,
             is_eligible: self.groups.is_eligible(),
             heartbeat_age: Some(Duration::ZERO),
+            leader_changes: self.groups.leader_changes(),
             election_timeout: self.node.timing.election_timeout(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             quarantined: self.files.quarantine_folders(),

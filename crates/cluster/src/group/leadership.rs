@@ -8,8 +8,8 @@
 //!    the refused ones.
 //! 4. Writers wait for a decision only while this node has a quorum, and for [`QUORUM_TIMEOUT`] longer.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bonsaidb_store::{EntryId, Replica};
@@ -17,23 +17,23 @@ use futures_util::StreamExt;
 use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
 use tokio::sync::{Notify, mpsc};
-use tokio::time::{Instant, sleep};
 
-use crate::raft::{Activity, Pacing, Payload, Raft, ReplicaHandle};
+use super::detector::Detector;
+use crate::lock;
+use crate::raft::{Activity, Network, Pacing, Payload, Raft, ReplicaHandle, Types};
+use crate::timing::Timing;
 
-/// Pending writes fail as undecided after this time without a quorum.
+/// Pending writes fail as undecided after this time without a quorum, on a fast network.
 const QUORUM_TIMEOUT: Duration = Duration::from_secs(2);
-/// The time after a heartbeat in which followers grant no vote.
-pub(super) const LEADER_LEASE: Duration = Duration::from_millis(600);
-/// The interval of quorum checks, and of retries of a refused barrier.
-const CHECK_INTERVAL: Duration = Duration::from_millis(100);
-/// The interval right after an election: openraft refuses the barrier until a quorum has acknowledged the new leader.
-const FIRST_CHECK_INTERVAL: Duration = Duration::from_millis(5);
+
 /// The group of a sole voter restarts after this many refused barriers in a row. After a leadership transfer, openraft
 /// refuses writes until the next election, which no other voter could start.
 const REFUSALS_MAX: usize = 10;
 /// The most write sets in one call to openraft.
 const BATCH_MAX: usize = 1_024;
+
+/// The role, vote and members of this node, as openraft last published them.
+pub(super) type ServerView = openraft::metrics::RaftServerMetrics<Types>;
 
 /// Enables write admission while this node leads.
 pub(super) struct Leadership {
@@ -47,24 +47,16 @@ pub(super) struct Leadership {
     pub floor: EntryId,
     pub activity: Arc<Activity>,
     pub may_quiesce: bool,
-    /// Whether the leader's lease has expired during quiescence.
-    pub was_quiesced: AtomicBool,
+    pub network: Network,
+    pub timing: Arc<Timing>,
+    pub detector: Mutex<Detector>,
+    /// The last term whose leadership this node has transferred.
+    pub transferred_term: AtomicU64,
     pub pacing: Arc<Pacing>,
     /// Whether a barrier was proposed and is not decided yet.
     pub has_barrier: AtomicBool,
     /// Whether the group has failed or was stopped.
     pub is_terminated: AtomicBool,
-}
-
-pub(super) fn may_campaign(handle: &ReplicaHandle, floor: EntryId) -> bool {
-    handle.with(|replica| replica.entries().last() >= floor)
-}
-
-/// Whether a leader without a quorum suspends its heartbeats. In an asymmetric partition they would prevent elections.
-fn heartbeats_paused(ack_age: Duration) -> bool {
-    ack_age
-        .checked_sub(LEADER_LEASE)
-        .is_some_and(|time| (time.as_millis() / QUORUM_TIMEOUT.as_millis()).is_multiple_of(2))
 }
 
 impl Leadership {
@@ -76,8 +68,8 @@ impl Leadership {
             while proposals.recv_many(&mut batch, BATCH_MAX).await > 0 {
                 // Nothing is admitted behind a barrier until it is decided.
                 let has_barrier = matches!(batch.last(), Some(Payload::Barrier));
-                if !has_barrier || batch.len() > 1 || self.was_quiesced.load(Ordering::Acquire) {
-                    self.wake().await;
+                if !has_barrier || batch.len() > 1 {
+                    self.activity.touch();
                 }
                 let Ok(results) = self.raft.client_write_many(batch.drain(..)).await else {
                     return;
@@ -117,7 +109,7 @@ impl Leadership {
         if let Some(term) = term {
             self.handle.with(|replica| replica.lead(term));
         }
-        if self.is_terminated.load(Ordering::Acquire) {
+        if self.is_terminated() {
             self.terminate();
         }
         self.has_barrier.store(false, Ordering::Release);
@@ -127,49 +119,30 @@ impl Leadership {
         }
     }
 
-    /// Tracks openraft's state until the group terminates.
-    pub async fn watch(self: Arc<Self>) {
-        let mut server = self.raft.server_metrics();
-        let data = self.raft.data_metrics();
-        let (mut acknowledged, mut last_ack) = (None, Instant::now());
-        let (mut elected, mut timers_from) = (None, Some(Instant::now()));
-        while !self.is_terminated.load(Ordering::Acquire) {
-            if self.try_quiesce(last_ack.elapsed() < QUORUM_TIMEOUT) {
-                timers_from = Some(self.sleep().await);
-                last_ack = Instant::now();
-            }
-            let is_leader = self.is_leader();
-            if timers_from
-                .take_if(|from| is_leader || *from <= Instant::now())
-                .is_some()
-            {
-                self.raft.runtime_config().tick(true);
-            }
-            if is_leader != elected.is_some() {
-                self.activity.touch();
-            }
-            elected = is_leader.then(|| elected.unwrap_or_else(Instant::now));
-            let is_new = elected.is_some_and(|elected| elected.elapsed() < CHECK_INTERVAL);
-            // openraft reports the send time. A slow quorum counts from the arrival of its acknowledgement instead.
-            let latest = data.borrow_watched().last_quorum_acked;
-            let is_acked = latest.is_some() && latest != acknowledged;
-            acknowledged = latest;
-            self.pacing.set_sole_voter(self.is_sole_voter());
-            if is_acked || is_new || self.is_sole_voter() {
-                last_ack = Instant::now();
-            }
-            self.activity
-                .pause_heartbeats(is_leader && heartbeats_paused(last_ack.elapsed()));
-            self.update(last_ack.elapsed() < QUORUM_TIMEOUT);
-            tokio::select! {
-                biased;
-                changed = server.changed() => if changed.is_err() {
-                    return self.terminate();
-                },
-                () = self.interrupted.notified() => {}
-                () = sleep(if is_new { FIRST_CHECK_INTERVAL } else { CHECK_INTERVAL }) => {}
-            }
-        }
+    pub fn server(&self) -> ServerView {
+        self.raft.server_metrics().borrow_watched().clone()
+    }
+
+    /// Whether this node leads, and has neither transferred its leadership nor left the group.
+    pub fn keeps_leading(&self, server: &ServerView) -> bool {
+        let configurations = [
+            &server.membership_config,
+            &server.committed_membership_config,
+        ];
+        server.state == ServerState::Leader
+            && server.vote.leader_id.term != self.transferred_term.load(Ordering::Acquire)
+            && configurations
+                .iter()
+                .any(|stored| stored.membership().get_node(&server.id).is_some())
+    }
+
+    /// Whether writers may still wait (invariant 4).
+    pub fn has_quorum(&self) -> bool {
+        lock(&self.detector).quorum_silence() < self.timing.scale(QUORUM_TIMEOUT)
+    }
+
+    pub fn is_terminated(&self) -> bool {
+        self.is_terminated.load(Ordering::Acquire)
     }
 
     pub fn is_leader(&self) -> bool {
@@ -190,19 +163,22 @@ impl Leadership {
             (server.state, server.current_leader)
         };
         let is_leader = state == ServerState::Leader;
-        let may_campaign = may_campaign(&self.handle, self.floor);
-        self.raft.runtime_config().elect(may_campaign);
+
         let replica = self.handle.get();
         let is_initial_member = state != ServerState::Learner && replica.entries().last().term == 0;
         let will_win =
-            may_campaign && leader.is_none() && (is_initial_member || self.is_sole_voter());
+            self.may_campaign() && leader.is_none() && (is_initial_member || self.is_sole_voter());
         replica.expect_lead(will_win || (is_leader && has_quorum));
         if !has_quorum {
             replica.abandon();
         } else if !is_leader {
             replica.follow();
         }
-        if is_leader && !self.has_barrier.load(Ordering::Acquire) && !replica.is_leading() {
+        if is_leader
+            && has_quorum
+            && !self.has_barrier.load(Ordering::Acquire)
+            && !replica.is_leading()
+        {
             self.has_barrier.store(true, Ordering::Release);
             let _ = self.proposals.send(Payload::Barrier);
         }

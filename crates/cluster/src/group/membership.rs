@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 use std::io;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bonsaidb_core::boxed;
@@ -16,16 +17,18 @@ use crate::{NodeId, raft};
 
 /// The most entries that a node may lack when it becomes a voter or the leader.
 const LAG_MAX: u64 = 1_000;
-const ACK_AGE_MAX: Duration = Duration::from_millis(600);
+const ACK_AGE_MAX: Duration = Duration::from_millis(750);
 
 impl Group {
     /// The responsive nodes that have caught up. Only the leader knows them.
     pub fn caught_up(&self) -> BTreeSet<NodeId> {
         let (ack_ages, applied) = (self.ack_ages(), self.progress().0.index.as_u64());
+        // The age counts from the send time, and one empty append is in flight at a time.
+        let age_max = ACK_AGE_MAX + self.leadership.timing.delay() * 3;
         let ready = self.match_indexes().into_iter().filter(|(node, matched)| {
             *matched > 0
                 && matched + LAG_MAX >= applied
-                && ack_ages.get(node).is_some_and(|age| *age < ACK_AGE_MAX)
+                && ack_ages.get(node).is_some_and(|age| *age < age_max)
         });
         ready
             .map(|(node, _)| node)
@@ -77,7 +80,7 @@ impl Group {
         } else {
             return Ok(true);
         };
-        self.leadership.wake().await;
+        self.touch();
         let changed = self.raft.change_membership(change, true).await;
         changed.map(|_| false).map_err(io::Error::other)
     }
@@ -131,15 +134,15 @@ impl Group {
     #[boxed]
     pub async fn transfer_leadership(&self, to: NodeId) -> io::Result<()> {
         self.touch();
+        let server = self.leadership.server();
         let transferred = self.raft.trigger().transfer_leader(to).await;
-        transferred.map_err(io::Error::other)
-    }
-
-    /// Starts an election without waiting for the election timeout.
-    #[boxed]
-    pub async fn campaign(&self) {
-        if super::may_campaign(&self.handle, self.leadership.floor) {
-            let _ = self.raft.trigger().elect(true).await; // A failed group is restarted.
+        if server.current_leader == Some(server.id) {
+            // openraft accepts no more writes in this term. If the transfer fails, the silence causes an election.
+            self.leadership
+                .transferred_term
+                .store(server.vote.leader_id.term, Ordering::Release);
+            self.leadership.interrupted.notify_one();
         }
+        transferred.map_err(io::Error::other)
     }
 }

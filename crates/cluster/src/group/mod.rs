@@ -1,15 +1,20 @@
 //! A Raft group: the openraft instance of one replicated database on this node.
 
+mod detector;
+mod election;
+mod heartbeat;
+mod leader_log;
 mod leadership;
 mod membership;
 mod quiescence;
 mod read_index;
 pub(crate) mod retention;
+mod ticker;
 
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use bonsaidb_core::boxed;
@@ -20,7 +25,9 @@ use openraft::{Config, Instant, SnapshotPolicy};
 use tokio::sync::{Mutex, Notify, mpsc};
 use tokio::task::JoinSet;
 
-use self::leadership::{Leadership, may_campaign};
+use self::detector::Detector;
+use self::leader_log::{LeaderChanges, LeaderLog};
+use self::leadership::Leadership;
 use crate::NodeId;
 use crate::member::GroupMembers;
 use crate::mesh::{Mesh, StreamKind};
@@ -52,26 +59,27 @@ pub(crate) struct GroupContext<T = Mesh> {
     pub local_effects: LocalEffects,
     pub throttle: Arc<Throttle>,
     pub timing: Arc<Timing>,
+    pub leader_changes: Arc<LeaderChanges>,
 }
 
-/// The maximum election timeout is also the leader's lease. Followers wait for the lease and then for their timeout, so
-/// an election starts 0.9 to 1.2 s after the leader's last message.
-fn config(may_campaign: bool) -> io::Result<Arc<Config>> {
+/// openraft's timeouts cannot change while it runs. So its timers are off, and [`ticker`] does their work.
+fn config() -> io::Result<Arc<Config>> {
     let config = Config {
         cluster_name: "bonsaidb".to_owned(),
-        heartbeat_interval: 150,
-        election_timeout_min: 300,
-        election_timeout_max: 600,
-        enable_elect: may_campaign,
+        enable_tick: false,
+        // Without ticks, these two are only the timeouts of an empty append and of a vote.
+        heartbeat_interval: 10_000,
+        election_timeout_min: 60_000,
+        // The leader's lease, without which it would refuse writes: ten years. Votes and reads ignore it.
+        election_timeout_max: 10 * 365 * 86_400_000,
+        // No empty append is sent while others are acknowledged.
+        heartbeat_min_interval: Some(100),
         // `retention` decides when to purge.
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: 0,
         replication_lag_threshold: u64::MAX,
         max_payload_entries: 1_024,
-        enable_pre_vote: Some(true),
-        // `Leadership` does this. openraft would mistake quiescence for the loss of the quorum.
         quorum_loss_probe_interval: None,
-        enable_tick: false,
         // A restored leader could serve stale state after a restart.
         enable_leader_restore: Some(false),
         broadcast_submitted_on_append: Some(true),
@@ -98,6 +106,7 @@ impl Group {
         let (proposals, proposed) = mpsc::unbounded_channel();
         let sender = proposals.clone();
         let propose = move |proposal| _ = sender.send(Payload::Proposed(proposal));
+        let leader_log = LeaderLog::new(&context.leader_changes, database);
         let (store, database) = (context.store.clone(), database.to_owned());
         let handle = raft::blocking(move || {
             let handle = ReplicaHandle::open(&store, &database, propose)?;
@@ -126,14 +135,20 @@ impl Group {
             mesh: Arc::clone(&context.mesh) as _,
             group: crate::epoch::channel(id, floor.term),
             activity: Arc::clone(&activity),
+            timing: Arc::clone(&context.timing),
         };
-        let config = config(may_campaign(&handle, floor))?;
-        let raft = Raft::new(context.node, config, network, log, machine).await;
+        let raft = Raft::new(context.node, config()?, network.clone(), log, machine).await;
         let raft = raft.map_err(io::Error::other)?;
         // The metrics are empty until openraft has handled a first message.
         raft.with_raft_state(|_| ())
             .await
             .map_err(io::Error::other)?;
+        let server = raft.server_metrics().borrow_watched().clone();
+        let detector = Detector::new(
+            Arc::clone(&context.timing),
+            server.vote.leader_id.term,
+            server.current_leader.is_some(),
+        );
         let leadership = Arc::new(Leadership {
             raft: raft.clone(),
             handle: handle.clone(),
@@ -142,7 +157,10 @@ impl Group {
             floor,
             activity,
             may_quiesce,
-            was_quiesced: AtomicBool::new(false),
+            network,
+            timing: Arc::clone(&context.timing),
+            detector: detector.into(),
+            transferred_term: 0.into(),
             pacing,
             has_barrier: AtomicBool::new(false),
             is_terminated: AtomicBool::new(false),
@@ -150,7 +168,7 @@ impl Group {
         leadership.update(true);
         let mut tasks = JoinSet::new();
         tasks.spawn(Arc::clone(&leadership).propose(proposed));
-        tasks.spawn(Arc::clone(&leadership).watch());
+        tasks.spawn(Arc::clone(&leadership).run_ticker(leader_log));
         Ok(Self {
             raft,
             handle,
@@ -167,14 +185,15 @@ impl Group {
         if self.is_terminated() {
             return Ok(());
         }
-        let may_campaign = || may_campaign(&self.handle, self.leadership.floor);
+        let may_campaign = || self.leadership.may_campaign();
+        let probe = |probe| self.leadership.serve_probe(probe);
         let Leadership {
             activity, floor, ..
         } = &*self.leadership;
         let served = async {
             match kind {
                 StreamKind::Snapshot(_) => self.snapshots.receive(&self.raft, stream).await,
-                _ => raft::serve(&self.raft, activity, *floor, may_campaign, stream).await,
+                _ => raft::serve(&self.raft, activity, *floor, may_campaign, probe, stream).await,
             }
         };
         tokio::select! {
@@ -210,7 +229,7 @@ impl Group {
 
     /// Whether it was stopped or has failed, for example on a full disk. After [`stop`](Self::stop) it can be started again.
     pub fn is_terminated(&self) -> bool {
-        self.leadership.is_terminated.load(Ordering::Acquire)
+        self.leadership.is_terminated()
     }
 
     /// The fatal error of openraft, if any.

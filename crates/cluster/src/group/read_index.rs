@@ -16,7 +16,12 @@ impl Group {
     #[boxed]
     pub async fn read_index(&self) -> io::Result<u64> {
         self.touch();
-        let confirmed = self.raft.ensure_linearizable(ReadPolicy::ReadIndex).await;
+        let confirmed = self.raft.ensure_linearizable(ReadPolicy::ReadIndex);
+        let confirmed = self
+            .leadership
+            .timing
+            .timeout(crate::timing::ELECTION_TIMEOUT, confirmed)
+            .await?;
         confirmed.map_err(io::Error::other)?;
         self.applied().map_err(io::Error::other)
     }

@@ -134,22 +134,15 @@ impl Services {
         }
     }
 
-    /// Logs each new leader, and then removes the databases that were deleted while this node was down.
+    /// Under each new leader, removes the databases that were deleted while this node was down.
     async fn watch_leader(self: Arc<Self>) {
         let mut last_leader = None;
         loop {
             sleep(POLL_INTERVAL).await;
             let _guard = self.groups.lock().await;
             let leader = self.groups.admin_group().leader;
-            if let Some(node) =
-                leader.filter(|_| leader != last_leader && self.groups.holds_lease())
-            {
+            if leader.is_some() && leader != last_leader && self.groups.holds_lease() {
                 last_leader = leader;
-                tracing::info!(
-                    node = format!("{node:016x}"),
-                    is_this_one = node == self.node.id,
-                    "leader elected"
-                );
                 if let Err(error) = self.groups.offload(GroupRegistry::remove_deleted).await {
                     tracing::warn!(%error, "failed to remove the files of deleted databases");
                 }

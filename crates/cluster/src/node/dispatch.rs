@@ -93,7 +93,7 @@ impl Services {
                 self.router.serve_read(group, *read, responder).await?
             }
             PeerRequest::ReadIndex { group, from } => {
-                let running = self.locator.require_leader(group).await?;
+                let running = self.locator.require_leader(group)?;
                 if running.id == ADMIN_GROUP {
                     self.leases.grant(from);
                 }

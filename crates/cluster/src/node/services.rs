@@ -66,6 +66,7 @@ impl Services {
             writer: LogSyncer::start()?,
             local_effects: Arc::new(apply_remote_entry),
             throttle: Arc::default(),
+            leader_changes: Arc::default(),
             timing: Arc::clone(&node.timing),
         };
         let files = ReplicaFiles::new(&node);

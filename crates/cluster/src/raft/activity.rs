@@ -4,7 +4,6 @@
 //! Quiescence only stops timers. The group still handles every message, so Raft's safety does not depend on it.
 
 use std::sync::Mutex;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use tokio::sync::Notify;
@@ -21,8 +20,6 @@ pub(crate) struct Activity {
     /// `None` while it is quiesced.
     used_at: Mutex<Option<Instant>>,
     woken: Notify,
-    /// Whether the leader suspends its heartbeats.
-    heartbeats_paused: AtomicBool,
 }
 
 impl Activity {
@@ -56,14 +53,5 @@ impl Activity {
     /// Waits after a message has failed. Otherwise a thousand idle groups would keep calling a dead node.
     pub(super) async fn back_off(&self) {
         let _ = timeout(PROBE_INTERVAL, self.awake()).await;
-    }
-
-    pub fn pause_heartbeats(&self, heartbeats_paused: bool) {
-        self.heartbeats_paused
-            .store(heartbeats_paused, Ordering::Relaxed);
-    }
-
-    pub(super) fn heartbeats_paused(&self) -> bool {
-        self.heartbeats_paused.load(Ordering::Relaxed)
     }
 }

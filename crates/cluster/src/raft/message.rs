@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use super::log_store::StoredVote;
 use super::{
-    LogId, Payload, RaftEntry, Types, encode_members, entry_at, entry_id, log_id, raft_entry,
+    LogId, Payload, Probe, RaftEntry, Types, encode_members, entry_at, entry_id, log_id, raft_entry,
 };
 use crate::NodeId;
 use crate::mesh::encode;
@@ -35,7 +35,7 @@ pub(super) fn id_at(position: Position) -> Option<LogId> {
 enum Header {
     Append(Append),
     Vote(Candidate),
-    PreVote(Candidate),
+    Probe(Probe),
     TransferLeader {
         from: StoredVote,
         to: NodeId,
@@ -71,14 +71,13 @@ enum Kind {
 struct Candidate {
     vote: StoredVote,
     last: Position,
-    is_transfer: bool,
 }
 
 /// A decoded Raft request.
 pub(super) enum Request {
     Append(AppendEntriesRequest<Types>),
     Vote(VoteRequest<Types>),
-    PreVote(VoteRequest<Types>),
+    Probe(Probe),
     TransferLeader(TransferLeaderRequest<Types>),
 }
 
@@ -99,7 +98,7 @@ impl Request {
                 })
             }
             Self::Vote(request) => Header::Vote(candidate(&request)),
-            Self::PreVote(request) => Header::PreVote(candidate(&request)),
+            Self::Probe(probe) => Header::Probe(probe),
             Self::TransferLeader(request) => Header::TransferLeader {
                 from: request.from_leader().into(),
                 to: *request.to_node_id(),
@@ -126,7 +125,7 @@ impl Request {
                 })
             }
             Header::Vote(candidate) => Self::Vote(candidate.into()),
-            Header::PreVote(candidate) => Self::PreVote(candidate.into()),
+            Header::Probe(probe) => Self::Probe(probe),
             Header::TransferLeader { from, to, last } => {
                 Self::TransferLeader(TransferLeaderRequest::new(from.into(), to, id_at(last)))
             }
@@ -176,14 +175,14 @@ fn candidate(request: &VoteRequest<Types>) -> Candidate {
     Candidate {
         vote: (&request.vote).into(),
         last: position(request.last_log_id.as_ref()),
-        is_transfer: request.leadership_transfer,
     }
 }
 
 impl From<Candidate> for VoteRequest<Types> {
     fn from(candidate: Candidate) -> Self {
         let mut request = Self::new(candidate.vote.into(), id_at(candidate.last));
-        request.leadership_transfer = candidate.is_transfer;
+        // This only bypasses openraft's leader lease, which never expires. The pre-vote protects a live leader.
+        request.leadership_transfer = true;
         request
     }
 }
@@ -222,7 +221,7 @@ impl From<AppendResult> for AppendEntriesResponse<Types> {
     }
 }
 
-/// The response to a vote or pre-vote request.
+/// The response to a vote request.
 #[derive(Serialize, Deserialize)]
 pub(super) struct VoteResult {
     vote: StoredVote,

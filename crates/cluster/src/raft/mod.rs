@@ -8,6 +8,7 @@ mod log_store;
 mod message;
 mod network;
 mod pacing;
+mod probe;
 mod snapshot;
 mod state_machine;
 #[cfg(test)]
@@ -32,6 +33,7 @@ pub(crate) use self::log_store::{
 };
 pub(crate) use self::network::{Network, serve};
 pub(crate) use self::pacing::Pacing;
+pub(crate) use self::probe::{Heartbeat, Probe};
 pub(crate) use self::snapshot::SnapshotTransfer;
 pub(crate) use self::state_machine::{LocalEffects, ReplicaHandle, StateMachine};
 pub(crate) use self::throttle::Throttle;

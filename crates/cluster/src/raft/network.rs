@@ -23,16 +23,16 @@ use super::log_store::StoredVote;
 use super::message::{AppendResult, Request, VoteResult, id_at, position};
 use super::state_machine::SnapshotData;
 use super::transport::{MessageStream, Transport};
-use super::{Activity, Pacing, Raft, SnapshotTransfer, Types, Vote, entry_id};
+use super::{Activity, Pacing, Probe, Raft, SnapshotTransfer, Types, Vote, entry_id};
 use crate::mesh::{StreamKind, decode, encode};
+use crate::timing::Timing;
 use crate::{Member, NodeId};
 
 type Snapshot = openraft::alias::SnapshotOf<Types, SnapshotData>;
 type RpcResult<T> = Result<T, RPCError<Types>>;
 
-/// The timeout of an RPC that needs no sync.
-const RPC_TIMEOUT: Duration = Duration::from_millis(250);
-const APPEND_TIMEOUT: Duration = Duration::from_secs(10);
+/// The timeout of an RPC on a fast network. Failure detection does not wait for it.
+const RPC_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The factory of a group's RPC clients.
 #[derive(Clone)]
@@ -42,12 +42,15 @@ pub(crate) struct Network {
     pub group: u64,
     pub pacing: Arc<Pacing>,
     pub activity: Arc<Activity>,
+    pub timing: Arc<Timing>,
 }
 
 /// The RPC client for one peer.
 pub(crate) struct Peer {
     network: Network,
     node: NodeId,
+    /// Whether it sends only empty appends, which must not wait behind entries.
+    is_heartbeat: bool,
     stream: Option<Box<dyn MessageStream>>,
 }
 
@@ -58,7 +61,15 @@ impl RaftNetworkFactory<Types> for Network {
         Peer {
             network: self.clone(),
             node,
+            is_heartbeat: false,
             stream: None,
+        }
+    }
+
+    async fn new_heartbeat_client(&mut self, node: NodeId, member: &Member) -> Peer {
+        Peer {
+            is_heartbeat: true,
+            ..self.new_client(node, member).await
         }
     }
 }
@@ -69,17 +80,16 @@ impl Peer {
         mesh.open(self.node, kind(*group)).await
     }
 
-    async fn call<A: for<'a> Deserialize<'a>>(
-        &mut self,
-        request: Request,
-        time: Duration,
-    ) -> RpcResult<A> {
+    async fn call<A: for<'a> Deserialize<'a>>(&mut self, request: Request) -> RpcResult<A> {
+        let time = self.network.timing.scale(RPC_TIMEOUT);
+        let is_replication = matches!(request, Request::Append(_)) && !self.is_heartbeat;
         let response = async {
             let message = request.encode()?;
             // A timeout drops the stream, so that a late response is not mistaken for the next one.
             let mut stream = match self.stream.take() {
                 Some(stream) => stream,
-                None => self.open(StreamKind::Raft).await?,
+                None if is_replication => self.open(StreamKind::Raft).await?,
+                None => self.open(StreamKind::Heartbeat).await?,
             };
             stream.write(&message).await?;
             let response = stream.read().await?;
@@ -101,19 +111,8 @@ impl RaftNetworkV2<Types> for Peer {
         _: RPCOption,
     ) -> RpcResult<AppendEntriesResponse<Types>> {
         let has_entries = !request.entries.is_empty();
-        if !has_entries && self.network.activity.heartbeats_paused() {
-            return Err(RPCError::Unreachable(Unreachable::new(&io::Error::other(
-                "no quorum responds",
-            ))));
-        }
-        let time = if has_entries {
-            APPEND_TIMEOUT
-        } else {
-            RPC_TIMEOUT
-        };
-        let appended = self
-            .call::<AppendResult>(Request::Append(request), time)
-            .await;
+
+        let appended = self.call::<AppendResult>(Request::Append(request)).await;
         if appended.is_err() {
             self.network.activity.back_off().await;
         } else if has_entries {
@@ -139,16 +138,7 @@ impl RaftNetworkV2<Types> for Peer {
         request: VoteRequest<Types>,
         _: RPCOption,
     ) -> RpcResult<VoteResponse<Types>> {
-        let result: VoteResult = self.call(Request::Vote(request), RPC_TIMEOUT * 2).await?;
-        Ok(result.into())
-    }
-
-    async fn pre_vote(
-        &mut self,
-        request: VoteRequest<Types>,
-        _: RPCOption,
-    ) -> RpcResult<VoteResponse<Types>> {
-        let result: VoteResult = self.call(Request::PreVote(request), RPC_TIMEOUT).await?;
+        let result: VoteResult = self.call(Request::Vote(request)).await?;
         Ok(result.into())
     }
 
@@ -183,9 +173,7 @@ impl RaftNetworkV2<Types> for Peer {
         request: TransferLeaderRequest<Types>,
         _: RPCOption,
     ) -> RpcResult<TransferLeaderResponse<Types>> {
-        let result: TransferResult = self
-            .call(Request::TransferLeader(request), RPC_TIMEOUT)
-            .await?;
+        let result: TransferResult = self.call(Request::TransferLeader(request)).await?;
         Ok(result.into())
     }
 }
@@ -235,22 +223,23 @@ impl From<TransferResult> for TransferLeaderResponse<Types> {
 }
 
 /// Serves a peer's Raft RPCs until the stream ends.
-pub(crate) async fn serve(
+pub(crate) async fn serve<F: Future<Output = bool>>(
     raft: &Raft,
     activity: &Activity,
     floor: EntryId,
     may_campaign: impl Fn() -> bool,
+    serve_probe: impl Fn(Probe) -> F,
     mut stream: impl MessageStream,
 ) -> io::Result<()> {
     while let Some(message) = stream.read().await? {
         let request = Request::decode(&message)?;
-        if !matches!(&request, Request::Append(append) if append.entries.is_empty()) {
+        if !matches!(&request, Request::Append(append) if append.entries.is_empty())
+            && !matches!(request, Request::Probe(_))
+        {
             activity.touch();
         }
         let response = match request {
-            Request::Vote(request) | Request::PreVote(request)
-                if entry_id(request.last_log_id.as_ref()) < floor =>
-            {
+            Request::Vote(request) if entry_id(request.last_log_id.as_ref()) < floor => {
                 return Err(io::Error::other("the candidate lacks committed entries"));
             }
             Request::Append(request) => {
@@ -261,11 +250,8 @@ pub(crate) async fn serve(
                 let voted = raft.vote(request).await;
                 encode(&VoteResult::from(voted.map_err(io::Error::other)?))?
             }
-            Request::PreVote(request) => {
-                let voted = raft.pre_vote(request).await;
-                encode(&VoteResult::from(voted.map_err(io::Error::other)?))?
-            }
-            // openraft would campaign although elections are disabled.
+            Request::Probe(probe) => encode(&serve_probe(probe).await)?,
+            // openraft would campaign at once.
             Request::TransferLeader(_) if !may_campaign() => {
                 return Err(io::Error::other("this node must not lead yet"));
             }

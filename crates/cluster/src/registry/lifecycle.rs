@@ -221,7 +221,7 @@ impl GroupRegistry {
         .await?;
         let group = Group::start(&self.context, id, database, floor, id != ADMIN_GROUP).await?;
         if group.is_sole_voter() {
-            group.campaign().await; // Campaign now, instead of waiting for the election timeout.
+            group.campaign(); // Campaign now, instead of waiting for the election timeout.
         }
         let (barrier, snapshot_error) = Default::default();
         Ok(RunningGroup {

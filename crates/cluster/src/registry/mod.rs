@@ -112,6 +112,10 @@ impl GroupRegistry {
         )
     }
 
+    pub fn leader_changes(&self) -> u64 {
+        self.context.leader_changes.count()
+    }
+
     pub fn holds_lease(&self) -> bool {
         let confirmed_at = self
             .admin()

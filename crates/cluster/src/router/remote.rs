@@ -30,7 +30,7 @@ pub(crate) type ReadResult<T = ReadOutput> = core::Result<T>;
 impl Router {
     /// Executes a forwarded request as the leader.
     pub async fn serve_write(&self, group: u64, request: LeaderRequest) -> Result<Vec<u8>> {
-        let running = self.locator.require_leader(group).await?;
+        let running = self.locator.require_leader(group)?;
         let local = LocalService::open(self.node.storage.clone(), &running.database).await;
         if running.group.is_terminated() {
             return Err(Error::NoLeader); // The name may have been reused by another database.
@@ -67,7 +67,7 @@ impl Router {
     ) -> Result<Vec<u8>> {
         let running = self.groups.on_channel(channel)?;
         if !self.serves_reads(&running) {
-            self.locator.wake(&running).await; // This node may be the only possible leader.
+            self.locator.wake(&running); // This node may be the only possible leader.
             return Err(Error::NoLeader);
         }
         // A limit for each database, so that one without a quorum does not starve the others.

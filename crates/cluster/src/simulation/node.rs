@@ -115,6 +115,7 @@ impl Node {
             writer: LogSyncer::new(move |flush| _ = sender.send(flush)),
             local_effects: Arc::new(history::local_effects),
             throttle: Arc::default(),
+            leader_changes: Arc::default(),
             timing: Arc::default(),
         };
         let sync_time = self.sync_time;

@@ -10,6 +10,9 @@ super::metrics! {
     IS_LEADER Gauge "cluster_is_leader" "Whether this node is the leader: 1 or 0";
     VOTERS Gauge "cluster_voters" "The number of voting nodes";
     EPOCH Gauge "cluster_epoch" "The number of forced failovers";
+    LEADER_CHANGES Counter "cluster_leader_changes_total" "Leader changes that this node has seen, over all its databases";
+    ELECTION_TIMEOUT Gauge "cluster_election_timeout_seconds" "The effective election timeout of this node, for its slowest peer";
+    ROUND_TRIP Gauge "cluster_round_trip_seconds" "The round trip from this node to its most distant peer";
     UP Gauge "cluster_node_up" "Whether a node is reachable from this one: 1 or 0";
     LAG Gauge "cluster_node_lag_entries" "Committed entries that a node lacks";
     BYTES Gauge "cluster_node_bytes" "The size of the replicas of a node";
@@ -29,6 +32,13 @@ pub(crate) fn text(node: &Node) -> String {
     text.begin(VOTERS).add(&[], status.voters.len());
     text.begin(EPOCH).add(&[], status.epoch);
     text.begin(REFUSED).add(&[], node.writes_refused());
+    if let Some(own) = status.nodes.get(&status.node) {
+        text.begin(LEADER_CHANGES).add(&[], own.leader_changes);
+        text.begin(ELECTION_TIMEOUT)
+            .add(&[], own.election_timeout.as_secs_f64());
+    }
+    text.begin(ROUND_TRIP)
+        .add(&[], status.round_trip().as_secs_f64());
     text.begin(STEPS).add(&[], status.steps().len());
     let stalled = status.databases().filter(|name| !status.has_quorum(name));
     text.begin(WITHOUT_QUORUM).add(&[], stalled.count());

@@ -81,7 +81,7 @@ impl Reconciler {
     }
 
     pub async fn serve_release(&self, channel: u64, node: NodeId) -> Result<Vec<u8>> {
-        let group = &self.locator.require_leader(channel).await?.group;
+        let group = &self.locator.require_leader(channel)?.group;
         group.read_index().await?;
         if group.members().0.contains_key(&node) || group.is_changing() || group.is_member(node) {
             return Err(Error::NoLeader);

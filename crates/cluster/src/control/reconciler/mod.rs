@@ -243,7 +243,7 @@ impl Reconciler {
         match next_action {
             Action::Evict => self.evict(running).await,
             Action::Wake | Action::WakeLater => {
-                self.locator.wake(running).await;
+                self.locator.wake(running);
                 Ok(())
             }
             Action::CatchUp => {
@@ -271,7 +271,7 @@ impl Reconciler {
     /// Takes a step if the nodes that it involves have caught up.
     async fn take_step(&self, running: &RunningGroup) -> Result<()> {
         let group = &running.group;
-        group.wake().await;
+        group.touch();
         let view = self.view().ok_or(Error::NoLeader)?;
         let goal = view.goal(running).ok_or(Error::NoLeader)?;
         let (mut members, mut voters) = group.members();
