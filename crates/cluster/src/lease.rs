@@ -89,11 +89,7 @@ impl Leases {
     }
 
     pub async fn renew_lease(&self) {
-        let renewed = async {
-            self.reads
-                .confirm(&*self.groups.admin()?, Instant::now())
-                .await
-        };
+        let renewed = async { self.reads.confirm(&self.groups.admin()?).await };
         let is_renewed = matches!(
             self.node.timing.timeout(LEASE_MIN, renewed).await,
             Ok(Ok(()))

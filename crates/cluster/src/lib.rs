@@ -41,6 +41,7 @@ mod sha256;
 mod simulation;
 mod status;
 mod tasks;
+mod ticker;
 mod timing;
 mod version;
 

@@ -19,6 +19,7 @@ use crate::member::MemberList;
 use crate::mesh::Mesh;
 use crate::node_file::{NodeFile, NodeState};
 use crate::protocol::PeerRequest;
+use crate::ticker::Ticker;
 use crate::timing::Timing;
 use crate::{NodeId, Result, lock, random};
 
@@ -31,6 +32,7 @@ pub(crate) struct LocalNode {
     pub mesh: Arc<Mesh>,
     pub timing: Arc<Timing>,
     pub runtime: Handle,
+    pub ticker: Ticker,
     file: Mutex<NodeFile>,
     /// Held while the file is written. Readers do not wait for it.
     writing_file: Mutex<()>,
@@ -55,6 +57,7 @@ impl LocalNode {
             mesh: Arc::new(mesh),
             timing: Arc::default(),
             runtime: Handle::current(),
+            ticker: Ticker::start(),
             file: Mutex::new(file),
             writing_file: Mutex::default(),
             is_stopping: AtomicBool::new(false),

@@ -10,7 +10,6 @@ use crate::local_node::LocalNode;
 use crate::peers::PeerTable;
 use crate::protocol::PeerRequest;
 use crate::registry::{GroupRegistry, RunningGroup};
-use crate::tasks::abort_if;
 use crate::{Error, NodeId, Result, lock};
 
 /// Sends requests to the leader of a group, or to any of its replicas.
@@ -83,7 +82,7 @@ impl Locator {
             // The first leader that becomes known is usually the node being called.
             leader.is_some() && self.live_leader(&running) != leader
         };
-        abort_if(has_changed, response).await
+        self.node.ticker.abort_if(has_changed, response).await
     }
 
     /// Calls one peer that may have a database. After a failure, the next call goes to the next candidate.
@@ -97,7 +96,12 @@ impl Locator {
             .or_else(|| self.candidates(id).first().copied())
             .ok_or(Error::NoLeader)?;
         lock(&route.next).get_or_insert(node);
-        let response = abort_if(|| self.peers.is_down(node), call(node)).await;
+        let is_down = || self.peers.is_down(node);
+        let response = if is_down() {
+            Err(Error::NoLeader)
+        } else {
+            self.node.ticker.abort_if(is_down, call(node)).await
+        };
         if response.is_err() {
             let following = self
                 .candidates(id)

@@ -21,6 +21,8 @@ pub(crate) enum PeerRequest<'a> {
     ReadIndex {
         group: u64,
         from: NodeId,
+        /// The highest term of the caller, sampled after its reads began.
+        term: Option<u64>,
     },
     /// Returns the result of a write, and an index that includes it.
     Forward {
@@ -49,6 +51,8 @@ pub(crate) enum PeerRequest<'a> {
         group: u64,
         read: Box<ForwardedRead>,
     },
+    /// Returns the highest term of a group, by which its leader confirms that it still leads.
+    Term(u64),
 }
 
 impl PeerRequest<'_> {
@@ -58,6 +62,7 @@ impl PeerRequest<'_> {
                 Lane::Data
             }
             Self::ReadIndex { .. }
+            | Self::Term(_)
             | Self::Apply(_)
             | Self::Change(_)
             | Self::Release { .. }

@@ -1,14 +1,12 @@
-//! Async helpers for a cluster node's background work: polling intervals, blocking calls, and waits that abort on a
-//! condition.
+//! Async helpers for a cluster node's background work: polling intervals, limits and blocking calls.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
-use tokio::time::sleep;
 
-use crate::{Error, Result};
+use crate::Result;
 
 /// The interval at which background tasks poll for work.
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -21,23 +19,6 @@ pub(crate) struct Limit<const N: usize>(pub Semaphore);
 impl<const N: usize> Default for Limit<N> {
     fn default() -> Self {
         Self(Semaphore::new(N))
-    }
-}
-
-/// Awaits a future while polling `should_abort`. Both an abort and a failure yield the retryable [`Error::NoLeader`].
-pub(crate) async fn abort_if<T>(
-    should_abort: impl Fn() -> bool,
-    response: impl Future<Output = Result<T>>,
-) -> Result<T> {
-    let aborted = async {
-        while !should_abort() {
-            sleep(RETRY_INTERVAL * 2).await;
-        }
-    };
-    tokio::select! {
-        biased;
-        () = aborted => Err(Error::NoLeader),
-        response = response => response.map_err(|_| Error::NoLeader),
     }
 }
 

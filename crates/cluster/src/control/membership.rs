@@ -21,6 +21,7 @@ use crate::member::MemberList;
 use crate::node_file::check_address;
 use crate::peers::PeerTable;
 use crate::protocol::{Change, LayoutChange, PeerRequest};
+use crate::read_index::ReadIndex;
 use crate::registry::{GroupRegistry, RunningGroup};
 use crate::tasks::{Offload, POLL_INTERVAL, RETRY_INTERVAL};
 use crate::{Error, Mode, NodeId, Result, Status};
@@ -35,6 +36,7 @@ pub(crate) struct Membership {
     peers: Arc<PeerTable>,
     groups: Arc<GroupRegistry>,
     locator: Arc<Locator>,
+    reads: Arc<ReadIndex>,
     gossip: Arc<Gossip>,
     monitor: Arc<Monitor>,
     placer: Arc<Placer>,
@@ -88,9 +90,8 @@ impl Membership {
     pub async fn change(&self, change: &Change) -> Result<()> {
         let _guard = self.change_lock.lock().await;
         let admin = self.groups.admin()?;
-        admin
-            .group
-            .read_index()
+        self.reads
+            .confirm_leadership(&admin)
             .await
             .map_err(|_| Error::NoLeader)?;
         self.groups.sync_catalog().await?;

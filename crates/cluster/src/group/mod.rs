@@ -28,6 +28,8 @@ use tokio::task::JoinSet;
 use self::detector::Detector;
 use self::leader_log::{LeaderChanges, LeaderLog};
 use self::leadership::Leadership;
+pub(crate) use self::read_index::LeaderState;
+use self::read_index::ReadState;
 use crate::NodeId;
 use crate::member::GroupMembers;
 use crate::mesh::{Mesh, StreamKind};
@@ -46,6 +48,7 @@ pub(crate) struct Group {
     tasks: Mutex<JoinSet<()>>,
     /// Ends the streams that are being served.
     stopped: Notify,
+    reads: ReadState,
     snapshots: Arc<SnapshotTransfer>,
 }
 
@@ -119,7 +122,9 @@ impl Group {
             local_effects: Arc::clone(&context.local_effects),
             interrupted: Arc::clone(&interrupted),
         };
+        let reads = ReadState::new(&handle, floor);
         let log = LogStore {
+            term: Arc::clone(&reads.term),
             group: id,
             handle: handle.clone(),
             writer: context.writer.clone(),
@@ -175,6 +180,7 @@ impl Group {
             leadership,
             tasks: Mutex::new(tasks),
             stopped: Notify::new(),
+            reads,
             snapshots,
         })
     }

@@ -59,6 +59,7 @@ impl Services {
             services.offload(Self::maintain_replicas).await
         });
         let mut tasks = lock(&self.tasks);
+        tasks.spawn(Arc::clone(&self.reads).run());
         tasks.spawn(Arc::clone(&self.reconciler).run());
         tasks.spawn(Arc::clone(self).run_peer_tasks());
         tasks.spawn(Arc::clone(self).watch_leader());

@@ -92,13 +92,18 @@ impl Services {
             PeerRequest::Read { group, read } => {
                 self.router.serve_read(group, *read, responder).await?
             }
-            PeerRequest::ReadIndex { group, from } => {
+            PeerRequest::Term(group) => {
+                let term = self.groups.on_channel(group)?.group.highest_term();
+                encode(&term.ok_or(Error::NoLeader)?)?
+            }
+            PeerRequest::ReadIndex { group, from, term } => {
                 let running = self.locator.require_leader(group)?;
                 if running.id == ADMIN_GROUP {
                     self.leases.grant(from);
                 }
                 running.group.expedite();
-                let index = running.group.read_index().await?;
+                let caller = term.map(|term| (from, term));
+                let index = self.reads.index_as_leader(&running, caller).await?;
                 encode(&(index, Timestamp::now()))?
             }
             PeerRequest::Forward { group, request } => {

@@ -14,7 +14,7 @@ use bonsaidb_local::Storage;
 use bonsaidb_local::node_support::{Cluster, apply_remote_entry};
 use tokio::runtime::Handle;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, timeout};
+use tokio::time::timeout;
 
 use crate::control::{Failover, Gossip, Invitations, Membership, Monitor, Placer, Reconciler};
 use crate::lease::Leases;
@@ -77,8 +77,9 @@ impl Services {
         let gossip = Gossip::new(&node, &peers, &files, &groups);
         let monitor = Monitor::new(&node, &peers, &groups, &leases, &gossip);
         let placer = Placer::new(&node, &peers, &groups, &leases, &monitor);
-        let membership =
-            Membership::new(&node, &peers, &groups, &locator, &gossip, &monitor, &placer);
+        let membership = Membership::new(
+            &node, &peers, &groups, &locator, &reads, &gossip, &monitor, &placer,
+        );
         let invitations = Invitations::new(&node, &leases, &gossip, &membership);
         let failover = Failover::new(
             &node,
@@ -187,7 +188,7 @@ impl Services {
         })?;
         Arc::clone(&self).start().await?;
         let admin = self.groups.admin()?;
-        timeout(JOIN_TIMEOUT, self.reads.confirm(&admin, Instant::now())).await.map_err(|_| {
+        timeout(JOIN_TIMEOUT, self.reads.confirm(&admin)).await.map_err(|_| {
             Error::Refused(format!(
                 "the leader does not reach this node at {address} (TCP): open that port and `serve`, or `cluster remove {:016x}` and join with a new folder",
                 self.node.id

@@ -4,6 +4,7 @@
 use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, RangeBounds};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, mpsc};
 
 use bonsaidb_local::node_support::apply_remote_entry;
@@ -62,6 +63,8 @@ pub(crate) struct LogStore {
     pub group: u64,
     pub handle: ReplicaHandle,
     pub writer: LogSyncer,
+    /// The highest term of this node. It is raised before any vote or append of that term is acknowledged.
+    pub term: Arc<AtomicU64>,
 }
 
 /// Raft's persistent state apart from the log.
@@ -229,6 +232,7 @@ impl RaftLogStorage<Types> for LogStore {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
+        self.term.fetch_max(vote.leader_id.term, Ordering::SeqCst);
         let saved = HardState {
             group: self.group,
             vote: Some(vote.into()),

@@ -25,6 +25,7 @@ impl StoreBuilder<Types, LogStore, StateMachine> for EmptyReplica {
         let handle = ReplicaHandle::open(&store, "test", |_| ()).unwrap();
         let log = LogStore {
             group: 1,
+            term: std::sync::Arc::default(),
             handle: handle.clone(),
             writer: LogSyncer::new(|flush| flush()),
         };

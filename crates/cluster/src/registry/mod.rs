@@ -1,6 +1,7 @@
 //! The registry of the Raft groups that run on this node, one for each database of which it has a replica.
 
 mod lifecycle;
+mod read_barrier;
 mod routes;
 mod running_group;
 
@@ -86,7 +87,7 @@ impl GroupRegistry {
     /// The group that a peer addresses, if it runs here in the same generation.
     pub fn on_channel(&self, on: u64) -> Result<Arc<RunningGroup>> {
         Some(self.group(group_of_channel(on))?)
-            .filter(|running| channel(running.id, running.floor.term) == on)
+            .filter(|running| running.channel() == on)
             .ok_or(Error::NoLeader)
     }
 

@@ -9,7 +9,8 @@ use bonsaidb_core::connection::ReadLevel;
 use bonsaidb_store::EntryId;
 use tokio::time::{Instant, sleep};
 
-use crate::epoch::EpochId;
+use super::read_barrier::ReadBarrier;
+use crate::epoch::{EpochId, channel};
 use crate::group::Group;
 use crate::lock;
 use crate::mesh::{Stream, StreamKind};
@@ -35,6 +36,11 @@ pub(crate) struct RunningGroup {
 }
 
 impl RunningGroup {
+    /// The id of the group on the wire.
+    pub fn channel(&self) -> u64 {
+        channel(self.id, self.floor.term)
+    }
+
     /// Receives a snapshot from the leader.
     pub async fn receive(&self, stream: Stream) -> io::Result<()> {
         if lock(&self.snapshot_error).is_some() {
@@ -84,27 +90,5 @@ impl RunningGroup {
         } else {
             ReadLevel::Current
         }
-    }
-}
-
-#[derive(Default)]
-pub(crate) struct ReadBarrier {
-    /// This node has every write that was acknowledged before this time.
-    confirmed_at: Mutex<Option<Instant>>,
-    /// Held by the reader that requests the read index.
-    guard: tokio::sync::Mutex<()>,
-}
-
-impl ReadBarrier {
-    pub async fn lock(&self) -> tokio::sync::MutexGuard<'_, ()> {
-        self.guard.lock().await
-    }
-
-    pub fn confirm(&self, begun: Instant) {
-        *lock(&self.confirmed_at) = Some(begun);
-    }
-
-    pub fn confirmed_at(&self) -> Option<Instant> {
-        *lock(&self.confirmed_at)
     }
 }

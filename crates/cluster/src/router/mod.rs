@@ -18,7 +18,7 @@ use bonsaidb_core::keyvalue::Timestamp;
 use bonsaidb_core::request::RequestContext;
 use bonsaidb_local::node_support::Cluster;
 use tokio::sync::Semaphore;
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{Instant, timeout};
 
 use self::remote::RemotePages;
 use crate::admission::Admission;
@@ -36,7 +36,7 @@ use crate::registry::{GroupRegistry, RunningGroup};
 use crate::route::{
     ForwardedRead, LeaderRequest, Peers, ReadOutput, Tokens, WriteResult, deadline,
 };
-use crate::tasks::{RETRY_INTERVAL, abort_if};
+use crate::tasks::RETRY_INTERVAL;
 use crate::{Error, Result};
 
 /// The most forwarded reads that run at once. Each may occupy one of the 512 blocking threads.
@@ -84,7 +84,9 @@ impl Router {
         let (group, confirmed_at) = (&running.group, running.barrier.confirmed_at());
         if group.is_sole_voter() && !group.is_terminated() {
             // No other node can lead. But after a start, this one has not applied all that it has acknowledged.
-            return group.is_leading();
+            // And a learner may apply an entry before this node does.
+            return group.is_leading()
+                && (context.level != Some(ReadLevel::Current) || group.has_applied_all());
         }
         match context.level.unwrap_or_else(|| running.level()) {
             ReadLevel::OwnWrites => {
@@ -124,18 +126,17 @@ impl Router {
         &self,
         running: Arc<RunningGroup>,
         context: Option<RequestContext>,
-        since: Instant,
         deadline: Instant,
     ) -> bool {
-        let confirmed = self.on_runtime(|this| async move {
-            let is_needless = || {
-                context.is_some_and(|context| {
-                    !this.serves_reads(&running) || this.may_read(&running, &context)
-                })
-            };
-            let confirmed = abort_if(is_needless, this.reads.confirm(&running, since));
-            timeout_at(deadline, confirmed).await?
-        });
+        let is_needless =
+            |context| !self.serves_reads(&running) || self.may_read(&running, &context);
+        let should_abort = || {
+            self.node.is_stopped() || Instant::now() >= deadline || context.is_some_and(is_needless)
+        };
+        let confirmed = self
+            .node
+            .ticker
+            .abort_if(should_abort, self.reads.confirm(&running));
         confirmed.await.is_ok()
     }
 
@@ -151,6 +152,7 @@ impl Router {
                 let request = PeerRequest::ReadIndex {
                     group: this.groups.channel(id),
                     from: this.node.id,
+                    term: None,
                 };
                 let response = this.node.call::<(u64, Timestamp)>(leader, &request);
                 timeout(SEED_TIMEOUT, response).await?
@@ -206,11 +208,11 @@ impl Router {
 #[async_trait]
 impl Peers for Router {
     async fn acquire_lease(&self, level: Option<ReadLevel>) -> Result<(), core::Error> {
-        let (since, deadline) = (Instant::now(), self.leases.cap_deadline(deadline()));
+        let deadline = self.leases.cap_deadline(deadline());
         while !self.groups.holds_lease() {
             if let Ok(admin) = self.groups.admin() {
                 let is_done = if level.unwrap_or_else(|| admin.level()) == ReadLevel::Current {
-                    self.confirm_until(admin, None, since, deadline).await
+                    self.confirm_until(admin, None, deadline).await
                 } else {
                     // The renewal in the background succeeds or fails soon.
                     self.leases.is_isolated() && admin.is_initialized()
@@ -236,14 +238,12 @@ impl Peers for Router {
         context: &RequestContext,
         deadline: Instant,
     ) -> Result<bool, core::Error> {
-        let (since, deadline) = (Instant::now(), self.leases.cap_deadline(deadline));
+        let deadline = self.leases.cap_deadline(deadline);
         loop {
             if let Some(running) = self.readable(database) {
                 self.groups.routes.get(running.id).record_read(self.node.id);
                 if self.may_read(&running, context)
-                    || self
-                        .confirm_until(running, Some(*context), since, deadline)
-                        .await
+                    || self.confirm_until(running, Some(*context), deadline).await
                 {
                     return Ok(true);
                 }

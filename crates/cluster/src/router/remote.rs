@@ -17,7 +17,7 @@ use crate::protocol::PeerRequest;
 use crate::route::{
     ForwardedRead, LeaderRequest, Peers, ReadOutput, Reader, execute_as_leader, retryable,
 };
-use crate::tasks::{Offload, POLL_INTERVAL, abort_if};
+use crate::tasks::{Offload, POLL_INTERVAL};
 use crate::{Error, Result};
 
 /// The time that a forwarded read waits for a permit.
@@ -145,9 +145,15 @@ impl Router {
 
     pub async fn serve_watch(&self, channel: u64, after: u64) -> Result<u64> {
         let running = self.groups.on_channel(channel)?;
-        let next = abort_if(|| !self.serves_reads(&running), async {
-            Ok(running.group.wait_applied(after + 1).await?)
-        });
+        if !self.serves_reads(&running) {
+            return Err(Error::NoLeader);
+        }
+        let next = self
+            .node
+            .ticker
+            .abort_if(|| !self.serves_reads(&running), async {
+                Ok(running.group.wait_applied(after + 1).await?)
+            });
         timeout(WATCH_TIMEOUT, next).await.unwrap_or(Ok(()))?;
         Ok(running.group.applied()?)
     }

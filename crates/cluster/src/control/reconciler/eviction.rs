@@ -81,8 +81,9 @@ impl Reconciler {
     }
 
     pub async fn serve_release(&self, channel: u64, node: NodeId) -> Result<Vec<u8>> {
-        let group = &self.locator.require_leader(channel)?.group;
-        group.read_index().await?;
+        let running = self.locator.require_leader(channel)?;
+        self.reads.confirm_leadership(&running).await?;
+        let group = &running.group;
         if group.members().0.contains_key(&node) || group.is_changing() || group.is_member(node) {
             return Err(Error::NoLeader);
         }

@@ -239,7 +239,11 @@ impl Reconciler {
         }
     }
 
-    async fn perform(self: &Arc<Self>, running: &RunningGroup, next_action: &Action) -> Result<()> {
+    async fn perform(
+        self: &Arc<Self>,
+        running: &Arc<RunningGroup>,
+        next_action: &Action,
+    ) -> Result<()> {
         match next_action {
             Action::Evict => self.evict(running).await,
             Action::Wake | Action::WakeLater => {
@@ -254,7 +258,7 @@ impl Reconciler {
                     .await;
                 timeout(
                     self.node.timing.scale(SCAN_INTERVAL),
-                    self.reads.confirm(running, running.started),
+                    self.reads.confirm(running),
                 )
                 .await
                 .unwrap_or(Ok(()))
