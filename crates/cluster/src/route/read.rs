@@ -96,8 +96,8 @@ impl<'a> Reader<'a> {
                     if let Some(prepared) = prepared {
                         return Result::and(prepared, Err(error));
                     }
-                    prepared =
-                        Some(leader::send(self.peers, self.local, LeaderRequest::Prepare).await);
+                    let prepare = leader::send(self.peers, self.local, LeaderRequest::Prepare);
+                    prepared = Some(Box::pin(prepare).await);
                     (until, context) = (deadline(), RequestContext::at(ReadLevel::Current));
                 }
                 output => return Ok(Some((replica, output?))),
@@ -106,10 +106,10 @@ impl<'a> Reader<'a> {
     }
 
     async fn execute(&self, replica: &LocalService, read: ReplicaRead) -> Result<ReadOutput> {
-        // Entries expire by the leader's clock.
-        let now = self.peers.now();
         Ok(match read {
             ReplicaRead::Request(Request::KeyOperation(get)) => {
+                let now = self.peers.now(); // Entries expire by the leader's clock.
+
                 let read = move |replica: &Database| {
                     Ok::<_, Error>(match replica.access().engine.key_value.committed(&get)? {
                         // Only the leader may decide that an entry has expired, which takes a write.
@@ -121,9 +121,12 @@ impl<'a> Reader<'a> {
                         ),
                     })
                 };
-                replica.run(read).await?
+                // Entries from before the database was replicated. The read would block for them.
+                replica.access().engine.key_value.flush_async().await?;
+                replica.run_short(read).await?
             }
             ReplicaRead::Request(Request::ListKeys(range)) => {
+                let now = self.peers.now();
                 let keys = replica
                     .run(move |replica| replica.access().engine.key_value.list_at(&range, now));
                 ReadOutput::Response(keys.await?.into())

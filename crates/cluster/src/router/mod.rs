@@ -192,10 +192,9 @@ impl Router {
     }
 
     fn is_deleted(&self, database: &str) -> bool {
-        let entries = || self.node.storage.catalog_entries();
         database != ADMIN_DATABASE_NAME
             && self.groups.holds_lease()
-            && entries().is_ok_and(|entries| entries.iter().all(|(_, one)| one.name != database))
+            && matches!(self.node.storage.catalog().contains(database), Ok(false))
     }
 
     fn is_initialized(&self, database: &str) -> bool {

@@ -38,6 +38,17 @@ impl Cluster for Router {
         self.acquire_lease(level).await
     }
 
+    async fn await_replica(
+        &self,
+        local: &LocalService,
+    ) -> Result<Option<LocalService>, core::Error> {
+        if !self.has_lease() {
+            self.acquire_lease(local.context().level).await?;
+        }
+        let read = Reader::new(self, local).read_local(&BARRIER).await?;
+        Ok(read.map(|(replica, _)| replica))
+    }
+
     fn await_leader(&self, database: &Database) -> Result<(), core::Error> {
         self.await_lease(Some(ReadLevel::Current))?;
         block_on(Reader::new(self, &database.into()).current().read(BARRIER)).map(drop)

@@ -195,12 +195,12 @@ impl Connection {
             Request::Watch(watch) => Box::pin(self.watch(&database, watch)).await,
             // It mostly runs inline, but takes a thread when the disk is slow.
             Request::Get(..) => {
-                let _permits = (
-                    self.quota.permits.acquire().await,
-                    self.quota.current().reads.acquire().await,
-                );
-                self.quota.current().await_capacity().await;
-                database.call(request).await
+                let permits = async {
+let permits = (self.quota.permits.acquire().await, self.quota.current().reads.acquire().await);
+self.quota.current().await_capacity().await;
+permits
+};
+database.read_with_permit(request, permits).await
             }
             _ => return on_worker(Some(request)).await,
         };

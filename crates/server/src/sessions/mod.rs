@@ -322,7 +322,7 @@ impl SessionStore {
                 found = WebSession::get_async(key, &current).await?;
             }
             let found = found.ok_or(Error::InvalidCredentials)?.contents;
-            self.await_accounts().await?;
+            self.storage.await_accounts().await?;
             let user = IdentityReference::user(found.user)?;
             self.storage.resume_session(user, found.proof()).await?
         } else {
@@ -345,16 +345,8 @@ impl SessionStore {
                 return Ok(false);
             }
         }
-        self.await_accounts().await?;
+        self.storage.await_accounts().await?;
         Ok(!storage.is_revoked())
-    }
-
-    /// In a cluster, waits until this node has the current users and tokens. Any read of their database is such a barrier.
-    async fn await_accounts(&self) -> Result<()> {
-        if self.storage.as_blocking().is_node() {
-            User::get_async(&0, &self.storage.admin().await).await?;
-        }
-        Ok(())
     }
 
     /// Ends an HTTP session. An authentication token stays valid.
