@@ -36,10 +36,10 @@ pub trait Cluster: Placement {
     async fn await_lease_async(&self, level: Option<ReadLevel>) -> Result<()>;
 
     /// Waits for the lease and the read level of a handle. Returns this node's replica, if it serves reads.
-#[cfg(feature = "async")]
-async fn await_replica(&self, local: &LocalService) -> Result<Option<LocalService>>;
+    #[cfg(feature = "async")]
+    async fn await_replica(&self, local: &LocalService) -> Result<Option<LocalService>>;
 
-/// Blocks until a quorum has confirmed a leader of the database.
+    /// Blocks until a quorum has confirmed a leader of the database.
     fn await_leader(&self, database: &Database) -> Result<()>;
 
     /// Returns this node's replica for a backup. It may lack the last writes if the database is moving or has lost its quorum.

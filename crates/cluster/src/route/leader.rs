@@ -21,7 +21,7 @@ use bonsaidb_local::{Database, DatabaseNonBlocking};
 use tokio::time::Instant;
 
 use super::backoff::Backoff;
-use super::peers::{LeaderRequest, Peers, Write, WriteResult, deadline};
+use super::peers::{LeaderRequest, Peers, Write, WriteResult};
 
 /// The most key-value operations that are planned in the calling task.
 const INLINE_KEYS_MAX: usize = 16;
@@ -43,7 +43,7 @@ pub(super) async fn send(
         match result {
             Err(error)
                 if error.is_unavailable()
-                    && Instant::now() < *until.get_or_insert_with(deadline) => {}
+                    && Instant::now() < *until.get_or_insert_with(|| peers.deadline()) => {}
             result => return result,
         }
         if let LeaderRequest::Write(_, is_retry) = &mut request {
@@ -154,7 +154,9 @@ async fn commit_write(
         return recorded.await.map_err(retryable);
     }
     let current = RequestContext::at(ReadLevel::Current);
-    if peers.catch_up(replica.name(), &current, deadline()).await?
+    if peers
+        .catch_up(replica.name(), &current, peers.deadline())
+        .await?
         && engine.store.foreign_writes() == foreign_writes
         && !engine.store.is_replaced()
     {

@@ -25,7 +25,7 @@ use bonsaidb_local::DatabaseNonBlocking;
 use bonsaidb_local::node_support::LocalService;
 pub(crate) use leader::{execute_as_leader, retryable};
 pub(crate) use peers::{
-    ForwardedRead, LeaderRequest, Peers, ReadOutput, ReplicaRead, WriteResult, deadline,
+    ForwardedRead, LEADER_TIMEOUT, LeaderRequest, Peers, ReadOutput, ReplicaRead, WriteResult,
 };
 pub(crate) use read::Reader;
 pub(crate) use tokens::Tokens;

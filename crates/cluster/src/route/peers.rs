@@ -19,11 +19,7 @@ use crate::admission::Admission;
 use crate::outbox::PubSubMessage;
 
 /// The time that a request waits for a leader. An election takes less than two seconds.
-pub(super) const LEADER_TIMEOUT: Duration = Duration::from_secs(5);
-
-pub(crate) fn deadline() -> Instant {
-    Instant::now() + LEADER_TIMEOUT
-}
+pub(crate) const LEADER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The other nodes. Any thread may poll these futures. They time out as [unavailable](Error::is_unavailable).
 #[async_trait]
@@ -47,6 +43,9 @@ pub(crate) trait Peers: Send + Sync {
 
     /// Sends a request to the leader, once. Fails if no other node is known to lead.
     async fn forward(&self, database: &str, request: &LeaderRequest) -> WriteResult;
+
+    /// The end of a [`LEADER_TIMEOUT`] that begins now. It is later on a slow network.
+    fn deadline(&self) -> Instant;
 
     /// Fails if the node stops meanwhile.
     async fn sleep(&self, time: Duration) -> Result<()>;

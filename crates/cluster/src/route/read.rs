@@ -13,7 +13,7 @@ use tokio::time::Instant;
 
 use super::backoff::Backoff;
 use super::leader;
-use super::peers::{ForwardedRead, LeaderRequest, Peers, ReadOutput, ReplicaRead, deadline};
+use super::peers::{ForwardedRead, LeaderRequest, Peers, ReadOutput, ReplicaRead};
 
 /// One routed read. The caller has acquired the lease.
 pub(crate) struct Reader<'a> {
@@ -39,7 +39,7 @@ impl<'a> Reader<'a> {
 
     /// Reads on any node that has the database.
     pub async fn read(&self, read: ReplicaRead) -> Result<ReadOutput> {
-        let (name, until, mut backoff) = (self.local.name(), deadline(), Backoff::new());
+        let (name, until, mut backoff) = (self.local.name(), self.peers.deadline(), Backoff::new());
         loop {
             if let Some((_, output)) = self.read_local(&read).await? {
                 return Ok(output);
@@ -69,7 +69,8 @@ impl<'a> Reader<'a> {
         &self,
         read: &ReplicaRead,
     ) -> Result<Option<(LocalService, ReadOutput)>> {
-        let (name, mut until, mut context) = (self.local.name(), deadline(), self.context);
+        let (name, mut until, mut context) =
+            (self.local.name(), self.peers.deadline(), self.context);
         let mut prepared = None;
         loop {
             let before = self.local.access().engine.newest();
@@ -98,7 +99,10 @@ impl<'a> Reader<'a> {
                     }
                     let prepare = leader::send(self.peers, self.local, LeaderRequest::Prepare);
                     prepared = Some(Box::pin(prepare).await);
-                    (until, context) = (deadline(), RequestContext::at(ReadLevel::Current));
+                    (until, context) = (
+                        self.peers.deadline(),
+                        RequestContext::at(ReadLevel::Current),
+                    );
                 }
                 output => return Ok(Some((replica, output?))),
             }

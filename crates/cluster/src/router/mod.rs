@@ -34,7 +34,7 @@ use crate::pubsub::PubSub;
 use crate::read_index::ReadIndex;
 use crate::registry::{GroupRegistry, RunningGroup};
 use crate::route::{
-    ForwardedRead, LeaderRequest, Peers, ReadOutput, Tokens, WriteResult, deadline,
+    ForwardedRead, LEADER_TIMEOUT, LeaderRequest, Peers, ReadOutput, Tokens, WriteResult,
 };
 use crate::tasks::RETRY_INTERVAL;
 use crate::{Error, Result};
@@ -155,7 +155,7 @@ impl Router {
                     term: None,
                 };
                 let response = this.node.call::<(u64, Timestamp)>(leader, &request);
-                timeout(SEED_TIMEOUT, response).await?
+                timeout(this.node.timing.scale(SEED_TIMEOUT), response).await?
             });
             if let Ok((index, _)) = response.await {
                 route.advance(index);
@@ -207,7 +207,7 @@ impl Router {
 #[async_trait]
 impl Peers for Router {
     async fn acquire_lease(&self, level: Option<ReadLevel>) -> Result<(), core::Error> {
-        let deadline = self.leases.cap_deadline(deadline());
+        let deadline = self.leases.cap_deadline(self.deadline());
         while !self.groups.holds_lease() {
             if let Ok(admin) = self.groups.admin() {
                 let is_done = if level.unwrap_or_else(|| admin.level()) == ReadLevel::Current {
@@ -295,6 +295,10 @@ impl Peers for Router {
             *pages = Some(Box::new(RemotePages(Some(call))));
         }
         output
+    }
+
+    fn deadline(&self) -> Instant {
+        Instant::now() + self.node.timing.scale(LEADER_TIMEOUT)
     }
 
     async fn sleep(&self, time: Duration) -> Result<(), core::Error> {

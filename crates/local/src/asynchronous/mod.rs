@@ -139,14 +139,16 @@ impl AsyncStorage {
     }
 
     /// Waits until this node has the current users and tokens of its cluster, if there is one.
-///
-/// # Errors
-///
-/// It is [unavailable](core::Error::is_unavailable) if a node in quorum mode reaches no leader.
-#[doc(hidden)] // for servers
-pub async fn await_accounts(&self) -> core::Result<()> { self.storage.await_lease_async(None).await }
+    ///
+    /// # Errors
+    ///
+    /// It is [unavailable](core::Error::is_unavailable) if a node in quorum mode reaches no leader.
+    #[doc(hidden)] // for servers
+    pub async fn await_accounts(&self) -> core::Result<()> {
+        self.storage.await_lease_async(None).await
+    }
 
-/// Returns the blocking handle of a database, if it is open already.
+    /// Returns the blocking handle of a database, if it is open already.
     #[doc(hidden)] // for servers
     pub fn database_if_open(&self, name: &str) -> Option<Database> {
         crate::shards::unsupported::check_not_shard(name).ok()?;

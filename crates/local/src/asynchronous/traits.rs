@@ -20,33 +20,50 @@ impl AsyncDatabase {
 }
 
 impl AsyncDatabase {
-/// Executes a point read while it holds the output of `permit`. A cluster node first waits for the read level, so that a limit on
-/// concurrent reads does not limit those that share a round trip.
-///
-/// # Errors
-///
-/// Those of the request.
-#[doc(hidden)] // for servers
-pub async fn read_with_permit(&self, request: Request, permit: impl Future) -> Result<Response> {
-let replica = match self.database.cluster_for(bonsaidb_core::request::Scope::Replica) {
-Some(cluster) if self.database.shards() == 1 => cluster.await_replica(&self.service()).await?,
-_ => None,
-};
-let _permit = permit.await;
-if let Some(replica) = replica {
-let result = match replica.try_inline(request.clone()) {
-Inline::Executed(result, _) => result,
-Inline::Declined(request) => {
-crate::span::instrument(request.name(), &replica.state.name, Stack(&replica).call(request)).await
-}
-};
-// The router recovers from missing tables and from a replaced file.
-if !result.as_ref().is_err_and(|error| error.is_unavailable() || replica.state.is_outdated()) {
-return result;
-}
-}
-self.call(request).await
-}
+    /// Executes a point read while it holds the output of `permit`. A cluster node first waits for the read level, so that a limit on
+    /// concurrent reads does not limit those that share a round trip.
+    ///
+    /// # Errors
+    ///
+    /// Those of the request.
+    #[doc(hidden)] // for servers
+    pub async fn read_with_permit(
+        &self,
+        request: Request,
+        permit: impl Future,
+    ) -> Result<Response> {
+        let replica = match self
+            .database
+            .cluster_for(bonsaidb_core::request::Scope::Replica)
+        {
+            Some(cluster) if self.database.shards() == 1 => {
+                cluster.await_replica(&self.service()).await?
+            }
+            _ => None,
+        };
+        let _permit = permit.await;
+        if let Some(replica) = replica {
+            let result = match replica.try_inline(request.clone()) {
+                Inline::Executed(result, _) => result,
+                Inline::Declined(request) => {
+                    crate::span::instrument(
+                        request.name(),
+                        &replica.state.name,
+                        Stack(&replica).call(request),
+                    )
+                    .await
+                }
+            };
+            // The router recovers from missing tables and from a replaced file.
+            if !result
+                .as_ref()
+                .is_err_and(|error| error.is_unavailable() || replica.state.is_outdated())
+            {
+                return result;
+            }
+        }
+        self.call(request).await
+    }
 }
 
 #[async_trait]

@@ -37,8 +37,10 @@ impl Database {
     #[doc(hidden)] // for servers
     pub fn try_inline(&self, request: Request) -> Inline {
         let writes = request.operations();
-        let reads_replica = || self.is_internal() && self.shards() == 1 && matches!(request, Request::Get(..));
-let is_short = Inline::is_possible(&request) && (!self.is_distributed() || reads_replica())
+        let reads_replica =
+            || self.is_internal() && self.shards() == 1 && matches!(request, Request::Get(..));
+        let is_short = Inline::is_possible(&request)
+            && (!self.is_distributed() || reads_replica())
             && (writes.is_empty() || is_quick_to_plan(self, writes));
         let Some(Some(_timer)) = is_short.then(|| self.state.scheduler.try_inline()) else {
             return Inline::Declined(request);

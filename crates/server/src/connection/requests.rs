@@ -196,11 +196,14 @@ impl Connection {
             // It mostly runs inline, but takes a thread when the disk is slow.
             Request::Get(..) => {
                 let permits = async {
-let permits = (self.quota.permits.acquire().await, self.quota.current().reads.acquire().await);
-self.quota.current().await_capacity().await;
-permits
-};
-database.read_with_permit(request, permits).await
+                    let permits = (
+                        self.quota.permits.acquire().await,
+                        self.quota.current().reads.acquire().await,
+                    );
+                    self.quota.current().await_capacity().await;
+                    permits
+                };
+                database.read_with_permit(request, permits).await
             }
             _ => return on_worker(Some(request)).await,
         };
