@@ -17,7 +17,7 @@ use futures_util::stream::FuturesUnordered;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 
-use self::quorum_check::{LateVoters, QuorumCheck};
+pub(crate) use self::quorum_check::{LateVoters, QuorumCheck};
 use crate::catalog::ADMIN_GROUP;
 use crate::local_node::LocalNode;
 use crate::locator::Locator;

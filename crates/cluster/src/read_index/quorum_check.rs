@@ -22,9 +22,9 @@ const HEDGE_MARGIN: Duration = Duration::from_millis(5);
 const PENALTY: Duration = Duration::from_secs(10);
 
 /// The voters that have recently failed or were late, and the time of that.
-pub(super) type LateVoters = Mutex<BTreeMap<NodeId, Instant>>;
+pub(crate) type LateVoters = Mutex<BTreeMap<NodeId, Instant>>;
 
-pub(super) struct QuorumCheck<'a> {
+pub(crate) struct QuorumCheck<'a> {
     pub leader: &'a LeaderState,
     pub late: &'a LateVoters,
     pub timing: &'a Timing,

@@ -47,33 +47,38 @@ const FAULTS: [Fault; 12] = [
 
 /// Runs and checks a history with the given number of faults. A replayed seed prints a trace.
 pub(super) async fn run(faults: usize) -> Cluster {
-    let is_replay = std::env::var_os("BONSAIDB_SEED").is_some();
-    let begin = Instant::now();
     let mut cluster = Cluster::start(|_| ()).await;
-    for _ in 0..faults {
-        cluster.work(&[2, 10]).await;
-        let fault = pick(&FAULTS);
-        let node = cluster.leader().filter(|_| chance(60));
-        let node = node.unwrap_or_else(|| below(cluster.nodes.len()));
-        if is_replay {
-            let (state, id) = (cluster.describe(), cluster.nodes[node].id);
-            eprintln!("{state}\n{:?}: {fault:?}, node {id}", begin.elapsed());
-        }
-        if chance(20) {
-            cluster.pass(up_to_ms(5_000)).await; // The group may quiesce.
-        }
-        cluster.inject(fault, node).await;
-        cluster.work(&[3, 30, 300, 1_500]).await;
-        if chance(50) {
-            cluster.heal().await;
-            cluster.work(&[10, 300]).await;
-        }
-    }
-    cluster.finish().await;
+    cluster.suffer(faults).await;
     cluster
 }
 
 impl Cluster {
+    /// Injects random faults between writes, and checks all replicas.
+    pub async fn suffer(&mut self, faults: usize) {
+        let is_replay = std::env::var_os("BONSAIDB_SEED").is_some();
+        let begin = Instant::now();
+        for _ in 0..faults {
+            self.work(&[2, 10]).await;
+            let fault = pick(&FAULTS);
+            let node = self.leader().filter(|_| chance(60));
+            let node = node.unwrap_or_else(|| below(self.nodes.len()));
+            if is_replay {
+                let (state, id) = (self.describe(), self.nodes[node].id);
+                eprintln!("{state}\n{:?}: {fault:?}, node {id}", begin.elapsed());
+            }
+            if chance(20) {
+                self.pass(up_to_ms(5_000)).await; // The group may quiesce.
+            }
+            self.inject(fault, node).await;
+            self.work(&[3, 30, 300, 1_500]).await;
+            if chance(50) {
+                self.heal().await;
+                self.work(&[10, 300]).await;
+            }
+        }
+        self.finish().await;
+    }
+
     /// Writes a few times, with pauses of up to one of these lengths.
     async fn work(&mut self, pauses_ms: &[u64]) {
         for _ in 0..=below(3) {

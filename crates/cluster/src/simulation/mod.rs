@@ -11,6 +11,7 @@
 //! 3. Every acknowledged transaction is there, and none that was refused.
 //! 4. After the faults end, a write is committed, no writer waits, and all replicas are equal row by row.
 //! 5. No task panics, and a group fails only if its disk does.
+//! 6. A read index covers every entry that any node had applied when the read began.
 //!
 //! `.ci/broken-rules` breaks each rule of the design, and expects the simulation to fail.
 
@@ -20,6 +21,7 @@ mod history;
 mod liveness;
 mod network;
 mod node;
+mod reads;
 pub(crate) mod runtime;
 mod tests;
 mod watch;
