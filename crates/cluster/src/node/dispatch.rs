@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bonsaidb_core::keyvalue::Timestamp;
+use futures_util::FutureExt;
 use tokio::time::timeout;
 
 use super::services::Services;
@@ -10,7 +11,11 @@ use crate::catalog::ADMIN_GROUP;
 use crate::lease_duration::LEASE_MIN;
 use crate::mesh::{Caller, Lane, Responder, Stream, StreamKind, decode, encode};
 use crate::protocol::PeerRequest;
+use crate::tasks::Offload;
 use crate::{Error, Result};
+
+/// A longer request is decoded on a blocking thread.
+const INLINE_BYTES_MAX: usize = 64 << 10;
 
 impl Services {
     /// Serves peers until this node stops.
@@ -30,7 +35,11 @@ impl Services {
         let this = Arc::downgrade(&self);
         let on_request = move |caller, lane, request, responder| {
             if let Some(services) = this.upgrade() {
-                tokio::spawn(services.serve_request(caller, lane, request, responder));
+                let mut served = Box::pin(services.serve_request(caller, lane, request, responder));
+                // Terms and most read indexes need no wait, and so no task.
+                if lane != Lane::Control || served.as_mut().now_or_never().is_none() {
+                    tokio::spawn(served);
+                }
             }
         };
         Arc::clone(&self.node.mesh)
@@ -71,8 +80,13 @@ impl Services {
                 }
                 Lane::Gossip => Ok(encode(&self.gossip.serve_heartbeat(decode(&request)?))?),
                 Lane::Control | Lane::Data => {
-                    let decoded = decode(&request)?;
-                    drop(request);
+                    let is_long = request.len() > INLINE_BYTES_MAX;
+                    let decode = move |_: &Self| Ok(decode(&request)?);
+                    let decoded = if is_long {
+                        self.offload(decode).await?
+                    } else {
+                        decode(&self)?
+                    };
                     self.dispatch(decoded, &responder).await
                 }
             }
@@ -90,7 +104,7 @@ impl Services {
     ) -> Result<Vec<u8>> {
         Ok(match request {
             PeerRequest::Read { group, read } => {
-                self.router.serve_read(group, *read, responder).await?
+                Box::pin(self.router.serve_read(group, *read, responder)).await?
             }
             PeerRequest::Term(group) => {
                 let term = self.groups.on_channel(group)?.group.highest_term();
@@ -107,7 +121,7 @@ impl Services {
                 encode(&(index, Timestamp::now()))?
             }
             PeerRequest::Forward { group, request } => {
-                self.router.serve_write(group, request).await?
+                Box::pin(self.router.serve_write(group, request)).await?
             }
             PeerRequest::Apply(index) => {
                 let admin = self.groups.admin()?;

@@ -1,7 +1,8 @@
 //! The node's side of request routing: it decides whether the local replica may serve a read, waits for it to catch up,
 //! and forwards requests to other nodes.
 //!
-//! It implements [`Peers`]. Its futures may be polled anywhere, since all timers and I/O run on the node's runtime.
+//! It implements [`Peers`]. A request stays in the task of its caller, who may have no runtime: all timers and sockets
+//! belong to the node's. Waits are `unconstrained`, since a blocking caller inside a task never gets a new cooperative budget.
 
 mod remote;
 mod storage;
@@ -18,6 +19,7 @@ use bonsaidb_core::keyvalue::Timestamp;
 use bonsaidb_core::request::RequestContext;
 use bonsaidb_local::node_support::Cluster;
 use tokio::sync::Semaphore;
+use tokio::task::unconstrained;
 use tokio::time::{Instant, timeout};
 
 use self::remote::RemotePages;
@@ -115,8 +117,7 @@ impl Router {
     {
         let this = self.this.upgrade().filter(|_| !self.node.is_stopped());
         let work = work(this.ok_or(Error::Stopped)?);
-        // A blocking caller may be inside a task, whose cooperative budget would never be refilled.
-        tokio::task::unconstrained(self.node.runtime.spawn(work))
+        unconstrained(self.node.runtime.spawn(work))
             .await
             .map_err(|_| Error::Stopped)?
     }
@@ -263,19 +264,21 @@ impl Peers for Router {
         // Until the catalog is applied, the handle may belong to a deleted database of this name.
         let is_current =
             database == ADMIN_DATABASE_NAME || catalog.is_applied.load(Ordering::Acquire);
-        let (group, request) = (catalog.id(database).filter(|_| is_current), request.clone());
-        let response = self.on_runtime(|this| async move {
+        let group = catalog
+            .id(database)
+            .filter(|_| is_current && !self.node.is_stopped());
+        let response = async {
             let group = group.ok_or(Error::NoLeader)?;
             let request = PeerRequest::Forward {
-                group: this.groups.channel(group),
-                request,
+                group: self.groups.channel(group),
+                request: request.clone(),
             };
-            let route = this.groups.routes.get(group);
-            let (result, index) = this.locator.call_leader(group, &request).await?;
+            let route = self.groups.routes.get(group);
+            let (result, index) = self.locator.call_leader(group, &request).await?;
             route.advance(index);
-            Ok(result)
-        });
-        response
+            Ok::<_, Error>(result)
+        };
+        unconstrained(response)
             .await
             .unwrap_or_else(|_| Err(self.unavailable(database)))
     }
@@ -287,9 +290,8 @@ impl Peers for Router {
     ) -> Result<ReadOutput, core::Error> {
         read.context.bookmark = read.context.bookmark.max(self.bookmark(database));
         let id = self.groups.catalog().id(database);
-        let begun = self.on_runtime(|this| async move {
-            this.begin_read(id.ok_or(Error::NoLeader)?, read).await
-        });
+        let begun =
+            unconstrained(self.begin_read(id.ok_or_else(|| self.unavailable(database))?, read));
         let (mut output, call) = begun.await.map_err(|_| self.unavailable(database))?;
         if let Ok(ReadOutput::Pages(pages)) = &mut output {
             *pages = Some(Box::new(RemotePages(Some(call))));

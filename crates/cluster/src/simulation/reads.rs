@@ -127,6 +127,6 @@ fn no_read_is_stale_on_a_deposed_leader_whose_voters_are_replaced() {
                 cluster.finish().await;
             });
             assert!(confirmed.await > 0);
-        })
+        });
     });
 }
