@@ -130,3 +130,20 @@ fn no_read_is_stale_on_a_deposed_leader_whose_voters_are_replaced() {
         });
     });
 }
+
+#[test]
+fn no_read_is_stale_before_a_new_leader_has_committed_an_entry() {
+    simulate(0, async {
+        let mut cluster =
+            Cluster::start(|node| node.sync_time = std::time::Duration::from_millis(100)).await;
+        let confirmed = Readers::accompany(cluster.network.clone(), async {
+            cluster.load(5, 1).await;
+            // The nodes forget the commit index.
+            for node in 0..3 {
+                cluster.crash(node).await;
+            }
+            cluster.finish().await;
+        });
+        assert!(confirmed.await > 0);
+    });
+}

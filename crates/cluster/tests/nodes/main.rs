@@ -8,5 +8,6 @@ mod live_queries;
 mod machines;
 mod modes;
 mod placement;
+mod point_reads;
 mod routing;
 mod shards;
