@@ -226,6 +226,7 @@ mod tests {
             },
             roster_version: (0, 0),
             changes: RosterDelta::default(),
+            heard: BTreeMap::new(),
         };
         let peers = PeerTable::default();
         for (incarnation, is_response, is_eligible) in [
