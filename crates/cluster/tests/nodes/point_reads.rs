@@ -26,11 +26,11 @@ fn a_point_read_is_current_and_authorized_and_waits_for_its_quorum_without_a_per
         let replica = reader.notes();
         let id = note(number).push_into(&notes).unwrap().header.id;
         assert!(exists(&replica, id, async {}).unwrap());
-        let stranger = replica
+        let limited = replica
             .with_effective_permissions(Permissions::default())
             .unwrap();
         assert!(matches!(
-            exists(&stranger, id, async {}),
+            exists(&limited, id, async {}),
             Err(Error::PermissionDenied(_))
         ));
     }
