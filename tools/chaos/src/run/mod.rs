@@ -7,6 +7,7 @@ mod history;
 mod history_checks;
 mod linearizability;
 mod load;
+mod messages;
 mod nemesis;
 mod replicas;
 
@@ -22,6 +23,7 @@ use tokio::runtime::Runtime;
 use self::fault::{Fault, Timeline};
 use self::history::History;
 use self::load::Load;
+use self::messages::Messages;
 use self::nemesis::Nemesis;
 use crate::cluster::{Cluster, Network, Server, Usage};
 
@@ -75,6 +77,7 @@ fn test(options: &Options, runtime: &Runtime, folder: &Path, mut random: Rng) ->
     let staleness = options.staleness.map(Duration::from_millis);
     let load = Load::start(&cluster.servers, &history, staleness, random.fork());
     let load = runtime.block_on(load)?;
+    let messages = runtime.block_on(Messages::start(&cluster.servers, &history))?;
     let mut timeline = Timeline::default();
     let mut nemesis = Nemesis {
         cluster: &mut cluster,
@@ -103,6 +106,7 @@ fn test(options: &Options, runtime: &Runtime, folder: &Path, mut random: Rng) ->
 
     let mut has_passed = report(injected.map(|()| timeline.summarize()));
     if has_passed {
+        has_passed &= report(runtime.block_on(messages.check()));
         has_passed &= check_data(&mut cluster, &history, runtime);
     }
     has_passed &= report(replicas::check_logs(&cluster.servers));
