@@ -30,11 +30,19 @@ pub(crate) async fn aggregate(
     } = aggregation;
     let is_count = group_by.is_empty() && *aggregates == [Aggregate::Count];
     if is_count || (query.skip == 0 && query.limit.is_none()) {
-        for number in 1..=shards.count() {
-            let request =
-                Request::Aggregate(Box::new(for_shard(query, number)), aggregation.clone());
-            let parts = Vec::<Group>::try_from(shards.call(number, request).await?)?;
-            parts.into_iter().try_for_each(&mut add)?;
+        let request =
+            |number| Request::Aggregate(Box::new(for_shard(query, number)), aggregation.clone());
+        let batches = if group_by.is_empty() {
+            vec![shards.all()]
+        } else {
+            shards.batches()
+        };
+        for batch in batches {
+            for response in shards.scatter(batch, request).await? {
+                Vec::<Group>::try_from(response)?
+                    .into_iter()
+                    .try_for_each(&mut add)?;
+            }
         }
     } else {
         // Only the merge of the rows tells which of them count.
@@ -74,9 +82,10 @@ pub(crate) async fn explain(
     aggregation: Option<&Aggregation>,
 ) -> Result<Explanation> {
     let (mut whole, mut plans) = (Explanation::default(), BTreeMap::<_, u16>::new());
-    for number in 1..=shards.count() {
-        let request = Request::Explain(Box::new(for_shard(query, number)), aggregation.cloned());
-        let mut part = Explanation::try_from(shards.call(number, request).await?)?;
+    let request =
+        |number| Request::Explain(Box::new(for_shard(query, number)), aggregation.cloned());
+    for response in shards.scatter(shards.all(), request).await? {
+        let mut part = Explanation::try_from(response)?;
         *plans.entry(part.steps).or_default() += 1;
         part.indexes.retain(|index| !whole.indexes.contains(index));
         whole.indexes.extend(part.indexes);

@@ -52,28 +52,29 @@ enum Row {
 }
 
 impl Merge {
-    /// Takes a snapshot of each shard, one after the other.
+    /// Takes a snapshot of each shard.
     pub async fn begin(
         shards: &dyn Shards,
         selection: Selection,
         page_bytes: usize,
     ) -> Result<Self> {
-        let mut inputs = Vec::new();
-        for number in 1..=shards.count() {
-            let shard = shards.open(number).await?;
+        let scans = shards.all().map(|number| {
             let part = match &selection {
                 Selection::Find { query, projection } => {
                     for_shard(query, number).select(projection.clone())
                 }
                 other => other.clone(),
             };
-            let pages = shard.scan(part, PAGE_BYTES).await?;
-            inputs.push(Input {
-                rows: VecDeque::new(),
-                pages,
-                has_more: true,
-            });
-        }
+            async move {
+                let pages = shards.open(number).await?.scan(part, PAGE_BYTES).await?;
+                Ok(Input {
+                    rows: VecDeque::new(),
+                    pages,
+                    has_more: true,
+                })
+            }
+        });
+        let inputs = shards.gather(scans.collect()).await?;
         let (order, limit, skip) = match selection {
             Selection::Documents { order, limit, .. } => (order, limit.map(u64::from), None),
             Selection::Mappings { query, .. } => (query.order, query.limit.map(u64::from), None),

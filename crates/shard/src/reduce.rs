@@ -10,6 +10,7 @@ use bonsaidb_core::connection::{AsyncPages, Page, Sort, ViewQuery};
 use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::request::{PAGE_BYTES, Request};
 use bonsaidb_engine::Fold;
+use futures_util::future::join;
 
 use crate::Shards;
 use crate::combine::{Partial, Reducer};
@@ -57,27 +58,49 @@ impl Reduction<'_> {
 
     /// Returns the result of each shard that has mappings.
     async fn partials(&self) -> Result<Vec<Partial>> {
-        let mut partials = Vec::new();
-        for number in 1..=self.shards.count() {
-            let shard = self.shards.open(number).await?;
-            let first = Request::Select(self.query.clone().select(Sort::Ascending, Some(1), false));
-            for first in Page::try_from(shard.call(first).await?)?.mappings {
-                let reduced = shard.call(Request::Reduce(self.query.clone())).await?;
-                let (key, value) = (first.key, reduced.try_into()?);
-                partials.push(Partial { key, value });
-            }
+        let calls = self
+            .shards
+            .all()
+            .map(|number| self.partial(number))
+            .collect();
+        Ok(self
+            .shards
+            .gather(calls)
+            .await?
+            .into_iter()
+            .flatten()
+            .collect())
+    }
+
+    async fn partial(&self, number: u16) -> Result<Option<Partial>> {
+        let shard = self.shards.open(number).await?;
+        let first = Request::Select(self.query.clone().select(Sort::Ascending, Some(1), false));
+        let reduce = || shard.call(Request::Reduce(self.query.clone()));
+        let (first, mut reduced) = join(shard.call(first), reduce()).await;
+        let Some(first) = Page::try_from(first?)?.mappings.pop() else {
+            return Ok(None);
+        };
+        if reduced.as_ref().is_err_and(|error| !error.is_unavailable()) {
+            // A function may fail for no mappings, and the shard may just have got its first one.
+            reduced = reduce().await;
         }
-        Ok(partials)
+        Ok(Some(Partial {
+            key: first.key,
+            value: reduced?.try_into()?,
+        }))
     }
 
     async fn combined_groups(&self, level: Option<u8>) -> Result<Option<Vec<Partial>>> {
         let mut totals = BTreeMap::new();
-        for number in 1..=self.shards.count() {
-            let request = match level {
+        for batch in self.shards.batches() {
+            let request = |_| match level {
                 Some(level) => Request::ReduceByFirstFields(self.query.clone(), level),
                 None => Request::ReduceGrouped(self.query.clone()),
             };
-            let groups: Vec<Partial> = self.shards.call(number, request).await?.try_into()?;
+            let mut groups = Vec::<Partial>::new();
+            for response in self.shards.scatter(batch, request).await? {
+                groups.append(&mut response.try_into()?);
+            }
             let group_of = self.grouping(level)?;
             let combine = move |reducer: Reducer| {
                 for mut group in groups {

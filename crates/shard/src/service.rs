@@ -27,18 +27,16 @@ impl AsyncService for Sharded<'_> {
     async fn call(&self, request: Request) -> Result<Response> {
         let (shards, name) = (self.0, self.0.name());
         match request {
-            Request::Transaction(_) if matches!(request.operations(), [one] if matches!(one.command, Command::RaiseIdCounter(_))) =>
-            {
-                for number in 2..=shards.count() {
-                    shards.call(number, request.clone()).await?;
-                }
-                shards.call(1, request).await
+            Request::Transaction(_) if matches!(request.operations(), [one] if matches!(one.command, Command::RaiseIdCounter(_))) => {
+                Ok(shards
+                    .scatter(shards.all(), |_| request.clone())
+                    .await?
+                    .swap_remove(0))
             }
             Request::IdCounter(_) => {
                 let mut greatest = None;
-                for number in 1..=shards.count() {
-                    greatest =
-                        greatest.max(shards.call(number, request.clone()).await?.try_into()?);
+                for response in shards.scatter(shards.all(), |_| request.clone()).await? {
+                    greatest = greatest.max(response.try_into()?);
                 }
                 Ok(Response::Id(greatest))
             }
@@ -54,8 +52,8 @@ impl AsyncService for Sharded<'_> {
             // The sum of the shards' random versions changes with each of them.
             Request::Count(..) | Request::Watch(_) => {
                 let mut sum = 0_u64;
-                for number in 1..=shards.count() {
-                    sum = sum.wrapping_add(shards.call(number, request.clone()).await?.try_into()?);
+                for response in shards.scatter(shards.all(), |_| request.clone()).await? {
+                    sum = sum.wrapping_add(response.try_into()?);
                 }
                 Ok(Response::Number(sum))
             }
@@ -89,7 +87,8 @@ impl AsyncService for Sharded<'_> {
             | Request::Publish(..)
             | Request::Compact(CompactionTarget::KeyValue) => shards.call(0, request).await,
             Request::Compact(_) => {
-                for number in 1..=shards.count() {
+                // One at a time, since each needs room for a copy.
+                for number in shards.all() {
                     shards.call(number, request.clone()).await?;
                 }
                 let rest = Request::Compact(CompactionTarget::KeyValue);
@@ -220,9 +219,13 @@ impl Sharded<'_> {
             by_shard.entry(number).or_default().push(id);
         }
         let mut documents = Vec::<OwnedDocument>::new();
-        for (number, ids) in by_shard {
-            let request = Request::GetMultiple(collection.clone(), ids);
-            documents.append(&mut self.0.call(number, request).await?.try_into()?);
+        let call = |(number, ids)| {
+            self.0
+                .call(number, Request::GetMultiple(collection.clone(), ids))
+        };
+        let calls = by_shard.into_iter().map(call).collect();
+        for response in self.0.gather(calls).await? {
+            documents.append(&mut response.try_into()?);
         }
         documents.sort_by(|one, other| one.header.id.cmp(&other.header.id));
         Ok(documents.into())

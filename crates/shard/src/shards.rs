@@ -1,6 +1,7 @@
 //! [`Shards`]: the trait through which the sharding layer opens and calls the partitions of a database, wherever they
 //! are hosted.
 
+use std::ops::RangeInclusive;
 use std::sync::{Arc, mpsc};
 
 use async_trait::async_trait;
@@ -8,6 +9,10 @@ use bonsaidb_core::Result;
 use bonsaidb_core::request::{AsyncService, Request, Response};
 use bonsaidb_core::schema::Schematic;
 use bonsaidb_core::transaction::WriteToken;
+use futures_util::future::join_all;
+
+/// The most responses with groups that are held at once. Each may be as large as the result.
+const GROUPED_RESPONSES_MAX: u16 = 16;
 
 /// The parts of a sharded database, for the duration of one request.
 #[async_trait]
@@ -17,6 +22,9 @@ pub trait Shards: Send + Sync {
 
     /// Returns the number of shards, at least 2.
     fn count(&self) -> u16;
+
+    /// Returns the number of shards that a request may use at once, at least 1.
+    fn concurrency(&self) -> u16;
 
     /// Returns the schema.
     fn schematic(&self) -> &Arc<Schematic>;
@@ -34,6 +42,47 @@ pub trait Shards: Send + Sync {
 impl dyn Shards + '_ {
     pub(crate) async fn call(&self, number: u16, request: Request) -> Result<Response> {
         self.open(number).await?.call(request).await
+    }
+
+    /// Returns the numbers of all shards.
+    pub(crate) fn all(&self) -> RangeInclusive<u16> {
+        1..=self.count()
+    }
+
+    /// Splits the shards into the batches in which they are asked for groups.
+    pub(crate) fn batches(&self) -> Vec<RangeInclusive<u16>> {
+        let firsts = self.all().step_by(GROUPED_RESPONSES_MAX.into());
+        firsts
+            .map(|first| first..=self.count().min(first + GROUPED_RESPONSES_MAX - 1))
+            .collect()
+    }
+
+    /// Runs one future for each shard concurrently. Returns their outputs in order, or the first error in that order.
+    /// It cancels none, so no work outlasts the request.
+    pub(crate) async fn gather<T>(
+        &self,
+        mut calls: Vec<impl Future<Output = Result<T>>>,
+    ) -> Result<Vec<T>> {
+        let mut outputs = Vec::new();
+        while !calls.is_empty() {
+            let rest = calls.split_off(calls.len().min(self.concurrency().into()));
+            for output in join_all(std::mem::replace(&mut calls, rest)).await {
+                outputs.push(output?);
+            }
+        }
+        Ok(outputs)
+    }
+
+    /// Sends a request to each of these shards concurrently.
+    pub(crate) async fn scatter(
+        &self,
+        numbers: RangeInclusive<u16>,
+        request: impl Fn(u16) -> Request,
+    ) -> Result<Vec<Response>> {
+        let calls = numbers
+            .map(|number| self.call(number, request(number)))
+            .collect();
+        self.gather(calls).await
     }
 
     /// Offloads work that calls the program's code, such as `reduce`.

@@ -108,6 +108,13 @@ impl bonsaidb_shard::Shards for LocalService {
         self.shards()
     }
 
+    fn concurrency(&self) -> u16 {
+        /// Each local shard takes a thread. In a cluster, most of the time is a round trip.
+        const THREADS_MAX: u16 = 8;
+        self.cluster_for(Scope::Leader)
+            .map_or(THREADS_MAX, |_| self.shards())
+    }
+
     fn schematic(&self) -> &std::sync::Arc<bonsaidb_core::schema::Schematic> {
         &self.state.schematic
     }
