@@ -11,6 +11,7 @@
 
 mod admission;
 mod catalog;
+mod change_signal;
 mod control;
 mod epoch;
 mod error;

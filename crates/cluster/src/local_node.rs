@@ -14,6 +14,7 @@ use tokio::runtime::Handle;
 use tokio::time::Instant;
 
 use crate::catalog::Catalog;
+use crate::change_signal::ChangeSignal;
 use crate::epoch::EpochId;
 use crate::member::MemberList;
 use crate::mesh::Mesh;
@@ -33,6 +34,7 @@ pub(crate) struct LocalNode {
     pub timing: Arc<Timing>,
     pub runtime: Handle,
     pub ticker: Ticker,
+    pub changes: ChangeSignal,
     file: Mutex<NodeFile>,
     /// Held while the file is written. Readers do not wait for it.
     writing_file: Mutex<()>,
@@ -58,6 +60,7 @@ impl LocalNode {
             timing: Arc::default(),
             runtime: Handle::current(),
             ticker: Ticker::start(),
+            changes: ChangeSignal::default(),
             file: Mutex::new(file),
             writing_file: Mutex::default(),
             is_stopping: AtomicBool::new(false),

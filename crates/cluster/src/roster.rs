@@ -11,8 +11,10 @@ use crate::ReplicaStatus;
 #[derive(Debug, Default)]
 pub(crate) struct Roster {
     version: u64,
-    /// The last version that removed a database. An older copy is replaced as a whole.
-    removed_at: u64,
+    /// The last version whose tombstones were dropped. An older copy is replaced as a whole.
+    compacted_at: u64,
+    /// The removed databases, each with the version that removed it.
+    tombstones: Vec<(u64, String)>,
     replicas: BTreeMap<String, (u64, ReplicaStatus)>,
 }
 
@@ -21,6 +23,7 @@ pub(crate) struct Roster {
 pub(crate) struct RosterDelta {
     from: u64,
     to: u64,
+    removed: Vec<String>,
     replicas: BTreeMap<String, ReplicaStatus>,
 }
 
@@ -50,24 +53,32 @@ impl Roster {
     }
 
     pub fn retain(&mut self, keep: impl Fn(&str) -> bool) {
-        let count = self.replicas.len();
-        self.replicas.retain(|name, _| keep(name));
-        if self.replicas.len() < count {
-            self.version += 1;
-            self.removed_at = self.version;
+        self.replicas.retain(|name, _| {
+            let stays = keep(name);
+            if !stays {
+                self.version += 1;
+                self.tombstones.push((self.version, name.clone()));
+            }
+            stays
+        });
+        if self.tombstones.len() > self.replicas.len() {
+            self.tombstones.clear();
+            self.compacted_at = self.version;
         }
     }
 
     pub fn since(&self, version: u64) -> RosterDelta {
-        let from = if version < self.removed_at {
+        let from = if version < self.compacted_at {
             0
         } else {
             version
         };
         let changed = self.replicas.iter().filter(|(_, (at, _))| *at > from);
+        let removed = self.tombstones.iter().filter(|(at, _)| *at > from);
         RosterDelta {
             from,
             to: self.version,
+            removed: removed.map(|(_, name)| name.clone()).collect(),
             replicas: changed
                 .map(|(name, (_, status))| (name.clone(), status.clone()))
                 .collect(),
@@ -81,6 +92,9 @@ impl Roster {
                 self.replicas.clear();
             }
             self.version = changes.to;
+            for name in &changes.removed {
+                self.replicas.remove(name);
+            }
             for (name, status) in changes.replicas {
                 self.replicas.insert(name, (changes.to, status));
             }
@@ -110,5 +124,21 @@ mod tests {
         copy.apply(own.since(copy.version()));
         copy.apply(late);
         assert_eq!(copy.all(), [("b".to_owned(), at(2))].into());
+    }
+
+    #[test]
+    fn removing_all_databases_one_by_one_sends_a_linear_amount() {
+        let (mut own, mut copy, mut sent) = (Roster::default(), Roster::default(), 0);
+        for number in 0..100 {
+            own.set(&number.to_string(), ReplicaStatus::default());
+        }
+        for number in 0..100 {
+            own.retain(|name| name != number.to_string());
+            let delta = own.since(copy.version());
+            sent += delta.replicas.len() + delta.removed.len();
+            copy.apply(delta);
+            assert_eq!(copy.all(), own.all());
+        }
+        assert!(sent <= 300, "{sent}");
     }
 }

@@ -83,9 +83,20 @@ impl Gossip {
             ELECTION_TIMEOUT
         };
         if let Ok(Ok(heartbeat)) = timing.timeout(time, response).await {
-            self.peers.record(heartbeat, true);
+            self.record(heartbeat, true);
         } else if self.peers.mark_down(node, begun) {
             tracing::warn!(node = format!("{node:016x}"), "a peer is down");
+        }
+    }
+
+    /// Records a heartbeat, and wakes the control loops if it has news.
+    fn record(&self, heartbeat: Heartbeat, is_response: bool) {
+        let (epoch, eligible) = (self.node.epoch(), self.peers.eligible());
+        let is_ahead = heartbeat.lineage.id() > epoch
+            || heartbeat.members.version > self.node.file().state.members.version;
+        self.peers.record(heartbeat, is_response);
+        if is_ahead || self.peers.eligible() != eligible {
+            self.node.changes.notify();
         }
     }
 
@@ -95,7 +106,7 @@ impl Gossip {
 
     pub fn serve_heartbeat(&self, heartbeat: Heartbeat) -> Heartbeat {
         let (node, (incarnation, version)) = (heartbeat.node, heartbeat.roster_version);
-        self.peers.record(heartbeat, false);
+        self.record(heartbeat, false);
         let since = if incarnation == self.node.incarnation {
             version
         } else {

@@ -2,27 +2,30 @@
 //! the leader of `_admin` and only stores decisions; each node's [reconciler](super::reconciler) executes them.
 
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::keyvalue::Timestamp;
 use bonsaidb_local::node_support::is_part_of;
-use bonsaidb_store::Scope;
+
 use tokio::time::sleep;
 
 use super::monitor::Monitor;
-use crate::catalog::{BootstrapConfig, Catalog, Row, TABLE};
+use crate::catalog::{BootstrapConfig, Catalog, Row};
 use crate::epoch::{Fork, next_generation};
 use crate::error::refused;
 use crate::lease::Leases;
 use crate::local_node::LocalNode;
 use crate::peers::PeerTable;
-use crate::placement::{FailoverRecord, Health, Placement, Planner};
+use crate::placement::{FailoverRecord, Health, Nodes, Placement, Planner};
 use crate::protocol::{LayoutChange, PeerRequest};
 use crate::registry::GroupRegistry;
 use crate::tasks::{Offload, POLL_INTERVAL};
 use crate::{Error, NodeId, PlacementPolicy, Plan, Replicas, Result, SelectNodes, Status, lock};
 
 const COPY_BYTES_PER_SECOND_MIN: u64 = 1_000_000;
+/// The greatest age of the loads by which a new database is placed.
+const LOADS_AGE_MAX: Duration = Duration::from_secs(1);
 
 /// Plans placements and stores them.
 #[derive(bonsaidb_core::Inject)]
@@ -33,6 +36,16 @@ pub(crate) struct Placer {
     leases: Arc<Leases>,
     monitor: Arc<Monitor>,
     selector: Mutex<Option<Arc<dyn SelectNodes>>>,
+    recent: Mutex<Option<RecentPlanner>>,
+}
+
+/// The planner of the last new databases. Building one visits all N databases, so it places up to N / 8 more.
+struct RecentPlanner {
+    planner: Planner,
+    catalog: Arc<Catalog>,
+    eligible: Nodes,
+    built_at: tokio::time::Instant,
+    uses_left: usize,
 }
 
 impl Placer {
@@ -75,11 +88,24 @@ impl Placer {
         if policy == PlacementPolicy::default() && layout.replicas(name, &policy) == Replicas::All {
             return Ok(vec![Placement::default(); shards]);
         }
-        let mut planner = self.planner(&catalog, &self.monitor.status());
-        planner.check(name, &policy).or_else(refused)?;
-        Ok((0..shards)
-            .map(|_| planner.choose_for_new(name, policy.clone()))
-            .collect())
+        let (mut recent, eligible) = (lock(&self.recent), self.peers.eligible());
+        recent.take_if(|recent| {
+            recent.uses_left == 0
+                || recent.built_at.elapsed() > LOADS_AGE_MAX
+                || !recent.catalog.has_rows_of(&catalog)
+                || recent.eligible != eligible
+                || recent.planner.admin != self.groups.admin_group()
+        });
+        let recent = recent.get_or_insert_with(|| RecentPlanner {
+            planner: self.planner(&catalog, &self.monitor.status()),
+            catalog: Arc::clone(&catalog),
+            eligible,
+            built_at: tokio::time::Instant::now(),
+            uses_left: 1 + layout.databases.size() / 8,
+        });
+        recent.uses_left -= 1;
+        recent.planner.check(name, &policy).or_else(refused)?;
+        Ok(recent.planner.choose_for_new(name, policy, shards))
     }
 
     /// Encodes the [`BootstrapConfig`] of a new database.
@@ -147,7 +173,7 @@ impl Placer {
                 "reassigning database replicas or leaders"
             );
         }
-        rows.extend(catalog.orphans.iter().map(|id| Row::Placement(*id, None)));
+        rows.extend(catalog.orphans().map(|id| Row::Placement(id, None)));
         self.write_layout(&catalog, rows).await
     }
 
@@ -219,14 +245,7 @@ impl Placer {
                 if admin.foreign_writes() != foreign_writes {
                     return Err(Error::NoLeader);
                 }
-                let table = plan.table(TABLE, Scope::Replicated)?;
-                for row in &rows {
-                    match row.encode()? {
-                        (key, Some(value)) => plan.put(table, key, value),
-                        (key, None) => plan.delete(table, key),
-                    }
-                }
-                Ok(())
+                Row::write_all(&rows, plan)
             })
         });
         written.await.map_err(|_| Error::NoLeader)?;

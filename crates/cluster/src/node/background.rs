@@ -10,6 +10,7 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use super::services::Services;
+use crate::change_signal::IDLE_INTERVAL;
 use crate::lease_duration::RENEWAL_PAUSE;
 use crate::registry::{GroupRegistry, RunningGroup};
 use crate::tasks::{Offload, POLL_INTERVAL};
@@ -18,6 +19,8 @@ use crate::{Result, lock};
 const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(500);
 /// The approximate number of quiesced groups that a task visits in one round.
 const QUIESCED_PER_ROUND: usize = 64;
+/// The pause of a task that waits for a change of the cluster.
+const ON_CHANGE: Option<Duration> = None;
 const SECOND: Duration = Duration::from_secs(1);
 
 impl Services {
@@ -26,7 +29,7 @@ impl Services {
             services.leases.renew_lease().await;
             Ok(())
         });
-        self.every(POLL_INTERVAL, "changing members", |services| async move {
+        self.every(ON_CHANGE, "changing members", |services| async move {
             // A step waits for its quorum, which may be lost.
             timeout(
                 services.node.timing.scale(SECOND * 5),
@@ -35,7 +38,7 @@ impl Services {
             .await
             .unwrap_or(Ok(()))
         });
-        self.every(POLL_INTERVAL, "adopting an epoch", |services| async move {
+        self.every(ON_CHANGE, "adopting an epoch", |services| async move {
             let mut guard = services.groups.lock().await;
             services.failover.adopt_epoch(&mut guard).await
         });
@@ -60,6 +63,7 @@ impl Services {
         });
         let mut tasks = lock(&self.tasks);
         tasks.spawn(Arc::clone(&self.reads).run());
+        tasks.spawn(Arc::clone(self).watch_admin());
         tasks.spawn(Arc::clone(&self.reconciler).run());
         tasks.spawn(Arc::clone(self).run_peer_tasks());
         tasks.spawn(Arc::clone(self).watch_leader());
@@ -67,19 +71,22 @@ impl Services {
 
     fn every<F>(
         self: &Arc<Self>,
-        pause: Duration,
+        pause: impl Into<Option<Duration>>,
         task: &'static str,
         work: impl Fn(Arc<Self>) -> F + Send + 'static,
     ) where
         F: Future<Output = Result<()>> + Send,
     {
-        let services = Arc::clone(self);
+        let (services, pause) = (Arc::clone(self), pause.into());
         lock(&self.tasks).spawn(async move {
             loop {
                 if let Err(error) = work(Arc::clone(&services)).await {
                     tracing::debug!(%error, task, "a background task has failed, and is retried");
                 }
-                sleep(pause).await;
+                match pause {
+                    Some(pause) => sleep(pause).await,
+                    None => services.node.changes.pause().await,
+                }
             }
         });
     }
@@ -109,6 +116,22 @@ impl Services {
         Ok(result?)
     }
 
+    /// Signals each entry of `_admin` as a change. New leaders, members and placements all have one.
+    async fn watch_admin(self: Arc<Self>) {
+        let mut last = None;
+        loop {
+            let admin = self.groups.admin().ok();
+            let applied = admin.as_ref().and_then(|admin| admin.group.applied().ok());
+            if std::mem::replace(&mut last, applied) != applied {
+                self.node.changes.notify();
+            }
+            sleep(POLL_INTERVAL).await;
+            if let Some((admin, applied)) = admin.zip(applied) {
+                let _ = timeout(IDLE_INTERVAL, admin.group.wait_applied(applied + 1)).await; // The group may be replaced.
+            }
+        }
+    }
+
     /// Runs a heartbeat task and a pub/sub sender for each current member.
     async fn run_peer_tasks(self: Arc<Self>) {
         let mut peers = BTreeMap::new();
@@ -131,7 +154,7 @@ impl Services {
                     tasks
                 });
             }
-            sleep(POLL_INTERVAL).await;
+            self.node.changes.pause().await;
         }
     }
 
@@ -139,7 +162,7 @@ impl Services {
     async fn watch_leader(self: Arc<Self>) {
         let mut last_leader = None;
         loop {
-            sleep(POLL_INTERVAL).await;
+            self.node.changes.pause().await;
             let _guard = self.groups.lock().await;
             let leader = self.groups.admin_group().leader;
             if leader.is_some() && leader != last_leader && self.groups.holds_lease() {

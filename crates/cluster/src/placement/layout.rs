@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use rpds::RedBlackTreeMapSync;
 use serde::{Deserialize, Serialize};
 
 use super::{Labels, Nodes, PlacementPolicy, Replicas, Settings};
@@ -18,8 +19,8 @@ pub(crate) struct Layout {
     pub settings: Settings,
     pub lease: LeaseDuration,
     pub nodes: BTreeMap<NodeId, NodeRecord>,
-    /// The databases by group id. `_admin` is not among them.
-    pub databases: BTreeMap<u64, DatabaseRecord>,
+    /// The databases by group id. `_admin` is not among them. The map is persistent: a clone takes constant time.
+    pub databases: RedBlackTreeMapSync<u64, DatabaseRecord>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -134,24 +134,41 @@ impl Planner {
         }
     }
 
-    /// Places a new database or shard. The next call prefers other nodes regardless of their load, to spread the
-    /// shards.
-    pub fn choose_for_new(&mut self, name: &str, policy: PlacementPolicy) -> Placement {
+    /// Places the parts of a new database, and adds them to the loads. Each prefers other nodes than those before it,
+    /// regardless of their load.
+    pub fn choose_for_new(
+        &mut self,
+        name: &str,
+        policy: PlacementPolicy,
+        parts: usize,
+    ) -> Vec<Placement> {
         let unplaced = Placement {
             policy,
             nodes: Some(Nodes::new()),
             ..Placement::default()
         };
-        let placement = self.choose(name, &unplaced);
+        let (loads, mut placements) = (self.loads.clone(), Vec::new());
+        for _ in 0..parts {
+            let placement = self.choose(name, &unplaced);
+            self.add_load(&placement, 1 << 50);
+            placements.push(placement);
+        }
+        self.loads = loads;
+        for placement in &placements {
+            self.add_load(placement, REPLICA_BYTES_MIN);
+        }
+        placements
+    }
+
+    fn add_load(&mut self, placement: &Placement, bytes: u64) {
         for (node, load) in self
             .loads
             .iter_mut()
             .filter(|(node, _)| placement.includes(**node))
         {
-            load.bytes = load.bytes.saturating_add(1 << 50);
+            load.bytes = load.bytes.saturating_add(bytes);
             load.leaders += u64::from(placement.leader == Some(*node));
         }
-        placement
     }
 
     fn choose(&self, name: &str, current: &Placement) -> Placement {

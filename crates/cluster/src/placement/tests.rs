@@ -30,7 +30,7 @@ impl Fleet {
                 nodes: Some(Nodes::new()),
                 ..Placement::default()
             };
-            fleet.layout.databases.insert(
+            fleet.layout.databases.insert_mut(
                 *id,
                 DatabaseRecord {
                     name: id.to_string(),
@@ -150,7 +150,8 @@ fn a_dead_node_keeps_replicas_that_cannot_be_reassigned() {
 #[test]
 fn balancing_respects_labels_and_pinned_nodes() {
     let mut fleet = Fleet::new(6, 2, sizes());
-    for (id, one) in &mut fleet.layout.databases {
+    for id in fleet.layout.databases.clone().keys() {
+        let one = fleet.layout.databases.get_mut(id).unwrap();
         one.placement.policy = if id % 2 == 0 {
             PlacementPolicy::default().with_label("zone", "0")
         } else {

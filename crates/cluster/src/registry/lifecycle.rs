@@ -1,12 +1,14 @@
 //! The starting and stopping of this node's Raft groups to match the cluster catalog. A node starts a group that it
 //! bootstraps or that a leader contacts, and runs it until the replica is evicted or the database is deleted.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_local::node_support::ELSEWHERE_FILE;
 use bonsaidb_store::EntryId;
+use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};
 
 use super::running_group::RunningGroup;
@@ -21,13 +23,17 @@ use crate::{Error, Result, lock};
 /// The most forwarded reads of one database that run at once.
 const FORWARDED_READS_MAX: usize = 32;
 
+/// The most replicas that are created or deleted at once, so that their syncs overlap.
+const BATCH_MAX: usize = 16;
+
 impl GroupRegistry {
     /// Starts and stops groups to match the catalog, if that may have changed.
     pub async fn sync_catalog(self: &Arc<Self>) -> Result<()> {
         if self.synced_index.load(Ordering::Acquire) != self.admin()?.group.applied()? {
             let this = Arc::clone(self);
             // Spawned, so that cancellation leaves no group half started.
-            tokio::spawn(async move { this.start_groups(&mut *this.lock().await).await }).await??;
+            tokio::spawn(async move { this.apply_changes(&mut *this.lock().await).await })
+                .await??;
         }
         Ok(())
     }
@@ -40,8 +46,7 @@ impl GroupRegistry {
                 sleep(POLL_INTERVAL * 2).await;
                 let catalog = self.catalog();
                 if catalog.is_applied.load(Ordering::Acquire)
-                    && (catalog.index >= index
-                        || self.read_catalog().await?.layout == catalog.layout)
+                    && (catalog.index >= index || self.is_current(&catalog).await?)
                 {
                     return Ok::<_, Error>(());
                 }
@@ -57,64 +62,130 @@ impl GroupRegistry {
     /// Starts new and failed groups, and removes those of deleted databases. The next call retries failures. It returns
     /// an error only if the catalog cannot be read.
     pub async fn start_groups(self: &Arc<Self>, guard: &mut LifecycleGuard) -> Result<()> {
+        self.apply_changes(guard).await?;
+        let ids = self.catalog().layout.databases.keys().copied().collect();
+        self.start_members(ids, guard).await;
+        Ok(())
+    }
+
+    /// Like [`start_groups`](Self::start_groups), but visits only the databases that have changed.
+    async fn apply_changes(self: &Arc<Self>, guard: &mut LifecycleGuard) -> Result<()> {
         self.start_group(ADMIN_GROUP, guard).await;
-        if let Err(error) = self.reload_catalog(guard).await {
-            // A new node has nothing to read yet.
-            if self.admin()?.is_initialized()
-                && !std::mem::replace(&mut guard.is_error_logged, true)
-            {
-                tracing::error!(%error, "this node cannot read the list of databases, and takes no writes until it can");
-            }
-            return Err(error);
+        let reloaded = self.reload_catalog(guard).await;
+        // A new node has nothing to read yet.
+        if let Err(error) = &reloaded
+            && self.admin()?.is_initialized()
+            && !std::mem::replace(&mut guard.is_error_logged, true)
+        {
+            tracing::error!(%error, "this node cannot read the list of databases, and takes no writes until it can");
         }
+        self.start_members(reloaded?, guard).await;
         guard.is_error_logged = false;
-        let (catalog, precluster_origin) = (self.catalog(), self.files.precluster_origin());
-        for &id in catalog.layout.databases.keys() {
-            let is_initial_member = self
-                .files
-                .is_initial_member(catalog.origins.get(&id).unwrap_or(&precluster_origin));
-            let is_member = {
-                let state = &self.node.file().state;
-                state.groups.contains(&id) || is_initial_member && !state.was_member_of(id)
-            };
-            // A failed bootstrap is retried as well.
-            if is_member || self.failed().contains(&catalog.layout.databases[&id].name) {
-                self.start_group(id, guard).await;
-            }
-        }
+        let catalog = self.catalog();
         *lock(&self.lease) = catalog.layout.lease.held;
         catalog.is_applied.store(true, Ordering::Release);
         self.synced_index.store(catalog.index, Ordering::Release);
         Ok(())
     }
 
-    async fn read_catalog(&self) -> Result<Catalog> {
-        self.node.offload(|node| Catalog::read(&node.storage)).await
+    /// Starts those of the groups in which this node takes part.
+    async fn start_members(self: &Arc<Self>, ids: BTreeSet<u64>, guard: &mut LifecycleGuard) {
+        let (catalog, precluster_origin) = (self.catalog(), self.files.precluster_origin());
+        let mut new = Vec::new();
+        for id in ids {
+            let Some(listing) = catalog.layout.databases.get(&id) else {
+                continue;
+            };
+            let origin = catalog.origins.get(&id).unwrap_or(&precluster_origin);
+            let is_member = self.node.file().state.groups.contains(&id);
+            // A failed bootstrap is retried as well.
+            if is_member || self.failed().contains(&listing.name) {
+                self.start_group(id, guard).await;
+            } else if self.files.is_initial_member(origin)
+                && !self.node.file().state.was_member_of(id)
+            {
+                new.push((id, listing.name.clone()));
+            }
+        }
+        for batch in new.chunks(BATCH_MAX) {
+            self.create_replicas(batch).await;
+            for (id, _) in batch {
+                self.start_group(*id, guard).await;
+            }
+        }
     }
 
-    async fn reload_catalog(self: &Arc<Self>, _: &mut LifecycleGuard) -> Result<()> {
-        if self.synced_index.load(Ordering::Acquire) == self.admin()?.group.applied()? {
-            return Ok(());
+    /// Creates replicas concurrently, with one write of the node file. The start of each group repeats what has failed, and reports it.
+    async fn create_replicas(self: &Arc<Self>, databases: &[(u64, String)]) {
+        if !self.may_run_groups() {
+            return;
         }
-        let catalog = Arc::new(self.read_catalog().await?);
+        let creations = databases.iter().cloned().map(|(id, name)| {
+            self.offload(move |this| {
+                this.files
+                    .ensure_replica(&this.catalog(), id, &name)
+                    .map(|()| id)
+            })
+        });
+        let created = join_all(creations).await;
+        let recorded = self.node.offload(|node| {
+            node.update_file(|state| state.groups.extend(created.into_iter().flatten()))
+        });
+        let _ = recorded.await;
+    }
+
+    fn may_run_groups(&self) -> bool {
+        !self.node.is_stopped() && self.node.file().state.transition.is_none()
+    }
+
+    async fn read_catalog(&self, former: &Arc<Catalog>) -> Result<(Catalog, BTreeSet<u64>)> {
+        let former = Arc::clone(former);
+        self.node
+            .offload(move |node| former.read_next(&node.storage))
+            .await
+    }
+
+    /// Whether the local `_admin` still has the layout of a catalog.
+    async fn is_current(&self, catalog: &Arc<Catalog>) -> Result<bool> {
+        let (next, ids) = self.read_catalog(catalog).await?;
+        if !next.has_rows_of(catalog) {
+            return Ok(next.layout == catalog.layout);
+        }
+        Ok(ids
+            .iter()
+            .all(|id| next.placement(*id) == catalog.placement(*id)))
+    }
+
+    /// Replaces the catalog, and removes deleted databases. Returns the databases that may have changed.
+    async fn reload_catalog(self: &Arc<Self>, _: &mut LifecycleGuard) -> Result<BTreeSet<u64>> {
+        if self.synced_index.load(Ordering::Acquire) == self.admin()?.group.applied()? {
+            return Ok(BTreeSet::new());
+        }
+        let former = self.catalog();
+        let (catalog, changed) = self.read_catalog(&former).await?;
+        let catalog = Arc::new(catalog);
         let lease = catalog.layout.lease.held.min(*lock(&self.lease));
         *lock(&self.lease) = lease;
         self.context
             .timing
             .configure(catalog.layout.settings.election_timeout);
-        let former = std::mem::replace(&mut *lock(&self.catalog), Arc::clone(&catalog));
+        *lock(&self.catalog) = Arc::clone(&catalog);
         self.context
             .throttle
             .set_rate(catalog.layout.settings.copy_bytes_per_second);
         // A node without a lease starts all its groups first: others trust the roster of a node that has one.
         let mut is_applied = self.holds_lease();
-        for &id in catalog.layout.databases.keys().filter(|id| {
-            self.node.first_term(&former, **id) != self.node.first_term(&catalog, **id)
+        for &id in changed.iter().filter(|id| {
+            catalog.placement(**id).is_some()
+                && self.node.first_term(&former, **id) != self.node.first_term(&catalog, **id)
         }) {
             self.routes.remove(id); // The new generation reuses indexes.
             is_applied = false; // The old generation still runs.
         }
-        let mut deleted = Vec::from_iter(&former.layout.databases);
+        let mut deleted = changed
+            .iter()
+            .filter_map(|id| former.layout.databases.get_key_value(id))
+            .collect::<Vec<_>>();
         deleted.retain(|(id, _)| catalog.placement(**id).is_none());
         for &(&id, listing) in &deleted {
             self.stop_group(id).await;
@@ -124,16 +195,21 @@ impl GroupRegistry {
             is_applied &= !catalog.ids.contains_key(&listing.name);
         }
         catalog.is_applied.store(is_applied, Ordering::Release);
-        for (&id, listing) in deleted {
-            let name = listing.name.clone();
-            if let Err(error) = self
-                .offload(move |this| this.files.delete(&this.catalog(), id, &name))
-                .await
-            {
-                tracing::warn!(db.namespace = listing.name, %error, "failed to remove the files of a deleted database");
-            }
+        for batch in deleted.chunks(BATCH_MAX) {
+            let deletions = batch
+                .iter()
+                .map(|(id, listing)| self.delete_replica(**id, &listing.name));
+            join_all(deletions).await;
         }
-        Ok(())
+        Ok(changed)
+    }
+
+    async fn delete_replica(self: &Arc<Self>, id: u64, database: &str) {
+        let name = database.to_owned();
+        let deleted = self.offload(move |this| this.files.delete(&this.catalog(), id, &name));
+        if let Err(error) = deleted.await {
+            tracing::warn!(db.namespace = database, %error, "failed to remove the files of a deleted database");
+        }
     }
 
     pub async fn stop_groups(&self, _: &mut LifecycleGuard) {
@@ -170,7 +246,7 @@ impl GroupRegistry {
     pub async fn start_group(self: &Arc<Self>, id: u64, _: &mut LifecycleGuard) {
         let catalog = self.catalog();
         let database = match catalog.layout.databases.get(&id) {
-            _ if self.node.is_stopped() || self.node.file().state.transition.is_some() => return,
+            _ if !self.may_run_groups() => return,
             Some(listing) => &listing.name,
             None if id == ADMIN_GROUP => ADMIN_DATABASE_NAME,
             None => return,

@@ -105,8 +105,10 @@ impl ReplicaFiles {
             self.node.storage.catalog().delete_replica(name)?;
         }
         if self.node.file().state.was_member_of(id) && catalog.placement(id).is_none() {
-            self.node
-                .update_file(|state| state.retain_groups(|group| group != id))?;
+            self.node.update_file(|state| {
+                state.groups.remove(&id);
+                state.left.remove(&id);
+            })?;
         }
         Ok(())
     }

@@ -1,5 +1,6 @@
 //! Integration tests of cluster nodes, over real connections.
 
+mod databases;
 mod expiry;
 mod failover;
 mod faults;

@@ -2,6 +2,8 @@
 //! catalog queries: all databases, those without a local replica, and read-your-writes log positions.
 
 #[cfg(feature = "replication")]
+mod catalog_changes;
+#[cfg(feature = "replication")]
 mod export;
 #[cfg(feature = "replication")]
 mod node;
@@ -9,6 +11,8 @@ mod node;
 #[cfg(feature = "replication")]
 pub use bonsaidb_engine::apply_remote_entry;
 
+#[cfg(feature = "replication")]
+pub use self::catalog_changes::catalog_changes;
 pub use crate::catalog::CatalogEntry;
 pub use crate::cluster::Cluster;
 pub use crate::database_name::ELSEWHERE_FILE;

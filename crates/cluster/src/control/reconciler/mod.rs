@@ -22,7 +22,7 @@ use crate::placement::{AdminGroup, GroupState, Nodes, SNAPSHOTS_MAX, Step};
 use crate::read_index::ReadIndex;
 use crate::registry::{GroupRegistry, RunningGroup};
 use crate::replica_files::ReplicaFiles;
-use crate::tasks::{Limit, Offload, POLL_INTERVAL, RETRY_INTERVAL};
+use crate::tasks::{Limit, Offload, RETRY_INTERVAL};
 use crate::{Error, Goal, NodeId, Result};
 
 /// The pause between two wake-ups. It is ten times as long while [`AWAKE_MAX`] groups are awake.
@@ -80,7 +80,10 @@ impl Reconciler {
         let (mut tasks, mut active) = (JoinSet::new(), BTreeMap::<u64, AbortHandle>::new());
         let (mut scanned, mut last) = (Instant::now(), None);
         loop {
-            sleep(POLL_INTERVAL).await;
+            if !active.is_empty() {
+                self.node.changes.notify();
+            }
+            self.node.changes.pause().await;
             while tasks.try_join_next().is_some() {}
             active.retain(|_, task| !task.is_finished());
             let Some(view) = self.view() else {
