@@ -1,5 +1,6 @@
 //! The public API for defining a schema in Rust: its collections of documents, and its views (map/reduce indexes).
 
+mod bulk_insert;
 #[doc(hidden)]
 pub mod contents;
 mod entry;

@@ -17,7 +17,9 @@ use crate::key::{IntoPrefixRange, KeyEncoding};
 use crate::schema::contents::serialize_for;
 #[cfg(feature = "async")]
 use crate::schema::{AsyncList, AsyncMigration};
-use crate::schema::{Collection, DefaultSerialization, InsertError, List, Migration, versions};
+use crate::schema::{
+    Collection, DefaultSerialization, InsertError, List, Migration, bulk_insert, versions,
+};
 use crate::serialization::DefaultFormat;
 use crate::transaction::{Operation, OperationResult, Transaction};
 use crate::{Error, Result};
@@ -255,7 +257,8 @@ pub trait SerializedCollection: Collection {
         }
     }
 
-    /// Stores all `contents` in one transaction and returns the documents in the same order.
+    /// Stores all `contents` in one transaction and returns the documents in the same order. In a sharded database, they
+    /// go to one shard: [`push_all_non_atomic`](Self::push_all_non_atomic) spreads them.
     ///
     /// # Errors
     ///
@@ -275,6 +278,53 @@ pub trait SerializedCollection: Collection {
         let (transaction, contents) = push_all_transaction::<Self>(contents)?;
         let results = connection.apply_transaction(transaction).await?;
         pushed_documents(results, contents)
+    }
+
+    /// Stores all `contents` in at most one transaction for each shard, and returns the documents in the same order. It takes
+    /// natural ids of any shards, and spreads more than 1,000 other documents evenly. Without shards, it is
+    /// [`push_all`](Self::push_all).
+    ///
+    /// # Errors
+    ///
+    /// As [`push`](Self::push). The error has the contents of the failed transaction and of those after it. The others are stored.
+    #[strip(Send)]
+    async fn push_all_non_atomic_async<
+        Contents: IntoIterator<Item = Self::Contents> + Send,
+        Cn: AsyncConnection,
+    >(
+        contents: Contents,
+        connection: &Cn,
+    ) -> Result<Vec<CollectionDocument<Self>>, InsertError<Vec<Self::Contents>>>
+    where
+        Self: Sized + 'static,
+        Contents::IntoIter: Send,
+    {
+        let contents = Vec::from_iter(contents);
+        let mut results = vec![None; contents.len()];
+        let pushes = contents
+            .iter()
+            .map(Operation::push_serialized::<Self>)
+            .collect();
+        let applied = match pushes {
+            Ok(pushes) => bulk_insert::apply_async(connection, pushes, &mut results).await,
+            Err(error) => Err(error),
+        };
+        if let Err(error) = applied {
+            let rest = contents
+                .into_iter()
+                .zip(results)
+                .filter(|(_, result)| result.is_none());
+            return Err(InsertError {
+                contents: rest.map(|(contents, _)| contents).collect(),
+                error,
+            });
+        }
+        pushed_documents(results.into_iter().flatten().collect(), contents).map_err(|error| {
+            InsertError {
+                contents: Vec::new(),
+                error,
+            }
+        })
     }
 
     /// Stores this value under its natural id, or the next free one.

@@ -16,5 +16,6 @@ pub use executed::{
 };
 pub use modification::{Modification, Modified, Mutation, Target};
 pub use operation::{Command, Operation, OperationResult};
+pub use shards::shard_of_push;
 pub use token::WriteToken;
 pub use transaction::Transaction;

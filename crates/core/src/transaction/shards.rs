@@ -5,6 +5,18 @@ use std::collections::BTreeMap;
 use super::{Command, Operation, Target, Transaction};
 use crate::record::DocumentId;
 
+/// The most pushes of a bulk insert that stay in one transaction.
+const UNSPREAD_PUSHES_MAX: usize = 1_000;
+
+/// Returns the shard for push number `index` of a bulk insert with `count` of them: each shard gets one run of equal length.
+/// Returns `None` if they are too few to spread.
+#[doc(hidden)]
+#[must_use]
+pub fn shard_of_push(index: usize, count: usize, shards: u16) -> Option<u16> {
+    let run = (count > UNSPREAD_PUSHES_MAX && shards > 1).then(|| count.div_ceil(shards.into()))?;
+    u16::try_from(index / run + 1).ok()
+}
+
 impl DocumentId {
     /// Returns the shard, from 1 to `shards`, that has the documents with this id, in all collections. It never changes.
     #[must_use]

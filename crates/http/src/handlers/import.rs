@@ -29,6 +29,7 @@ pub async fn add(
     };
     let options = LineOptions {
         existing,
+        is_atomic: query.take_flag("atomic")?,
         skips_reference_checks: query.take_flag("skip_reference_checks")?,
         renumbers: query.take_flag("renumber")?,
     };
@@ -49,12 +50,21 @@ pub async fn add(
             problem.detail +=
                 "; other shards have stored their lines: repeat with `existing` set to `skip`";
         }
+        if let Some(line) = outcome.last_numbered {
+            problem.detail = format!(
+                "{}, and omit the lines without an id up to line {line}",
+                problem.detail
+            );
+        }
         return Err(problem);
     }
     let mut response = json!({ "stored": outcome.stored, "skipped": outcome.skipped });
     // A later request must not skip or replace these because it has a line with the same id.
     if outcome.numbered > 0 && existing != Existing::Fail {
         response["numbered"] = outcome.numbered.into();
+    }
+    if outcome.transactions > 1 {
+        response["transactions"] = outcome.transactions.into();
     }
     if !outcome.ignored.is_empty() {
         response["ignored"] = outcome.ignored.into_iter().collect();

@@ -163,6 +163,7 @@ pub const VIEW_OPTIONS: &[Parameter] = &parameters! {
 pub const IMPORT: &[Parameter] = &parameters! {
     Optional "existing" = r#"{"|": ["fail", "skip", "replace"]}"#, "The policy for existing ids in an NDJSON import";
     Optional "skip_reference_checks" = "true", "Store lines whose references have no target yet. It needs the permission to compact the database";
+    Optional "atomic" = "true", "In a sharded database, store all lines in one transaction on one shard, instead of spreading them";
     Optional "renumber" = "true", "Give the documents in the lines new ids, whatever their `id` or `_id` is";
 };
 
@@ -219,7 +220,7 @@ pub const IF_NONE_MATCH: Parameter = Parameter::optional(
 );
 
 pub const DATABASE: &str = r#"{
-    "name": "notes", "schema": "private.notes", "bytes": {"|": [65536, null]},
+    "name": "notes", "schema": "private.notes", "shards?": 4, "bytes": {"|": [65536, null]},
     "collections": [{
         "name": "notes", "id": "u64", "documents": {"|": [1204000, null]}, "version": 0, "references": ["people"],
         "views": [{"name": "by-color", "behind": {"|": [12, null]}, "bytes": {"|": [16384, null]}, "key": "text", "policy": "lazy", "version": 0}]

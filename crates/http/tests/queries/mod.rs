@@ -1,5 +1,6 @@
 //! Tests of reads and writes by filter, on documents with UUIDs, times, tagged enums and renamed fields.
 
+mod bulk_insert;
 mod differential;
 mod reads;
 mod untyped;

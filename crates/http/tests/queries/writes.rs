@@ -206,3 +206,45 @@ async fn a_filter_needs_the_permission_to_list() {
     }
     assert_eq!(fixture.ok(get("count")).await, 12);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_loser_of_a_race_by_if_match_gets_412() {
+    let fixture = Fixture::new(1).await;
+    for (method, path) in [
+        (Method::Put, "bugs/1"),
+        (Method::Patch, "bugs/2"),
+        (Method::Delete, "bugs/3"),
+    ] {
+        let mut bug = fixture.ok(request(Method::Get, path, "")).await;
+        let writes = (100..116).map(|votes| {
+            bug["votes"] = votes.into();
+            let body = if method == Method::Delete {
+                String::new()
+            } else {
+                bug.to_string()
+            };
+            send(
+                &fixture.storage,
+                request(method, path, "")
+                    .with_header("if-match", "0")
+                    .with_body(body),
+            )
+        });
+        let statuses = join_all(writes).await.into_iter().map(|(status, _)| status);
+        assert_eq!(
+            statuses.filter(|status| *status >= 300).collect::<Vec<_>>(),
+            [412; 15]
+        );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn openapi_describes_the_shards_of_a_new_database() {
+    let fixture = Fixture::new(1).await;
+    let description = fixture
+        .ok(Request::new(Method::Get, ["openapi.json"]))
+        .await;
+    let body = &description["paths"]["/db"]["post"]["requestBody"]["content"]["application/json"]["schema"];
+    assert!(body["properties"]["shards"].is_object(), "{body}");
+    assert_eq!(body["required"], json!(["name", "schema"]));
+}

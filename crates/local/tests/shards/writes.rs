@@ -106,3 +106,57 @@ async fn small_async_writes_reach_the_shards() {
     storage.delete_database("notes").await.unwrap();
     assert!(storage.as_blocking().catalog_entries().unwrap().is_empty());
 }
+
+#[test]
+fn a_bulk_insert_spreads_evenly_and_its_retry_is_applied_once() {
+    let db = filled(&in_memory());
+    let items = || {
+        (0..1_200).map(|amount| Item {
+            amount,
+            ..Item::default()
+        })
+    };
+    let [first, retry] =
+        [(); 2].map(|()| Item::push_all_non_atomic(items(), &db.with_token(token(1))).unwrap());
+    assert_eq!(first, retry);
+    assert_eq!(Item::all(&db).count().unwrap(), COUNT + 1_200);
+    for (pushed, index) in first.into_iter().zip(0..) {
+        let id = pushed.header.id;
+        assert_eq!(
+            (pushed.contents.amount, DocumentId::from_u64(id).shard(3)),
+            (index.into(), index / 400 + 1)
+        );
+        assert_eq!(Item::get(&id, &db).unwrap(), Some(pushed));
+    }
+}
+
+#[test]
+fn a_failed_bulk_insert_returns_what_is_not_stored() {
+    #[derive(Debug, serde::Serialize, serde::Deserialize, bonsaidb_core::schema::Collection)]
+    #[collection(name = "seats")]
+    struct Seat {
+        #[natural_id]
+        id: u64,
+    }
+
+    let storage = in_memory();
+    storage.register_schema::<Seat>().unwrap();
+    let db = bonsaidb_core::connection::StorageConnection::create_sharded_database::<Seat>(
+        &storage, "seats", 3, false,
+    )
+    .unwrap();
+    let shard = |id: &u64| DocumentId::from_u64(*id).shard(3);
+    let taken = (0..30).find(|id| shard(id) == 2).unwrap();
+    Seat { id: taken }.push_into(&db).unwrap();
+    let mut rest = Seat::push_all_non_atomic((0..30).map(|id| Seat { id }), &db)
+        .unwrap_err()
+        .contents;
+    assert!(
+        rest.iter()
+            .map(|seat| seat.id)
+            .eq((0..30).filter(|id| shard(id) > 1))
+    );
+    rest.retain(|seat| seat.id != taken);
+    Seat::push_all_non_atomic(rest, &db).unwrap();
+    assert_eq!(Seat::all(&db).count().unwrap(), 30);
+}

@@ -7,7 +7,7 @@ use bonsaidb_core::document::OwnedDocument;
 use bonsaidb_core::keyvalue::{AppliedWithKeys, KeyTransaction};
 use bonsaidb_core::request::{Request, Service};
 use bonsaidb_core::schema::CollectionName;
-use bonsaidb_core::transaction::{Operation, Transaction};
+use bonsaidb_core::transaction::{Operation, Transaction, shard_of_push};
 use bonsaidb_core::{Error, Result};
 use serde::{Deserialize, Serialize};
 
@@ -35,6 +35,9 @@ pub enum Existing {
 pub(super) struct Commit {
     pub existing: Existing,
     pub skips_reference_checks: bool,
+    /// Whether the batch must be one transaction.
+    #[serde(skip)]
+    pub is_atomic: bool,
     /// Whether a later input has targets of the references.
     pub precedes_targets: bool,
     /// The checkpoints before the batch, if there are any.
@@ -52,6 +55,12 @@ pub struct Outcome {
     pub skipped: u64,
     /// The number of rows without an id.
     pub numbered: u64,
+    /// The number of committed transactions.
+    #[serde(skip)]
+    pub transactions: u16,
+    /// The last stored row without an id. Without checkpoints, such rows are stored in order.
+    #[serde(skip)]
+    pub last_numbered: Option<u64>,
     /// The paths of fields that the type does not have.
     pub ignored: BTreeSet<String>,
     /// The reason why the batch is not stored.
@@ -141,7 +150,15 @@ impl Committer<'_> {
             .count() as u64;
         self.commit.end.has_numbered |= outcome.numbered > 0;
         let shards = u16::try_from(self.database.call(Request::CountShards)?)?;
-        for (shard, part) in (1..=shards).zip(self.split(documents, shards)) {
+        let parts = self.split(documents, shards);
+        let is_split = parts.iter().filter(|part| !part.is_empty()).count() > 1;
+        if self.commit.is_atomic && is_split {
+            let text =
+                "the lines have ids of several shards, which cannot commit together: omit `atomic`";
+            return Err(Error::unsupported(text).into());
+        }
+
+        for (shard, part) in (1..=shards).zip(parts) {
             let keys = match &mut self.commit.checkpoints {
                 Some(checkpoints) => {
                     match checkpoints.advance(self.collection, shard, self.commit.end)? {
@@ -150,10 +167,17 @@ impl Committer<'_> {
                     }
                 }
                 None if part.is_empty() => continue,
-                None => None,
+                // The empty key-value transaction only names the shard.
+                None => is_split.then(|| KeyTransaction::new().in_checkpoints_of(shard)),
             };
             let rows = part.len() as u64;
+            let numbered = part
+                .last()
+                .filter(|last| last.id.is_none())
+                .map(|last| last.number);
             let stored = self.store_part(part, shard, keys.as_ref())?;
+            outcome.transactions += 1;
+            outcome.last_numbered = numbered.or(outcome.last_numbered);
             outcome.stored += stored;
             outcome.skipped += rows - stored;
         }
@@ -177,16 +201,17 @@ impl Committer<'_> {
             .rposition(|part| !part.is_empty())
             .unwrap_or_default();
         let first = self.commit.end.rows.saturating_sub(documents.len() as u64);
-        for (document, offset) in documents
+        let numbered = documents
             .iter()
             .zip(0..)
-            .filter(|(document, _)| document.id.is_none())
-        {
-            let shard = self
-                .commit
-                .checkpoints
-                .as_ref()
-                .map_or(last_used, |_| turn(first + offset));
+            .filter(|(document, _)| document.id.is_none());
+        let count = numbered.clone().count();
+        for (index, (document, offset)) in numbered.enumerate() {
+            let shard = match shard_of_push(index, count, shards) {
+                _ if self.commit.checkpoints.is_some() => turn(first + offset),
+                Some(shard) if !self.commit.is_atomic => usize::from(shard) - 1,
+                _ => last_used,
+            };
             parts[shard].push(document);
         }
         parts

@@ -73,6 +73,7 @@ pub(super) fn run<D: Destination>(
         },
         has_numbered: positions.iter().any(|position| position.has_numbered),
         commit: Commit {
+            is_atomic: false,
             existing: settings.existing,
             skips_reference_checks: settings.skips_reference_checks,
             precedes_targets: settings.precedes_targets,

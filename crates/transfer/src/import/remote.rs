@@ -110,6 +110,7 @@ pub fn serve(
 #[derive(Clone, Copy, Debug)]
 pub struct LineOptions {
     pub existing: Existing,
+    pub is_atomic: bool,
     pub renumbers: bool,
     pub skips_reference_checks: bool,
 }
@@ -123,6 +124,7 @@ pub fn store_lines(
 ) -> Result<Outcome> {
     let LineOptions {
         existing,
+        is_atomic,
         renumbers,
         skips_reference_checks,
     } = options;
@@ -152,6 +154,7 @@ pub fn store_lines(
         Commit {
             existing,
             skips_reference_checks,
+            is_atomic,
             end: Checkpoint {
                 is_finished: true,
                 ..Checkpoint::default()
