@@ -121,10 +121,13 @@ impl Invocation {
                 return Ok(command.execute(configuration).await?);
             }
             _ => {
-                if let Command::Serve(ServeCommand(serve)) = &command {
-                    serve.prepare_process(); // A cluster node logs and runs its replicas while it opens.
-                }
-                match application.open_server().await {
+                let opened = match &command {
+                    Command::Serve(ServeCommand(serve)) => {
+                        serve.open(application.open_server()).await
+                    }
+                    _ => application.open_server().await,
+                };
+                match opened {
                     Ok(server) => return run_on_server(server, command).await,
                     Err(error) => error,
                 }

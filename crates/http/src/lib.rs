@@ -22,6 +22,9 @@ mod state;
 mod tasks;
 mod tickets;
 
+#[cfg(feature = "cluster")]
+#[doc(hidden)]
+pub use service::StartupHttp;
 #[doc(hidden)]
 pub use service::parse_origin;
 pub use service::{Http, HttpBody, HttpExt, TrustedProxies};

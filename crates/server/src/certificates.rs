@@ -163,10 +163,7 @@ impl Certificates {
     /// Loads the stored certificate.
     #[boxed]
     pub async fn load(&self) -> Result<()> {
-        let pair = self.stored().await?.map(TlsCertificate::into_pair);
-        let certified = pair.map(|pair| pair.certified().map_err(|_| Error::TlsSigningError));
-        self.active.set(certified.transpose()?);
-        Ok(())
+        self.active.load(&self.database, self.host()).await
     }
 
     #[boxed]
@@ -343,6 +340,14 @@ impl TlsCertificate {
 pub(crate) struct CertificateSlot(Mutex<Option<Arc<CertifiedKey>>>);
 
 impl CertificateSlot {
+    /// Loads the stored certificate of a host.
+    pub async fn load(&self, database: &AsyncDatabase, host: &str) -> Result<()> {
+        let stored = TlsCertificate::get_async(&host.to_owned(), database).await?;
+        let certified = stored.map(|stored| stored.contents.into_pair().certified());
+        self.set(certified.transpose().map_err(|_| Error::TlsSigningError)?);
+        Ok(())
+    }
+
     pub fn set(&self, certificate: Option<CertifiedKey>) {
         *lock(&self.0) = certificate.map(Arc::new);
     }

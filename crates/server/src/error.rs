@@ -138,3 +138,19 @@ bonsaidb_core::impl_from! { for Error:
     |error: core::serialization::Error| Self::Core(error.into());
     |error: core::transmog_pot::pot::Error| Self::Core(error.into());
 }
+
+/// Adds the address to a bind error.
+#[cfg(feature = "cli")]
+#[doc(hidden)]
+pub fn with_address(error: Error, address: std::net::SocketAddr) -> Error {
+    match error {
+        Error::Io(error) => {
+            let mut text = format!("cannot listen on {address}: {error}");
+            if error.kind() == std::io::ErrorKind::PermissionDenied {
+                text.extend([": ", crate::platform::FORBIDDEN_PORT_ADVICE]);
+            }
+            Error::Io(std::io::Error::new(error.kind(), text))
+        }
+        error => error,
+    }
+}

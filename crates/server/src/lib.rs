@@ -52,6 +52,8 @@ mod sessions;
 #[doc(hidden)]
 mod shutdown;
 mod signals;
+#[cfg(all(feature = "cli", feature = "cluster"))]
+mod startup;
 #[doc(hidden)]
 mod state;
 mod write_alarm;
@@ -97,6 +99,8 @@ pub mod internal {
     pub use crate::service::{AnyTcpService, BoxedStream};
     pub use crate::sessions::{BearerSession, WEB_SESSION_LIFETIME, fingerprint};
     pub use crate::shutdown::Shutdown;
+    #[cfg(all(feature = "cli", feature = "cluster"))]
+    pub use crate::startup::StartupEndpoint;
     pub use crate::state::ServerState;
     #[cfg(feature = "cli")]
     pub use crate::{control::admits_clients, control_socket::connect as connect_to_folder};

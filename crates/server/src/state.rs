@@ -56,6 +56,8 @@ pub struct ServerState {
     pub cluster: Arc<Cluster>,
     #[cfg(feature = "cli")]
     pub(crate) control: crate::control::ControlSocket,
+    #[cfg(all(feature = "cli", feature = "cluster"))]
+    pub(crate) startup: crate::startup::StartupListeners,
     #[cfg(feature = "cluster")]
     pub(crate) hosted: bonsaidb_local::AsyncDatabase,
     pub(crate) clients: Clients,
@@ -96,6 +98,9 @@ impl ServerState {
         let cluster = Cluster::open(&storage, options.selector, has_external_vault_key).await?;
         #[cfg(feature = "cli")]
         let control = crate::control::ControlSocket::default();
+        #[cfg(all(feature = "cli", feature = "cluster"))]
+        let startup =
+            crate::startup::StartupListeners::bind(&storage, &cluster, &options.server_name)?;
         #[cfg(feature = "cluster")]
         if cluster.node().is_some() {
             #[cfg(feature = "cli")]
@@ -136,6 +141,8 @@ impl ServerState {
             cluster,
             #[cfg(feature = "cli")]
             control,
+            #[cfg(all(feature = "cli", feature = "cluster"))]
+            startup,
             #[cfg(feature = "cluster")]
             hosted,
             clients: Clients::default(),

@@ -1,5 +1,8 @@
 //! The test of a three-node cluster of the `bonsaidb` binary.
 
+use std::io::{Read, Write};
+use std::net::{SocketAddr, TcpStream};
+
 use bonsaidb::core::connection::StorageConnection;
 use bonsaidb_testkit::ports::free_address;
 
@@ -10,8 +13,8 @@ fn converged(machine: &Machine) -> String {
     wait(|| output(&mut machine.command("cluster status")))
 }
 
-#[test]
-fn three_nodes_survive_the_loss_of_their_leader() {
+/// Returns the nodes of a quorum, and the token of its administrator.
+fn three_nodes() -> ([Machine; 3], String) {
     let mut nodes = [Machine::with_long_path(), Machine::new(), Machine::new()];
     let [first, others @ ..] = &mut nodes;
     first.serve();
@@ -33,6 +36,12 @@ fn three_nodes_survive_the_loss_of_their_leader() {
         "{status}"
     );
 
+    (nodes, token)
+}
+
+#[test]
+fn three_nodes_survive_the_loss_of_their_leader() {
+    let (mut nodes, token) = three_nodes();
     let leader = wait(|| {
         let leader = nodes
             .iter()
@@ -55,4 +64,59 @@ fn three_nodes_survive_the_loss_of_their_leader() {
         converged(node);
         node.expect_users(&["ada", "before", "meanwhile"]);
     }
+}
+
+/// Sends a request, and checks the status and a part of the response.
+fn get(address: SocketAddr, path: &str, status: u16, part: &str) -> Result<(), String> {
+    let mut response = String::new();
+    let request = format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
+    let sent = TcpStream::connect(address).and_then(|mut stream| {
+        stream.write_all(request.as_bytes())?;
+        stream.read_to_string(&mut response)
+    });
+    sent.map_err(|error| error.to_string())?;
+    (response.starts_with(&format!("HTTP/1.1 {status}")) && response.contains(part))
+        .then_some(())
+        .ok_or(response)
+}
+
+#[test]
+fn a_node_without_a_leader_serves_health_checks_and_metrics() {
+    let (mut nodes, token) = three_nodes();
+    nodes.iter_mut().for_each(Machine::kill);
+    let [alone, second, _] = &mut nodes;
+    let (address, secure, metrics) = (alone.address, free_address(), free_address());
+    alone.spawn(&mut alone.command(&format!(
+        "serve -l {address} --http {address} --https {secure} --metrics {metrics}"
+    )));
+    let expect_no_leader = || {
+        wait(|| get(metrics, "/metrics", 200, "bonsaidb_cluster_has_leader 0"));
+        for address in [address, metrics] {
+            wait(|| get(address, "/livez", 200, "ok"));
+            wait(|| get(address, "/readyz", 503, "leader"));
+        }
+    };
+    expect_no_leader();
+    for path in ["/metrics", "/api/db", "/admin/"] {
+        get(address, path, 503, "urn:bonsaidb:unavailable").unwrap();
+    }
+    // The client does not trust the certificate, so it has received one.
+    wait(|| {
+        let url = format!("wss://{secure}");
+        let refusal = output(alone.binary().args([&url, "ping"])).unwrap_err();
+        refusal
+            .contains("peer certificate")
+            .then_some(())
+            .ok_or(refusal)
+    });
+
+    second.serve();
+    wait(|| {
+        get(address, "/livez", 200, "ok").unwrap();
+        get(address, "/readyz", 200, "cluster: ok")
+    });
+    get(address, "/metrics", 401, "log in").unwrap();
+    alone.log_in("ws", &token).create_user("after").unwrap();
+    second.kill();
+    expect_no_leader();
 }

@@ -85,9 +85,13 @@ impl Machine {
         self.start(&mut self.command(&format!("serve -l [::]:{port} --http [::]:{port}")));
     }
 
-    pub fn start(&mut self, server: &mut Command) {
+    pub fn spawn(&mut self, server: &mut Command) {
         let log = File::create(self.home.path().join("log")).unwrap();
         self.server = Some(server.stdout(Stdio::null()).stderr(log).spawn().unwrap());
+    }
+
+    pub fn start(&mut self, server: &mut Command) {
+        self.spawn(server);
         wait(|| {
             assert_eq!(self.server.as_mut().unwrap().try_wait().unwrap(), None);
             output(

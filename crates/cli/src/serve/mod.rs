@@ -11,6 +11,8 @@ use bonsaidb_http::{Http, HttpExt, TrustedProxies, parse_origin};
 use bonsaidb_server::cli::serve::{Extension, Serve, Task, parse_address, with_address};
 use bonsaidb_server::internal::AnyTcpService;
 use bonsaidb_server::{Error, Server};
+#[cfg(feature = "cluster")]
+use bonsaidb_server::{cluster::Cluster, internal::StartupEndpoint};
 use clap::{ArgMatches, Args, FromArgMatches};
 
 use self::backups::Backups;
@@ -112,6 +114,22 @@ impl Extension for Options {
             .map(drop)
         };
         Ok((Arc::new(service), Box::pin(task)))
+    }
+
+    #[cfg(feature = "cluster")]
+    fn while_opening(
+        &self,
+        storage: &bonsaidb_local::AsyncStorage,
+        cluster: &Arc<Cluster>,
+    ) -> Option<(Arc<dyn AnyTcpService>, Vec<StartupEndpoint>)> {
+        use bonsaidb_http::StartupHttp;
+
+        let metrics = self.metrics.map(|address| StartupEndpoint {
+            address,
+            with_tls: false,
+            service: Arc::new(StartupHttp::with_metrics(storage, cluster)),
+        });
+        Some((Arc::new(StartupHttp::default()), Vec::from_iter(metrics)))
     }
 }
 

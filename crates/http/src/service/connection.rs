@@ -20,7 +20,7 @@ use super::write_timeout::WriteTimeout;
 /// The timeout for request headers, idle connections and blocked writes.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The size of hyper's buffers, which limits unsent stream data and request headers.
-const BUFFER_BYTES: usize = 64 << 10;
+pub(super) const BUFFER_BYTES: usize = 64 << 10;
 
 impl Http {
     /// Serves a connection until it ends. With too many idle connections, the oldest is closed.

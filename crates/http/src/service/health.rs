@@ -35,6 +35,11 @@ pub(super) async fn ready(server: &ServerHandle) -> Response<HttpBody> {
     if !server.state.quotas.is_making_progress(WORKER_TIMEOUT).await {
         checks.0.push(("requests", Some("are not being served")));
     }
+    report(&checks)
+}
+
+/// Lists the checks, with status 503 unless all have passed.
+pub(super) fn report(checks: &Checks) -> Response<HttpBody> {
     let mut response = text(checks.text());
     if !checks.all_passed() {
         *response.status_mut() = StatusCode::SERVICE_UNAVAILABLE;

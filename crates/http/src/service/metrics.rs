@@ -114,11 +114,15 @@ impl Http {
             Some(node) => text + &crate::metrics::cluster::text(node),
             None => text,
         };
-        let mut response = Response::new(HttpBody::whole(text));
-        let kind = HeaderValue::from_static(CONTENT_TYPE);
-        response.headers_mut().insert(header::CONTENT_TYPE, kind);
-        Ok(response)
+        Ok(exposition(text))
     }
+}
+
+pub(super) fn exposition(text: String) -> Response<HttpBody> {
+    let mut response = Response::new(HttpBody::whole(text));
+    let kind = HeaderValue::from_static(CONTENT_TYPE);
+    response.headers_mut().insert(header::CONTENT_TYPE, kind);
+    response
 }
 
 /// Returns the labels of a request. The set of operations is bounded, whatever the path is.

@@ -14,6 +14,8 @@ mod metrics;
 mod origin;
 mod proxies;
 mod settings;
+#[cfg(feature = "cluster")]
+mod startup;
 mod streaming_body;
 mod write_timeout;
 
@@ -38,6 +40,8 @@ use self::origin::Origin;
 pub use self::proxies::TrustedProxies;
 use self::settings::Settings;
 pub use self::settings::parse_origin;
+#[cfg(feature = "cluster")]
+pub use self::startup::StartupHttp;
 use crate::gateway::Problem;
 use crate::state::HttpState;
 

@@ -7,6 +7,8 @@ pub mod certificate;
 mod log;
 mod redirect;
 pub mod serve;
+#[cfg(feature = "cluster")]
+mod startup;
 
 use bonsaidb_local::cli::StorageCommand;
 use clap::Parser;

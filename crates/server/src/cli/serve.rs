@@ -1,6 +1,5 @@
 //! The `serve` command: certificate setup, the QUIC, HTTP and HTTPS listeners, and the control socket.
 
-use std::io;
 use std::marker::PhantomData;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
 use std::sync::Arc;
@@ -18,11 +17,14 @@ use super::log::Log;
 use super::redirect::Redirect;
 use crate::backend::BackendResult;
 use crate::certificates::Origin;
+pub use crate::error::with_address;
 use crate::service::{AnyTcpService, BoxedStream};
 use crate::{
-    Backend, BonsaiListenConfig, CustomServer, Error, NoBackend, Result, Server, TcpService,
-    control_socket, platform,
+    Backend, BonsaiListenConfig, CustomServer, NoBackend, Result, Server, TcpService,
+    control_socket,
 };
+#[cfg(feature = "cluster")]
+use crate::{cluster::Cluster, startup::StartupEndpoint};
 
 /// The default client port.
 const PORT: u16 = 5645;
@@ -70,6 +72,17 @@ pub trait Extension: std::fmt::Debug + Send + Sync {
     /// runs beside the listeners.
     async fn start(&self, serve: &Serve, server: &Server)
     -> Result<(Arc<dyn AnyTcpService>, Task)>;
+
+    /// Returns the service for HTTP and HTTPS while a cluster node opens, and the extension's own endpoints.
+    #[cfg(feature = "cluster")]
+    fn while_opening(
+        &self,
+        storage: &bonsaidb_local::AsyncStorage,
+        cluster: &Arc<Cluster>,
+    ) -> Option<(Arc<dyn AnyTcpService>, Vec<StartupEndpoint>)> {
+        let _ = (storage, cluster);
+        None
+    }
 }
 
 /// A task that ends at shutdown. Its error stops the server.
@@ -178,6 +191,16 @@ impl Serve {
         }
     }
 
+    /// Awaits the opening of a server. Meanwhile, a cluster node serves health checks and metrics at the addresses of this command.
+    #[doc(hidden)]
+    pub async fn open<T>(&self, opening: impl Future<Output = T>) -> T {
+        self.prepare_process(); // A cluster node logs and runs its replicas while it opens.
+        #[cfg(feature = "cluster")]
+        let opening =
+            crate::startup::PLAN.scope(Arc::new(self.for_backend::<NoBackend>()), opening);
+        opening.await
+    }
+
     #[boxed]
     async fn run(&self, server: &Server, mut service: Arc<dyn AnyTcpService>) -> Result<()> {
         self.prepare_process();
@@ -191,9 +214,13 @@ impl Serve {
         quic.address = self.listen_on.unwrap_or(quic.address);
         tracing::info!(address = %quic.address, "serving over QUIC");
         open_control_socket(server);
-        if self.domain().is_none() {
+        let address = self.http_address(default_port(server));
+        let is_unbound = self.domain().is_none();
+        #[cfg(feature = "cluster")]
+        let is_unbound = is_unbound && !server.state().startup.is_bound(address);
+        if is_unbound {
             // Check the port before announcing it, since another server may have it.
-            let address = self.http_address(server);
+
             bind_tcp([address]).map_err(|error| with_address(error.into(), address))?;
         }
         let mut extension: Task = Box::pin(async { Ok(()) });
@@ -252,9 +279,9 @@ impl Serve {
     }
 
     /// Returns the HTTP address of a server without a domain. The default is IPv4, like `localhost` in [`parse_address`].
-    fn http_address(&self, server: &Server) -> SocketAddr {
+    pub(super) fn http_address(&self, default_port: u16) -> SocketAddr {
         self.http_port
-            .unwrap_or_else(|| (Ipv4Addr::LOCALHOST, default_port(server)).into())
+            .unwrap_or_else(|| (Ipv4Addr::LOCALHOST, default_port).into())
     }
 
     /// Returns the HTTPS address, if there is one.
@@ -290,7 +317,7 @@ impl Serve {
             let listened = server.listen_for_tcp_on(address, redirect).await;
             return listened.map_err(|error| with_address(error, address));
         }
-        let address = self.http_address(server);
+        let address = self.http_address(default_port(server));
         tracing::info!(%address, "serving over HTTP");
         let listened = server.listen_for_streams_on(address, service, false).await;
         listened.map_err(|error| with_address(error, address))
@@ -354,21 +381,6 @@ async fn close_control_socket(server: &Server) -> Result<()> {
         control_socket::remove(server.path());
     }
     Ok(())
-}
-
-/// Adds the address to a bind error.
-#[doc(hidden)]
-pub fn with_address(error: Error, address: SocketAddr) -> Error {
-    match error {
-        Error::Io(error) => {
-            let mut text = format!("cannot listen on {address}: {error}");
-            if error.kind() == io::ErrorKind::PermissionDenied {
-                text.extend([": ", platform::FORBIDDEN_PORT_ADVICE]);
-            }
-            Error::Io(io::Error::new(error.kind(), text))
-        }
-        error => error,
-    }
 }
 
 #[cfg(test)]

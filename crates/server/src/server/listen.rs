@@ -74,7 +74,14 @@ impl<B: Backend> CustomServer<B> {
         with_tls: bool,
     ) -> Result<()> {
         self.state().check_serving()?;
-        let listener = bind_tcp(lookup_host(address).await?)?;
+        let addresses = lookup_host(address).await?.collect::<Vec<_>>();
+        #[cfg(all(feature = "cli", feature = "cluster"))]
+        if let [address] = addresses[..]
+            && let Some(listener) = self.state().startup.take(address).await
+        {
+            return listen::tcp::listen(&self.handle, listener, service, with_tls).await;
+        }
+        let listener = bind_tcp(addresses)?;
         listen::tcp::listen(&self.handle, listener, service, with_tls).await
     }
 
