@@ -179,7 +179,7 @@ GET "/db" LIST_DATABASES "List the databases" => databases::list {
         response: r#"[{"name": "notes", "schema": "private.notes"}]"#
     };
 POST "/db" CREATE_DATABASE "Create a database; with `shards`, partitioned into that many shards" => databases::create {
-        body: r#"{"name": "notes", "schema": "private.notes", "shards?": 4}"#, errors: &[404, 409]
+        body: r#"{"name": "notes", "schema": "private.notes", "shards?": 1}"#, errors: &[404, 409]
     };
 GET "/db/{database}" DESCRIBE "Describe a database: its collections and views" => databases::describe {
         query: &[BRIEF], response: DATABASE

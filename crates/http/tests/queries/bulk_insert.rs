@@ -47,7 +47,7 @@ async fn atomic_lines_are_one_transaction_or_refused() {
     let fixture = Fixture::new(3).await;
     fixture
         .fails(
-            post("atomic", 0, &Vec::from_iter(100..120)),
+            post("atomic", 0, &(100..120).collect::<Vec<_>>()),
             400,
             "several shards",
         )
