@@ -465,3 +465,22 @@ fn a_forwarded_query_keeps_its_scan_budget() {
     let refused = all.scan_budget(5).documents().unwrap_err();
     assert!(refused.to_string().contains("scan budget of 5"));
 }
+
+/// From 8 databases on, one planner places several in a row.
+#[test]
+fn databases_that_are_created_in_a_row_alternate_between_nodes() {
+    let [a, b] = &cluster(Mode::Leader);
+    a.configure(|settings| settings.replicas = Replicas::Count(1));
+    for number in 0..20 {
+        let name = format!("row-{number}");
+        a.storage.create_database::<Note>(&name, false).unwrap();
+        let placements = a.node().last_status().placements;
+        let [on_a, on_b] = [a, b].map(|machine| {
+            placements
+                .values()
+                .filter(|one| one.goal.nodes.contains(&machine.id()))
+                .count()
+        });
+        assert!(on_a.abs_diff(on_b) <= 1, "{name}: {on_a} and {on_b}");
+    }
+}
