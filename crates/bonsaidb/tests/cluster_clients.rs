@@ -1,6 +1,6 @@
 //! Tests of a client with several cluster nodes: consistent responses from all nodes, and failover between them.
 
-use std::net::{SocketAddr, TcpListener, UdpSocket};
+use std::net::TcpListener;
 use std::time::Duration;
 
 use bonsaidb::client::url::Url;
@@ -19,6 +19,7 @@ use bonsaidb::local::config::{Builder, StorageConfiguration};
 use bonsaidb::server::api::{Handler, HandlerResult, HandlerSession};
 use bonsaidb::server::cluster::{Mode, Node};
 use bonsaidb::server::{Server, ServerConfiguration};
+use bonsaidb_testkit::ports::free_address;
 use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -56,16 +57,9 @@ pub async fn wait_until(mut is_so: impl AsyncFnMut() -> bool) {
     panic!("it has not happened");
 }
 
-fn free_udp_address() -> SocketAddr {
-    UdpSocket::bind("127.0.0.1:0")
-        .unwrap()
-        .local_addr()
-        .unwrap()
-}
-
 impl TestNode {
     pub async fn new(host: Option<&Self>) -> Self {
-        let free = || free_udp_address().to_string();
+        let free = || free_address().to_string();
         let folder = tempfile::tempdir().unwrap();
         if let Some(host) = host.map(Self::node) {
             let storage = Storage::open(StorageConfiguration::new(folder.path())).unwrap();
@@ -260,7 +254,7 @@ async fn a_server_that_begins_to_listen_without_a_leader_waits_for_one() {
     }
     wait_until(async || server.certificate_chain().await.is_err()).await;
 
-    let port = free_udp_address().port();
+    let port = free_address().port();
     let listener = server.clone();
     let listening = tokio::spawn(async move { listener.listen_on(port).await });
     for _ in 0..2 {

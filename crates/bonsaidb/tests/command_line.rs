@@ -387,9 +387,7 @@ mod cluster {
     /// Leaves a stopped cluster of one node.
     async fn create_node(configuration: ServerConfiguration) {
         let server = Server::open(configuration).await.unwrap();
-        let socket = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
-        let address = socket.local_addr().unwrap().to_string();
-        drop(socket);
+        let address = bonsaidb_testkit::ports::free_address().to_string();
         server.init_cluster(&address).await.unwrap();
         server.close().await.unwrap();
     }

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::member::is_quorum;
 use crate::placement::{GroupState, Nodes, Step};
-use crate::{Goal, Labels, Load, Mode, NodeId, PlacementPolicy, Settings};
+use crate::{Goal, Labels, Load, Mode, NodeId, PlacementPolicy, ProtocolVersions, Settings};
 
 /// The status of the cluster, as one node sees it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -75,6 +75,8 @@ pub struct NodeStatus {
     pub leader_changes: u64,
     /// The version of BonsaiDb that it runs.
     pub version: String,
+    /// The versions of the protocol between nodes that it speaks. `None` while it is unreachable.
+    pub protocol: Option<ProtocolVersions>,
     /// Its replicas, by database name.
     pub replicas: BTreeMap<String, ReplicaStatus>,
     /// Its quarantine folders, with data that the cluster lacks, usually after a forced failover.
@@ -263,10 +265,26 @@ impl Status {
         Some(at_most.min(*leader.lag.get(&node).unwrap_or(&at_most)))
     }
 
-    /// The role of a node: `leader`, `voter`, `learner` (non-voting), `leaving` or `missing`, with `, this node` for the
-    /// reporting node.
+    /// The version of the protocol that the reporting node speaks with a node. `None` if that is unreachable or incompatible.
+    pub fn protocol(&self, node: NodeId) -> Option<u16> {
+        self.versions(self.node)?.negotiate(self.versions(node)?)
+    }
+
+    fn versions(&self, node: NodeId) -> Option<ProtocolVersions> {
+        self.nodes.get(&node)?.protocol
+    }
+
+    /// The explanation, if a node has no protocol version in common with the reporting node.
+    fn incompatibility(&self, node: NodeId) -> Option<String> {
+        let (own, peer) = (self.versions(self.node)?, self.versions(node)?);
+        own.negotiate(peer).is_none().then(|| own.mismatch(peer))
+    }
+
+    /// The role of a node: `leader`, `voter`, `learner` (non-voting), `leaving`, `incompatible` or `missing`, with
+    /// `, this node` for the reporting node.
     pub fn state(&self, node: NodeId) -> String {
         let role = match self.nodes.get(&node) {
+            _ if self.incompatibility(node).is_some() => "incompatible",
             Some(one) if one.is_up && one.is_leaving => "leaving",
             Some(one) if one.is_up && self.leader == Some(node) => "leader",
             Some(one) if one.is_up && self.voters.contains(&node) => "voter",
@@ -378,8 +396,16 @@ impl Status {
             .collect()
     }
 
-    /// The first health problem: no leader, a missing or failing node, a pending step, or an unsatisfiable policy.
+    /// The first health problem: an incompatible node, no leader, a missing or failing node, a pending step, or an
+    /// unsatisfiable policy.
     pub fn problem(&self) -> Option<String> {
+        for (id, NodeStatus { address, .. }) in &self.nodes {
+            if let Some(reason) = self.incompatibility(*id) {
+                return Some(format!(
+                    "node {id:016x} at {address} is incompatible: {reason}"
+                ));
+            }
+        }
         if self.leader.is_none() {
             return Some("this node reaches no leader".to_owned());
         }

@@ -1,7 +1,6 @@
 //! A test fixture: an in-process cluster, in which the storage under test has a chosen Raft role.
 
 use std::collections::BTreeMap;
-use std::net::UdpSocket;
 use std::sync::{Arc, OnceLock};
 
 use bonsaidb::core::admin::{
@@ -105,6 +104,5 @@ fn delete_all<C: SerializedCollection>(admin: &Database) {
 }
 
 fn free_address() -> String {
-    let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
-    socket.local_addr().unwrap().to_string()
+    bonsaidb_testkit::ports::free_address().to_string()
 }

@@ -194,6 +194,10 @@ pub(super) fn status(status: &Status) -> String {
             ids([id]),
             node.address.clone(),
             or_dash(version),
+            match (status.protocol(*id), node.protocol) {
+                (Some(used), Some(all)) if all.min < all.max => format!("{used} (of {all})"),
+                (_, all) => or_dash(all),
+            },
             or_dash(status.lag(*id)),
             size(load.bytes),
             load.replicas.to_string(),
@@ -215,6 +219,7 @@ pub(super) fn status(status: &Status) -> String {
                 "NODE",
                 "ADDRESS",
                 "VERSION",
+                "PROTOCOL",
                 "LAG",
                 "SIZE",
                 "DATABASES",

@@ -17,7 +17,7 @@ use crate::peers::PeerTable;
 use crate::placement::{AdminGroup, Health, Layout, Nodes, Placement, Planner};
 use crate::registry::GroupRegistry;
 use crate::tasks::POLL_INTERVAL;
-use crate::{DatabaseStatus, Mode, NodeId, Result, Settings, Status};
+use crate::{DatabaseStatus, Mode, NodeId, ProtocolVersions, Result, Settings, Status};
 
 pub(crate) const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -44,10 +44,12 @@ impl Monitor {
         let layout = &catalog.layout;
         let nodes = self.node.members().into_iter().map(|(id, member)| {
             let mut status = self.peers.status(id);
+            status.protocol = self.node.mesh.versions_of(id);
             if id == self.node.id {
                 let replicas = self.gossip.roster().all();
                 status = self.gossip.local_status();
                 status.replicas = replicas;
+                status.protocol = Some(ProtocolVersions::SUPPORTED);
             }
             status.address = member.address;
             status.round_trip = self.node.timing.round_trip(id);

@@ -97,6 +97,14 @@ impl State {
             .collect()
     }
 
+    fn give_up_suspects(&mut self) {
+        let unhealthy = self.unhealthy();
+        if unhealthy.len() == CLASSES {
+            self.versions = None; // The peer may return with another build.
+        }
+        self.disconnect(unhealthy);
+    }
+
     fn disconnect(&mut self, classes: impl IntoIterator<Item = usize>) {
         for connection in classes
             .into_iter()
@@ -126,6 +134,10 @@ impl Dialer {
             (None, None) => state.is_closed.then(|| Err(ErrorKind::NotConnected.into())),
         })
         .await
+    }
+
+    pub fn versions(&self) -> Option<ProtocolVersions> {
+        lock(&self.state).versions
     }
 
     /// Ends the pause between two dials, since the peer has just connected to this node.
@@ -220,7 +232,7 @@ impl Dialer {
                         Ok(handshake) => return Some(handshake),
                         Err(error) => self.record_failure(&error),
                     }
-                    self.update(|state| state.disconnect(state.unhealthy()));
+                    self.update(State::give_up_suspects);
                 }
             };
             tokio::select! {

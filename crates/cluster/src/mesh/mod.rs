@@ -153,6 +153,11 @@ impl Mesh {
         self.endpoint.is_removed.load(Ordering::Acquire)
     }
 
+    /// The protocol versions in the last hello of a peer, unless it is unreachable.
+    pub fn versions_of(&self, node: NodeId) -> Option<ProtocolVersions> {
+        lock(&self.state).dialers.get(&node)?.versions()
+    }
+
     /// Waits up to two seconds until each member is connected or has refused. A dial takes three round trips, which would
     /// use up the timeout of the first call.
     pub async fn wait_for_dials(&self) {

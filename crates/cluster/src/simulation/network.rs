@@ -79,7 +79,7 @@ impl Transport for SimulatedTransport {
                     link,
                     is_snapshot: matches!(kind, StreamKind::Snapshot(_)),
                     is_responding: link.0 == to,
-                    sender,
+                    messages: sender,
                 },
                 Receiver {
                     messages: receiver,
@@ -115,7 +115,7 @@ struct Sender {
     link: (NodeId, NodeId),
     is_snapshot: bool,
     is_responding: bool,
-    sender: mpsc::UnboundedSender<Sent>,
+    messages: mpsc::UnboundedSender<Sent>,
 }
 
 struct Receiver {
@@ -154,7 +154,7 @@ impl MessageSender for Sender {
         }
         (self.link, delay, &message).hash(&mut links.digest);
         let _ = self
-            .sender
+            .messages
             .send((!is_lost).then(|| (Instant::now() + delay, message)));
         Box::pin(async { Ok(()) })
     }

@@ -12,3 +12,4 @@ mod placement;
 mod point_reads;
 mod routing;
 mod shards;
+mod versions;

@@ -284,10 +284,7 @@ async fn a_session_is_valid_and_ends_on_every_node() {
     use bonsaidb_local::config::StorageConfiguration;
     use bonsaidb_server::cluster::Node;
 
-    let free = || {
-        let socket = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
-        socket.local_addr().unwrap().to_string()
-    };
+    let free = || bonsaidb_testkit::ports::free_address().to_string();
     let (fixture, folder) = (Fixture::new().await, tempfile::tempdir().unwrap());
     let leader = fixture.server.init_cluster(&free()).await.unwrap();
     let storage = bonsaidb_local::Storage::open(StorageConfiguration::new(folder.path())).unwrap();

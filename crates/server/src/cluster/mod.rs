@@ -19,8 +19,8 @@ use std::time::Duration;
 
 pub use bonsaidb_cluster::{
     DatabaseStatus, Error as NodeError, Goal, Hours, Invitation, Labels, Load, Mode, Move, Node,
-    NodeId, NodeStatus, PlacementPolicy, Plan, ReplicaStatus, Replicas, SelectNodes, Settings,
-    Status, is_node,
+    NodeId, NodeStatus, PlacementPolicy, Plan, ProtocolVersions, ReplicaStatus, Replicas,
+    SelectNodes, Settings, Status, is_node,
 };
 use bonsaidb_core as core;
 use bonsaidb_core::boxed;

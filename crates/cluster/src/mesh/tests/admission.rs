@@ -144,7 +144,11 @@ async fn nodes_use_their_highest_common_version() {
 
 #[tokio::test(start_paused = true)]
 async fn nodes_without_a_common_version_name_both_ranges() {
-    let Pair { server, client, .. } = Pair::speaking([(3, 4), (2, 2)]);
+    let Pair {
+        server,
+        client,
+        link,
+    } = Pair::speaking([(3, 4), (2, 2)]);
     let called = client.mesh.call::<()>(1, Lane::Gossip, &()).await;
     for error in [called, client.mesh.join(&server.member, &()).await].map(Result::unwrap_err) {
         assert_eq!(error.kind(), ErrorKind::Unsupported);
@@ -156,6 +160,13 @@ async fn nodes_without_a_common_version_name_both_ranges() {
         );
     }
     assert!(server.requests.is_empty());
+    assert_eq!(
+        client.mesh.versions_of(1),
+        Some(server.mesh.endpoint.versions)
+    );
+    link.send_modify(|link| link.is_cut = true);
+    sleep(ms(4_000)).await;
+    assert_eq!(client.mesh.versions_of(1), None);
 }
 
 #[test]
@@ -183,7 +194,7 @@ fn no_sequence_of_frames_panics_or_leaks_a_stream() {
                     .drain(..)
                     .for_each(|(id, _)| streams.release(id, Some(vec![1]))),
                 8 if !handles.is_empty() => {
-                    _ = streams.poll_send(u64::MAX, &mut vec![1], Waker::noop())
+                    _ = streams.poll_send(u64::MAX, &mut vec![1], Waker::noop());
                 }
                 _ => return streams.receive(&mut input, &mut handles).is_ok(),
             }
