@@ -58,7 +58,7 @@ pub struct Traffic {
 }
 
 impl Traffic {
-    /// Has each client repeat an operation.
+    /// Has each client repeat an operation. Each sends it at least once, however late its task starts.
     pub fn with(
         mut self,
         clients: impl IntoIterator<Item = Connection>,
@@ -68,7 +68,7 @@ impl Traffic {
             let is_stopped = Arc::clone(&self.is_stopped);
             self.clients.spawn(async move {
                 let mut responses = Vec::new();
-                while !is_stopped.load(Ordering::Relaxed) {
+                while responses.is_empty() || !is_stopped.load(Ordering::Relaxed) {
                     let sent_at = Instant::now();
                     let result = operation.send(&mut client).await;
                     responses.push(Response {
