@@ -2,20 +2,16 @@
 //! directory or a remote server.
 
 use anyhow::Result;
-use bonsaidb_http::gateway::{Method, Request};
+use bonsaidb_local::Error;
 use bonsaidb_local::cli::{Location, StorageCommand};
-use bonsaidb_local::{DynLocation, Error, run_blocking};
 use bonsaidb_server::cli::certificate;
 use clap::Subcommand;
 
-use crate::backups::{BackupsCommand, warn_of_skipped};
+use crate::backups::{self, BackupsCommand};
 use crate::data::DataCommand;
 use crate::failure::{UNREACHABLE, failure};
 use crate::serve::ServeCommand;
 use crate::target::Target;
-
-/// The advice for when `backups` cannot open the storage.
-pub(crate) const BACKUPS_ADVICE: &str = "To make backups, use `serve --backups` or `backup path`. To list, verify or restore them, create an empty folder and name it before `backups`";
 
 /// A built-in command.
 #[derive(Subcommand, Debug)]
@@ -53,13 +49,7 @@ impl Command {
         let refusal = match (self, target) {
             (Self::Documents(command), _) => return command.execute(target).await,
             (Self::Storage(command), _) => return execute_storage_command(command, target).await,
-            (Self::Backups(command), Target::Local(storage)) => {
-                let storage = storage.to_blocking();
-                return Ok(run_blocking(move || command.execute(&storage)).await?);
-            }
-            (Self::Backups(_), _) => {
-                anyhow::bail!("a server has this storage open. {BACKUPS_ADVICE}")
-            }
+            (Self::Backups(command), _) => return backups::execute(command, target).await,
             (Self::Serve(_), _) => "there is a server for this storage already",
             #[cfg(feature = "cluster")]
             (Self::Cluster(_), _) => {
@@ -74,13 +64,6 @@ impl Command {
 }
 
 async fn execute_storage_command(command: StorageCommand, target: &Target) -> Result<()> {
-    let request = |name, Location::Path { mut path }| {
-        if !DynLocation::is_url(&path) {
-            path = std::path::absolute(path)?;
-        }
-        let body = serde_json::json!({ "path": serde_json::to_value(path)? }).to_string();
-        anyhow::Ok(Request::new(Method::Post, [name]).with_body(body))
-    };
     let classify = |error| match (error, target) {
         (
             Error::Core(error),
@@ -91,12 +74,11 @@ async fn execute_storage_command(command: StorageCommand, target: &Target) -> Re
         (error, _) => anyhow::Error::from(error),
     };
     match (command, target) {
-        (StorageCommand::Backup(location), _) => {
-            target.request(request("backup", location)?).await?;
-            warn_of_skipped(target.databases_elsewhere().await?);
+        (StorageCommand::Backup(Location::Path { path }), _) => {
+            backups::execute_full("backup", path, target).await?;
         }
-        (StorageCommand::Restore(location), _) => {
-            target.request(request("restore", location)?).await?;
+        (StorageCommand::Restore(Location::Path { path }), _) => {
+            backups::execute_full("restore", path, target).await?;
         }
         (command, Target::Local(storage)) => command.execute_on_async(storage).await?,
         (StorageCommand::Admin(command), Target::Remote { client, .. }) => {

@@ -79,6 +79,11 @@ const EQUIVALENTS: &[(&str, &str)] = &[
         "`RestoreOptions::skip_unknown_collections`",
         "`backups restore --skip-unknown-collections`",
     ),
+    ("`RestoreOptions::replace`", "`backups restore --replace`"),
+    (
+        "`RestoreOptions::ignore_placement`",
+        "`backups restore --ignore-placement`",
+    ),
     ("`RestoreOptions::only`", "`backups restore --only`"),
     ("`IncrementalBackups::restore`, or the command ", ""),
     (

@@ -171,7 +171,7 @@ impl Address {
     }
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) enum Target {
     Local(AsyncStorage),
     Remote {
@@ -229,14 +229,6 @@ impl Target {
             [] => Ok(serde_json::Value::Null),
             body => Ok(serde_json::from_slice(body)?),
         }
-    }
-
-    pub async fn databases_elsewhere(&self) -> Result<std::collections::BTreeSet<String>> {
-        if let Self::Local(storage) = self {
-            return Ok(storage.as_blocking().databases_elsewhere()?);
-        }
-        let status = self.request_json(get(["status"])).await?;
-        Ok(serde_json::from_value(status["cluster"]["elsewhere"].clone()).unwrap_or_default())
     }
 
     /// Whether this process has the folder open, so that no other one can change anything.

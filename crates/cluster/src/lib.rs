@@ -10,6 +10,7 @@
 //! replica.
 
 mod admission;
+mod backup_protocol;
 mod catalog;
 mod change_signal;
 mod control;

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::backup_protocol::BackupRequest;
 use crate::epoch::Lineage;
 use crate::mesh::Lane;
 use crate::node_file::Members;
@@ -53,14 +54,17 @@ pub(crate) enum PeerRequest<'a> {
     },
     /// Returns the highest term of a group, by which its leader confirms that it still leads.
     Term(u64),
+    Backup(BackupRequest),
 }
 
 impl PeerRequest<'_> {
     pub fn lane(&self) -> Lane {
         match self {
-            Self::Forward { .. } | Self::Read { .. } | Self::Watch { .. } | Self::Deliver(_) => {
-                Lane::Data
-            }
+            Self::Forward { .. }
+            | Self::Read { .. }
+            | Self::Watch { .. }
+            | Self::Deliver(_)
+            | Self::Backup(_) => Lane::Data,
             Self::ReadIndex { .. }
             | Self::Term(_)
             | Self::Apply(_)

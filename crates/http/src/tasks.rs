@@ -5,6 +5,7 @@
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::thread;
 use std::time::Instant;
@@ -14,7 +15,7 @@ use bonsaidb_core::connection::{
     AsyncLowLevelConnection, AsyncStorageConnection, Connection, HasSchema, Range,
 };
 use bonsaidb_local::{self as local, AsyncStorage, Watch};
-use bonsaidb_maintenance::IncrementalBackups;
+use bonsaidb_maintenance::BackupsCommand;
 use bonsaidb_server::internal::lock;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -36,6 +37,8 @@ const PROBLEMS_MAX: usize = 100;
 pub struct Tasks {
     /// The location of incremental backups, for requests that name no path.
     pub(crate) backups: OnceLock<PathBuf>,
+    /// Whether those backups have only this node's databases.
+    pub(crate) is_this_node_only: AtomicBool,
     list: Mutex<TaskList>,
 }
 
@@ -66,7 +69,11 @@ impl Tasks {
         let task = self.add(request)?;
         let (handle, runtime) = (storage.clone(), Handle::current());
         let running = Arc::clone(&task);
-        let backups = self.backups.get().cloned().unwrap_or_default();
+        let backups = BackupsCommand::Add {
+            folder: self.backups.get().cloned().unwrap_or_default(),
+            keep: None,
+            this_node: self.is_this_node_only.load(Ordering::Relaxed),
+        };
         // A blocking task of the runtime would delay the exit of the process.
         let thread = thread::Builder::new().name("task".to_owned());
         let spawned = thread.spawn(move || running.run(&handle, &runtime, &backups));
@@ -172,7 +179,7 @@ struct TaskResult {
 }
 
 impl Task {
-    fn run(&self, storage: &AsyncStorage, runtime: &Handle, backups: &Path) {
+    fn run(&self, storage: &AsyncStorage, runtime: &Handle, backups: &BackupsCommand) {
         let work = || match self.request.name {
             Kind::Backup => back_up(storage, self.request.path.as_deref(), backups),
             kind => self.maintain_databases(kind, storage, runtime),
@@ -274,16 +281,16 @@ impl Task {
     }
 }
 
-/// Makes a full backup to `path`, or else an incremental one to `backups`.
+/// Makes a full backup to `path`, or else an incremental one by `backups`.
 fn back_up(
     storage: &AsyncStorage,
     path: Option<&Path>,
-    backups: &Path,
+    backups: &BackupsCommand,
 ) -> Result<Vec<local::Problem>, local::Error> {
     let storage = storage.as_blocking();
     match path {
         Some(path) => storage.backup(&local::DynLocation::open(path)?)?,
-        None => drop(IncrementalBackups::new(storage, local::DynLocation::open(backups)?).add()?),
+        None => drop(backups.run(storage)?),
     }
     Ok(Vec::new())
 }

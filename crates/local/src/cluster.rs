@@ -11,7 +11,7 @@ use bonsaidb_core::transaction::Transaction;
 use bonsaidb_engine::write::Restored;
 
 use crate::Database;
-use crate::host::Placement;
+use crate::host::{Placement, Policy};
 #[cfg(feature = "async")]
 use crate::service::LocalService;
 
@@ -42,8 +42,23 @@ pub trait Cluster: Placement {
     /// Blocks until a quorum has confirmed a leader of the database.
     fn await_leader(&self, database: &Database) -> Result<()>;
 
-    /// Returns this node's replica for a backup. It may lack the last writes if the database is moving or has lost its quorum.
-    fn local_replica(&self, database: &Database) -> Result<Database>;
+    /// Takes a snapshot of a database or shard on any node that has it. It has all acknowledged writes, or says that it
+    /// is stale. With `may_wait`, this waits for an election.
+    #[cfg(feature = "backup")]
+    fn snapshot(
+        self: std::sync::Arc<Self>,
+        database: &str,
+        may_wait: bool,
+    ) -> crate::Result<Box<dyn crate::snapshot_reader::SnapshotReader>>;
+
+    /// Has the leader delete a database's history up to transaction `last`.
+    fn trim_history(&self, database: &str, last: u64) -> crate::Result<()>;
+
+    /// Returns the placement policy of a database or shard.
+    fn policy(&self, database: &str) -> Policy;
+
+    /// Adapts a policy of a backup to the nodes of this cluster. Returns a description if that has changed it.
+    fn adapt_policy(&self, database: &str, policy: &mut Policy) -> Result<Option<String>>;
 
     /// Commits a batch of a restore on the leader.
     fn restore(

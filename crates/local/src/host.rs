@@ -9,6 +9,9 @@ use bonsaidb_core::connection::Connection;
 /// Whether this build can be a node of a cluster. Unoptimized builds generate no code for a branch that tests this constant first.
 pub(crate) const REPLICATION: bool = cfg!(feature = "replication");
 
+/// The placement policy of a database or shard as backups store it, or `None` for the default.
+pub type Policy = Option<serde_json::Value>;
+
 /// A storage, as its catalog and its accounts see it.
 pub trait Host {
     /// A connection to the admin database.
@@ -30,12 +33,13 @@ pub trait Placement: Send + Sync {
     /// Whether other nodes have a database instead of this one.
     fn is_elsewhere(&self, database: &str) -> bool;
 
-    /// Places a new database and its shards. Returns the encoded origin of each group: empty, or filled by this node.
+    /// Places a new database and its shards. Returns the encoded origin of each group: empty, or filled by this node
+    /// and with the `restored` policy of each part.
     fn origins(
         &self,
         database: &str,
         parts: usize,
-        is_filled: bool,
+        restored: Option<&[Policy]>,
         is_encrypted: bool,
     ) -> Result<Vec<Vec<u8>>>;
 }

@@ -8,15 +8,19 @@ use bonsaidb_core::connection::StorageConnection;
 use bonsaidb_store::{Database, Folder, Options};
 
 pub use crate::backup::lineage::{Lineage, epoch, foreign_backup};
+pub use crate::backup::local_snapshot::{LocalSnapshot, document_value, read_marks};
 pub use crate::backup::location::{AnyBackupLocation, Container, ObjectStore};
 pub use crate::backup::omissions::Omissions;
-pub use crate::backup::restore::{RestoreSource, RestoreWriter, restore_all};
-pub use crate::backup::source::Source;
+pub use crate::backup::restore::restore_all;
+pub use crate::backup::restore_writer::RestoreWriter;
+pub use crate::backup::selection::RestoreSource;
+pub use crate::backup::source::{Source, catalog_ids, is_unavailable};
 use crate::config::StorageConfiguration;
 use crate::folder::LockedFolder;
 pub use crate::shards::name as shard_name;
 pub use crate::shards::unsupported::no_history;
 use crate::shards::{Part, unsupported};
+pub use crate::snapshot_reader::{Presence, SnapshotInfo, SnapshotReader, Visitor};
 pub use crate::unreadable::unreadable_documents;
 #[cfg(feature = "encryption")]
 pub use crate::vault::Vault;

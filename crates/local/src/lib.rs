@@ -50,6 +50,8 @@ mod passwords;
 mod registry;
 mod service;
 mod shards;
+#[cfg(feature = "backup")]
+mod snapshot_reader;
 mod span;
 pub mod statistics;
 mod storage;

@@ -7,10 +7,14 @@
 //!
 //! All calls block. Full backups and the integrity check are methods of [`bonsaidb_local::Storage`].
 
+mod command;
 mod incremental;
 pub mod inspect;
 mod recovery;
 
+pub use command::BackupsCommand;
+#[doc(hidden)] // for command lines and servers
+pub use command::Report as BackupsReport;
 pub use incremental::{BackupInfo, IncrementalBackups, UnreadableBackup};
 pub use recovery::{RecoveredCollection, RecoveredDatabase, recover_database};
 

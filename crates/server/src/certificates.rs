@@ -144,6 +144,22 @@ impl Certificates {
         Ok(())
     }
 
+    /// Loads the stored certificate, and exports it for clients if another node or a restore has replaced it.
+    #[cfg(feature = "cluster")]
+    pub async fn reload(&self) -> Result<()> {
+        let chain = || {
+            lock(&self.active.0)
+                .as_ref()
+                .map(|active| active.cert.clone())
+        };
+        let former = chain();
+        self.load().await?;
+        if chain() != former {
+            self.export_stored().await?;
+        }
+        Ok(())
+    }
+
     /// Returns the host that the certificate is for.
     pub fn host(&self) -> &str {
         self.host_override.get().unwrap_or(&self.configured_host)

@@ -76,7 +76,7 @@ async fn poll(state: &Weak<ServerState>) -> Option<()> {
         let Some(status) = status.filter(|status| status.leader.is_some()) else {
             continue;
         };
-        if let Err(error) = state.certificates.load().await {
+        if let Err(error) = state.certificates.reload().await {
             tracing::debug!(%error, "failed to reload the certificate");
         }
         if round == POLLS_PER_SWEEP {

@@ -120,3 +120,73 @@ fn a_node_without_a_leader_serves_health_checks_and_metrics() {
     second.kill();
     expect_no_leader();
 }
+
+#[test]
+fn a_running_cluster_is_backed_up_and_restored_into_another() {
+    let [old, new] = &mut [Machine::new(), Machine::new()];
+    let (series, port) = (old.home.path().join("series"), new.address.port());
+    old.serve();
+    new.start(
+        new.command(&format!(
+            "serve -l [::]:{port} --http [::]:{port} --backups"
+        ))
+        .arg(new.home.path().join("own")),
+    );
+    for node in [&old, &new] {
+        node.run(&format!("cluster init {}", free_address()));
+    }
+    let token = old.create_administrator();
+    assert_eq!(
+        old.run("backups add series --keep 2").trim(),
+        "added backup 1"
+    );
+    assert!(old.run("backups list series").contains("_admin, _hosted"));
+    assert!(old.run("backups verify series").contains("all 1 backups"));
+
+    let restore = |options| {
+        output(
+            new.command(&format!("backups restore {options}"))
+                .arg(&series),
+        )
+    };
+    let printed = restore("").unwrap();
+    assert!(
+        printed.contains("_hosted: skipped") && printed.contains("_admin: restored"),
+        "{printed}"
+    );
+    converged(new);
+    new.log_in("bonsaidb", &token).create_user("bob").unwrap();
+    let refusal = restore("").unwrap_err();
+    assert!(
+        refusal.contains("`_admin`") && refusal.contains("--replace"),
+        "{refusal}"
+    );
+    restore("--replace").unwrap();
+    assert!(!new.run("admin user list").contains("bob"));
+    let certificate =
+        |node: &Machine| std::fs::read(node.folder.join("pinned-certificate.der")).ok();
+    wait(|| {
+        (certificate(old) == certificate(new))
+            .then_some(())
+            .ok_or_else(String::new)
+    });
+
+    // A remote administrator reaches the scheduled backups, and no other folder.
+    let remote = |words: &str, folder| {
+        let mut command = new.binary();
+        command
+            .env("BONSAIDB_TOKEN", &token)
+            .arg(format!("ws://{}", new.address));
+        output(
+            command
+                .args(words.split(' '))
+                .arg(new.home.path().join(folder)),
+        )
+    };
+    remote("backups add", "own").unwrap();
+    for (words, folder) in [("backups list", "other"), ("backups add --keep 1", "own")] {
+        let refusal = remote(words, folder).unwrap_err();
+        assert!(refusal.contains("a remote client may only"), "{refusal}");
+    }
+    remote("backups restore --replace", "own").unwrap();
+}

@@ -120,7 +120,8 @@ impl Command {
             Self::Status => {
                 let status = status(&folder).await?;
                 print(&report::status(&status))?;
-                return status.problem().map_or(Ok(()), refuse);
+                let restore = unfinished_restore(&folder).await;
+                return restore.or(status.problem()).map_or(Ok(()), refuse);
             }
             Self::Init { address } => {
                 report::initialized(call(&folder, &AdminRequest::Init(address)).await?)
@@ -176,6 +177,17 @@ impl Command {
 async fn status(folder: &Path) -> Result<Status, Error> {
     let request = timeout(Duration::from_secs(10), call(folder, &AdminRequest::Status)).await;
     request.or_else(|_| refuse("the server of this folder does not respond: is it paused?"))?
+}
+
+/// Describes a restore that is running or was interrupted. A server of an earlier version knows of none.
+async fn unfinished_restore(folder: &Path) -> Option<String> {
+    let databases = call::<Vec<String>>(folder, &AdminRequest::UnfinishedRestores)
+        .await
+        .ok()?;
+    let names = databases.join("`, `");
+    (!names.is_empty()).then(|| {
+        format!("the restore of `{names}` is unfinished: wait for it, or repeat its command")
+    })
 }
 
 async fn remove(folder: &Path, node: NodeId, cancel: bool, wait: WaitOption) -> Result<(), Error> {

@@ -34,6 +34,9 @@ pub struct Backups {
         requires = "folder"
     )]
     keep: NonZeroUsize,
+    /// In a cluster, back up only the databases that this node has
+    #[arg(long = "backup-this-node", requires = "folder")]
+    this_node: bool,
 }
 
 impl Backups {
@@ -44,28 +47,28 @@ impl Backups {
         };
         let location = local::DynLocation::open(folder)?;
         server.http().set_backup_location(folder.clone());
+        if self.this_node {
+            server.http().limit_backups_to_this_node();
+        }
         loop {
-            // With full replication, only the leader makes backups.
-            #[cfg(feature = "cluster")]
-            while server
-                .state()
-                .cluster
-                .node()
-                .is_some_and(|node| !node.is_leading() && node.has_full_replication())
-            {
-                tokio::select! {
-                    () = server.state().shutdown.begun() => return Ok(()),
-                    () = sleep(Duration::from_secs(1)) => {}
-                }
-            }
             let storage = Storage::from(server);
-            let repository = IncrementalBackups::new(&storage, location.clone());
+            let mut repository = IncrementalBackups::new(&storage, location.clone());
+            if self.this_node {
+                repository = repository.this_node_only();
+            }
             let (sender, done) = oneshot::channel();
-            let (every, keep) = (self.every, self.keep.get());
+            let (every, keep, this_node) = (self.every, self.keep.get(), self.this_node);
             // A dedicated thread, because a blocking task would delay the exit of the process.
             let thread = thread::Builder::new().name("backup".to_owned());
-            thread
-                .spawn(move || sender.send(back_up_if_due(&storage, &repository, every, keep)))?;
+            thread.spawn(move || {
+                sender.send(back_up_if_due(
+                    &storage,
+                    &repository,
+                    every,
+                    keep,
+                    this_node,
+                ))
+            })?;
             let shutdown = server.state().shutdown.begun();
             let next = async {
                 let pause = match done.await {
@@ -92,11 +95,14 @@ fn back_up_if_due(
     repository: &IncrementalBackups<local::DynLocation>,
     every: Duration,
     keep: usize,
+    this_node: bool,
 ) -> Result<Duration, local::Error> {
     // Another storage's backups must not postpone ours, or count as a success.
     repository.check_lineage()?;
     let last = repository.list()?.into_iter().rev().find_map(Result::ok);
-    if let Some(last) = &last {
+    if let Some(last) = &last
+        && (this_node || last.missing.is_empty())
+    {
         storage.record_backup(last.made_at);
     }
     // A backup from the future predates a clock change.
@@ -109,7 +115,7 @@ fn back_up_if_due(
     match repository.add() {
         Ok(backup) => tracing::info!(number = backup.number, "backup completed"),
         Err(error @ local::Error::IncompleteBackup { .. }) => {
-            tracing::error!(%error, "backup completed, but damaged data was skipped");
+            tracing::error!(%error, "backup completed, but damaged or unavailable data was skipped");
         }
         Err(error) => return Err(error),
     }

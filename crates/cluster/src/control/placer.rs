@@ -74,12 +74,24 @@ impl Placer {
         )
     }
 
-    /// Chooses the nodes for each shard of a new database.
-    pub fn place_new(&self, name: &str, shards: usize) -> Result<Vec<Placement>> {
+    /// Returns the policy that a restored database gets in this cluster, or the reason why there is none.
+    pub fn adapt(&self, name: &str, policy: &PlacementPolicy) -> Result<PlacementPolicy, String> {
+        let layout = self.groups.catalog().layout.clone();
+        Planner::new(layout, self.groups.admin_group(), |_| Health::Up, [].into())
+            .adapt(name, policy.clone())
+    }
+
+    /// Chooses the nodes for each shard of a new database. A restored policy takes the place of the selector.
+    pub fn place_new(
+        &self,
+        name: &str,
+        shards: usize,
+        restored: Option<PlacementPolicy>,
+    ) -> Result<Vec<Placement>> {
         let catalog = self.groups.catalog();
         let layout = &catalog.layout;
-        let selector = lock(&self.selector).clone();
-        let mut policy = PlacementPolicy::default();
+        let selector = lock(&self.selector).clone().filter(|_| restored.is_none());
+        let mut policy = restored.unwrap_or_default();
         if let Some(selector) = selector.filter(|_| !name.starts_with('_')) {
             let nodes = layout.staying(&self.groups.admin_group().nodes).into_iter();
             let nodes = nodes.map(|node| (node, layout.labels(node).clone()));

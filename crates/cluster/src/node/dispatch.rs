@@ -143,6 +143,9 @@ impl Services {
             PeerRequest::Watch { group, after } => {
                 encode(&self.router.serve_watch(group, after).await?)?
             }
+            PeerRequest::Backup(request) => {
+                Box::pin(self.router.serve_backup(request, responder)).await?
+            }
             PeerRequest::Fork(group) => encode(&self.groups.fork(group)?)?,
             PeerRequest::Deliver(delivery) => {
                 self.pubsub.receive(&delivery);

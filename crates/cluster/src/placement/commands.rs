@@ -105,6 +105,33 @@ impl Planner {
         Ok(())
     }
 
+    /// Fits the policy of another cluster to these nodes. Labels are never dropped: they may keep data in a region.
+    pub fn adapt(
+        &self,
+        name: &str,
+        mut policy: PlacementPolicy,
+    ) -> Result<PlacementPolicy, String> {
+        if !policy
+            .nodes
+            .iter()
+            .all(|node| self.is_eligible(*node, &policy))
+        {
+            policy.replicas = Some(Replicas::Count(std::mem::take(&mut policy.nodes).len()));
+        }
+        let mut count = self.eligible(&policy).count();
+        match self.layout.replicas(name, &policy) {
+            Replicas::Count(wanted) if wanted > count => {
+                policy.replicas = Some(Replicas::Count(count));
+            }
+            Replicas::Count(wanted) => count = wanted,
+            Replicas::All => {}
+        }
+        policy
+            .mode
+            .take_if(|mode| *mode == Mode::Quorum && count < 3);
+        self.check(name, &policy).map(|()| policy)
+    }
+
     /// Checks that the nodes can satisfy a policy.
     pub fn check(&self, name: &str, policy: &PlacementPolicy) -> Result<(), String> {
         let labels = PlacementPolicy {

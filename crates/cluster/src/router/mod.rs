@@ -4,6 +4,7 @@
 //! It implements [`Peers`]. A request stays in the task of its caller, who may have no runtime: all timers and sockets
 //! belong to the node's. Waits are `unconstrained`, since a blocking caller inside a task never gets a new cooperative budget.
 
+mod backup;
 mod remote;
 mod storage;
 
@@ -60,6 +61,7 @@ pub(crate) struct Router {
     this: Weak<Self>,
     tokens: Tokens,
     admission: Admission,
+    backup_snapshots: backup::OpenSnapshots,
     #[init(Semaphore::new(FORWARDED_READS_MAX))]
     forwarded_reads: Semaphore,
 }

@@ -10,15 +10,16 @@ use bonsaidb_core::keyvalue::KeyTransaction;
 use bonsaidb_core::request::{AsyncService, Request, block_on};
 use bonsaidb_core::transaction::Transaction;
 use bonsaidb_engine::write::Restored;
-use bonsaidb_local::node_support::{Cluster, LocalService};
-use bonsaidb_local::{Database, DatabaseNonBlocking};
+use bonsaidb_local::Database;
+use bonsaidb_local::internal::SnapshotReader;
+use bonsaidb_local::node_support::{Cluster, LocalService, Policy};
 
-use super::Router;
-use crate::Error;
+use super::{Router, backup};
 use crate::route::{Peers, Reader, ReplicaRead, Route, Writer};
+use crate::{Error, PlacementPolicy};
 
 /// A read that only waits for its read level.
-const BARRIER: ReplicaRead = ReplicaRead::Request(Request::CountShards);
+pub(super) const BARRIER: ReplicaRead = ReplicaRead::Request(Request::CountShards);
 
 #[async_trait]
 impl Cluster for Router {
@@ -54,21 +55,39 @@ impl Cluster for Router {
         block_on(Reader::new(self, &database.into()).current().read(BARRIER)).map(drop)
     }
 
-    fn local_replica(&self, database: &Database) -> Result<Database, core::Error> {
-        let (local, name) = (LocalService::from(database), database.name());
-        self.await_lease(database.context().level)?;
-        let error = match block_on(Reader::new(self, &local).read_local(&BARRIER)) {
-            Ok(Some((replica, _))) => return Ok(Database::clone(&replica)),
-            Ok(None) => bonsaidb_local::Error::Elsewhere(name.to_owned()).into(),
-            Err(error) if error.is_unavailable() && self.has_lease() => error,
-            Err(error) => return Err(error),
+    fn snapshot(
+        self: Arc<Self>,
+        database: &str,
+        may_wait: bool,
+    ) -> backup::Result<Box<dyn SnapshotReader>> {
+        self.take_snapshot(database, may_wait)
+    }
+
+    fn trim_history(&self, database: &str, last: u64) -> backup::Result<()> {
+        self.trim_on_leader(database, last)
+    }
+
+    fn policy(&self, database: &str) -> Policy {
+        let catalog = self.groups.catalog();
+        encode_policy(&catalog.placement(catalog.id(database)?)?.policy)
+    }
+
+    fn adapt_policy(
+        &self,
+        database: &str,
+        policy: &mut Policy,
+    ) -> Result<Option<String>, core::Error> {
+        let Some(stored) = decode_policy(policy)? else {
+            return Ok(None);
         };
-        let replica = block_on(local.current())?;
-        if !self.is_initialized(name) {
-            return Err(error);
-        }
-        tracing::warn!(db.namespace = name, "this replica may lack the last writes");
-        Ok(Database::clone(&replica))
+        let adapted = self.placer.adapt(database, &stored).map_err(|reason| {
+            core::Error::invalid_request(format!(
+                "{reason}. Or restore with `RestoreOptions::ignore_placement`"
+            ))
+        })?;
+        *policy = encode_policy(&adapted);
+        Ok((adapted != stored)
+            .then(|| format!("its policy `{stored}` becomes `{adapted}` in this cluster")))
     }
 
     fn restore(
@@ -112,15 +131,38 @@ impl bonsaidb_local::node_support::Placement for Router {
         &self,
         database: &str,
         shards: usize,
-        has_data: bool,
+        restored: Option<&[Policy]>,
         is_encrypted: bool,
     ) -> Result<Vec<Vec<u8>>, core::Error> {
-        let origin = |placement| self.placer.origin(&placement, has_data, is_encrypted);
-        let placements = self.placer.place_new(database, shards);
-        let origins = placements.and_then(|all| all.into_iter().map(origin).collect());
-        origins.map_err(|error| match error {
+        let convert = |error| match error {
             Error::Refused(text) => core::Error::invalid_request(text),
             error => core::Error::unavailable(error),
-        })
+        };
+        let (defaults, mut origins) = (vec![None; shards], Vec::new());
+        for alike in restored.unwrap_or(&defaults).chunk_by(Policy::eq) {
+            let placements =
+                self.placer
+                    .place_new(database, alike.len(), decode_policy(&alike[0])?);
+            for placement in placements.map_err(convert)? {
+                origins.push(
+                    self.placer
+                        .origin(&placement, restored.is_some(), is_encrypted)
+                        .map_err(convert)?,
+                );
+            }
+        }
+        Ok(origins)
     }
+}
+
+fn encode_policy(policy: &PlacementPolicy) -> Policy {
+    (*policy != PlacementPolicy::default()).then(|| serde_json::json!(policy))
+}
+
+fn decode_policy(policy: &Policy) -> Result<Option<PlacementPolicy>, core::Error> {
+    policy
+        .clone()
+        .map(serde_json::from_value)
+        .transpose()
+        .map_err(core::Error::invalid_json)
 }

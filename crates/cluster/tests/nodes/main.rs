@@ -1,5 +1,6 @@
 //! Integration tests of cluster nodes, over real connections.
 
+mod backups;
 mod databases;
 mod expiry;
 mod failover;
@@ -10,6 +11,7 @@ mod machines;
 mod modes;
 mod placement;
 mod point_reads;
+mod restores;
 mod routing;
 mod shards;
 mod versions;

@@ -173,10 +173,7 @@ fn streams_and_change_feeds_survive_a_move() {
     b.storage.backup(&backup.path().to_owned()).unwrap();
     let restored = Machine::new();
     restored.storage.restore(&backup.path().to_owned()).unwrap();
-    restored
-        .storage
-        .database::<Note>("notes")
-        .expect_err("an empty database in its place");
+    restored.expect(0..4);
 }
 
 #[test]
@@ -350,6 +347,7 @@ fn shards_go_to_different_nodes_whose_backups_are_restored_together() {
     let [first, second] = [a, b].map(|machine| {
         let path = folder.path().join(machine.id().to_string());
         IncrementalBackups::new(&machine.storage, path.clone())
+            .this_node_only()
             .add()
             .unwrap();
         IncrementalBackups::new(&restored.storage, path)
@@ -396,6 +394,7 @@ fn a_combined_restore_reports_a_database_that_no_backup_has() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("backups");
     IncrementalBackups::new(&without.unwrap().storage, path.clone())
+        .this_node_only()
         .add()
         .unwrap();
     let repository = IncrementalBackups::new(&restored.storage, path);
@@ -422,6 +421,7 @@ fn what_was_deleted_before_the_newest_backup_is_not_restored() {
     let back_up = |machine: &Machine| {
         let path = folder.path().join(machine.id().to_string());
         IncrementalBackups::new(&machine.storage, path.clone())
+            .this_node_only()
             .add()
             .unwrap();
         IncrementalBackups::new(&restored.storage, path)

@@ -8,7 +8,7 @@ use super::{Problem, Query, RequestContext, Response, Result, maintenance};
 use crate::tasks::{Kind, TaskRequest, Tasks};
 
 /// Returns the tasks, if the caller may compact all databases.
-fn authorized_tasks<'a>(context: &RequestContext<'a>) -> Result<&'a Tasks> {
+pub(super) fn authorized_tasks<'a>(context: &RequestContext<'a>) -> Result<&'a Tasks> {
     let compact = BonsaiAction::Database(DatabaseAction::Compact);
     context
         .storage

@@ -240,6 +240,20 @@ pub const TASK_REQUEST: &str = r#"{"|": [
     {"name": {"|": ["compact", "verify"]}, "database?": "notes"},
     {"name": {"|": ["backup"]}, "path?": "/backups/notes"}
 ]}"#;
+/// A command for incremental backups.
+pub const BACKUPS_COMMAND: &str = r#"{"|": [
+    {"command": {"|": ["list", "verify"]}, "folder": "/backups/notes"},
+    {"command": {"|": ["add"]}, "folder": "/backups/notes", "keep?": 14, "this_node?": false},
+    {
+        "command": {"|": ["restore"]}, "folder": "/backups/notes", "backup?": 7, "with?": ["/backups/other"], "only?": "notes", "name?": "notes-before",
+        "until?": 1204, "skip_unknown_collections?": false, "replace?": false, "ignore_placement?": false
+    }
+]}"#;
+/// Its result.
+pub const BACKUPS_REPORT: &str = r#"{
+    "backups": [{"number": 7, "age_seconds": 60, "databases": ["notes"], "missing": ["orders"]}],
+    "unreadable": ["backup 6: it is damaged"], "notes": ["notes: restored"]
+}"#;
 /// The status of the storage and its server.
 pub const STATUS: &str = r#"{
     "version": "0.6.0", "writing": {"|": ["possible", "read-only", "disk-full", "failed"]},

@@ -113,6 +113,15 @@ impl Http {
         self.state.tasks.set_backup_location(folder);
     }
 
+    /// Limits those backups to the databases that this cluster node has.
+    #[doc(hidden)]
+    pub fn limit_backups_to_this_node(&self) {
+        self.state
+            .tasks
+            .is_this_node_only
+            .store(true, std::sync::atomic::Ordering::Relaxed);
+    }
+
     async fn route(
         &self,
         caller: &HttpClient,

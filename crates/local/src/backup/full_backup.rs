@@ -1,23 +1,27 @@
 //! The writer of full backups: one object per document and key-value entry.
 
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
+use bonsaidb_core as core;
 use bonsaidb_core::connection;
+use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::schema::{CollectionName, Qualified};
 
 use super::compat_v05::{self, KEYS};
 use super::database_list::{CatalogEntry, DatabaseList};
 use super::inventory::{self, Checksum, InventoryBuilder};
 use super::location::ObjectStore;
-use super::omissions::Omissions;
+use super::omissions::{Omissions, no_quorum};
 use super::source::Source;
 use crate::backup::database_list::{Manifest, container_name};
 use crate::backup::lineage::{Lineage, epoch};
 use crate::backup::location::Container;
 use crate::backup::state;
-use crate::changeset::{Changeset, key_of};
+use crate::changeset::{self, Changeset, key_of};
 use crate::config::{BackupProgress, ProgressReporter};
+use crate::snapshot_reader::Presence;
 use crate::{Result, Storage};
 
 /// The writer of one database.
@@ -35,7 +39,7 @@ struct Writer<'a> {
 
 /// Copies all databases of a storage to a location.
 pub(super) fn write(storage: &Storage, objects: &dyn ObjectStore) -> Result<()> {
-    let (databases, _) = Source::list(storage)?;
+    let (databases, _) = Source::list(storage, false)?;
     let list = DatabaseList::of(objects);
     let Some(earlier) = list.previous()? else {
         list.begin()?;
@@ -64,28 +68,33 @@ fn write_all(
     let (mut reporter, mut omissions) = (storage.backup_reporter(), Omissions::default());
     let mut inventories = BTreeMap::new();
     let mut copied = Vec::<CatalogEntry>::new();
-    Source::visit_all(storage, databases, |database, source| {
-        let copy = |source| {
-            Writer {
-                objects,
-                source: &source,
-                reporter: &mut reporter,
-                omissions: &mut omissions,
-                is_staged,
-                inventory: InventoryBuilder::default(),
-                revisions: Changeset::default(),
-                copied: 0,
-            }
-            .copy()
+    let results = Source::copy_all(storage, databases, |source| {
+        let writer = Writer {
+            objects,
+            source,
+            reporter: &mut reporter,
+            omissions: &mut omissions,
+            is_staged,
+            inventory: InventoryBuilder::default(),
+            revisions: Changeset::default(),
+            copied: 0,
         };
-        match source.and_then(copy) {
+        (!source.info().is_stale).then(|| writer.copy()).transpose()
+    })?;
+    let mut unavailable = Vec::new();
+    for (database, result) in results {
+        match result {
+            Ok(Some(checksum)) => _ = inventories.insert(database.name.clone(), checksum),
             // It stays listed, since an earlier backup may have it.
             Err(error) if error.is_damage() => omissions.add(&error),
-            checksum => _ = inventories.insert(database.name.clone(), checksum?),
+            Ok(None) | Err(_) => unavailable.push(&*database.name),
         }
         copied.push((database.schema.clone(), database.name.clone()));
-        Ok(())
-    })?;
+    }
+    if !unavailable.is_empty() {
+        let text = format!("the backup has failed, because {}", no_quorum(&unavailable));
+        return Err(core::Error::unavailable(text).into());
+    }
     copied.sort_unstable();
     DatabaseList::of(objects).finish(&Manifest {
         databases: copied,
@@ -141,35 +150,47 @@ impl Writer<'_> {
         // its name. So those are all removed first, but for the last good copies of damaged data.
         let reuses_files = self.objects.contains(at, inventory::NAME).unwrap_or(false);
         let mut layouts = BTreeMap::new();
-        for collection in source.collections() {
-            self.copy_documents(&collection, reuses_files)?;
-            layouts.insert(collection.encoded(), source.key_layout(&collection)?);
+        for (collection, layout) in &source.info().collections {
+            self.copy_documents(collection, layout, reuses_files)?;
+            layouts.insert(collection.encoded(), layout);
         }
         self.copy_keys(reuses_files)?;
-        let ids = state::encode(&source.counters(), &self.revisions)?;
+        let ids = state::encode(&source.info().counters, &self.revisions)?;
         self.store(state::CONTAINER, state::NAME, &ids)?;
         let layouts = serde_json::to_vec(&layouts).map_err(io::Error::from)?;
         self.store(state::CONTAINER, state::LAYOUTS, &layouts)?;
+        if let Some(policy) = &source.placement {
+            self.store(
+                state::CONTAINER,
+                state::PLACEMENT,
+                policy.to_string().as_bytes(),
+            )?;
+        }
         let object = std::mem::take(&mut self.inventory).finish(self.omissions.count() > omitted);
         self.objects.store(at, inventory::NAME, &object)?;
-        self.objects.retain(at, &|_| true)?; // Removes superseded legacy files.
+        // This also removes superseded legacy files.
+        self.objects.retain(at, &|name| {
+            name != state::PLACEMENT || source.placement.is_some()
+        })?;
         self.report(true);
         Ok(inventory::checksum(&object))
     }
 
-    fn copy_documents(&mut self, collection: &CollectionName, reuses_files: bool) -> Result<()> {
+    fn copy_documents(
+        &mut self,
+        collection: &CollectionName,
+        layout: &KeyLayout,
+        reuses_files: bool,
+    ) -> Result<()> {
         let (source, encoded) = (self.source, collection.encoded());
-        let layout = source.key_layout(collection)?;
-        let pages = source.documents(collection, false)?;
-        self.retain(&encoded, &|name| {
-            compat_v05::document_id(layout, name).is_none_or(|id| {
-                compat_v05::document_name(layout, &id).is_ok_and(|own| own == name)
-                    && source.has_document(collection, &id)
-                    && (reuses_files || source.document(&encoded, &id).is_err())
-            })
+        self.remove_obsolete(&encoded, reuses_files, |name| {
+            let id = compat_v05::document_id(layout, name)?;
+            Some((
+                key_of(&encoded, &id),
+                compat_v05::document_name(layout, &id).ok(),
+            ))
         })?;
-        for page in pages {
-            let page = page?;
+        source.visit_documents(collection, false, &mut |page| {
             for document in page.documents {
                 let name = match compat_v05::document_name(layout, &document.header.id) {
                     Ok(name) => name,
@@ -192,22 +213,17 @@ impl Writer<'_> {
                 self.omissions.add(&damaged.error);
             }
             self.report(false);
-            self.reporter.check()?;
-        }
-        Ok(())
+            self.reporter.check()
+        })
     }
 
     fn copy_keys(&mut self, reuses_files: bool) -> Result<()> {
         let source = self.source;
-        self.retain(KEYS, &|name| {
-            compat_v05::row_key(name).is_none_or(|row| {
-                // Another name for the same key was written by 0.5.
-                compat_v05::key_name(&row).is_some_and(|own| own == name)
-                    && source.has_key(&row)
-                    && (reuses_files || source.entry(&row).is_err())
-            })
+        self.remove_obsolete(KEYS, reuses_files, |name| {
+            let row = compat_v05::row_key(name)?;
+            Some((key_of(changeset::KEYS, &row), compat_v05::key_name(&row)))
         })?;
-        source.visit_keys(|row, entry| {
+        source.visit_keys(&mut |row, entry| {
             let entry = match entry {
                 Err(error) if error.is_damaged_data() => {
                     self.omissions.add(&error);
@@ -230,16 +246,47 @@ impl Writer<'_> {
             .store(self.source.container(&container), name, object)
     }
 
-    fn retain(&self, container: &str, is_kept: &dyn Fn(&str) -> bool) -> Result<()> {
+    /// Removes the objects of deleted data. `parse` returns an object's changeset key, and the name that this version
+    /// gives it: 0.5 wrote others.
+    fn remove_obsolete(
+        &self,
+        container: &str,
+        reuses_files: bool,
+        parse: impl Fn(&str) -> Option<(Vec<u8>, Option<String>)>,
+    ) -> Result<()> {
         let container = container_name(container, self.is_staged);
-        self.objects
-            .retain(self.source.container(&container), is_kept)
+        let (at, names) = (self.source.container(&container), RefCell::new(Vec::new()));
+        // Unlike a listing, this accepts a missing container, and costs nothing where objects cannot be removed.
+        self.objects.retain(at, &|name| {
+            names.borrow_mut().push(name.to_owned());
+            true
+        })?;
+        let (mut obsolete, mut candidates, mut keys) = (BTreeSet::new(), Vec::new(), Vec::new());
+        for name in names.into_inner() {
+            match parse(&name) {
+                Some((key, Some(own))) if own == name => {
+                    candidates.push(name);
+                    keys.push(key);
+                }
+                Some(_) => _ = obsolete.insert(name),
+                None => {}
+            }
+        }
+        for (name, presence) in candidates.into_iter().zip(self.source.presence(&keys)?) {
+            if presence == Presence::Absent || presence == Presence::Intact && !reuses_files {
+                obsolete.insert(name);
+            }
+        }
+        if obsolete.is_empty() {
+            return Ok(());
+        }
+        self.objects.retain(at, &|name| !obsolete.contains(name))
     }
 
     fn report(&mut self, is_complete: bool) {
         if !self.is_staged {
             self.reporter.report(BackupProgress::new(
-                self.source.name(),
+                &self.source.info().name,
                 self.copied,
                 is_complete,
             ));

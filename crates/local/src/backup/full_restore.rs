@@ -4,8 +4,10 @@ use std::collections::BTreeMap;
 use std::io;
 
 use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::hex;
 use bonsaidb_core::schema::upgrade::Upgrade;
 use bonsaidb_core::schema::{CollectionName, Qualified, SchemaName, Schematic};
+use serde::de::DeserializeOwned;
 
 use super::compat_v05::{self, KEYS};
 use super::database_list::{DatabaseList, Manifest, container_name};
@@ -13,7 +15,10 @@ use super::inventory::{self, CHANGED, Inventory, MISSING};
 use super::lineage::Lineage;
 use super::location::{Container, INCREMENTAL_SCHEMA, ObjectStore};
 use super::parallel_load::load_all;
-use super::restore::{RestoreOptions, RestoreSource, RestoreWriter, restore_all};
+use super::restore::restore_all;
+use super::restore_options::RestoreOptions;
+use super::restore_writer::RestoreWriter;
+use super::selection::RestoreSource;
 use super::state::{self, State};
 use crate::changeset::key_of;
 use crate::{Error, Result, Storage};
@@ -36,23 +41,30 @@ pub(super) fn restore(
         return Err(Error::IsIncrementalBackup);
     }
 
-    let databases = backup
-        .databases
-        .iter()
-        .cloned()
-        .filter_map(|(schema, name)| {
-            Some(RestoreSource {
-                is_encrypted: false,
-                schema: current_schema(storage, &schema)?,
-                contents: (schema, name.clone()),
-                name,
-            })
+    let mut databases = Vec::new();
+    for (stored_schema, name) in &backup.databases {
+        let Some(schema) = current_schema(storage, stored_schema) else {
+            continue;
+        };
+        let mut placement = None;
+        if storage.is_node() {
+            placement = read_json(objects, &backup, stored_schema, name, state::PLACEMENT)?;
+        }
+        let inventory = backup.inventories.get(name);
+        databases.push(RestoreSource {
+            schema,
+            name: name.clone(),
+            is_encrypted: false,
+            placement,
+            version: inventory.map_or_else(|| objects.identity(), |checksum| hex::encode(checksum)),
+            contents: (stored_schema, name),
         });
+    }
     restore_all(
         storage,
-        databases.collect(),
+        databases,
         options,
-        |(schema, name)| read_layouts(objects, &backup, schema, name),
+        |(schema, name)| read_json(objects, &backup, schema, name, state::LAYOUTS),
         |(schema, name), writer| {
             let schematic = &writer.schematic();
             DatabaseReader {
@@ -72,23 +84,24 @@ pub(super) fn restore(
     Ok(())
 }
 
-/// Reads the layouts of a database's ids, if the backup has them. They are verified later, with its other objects.
-fn read_layouts(
+/// Reads an object of a database's state, if the backup has it. It is verified later, with the other objects.
+fn read_json<T: DeserializeOwned + Default>(
     objects: &dyn ObjectStore,
     backup: &Manifest,
     schema: &SchemaName,
     database: &str,
-) -> Result<state::Layouts> {
+    object: &str,
+) -> Result<T> {
     let name = &container_name(state::CONTAINER, backup.is_staged);
     let at = Container {
         schema,
         database,
         name,
     };
-    if !objects.contains(at, state::LAYOUTS)? {
-        return Ok(state::Layouts::new());
+    if !objects.contains(at, object)? {
+        return Ok(T::default());
     }
-    Ok(serde_json::from_slice(&objects.load(at, state::LAYOUTS)?).unwrap_or_default())
+    Ok(serde_json::from_slice(&objects.load(at, object)?).unwrap_or_default())
 }
 
 /// Maps a schema name of the backup to the current one. The server database of 0.5 has another name, and is skipped
@@ -122,6 +135,9 @@ impl DatabaseReader<'_> {
     fn restore_into(mut self, writer: &mut RestoreWriter<'_>) -> Result<()> {
         let state = self.read_state()?;
         self.check_key_types()?;
+        let is_placement = |name: &str| (name == state::PLACEMENT).then_some(());
+        self.load(state::CONTAINER, is_placement, |(), _, _| Ok(()))?; // Verifies its checksum.
+
         writer.add_counters(&state.counters);
         let mut upgraded = Vec::new();
         for begin in self

@@ -14,12 +14,20 @@ mod full_restore;
 mod inventory;
 #[doc(hidden)]
 pub mod lineage;
+#[doc(hidden)]
+pub mod local_snapshot;
 pub mod location;
 #[doc(hidden)]
 pub mod omissions;
 mod parallel_load;
 pub mod restore;
-mod selection;
+mod restore_journal;
+mod restore_options;
+mod restore_plan;
+#[doc(hidden)]
+pub mod restore_writer;
+#[doc(hidden)]
+pub mod selection;
 #[doc(hidden)]
 pub mod source;
 mod state;
@@ -31,7 +39,7 @@ pub use dyn_location::DynLocation;
 pub use file_tree::FileTree;
 pub use folder::FolderLocation;
 pub use location::{AnyBackupLocation, BackupLocation};
-pub use restore::RestoreOptions;
+pub use restore_options::RestoreOptions;
 
 use crate::backup_locks::LocationGuard;
 use crate::config::{BackupProgress, ProgressReporter};
@@ -67,6 +75,9 @@ impl Storage {
     /// are included. Each document becomes one object, which is a file in a folder. File names are escaped, so the folder
     /// can be copied to any system. All files are durable before the backup counts as finished.
     ///
+    /// On a running cluster node, it copies the whole cluster. Each snapshot has all writes that were acknowledged before
+    /// the call. If a database has no quorum, the backup fails as [unavailable](bonsaidb_core::Error::is_unavailable).
+    ///
     /// The backup replaces an earlier one in the location, if this storage made that one or was restored from it. One
     /// of the two is always restorable: the new one is staged first, which doubles the time and space. Progress goes to
     /// the [listener](crate::config::Builder::on_backup_progress).
@@ -100,6 +111,10 @@ impl Storage {
     ///
     /// After an interruption, start again in a new folder, or restore [only](RestoreOptions::only) the missing
     /// databases.
+    ///
+    /// A cluster never merges. It refuses the restore with [`core::Error::InvalidRequest`](bonsaidb_core::Error) if one of
+    /// the databases has data, unless that is to be [replaced](RestoreOptions::replace). An unused database is created
+    /// again, so open its handles afterwards. After an interruption, repeat the call on any node.
     ///
     /// # Errors
     ///

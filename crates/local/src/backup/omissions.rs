@@ -13,6 +13,13 @@ impl Omissions {
         self.0.get_or_insert_with(|| (0, error.to_string())).0 += 1;
     }
 
+    /// Adds databases that have no quorum. The error names them all, ahead of any damage.
+    pub fn add_unavailable(&mut self, databases: &[&str]) {
+        if !databases.is_empty() {
+            self.0 = Some((self.count() + databases.len() as u64, no_quorum(databases)));
+        }
+    }
+
     pub(super) fn count(&self) -> u64 {
         self.0.as_ref().map_or(0, |(count, _)| *count)
     }
@@ -24,4 +31,11 @@ impl Omissions {
             Some((count, first)) => Err(Error::IncompleteBackup { count, first }),
         }
     }
+}
+
+pub(super) fn no_quorum(databases: &[&str]) -> String {
+    format!(
+        "no quorum of `{}` is reachable: see `cluster status`",
+        databases.join("`, `")
+    )
 }

@@ -11,11 +11,30 @@ use bonsaidb_core::permissions::bonsai::{
 use bonsaidb_core::request::{Needs, Resource};
 use bonsaidb_core::schema::{SchemaName, Schematic};
 
-use super::restore::{RestoreOptions, RestoreSource};
+use super::restore_options::RestoreOptions;
 use super::state::Layouts;
 use crate::catalog::check_schema_name;
+use crate::host::Policy;
 use crate::shards::{self, Part, unsupported};
 use crate::{Error, Result, Storage};
+
+/// A database of a backup.
+pub struct RestoreSource<T> {
+    pub schema: SchemaName,
+    pub name: String,
+    /// Whether it was encrypted. If so, the restored one is too, whatever the configuration says.
+    pub is_encrypted: bool,
+    pub placement: Policy,
+    /// A text that distinguishes these contents from those in other backups.
+    pub version: String,
+    /// The backup format's handle to the data.
+    pub contents: T,
+}
+
+/// Whether the storage or its server keeps a database open, so that it cannot be deleted.
+pub(super) fn is_system(database: &str) -> bool {
+    [core::admin::ADMIN_DATABASE_NAME, "_hosted"].contains(&database)
+}
 
 /// A database that is to be restored.
 pub(super) struct Selected<T> {
@@ -23,7 +42,7 @@ pub(super) struct Selected<T> {
     pub name: String,
     pub shards: u16,
     pub is_encrypted: bool,
-    pub parts: Vec<(Part, T)>,
+    pub parts: Vec<(Part, RestoreSource<T>)>,
 }
 
 /// Returns the validated databases to restore, under their new names, each with the collections that it gets.
@@ -80,8 +99,8 @@ pub(super) fn select<T>(
         crate::database_name::check_database_name(storage, name)?;
         let schematic = storage.registry().schema(&database.schema)?;
         let mut collections = schematic.without_views();
-        for (_, contents) in database.parts.iter().filter(|_| !options.skips_unknown) {
-            for (encoded, layout) in layouts(contents)? {
+        for (_, source) in database.parts.iter().filter(|_| !options.skips_unknown) {
+            for (encoded, layout) in layouts(&source.contents)? {
                 if let Ok(collection) = encoded.parse() {
                     collections.add_untyped(collection, layout);
                 }
@@ -105,18 +124,21 @@ fn group<T>(stored: Vec<RestoreSource<T>>) -> Vec<Selected<T>> {
         shards: 1,
     };
     for source in stored {
-        let (schema, name, contents) = (source.schema, source.name, source.contents);
+        let (schema, name) = (source.schema.clone(), source.name.clone());
         let (name, part) = shards::name::split(&name).unwrap_or((&name, unsharded));
         let shards = part.shards;
         let mut earlier = databases.iter_mut().rev().take_while(|_| shards > 1);
         match earlier.find(|one| one.name == name && one.shards == shards && one.schema == schema) {
-            Some(database) => database.parts.push((part, contents)),
+            Some(database) => {
+                database.is_encrypted |= source.is_encrypted;
+                database.parts.push((part, source));
+            }
             None => databases.push(Selected {
                 schema,
                 name: name.to_owned(),
                 shards,
                 is_encrypted: source.is_encrypted,
-                parts: vec![(part, contents)],
+                parts: vec![(part, source)],
             }),
         }
     }
@@ -124,6 +146,15 @@ fn group<T>(stored: Vec<RestoreSource<T>>) -> Vec<Selected<T>> {
 }
 
 impl<T> Selected<T> {
+    /// Returns the versions of all parts.
+    pub fn version(&self) -> String {
+        let parts = self
+            .parts
+            .iter()
+            .flat_map(|(_, part)| [&part.name, " ", &part.version, " "]);
+        parts.collect()
+    }
+
     fn check_complete(&self) -> core::Result<()> {
         let missing =
             Part::all(self.shards).find(|part| self.parts.iter().all(|(there, _)| there != part));

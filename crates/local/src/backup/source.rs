@@ -1,62 +1,74 @@
-//! The read side of a backup: it takes a consistent snapshot of each database, and iterates over its documents and
-//! key-value entries.
+//! The read side of a backup: it lists the databases, and takes a snapshot of each, wherever a cluster has placed it.
+//!
+//! 1. Each database and shard is copied from one snapshot. If its replica is lost, the copy restarts from another.
+//! 2. In a cluster, only the catalog decides that a database was deleted: a replica that has moved looks the same.
+//! 3. The parts of a sharded database that is deleted meanwhile are all left out.
 
-use bonsaidb_core::connection::StorageConnection;
-use bonsaidb_core::request::Scope;
-
-use std::collections::BTreeSet;
-use std::ops::{Bound, ControlFlow};
-use std::sync::Arc;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Deref;
 
 use bonsaidb_core as core;
-use bonsaidb_core::connection::{self, HasSession, Page, Range, Sort};
-use bonsaidb_core::document::DocumentId;
-use bonsaidb_core::document::OwnedDocument;
-use bonsaidb_core::key::KeyLayout;
-use bonsaidb_core::keyvalue::Timestamp;
+use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
+use bonsaidb_core::connection::{self, HasSession, ReadLevel, StorageConnection};
 use bonsaidb_core::permissions::bonsai::{DatabaseAction, DocumentAction, KeyValueAction};
 use bonsaidb_core::request::{Needs, Resource};
-use bonsaidb_core::schema::{CollectionName, SchemaName, Schematic};
-use bonsaidb_engine::limits::PageCapacity;
-use bonsaidb_engine::write::IdCounters;
-use bonsaidb_store::{self as store, Read, Snapshot};
+use bonsaidb_core::schema::CollectionName;
+use bonsaidb_store::{self as store, Reservation, Usage};
 
+use super::local_snapshot::LocalSnapshot;
 use super::location::Container;
-use super::unknown_collections::UnknownCollections;
-use crate::documents::{Collection, Documents, List};
-use crate::kv::{Entry, KvSnapshot};
-use bonsaidb_engine::Engine;
-
-use crate::shards::{self, Part};
-use crate::{Database, Error, Result, Storage};
+use crate::host::Policy;
+use crate::kv::Entry;
+use crate::shards::Part;
+use crate::shards::name::{base_name, catalog_name};
+use crate::snapshot_reader::SnapshotReader;
+use crate::{Error, Result, Storage};
 
 /// The number of snapshots that are taken together. Each keeps its file open until it is copied.
 const SNAPSHOT_BATCH: usize = 64;
+/// The most times that the copy of a database restarts.
+const RESTARTS_MAX: usize = 4;
 
-/// The approximate size of one read.
-const PAGE_BYTES: usize = 1 << 20;
-
-/// A database and its snapshot.
+/// The snapshot of a database or shard.
 pub struct Source {
-    /// Dropped before the handle: the last one closes the storage.
-    kv_snapshot: KvSnapshot<Entry>,
-    unknown: UnknownCollections,
-    taken_at: Timestamp,
-    /// The name in backups.
-    name: String,
-    database: Database,
+    reader: Reader,
+    pub placement: Policy,
+    storage: Storage,
+}
+
+enum Reader {
+    /// Only such a database buffers key-value changes.
+    Standalone(Box<LocalSnapshot>),
+    Replicated(Box<dyn SnapshotReader>),
+}
+
+impl Deref for Source {
+    type Target = dyn SnapshotReader;
+
+    fn deref(&self) -> &Self::Target {
+        match &self.reader {
+            Reader::Standalone(reader) => &**reader,
+            Reader::Replicated(reader) => &**reader,
+        }
+    }
 }
 
 impl Source {
-    /// Returns the local databases, and the names of those on other nodes. Fails unless the handle may read all of
-    /// their data.
-    pub fn list(storage: &Storage) -> Result<(Vec<connection::Database>, BTreeSet<String>)> {
+    /// Returns the databases to copy, and the names of those that are left to other nodes, as a stopped node must.
+    /// Fails unless the handle may read all of their data.
+    pub fn list(
+        storage: &Storage,
+        is_this_node_only: bool,
+    ) -> Result<(Vec<connection::Database>, BTreeSet<String>)> {
+        storage.await_lease((!is_this_node_only).then_some(ReadLevel::Current))?;
         let mut databases = storage
             .catalog()
             .list_parts(storage.list_databases()?, Part::name_in_backups)?;
-        let elsewhere = storage.databases_elsewhere()?;
-        databases
-            .retain(|database| !elsewhere.contains(shards::name::catalog_name(&database.name)));
+        let mut elsewhere = BTreeSet::new();
+        if is_this_node_only || !storage.is_node() {
+            elsewhere = storage.databases_elsewhere()?;
+        }
+        databases.retain(|database| !elsewhere.contains(catalog_name(&database.name)));
         if let Some(first) = elsewhere.first() {
             tracing::warn!(
                 count = elsewhere.len(),
@@ -67,211 +79,191 @@ impl Source {
         for database in &databases {
             let schematic = storage
                 .registry()
-                .schema_of(shards::name::catalog_name(&database.name), &database.schema)?;
-            check_readable(storage, &database.name, &schematic)?;
+                .schema_of(catalog_name(&database.name), &database.schema)?;
+            check_readable(storage, &database.name, schematic.collections())?;
         }
         Ok((databases, elsewhere))
     }
 
-    /// Calls `copy` with the snapshot of each database, or its error. Skips databases that are deleted meanwhile.
-    pub fn visit_all(
+    /// Calls `copy` with the snapshot of each database, and returns the results. Those may be errors of damage or
+    /// [unavailability](is_unavailable); any other ends the backup. Skips databases that are deleted meanwhile.
+    pub fn copy_all<'a, T>(
         storage: &Storage,
-        databases: &[connection::Database],
-        mut copy: impl FnMut(&connection::Database, Result<Self>) -> Result<()>,
-    ) -> Result<()> {
+        databases: &'a [connection::Database],
+        mut copy: impl FnMut(&Self) -> Result<T>,
+    ) -> Result<Vec<(&'a connection::Database, Result<T>)>> {
+        let ids = catalog_ids(storage)?;
+        let is_listed = |name: &str, now: &BTreeMap<_, _>| {
+            let name = catalog_name(name);
+            name == ADMIN_DATABASE_NAME || ids.get(name).is_some_and(|id| now.get(name) == Some(id))
+        };
+        // After one timeout, the elections that can succeed are over.
+        let mut may_wait = true;
+        let mut take = |database: &connection::Database| {
+            let source = Self::take(storage, catalog_name(&database.name), may_wait);
+            may_wait &= !source
+                .as_ref()
+                .map_or_else(is_unavailable, |source| source.info().is_stale);
+            source.and_then(|source| source.checked(database))
+        };
+        let mut results = Vec::new();
         for databases in databases.chunks(SNAPSHOT_BATCH) {
-            let opened = databases.iter().map(|database| {
-                let opened = storage.open_by_name(shards::name::catalog_name(&database.name));
-                (database, opened)
-            });
-            let opened = opened.collect::<Vec<_>>();
             // Open all first, so that the snapshots are as close in time as possible.
-            let sources = opened
-                .into_iter()
-                .map(|(database, opened)| (database, opened.and_then(Self::take)));
-            for (database, source) in sources.collect::<Vec<_>>() {
-                if let Ok(source) = &source {
-                    check_readable(storage, &database.name, &source.unknown.schematic)?;
-                }
-                if !source.as_ref().is_err_and(is_deletion) {
-                    match copy(database, source) {
+            for database in databases.iter().filter(|_| !storage.is_node()) {
+                drop(storage.open_by_name(catalog_name(&database.name)));
+            }
+            let sources = databases.iter().map(&mut take).collect::<Vec<_>>();
+            for (database, mut source) in databases.iter().zip(sources) {
+                for restarts in 0.. {
+                    let may_restart =
+                        restarts < RESTARTS_MAX && !source.as_ref().is_err_and(is_unavailable);
+                    match source.and_then(|source| copy(&source)) {
+                        Err(error)
+                            if storage.is_node()
+                                && (is_unavailable(&error)
+                                    || is_deletion(&error)
+                                    || error.is_closed()) =>
+                        {
+                            if !is_listed(&database.name, &catalog_ids(storage)?) {
+                                break;
+                            }
+                            if may_restart {
+                                tracing::warn!(db.namespace = database.name, %error, "the backup of a database restarts");
+                                source = take(database);
+                                continue;
+                            }
+                            results.push((database, Err(core::Error::unavailable(error).into())));
+                        }
                         Err(error) if is_deletion(&error) => {}
-                        copied => copied?,
+                        Err(error) if !error.is_damage() => return Err(error),
+                        result => results.push((database, result)),
                     }
+                    break;
                 }
             }
         }
-        Ok(())
+        let now = catalog_ids(storage)?;
+        results.retain(|(one, _)| base_name(&one.name) == one.name || is_listed(&one.name, &now));
+        Ok(results)
     }
 
-    fn take(database: Database) -> Result<Self> {
-        if let Some(cluster) = database.cluster_for(Scope::Replica) {
-            return Self::take(cluster.local_replica(&database)?);
-        }
-        let engine = &database.state;
-        let kv_snapshot = engine.key_value.full_snapshot()?;
+    /// Takes a snapshot, given the name in the catalog. With `may_wait`, it waits for an election.
+    pub(super) fn take(storage: &Storage, name: &str, may_wait: bool) -> Result<Self> {
+        let (reader, placement) = if let Some(cluster) = storage.cluster() {
+            let placement = cluster.policy(name);
+            (
+                Reader::Replicated(cluster.snapshot(name, may_wait)?),
+                placement,
+            )
+        } else {
+            let snapshot = LocalSnapshot::take(storage.open_by_name(name)?)?;
+            (Reader::Standalone(Box::new(snapshot)), None)
+        };
         Ok(Self {
-            unknown: UnknownCollections::read(&engine.schematic, &kv_snapshot.snapshot)?,
-            kv_snapshot,
-            taken_at: Timestamp::now(),
-            name: Part {
-                number: 0,
-                shards: database.shards(),
-            }
-            .name_in_backups(&engine.name),
-            database,
+            reader,
+            placement,
+            storage: storage.clone(),
         })
     }
 
-    fn schematics(&self) -> impl Iterator<Item = &Schematic> {
-        [&*self.engine().schematic, &self.unknown.schematic].into_iter()
-    }
-
-    fn collection(&self, name: &CollectionName) -> Result<&Collection> {
-        self.unknown
-            .find(name)
-            .map_or_else(|| self.engine().collection(name), Ok)
-    }
-
-    pub fn name(&self) -> &str {
-        &self.name
-    }
-
-    pub fn schema(&self) -> &SchemaName {
-        &self.engine().schematic.name
-    }
-
-    pub fn engine(&self) -> &Arc<Engine> {
-        &self.database.state
-    }
-
-    pub fn snapshot(&self) -> &Snapshot {
-        &self.kv_snapshot.snapshot
+    /// Fails if a different database has taken the name, or the handle may not read all collections.
+    fn checked(self, listed: &connection::Database) -> Result<Self> {
+        let info = self.info();
+        if info.name != listed.name || info.schema != listed.schema {
+            return Err(core::Error::DatabaseNotFound(listed.name.clone()).into());
+        }
+        check_readable(&self.storage, &info.name, info.collections.keys())?;
+        Ok(self)
     }
 
     pub fn container<'a>(&'a self, name: &'a str) -> Container<'a> {
         Container {
-            schema: self.schema(),
-            database: self.name(),
+            schema: &self.info().schema,
+            database: &self.info().name,
             name,
         }
     }
 
-    pub fn key_layout(&self, collection: &CollectionName) -> Result<&KeyLayout> {
-        let layout = self
-            .schematics()
-            .find_map(|schematic| schematic.collection_key_layout(collection));
-        layout.ok_or(Error::Core(core::Error::CollectionNotFound))
+    /// Returns an empty reservation in this process's memory budget.
+    pub fn reserve_memory(&self) -> Reservation {
+        self.storage
+            .registry()
+            .admin()
+            .store
+            .memory()
+            .reserve(Usage::Imports)
     }
 
-    /// The collections of the schema and the unknown ones, by name.
-    pub fn collections(&self) -> Vec<CollectionName> {
-        let collections = self.schematics().flat_map(Schematic::collections).cloned();
-        let mut collections = collections.collect::<Vec<_>>();
-        collections.sort_unstable();
-        collections
-    }
-
-    /// Returns the pages of a collection, which report damaged documents.
-    /// With `needs_ids`, it fails at a damaged page, whose document ids are unknown.
-    pub fn documents(
-        &self,
-        collection: &CollectionName,
-        needs_ids: bool,
-    ) -> Result<impl Iterator<Item = Result<Page>>> {
-        let (reader, collection) = (self.snapshot(), self.collection(collection)?);
-        let mut list = List::new(Range::from(..), Sort::Ascending, None);
-        list.fails_at_damaged_pages = needs_ids;
-        let mut has_more = true;
-        Ok(std::iter::from_fn(move || {
-            let mut capacity = has_more.then(|| PageCapacity::of(PAGE_BYTES))?;
-            let page = Documents { reader, collection }.list(&mut list, &mut capacity);
-            has_more = page.is_ok() && capacity.is_full;
-            Some(page)
-        }))
-    }
-
-    /// Returns the id counters of the collections.
-    pub fn counters(&self) -> Vec<IdCounters> {
-        self.schematics()
-            .flat_map(|schematic| IdCounters::read_all(schematic, self.snapshot()))
-            .collect()
-    }
-
-    /// Returns a document, given the encoded name of its collection.
-    pub fn document(&self, collection: &str, id: &[u8]) -> Result<Option<OwnedDocument>> {
-        let Ok(collection) = collection.parse() else {
-            return Ok(None);
-        };
-        let collection = match self.collection(&collection) {
-            Err(Error::Core(core::Error::CollectionNotFound)) => return Ok(None),
-            collection => collection?,
-        };
-        let reader = &self.kv_snapshot.snapshot;
-        Documents { reader, collection }.get(&DocumentId::try_from(id)?)
-    }
-
-    /// Whether a document exists, even if it is damaged.
-    pub fn has_document(&self, collection: &CollectionName, id: &DocumentId) -> bool {
-        let collection = self.collection(collection);
-        collection.is_ok_and(|collection| {
-            let found =
-                self.kv_snapshot
-                    .snapshot
-                    .visit_value(collection.documents, id, &mut |_| ());
-            found.unwrap_or(true)
-        })
-    }
-
-    /// Whether an entry with this row key exists, even if it is damaged.
-    pub fn has_key(&self, row: &[u8]) -> bool {
-        match self.entry(row) {
-            Ok(entry) => entry.is_some_and(|entry| !entry.has_expired(self.taken_at)),
-            Err(_) => true,
+    fn standalone(&self) -> Option<&LocalSnapshot> {
+        match &self.reader {
+            Reader::Standalone(snapshot) => Some(snapshot),
+            Reader::Replicated(_) => None,
         }
-    }
-
-    /// Returns an entry of the key-value store, given the key of its row.
-    pub fn entry(&self, row: &[u8]) -> Result<Option<Entry>> {
-        self.kv_snapshot.get(row)
-    }
-
-    /// Returns the committed entry, ignoring buffered changes.
-    pub fn stored_entry(&self, row: &[u8]) -> Result<Option<Entry>> {
-        self.kv_snapshot.stored(row)
     }
 
     /// Returns the row keys that have buffered, uncommitted changes.
     pub fn dirty_keys(&self) -> impl Iterator<Item = &[u8]> {
-        self.kv_snapshot.dirty_keys()
+        self.standalone()
+            .into_iter()
+            .flat_map(|one| one.kv.dirty_keys())
     }
 
-    /// Calls `copy` with the row key of each unexpired entry, and the entry or its damage.
-    pub fn visit_keys(
-        &self,
-        mut copy: impl FnMut(&[u8], Result<Entry>) -> Result<()>,
+    /// Returns the committed entry of a [dirty key](Self::dirty_keys).
+    pub fn stored_entry(&self, row: &[u8]) -> Result<Option<Entry>> {
+        self.standalone().map_or(Ok(None), |one| one.kv.stored(row))
+    }
+
+    /// Commits the buffered changes.
+    pub fn flush_keys(&self) -> Result<()> {
+        self.standalone()
+            .map_or(Ok(()), |one| one.database.state.key_value.flush())
+    }
+
+    /// Deletes a database's history up to transaction `last`. With `is_this_node_only`, a follower does nothing.
+    pub fn trim_history(
+        storage: &Storage,
+        name: &str,
+        last: u64,
+        is_this_node_only: bool,
     ) -> Result<()> {
-        let start = Bound::Unbounded;
-        let decode = |row: &[u8], value: &[u8]| Entry::decode(row, value).map(Some);
-        self.kv_snapshot.visit(start, decode, |key, entry| {
-            if !matches!(entry, Ok(entry) if entry.has_expired(self.taken_at)) {
-                copy(key, entry.cloned())?;
-            }
-            Ok(ControlFlow::Continue(()))
-        })
+        let name = catalog_name(name);
+        match storage.cluster().filter(|_| !is_this_node_only) {
+            Some(cluster) => cluster.trim_history(name, last),
+            None => storage
+                .open_local(name)?
+                .state
+                .housekeeper
+                .trimmer
+                .trim_history(last),
+        }
     }
 }
 
+/// Returns the catalog id of each database and shard. No id is used twice.
+pub fn catalog_ids(storage: &Storage) -> Result<BTreeMap<String, u64>> {
+    storage.try_lease()?;
+    let entries = storage.catalog_entries()?.into_iter();
+    Ok(entries.map(|(id, entry)| (entry.name, id)).collect())
+}
+
 /// Fails unless the handle may read these collections of a database, and its key-value store.
-fn check_readable(storage: &Storage, database: &str, schematic: &Schematic) -> Result<()> {
-    let check =
-        |needs: Needs<'_>| needs.check(storage.session(), shards::name::base_name(database));
-    for collection in schematic.collections() {
+fn check_readable<'a>(
+    storage: &Storage,
+    database: &str,
+    collections: impl Iterator<Item = &'a CollectionName>,
+) -> Result<()> {
+    let check = |needs: Needs<'_>| needs.check(storage.session(), base_name(database));
+    for collection in collections {
         let action = DatabaseAction::Document(DocumentAction::List);
         check(Needs::action(action, Resource::Collection(collection)))?;
     }
     let action = DatabaseAction::KeyValue(KeyValueAction::ExecuteOperation);
     Ok(check(Needs::action(action, Resource::KeyValue))?)
+}
+
+/// Whether a cluster cannot reach a database.
+pub fn is_unavailable(error: &Error) -> bool {
+    matches!(error, Error::Core(error) if error.is_unavailable())
 }
 
 /// Whether a database was deleted meanwhile.

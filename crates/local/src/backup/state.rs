@@ -21,6 +21,9 @@ pub(super) const NAME: &str = "ids";
 /// The object with the key layout of each collection, as JSON, for readers without the program's types.
 pub(super) const LAYOUTS: &str = "layouts";
 
+/// The object with the placement policy, as JSON, if a cluster had one for the database.
+pub(super) const PLACEMENT: &str = "placement";
+
 /// The key layouts, by encoded collection name.
 pub(super) type Layouts = BTreeMap<String, KeyLayout>;
 

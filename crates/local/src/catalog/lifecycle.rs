@@ -53,7 +53,7 @@ impl<H: Host> Catalog<'_, H> {
                 return Ok(Creation::Exists);
             }
             check_new_name(name)?;
-            let parts = CatalogEntry::parts(&*cluster, name, schema, shards, false, is_encrypted)?;
+            let parts = CatalogEntry::parts(&*cluster, name, schema, shards, None, is_encrypted)?;
             return Ok(Creation::Placed(parts));
         }
         let slot = registry.slots.get(name);

@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use super::lifecycle::name_taken;
 use crate::Result;
 use crate::database_name::is_database_name;
-use crate::host::Placement;
+use crate::host::{Placement, Policy};
 use crate::shards::{self, Part};
 
 /// A catalog entry in a cluster: an [`admin::Database`] with its origin.
@@ -56,13 +56,13 @@ impl CatalogEntry {
         name: &str,
         schema: &SchemaName,
         shards: u16,
-        is_filled: bool,
+        restored: Option<&[Policy]>,
         is_encrypted: bool,
     ) -> Result<Vec<Self>> {
         let names = Part::all(shards)
             .map(|part| part.name(name))
             .collect::<Vec<_>>();
-        let origins = cluster.origins(name, names.len(), is_filled, is_encrypted)?;
+        let origins = cluster.origins(name, names.len(), restored, is_encrypted)?;
         Ok(names
             .into_iter()
             .zip(origins)

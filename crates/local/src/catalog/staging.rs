@@ -15,7 +15,7 @@ use bonsaidb_store::{Database, Scope};
 use super::lifecycle::name_taken;
 use super::{Catalog, CatalogEntry, replicated};
 use crate::database_name::check_new_name;
-use crate::host::{Host, REPLICATION};
+use crate::host::{Host, Policy, REPLICATION};
 use crate::registry::{OpenDatabase, Slot};
 use crate::{Error, Result};
 
@@ -67,7 +67,13 @@ impl<'a, H: Host> StagedDatabase<'a, H> {
     }
 
     /// Adds all parts to the catalog. The caller has flushed their key-value stores.
-    pub fn publish(&mut self, name: &str, schema: &SchemaName, shards: u16) -> Result<()> {
+    pub fn publish(
+        &mut self,
+        name: &str,
+        schema: &SchemaName,
+        shards: u16,
+        policies: &[Policy],
+    ) -> Result<()> {
         let slot = self.catalog.registry.slots.get(name);
         let state = slot.lock();
         // A crash after the first of these leaves a complete database, which `Storage::recover` lists. Shards go first,
@@ -81,7 +87,14 @@ impl<'a, H: Host> StagedDatabase<'a, H> {
             return Ok(());
         };
         let is_encrypted = self.parts.iter().any(|(_, part)| part.store.is_encrypted());
-        let entries = CatalogEntry::parts(&*cluster, name, schema, shards, true, is_encrypted)?;
+        let entries = CatalogEntry::parts(
+            &*cluster,
+            name,
+            schema,
+            shards,
+            Some(policies),
+            is_encrypted,
+        )?;
         // The insertion may commit even if it reports a failure. The node then adopts the files, or quarantines them.
         self.is_published = true;
         drop(state);

@@ -44,7 +44,7 @@ use crate::{Result, Storage};
 /// Commands for a storage.
 #[derive(Subcommand, Debug)]
 pub enum StorageCommand {
-    /// Make a full backup. In a cluster, it has only this node's databases
+    /// Make a full backup. On a running node, it has the whole cluster
     #[command(subcommand)]
     Backup(Location),
     /// Restore a full backup
@@ -85,7 +85,7 @@ impl StorageCommand {
     ///
     /// Those of the command.
     pub fn execute_on(self, storage: &Storage) -> Result<()> {
-        if matches!(self, Self::Backup(_)) {
+        if matches!(self, Self::Backup(_)) && !storage.is_node() {
             for name in storage.databases_elsewhere()? {
                 eprintln!("database `{name}` is skipped: it is stored on other nodes");
             }

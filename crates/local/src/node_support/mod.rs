@@ -16,7 +16,7 @@ pub use self::catalog_changes::catalog_changes;
 pub use crate::catalog::CatalogEntry;
 pub use crate::cluster::Cluster;
 pub use crate::database_name::ELSEWHERE_FILE;
-pub use crate::host::Placement;
+pub use crate::host::{Placement, Policy};
 #[cfg(feature = "async")]
 pub use crate::service::LocalService;
 pub use crate::shards::name::base_name;
@@ -38,7 +38,7 @@ impl Storage {
         CatalogEntry::all(&crate::host::Host::internal_admin(self))
     }
 
-    /// The databases without a replica on this node. Its backups and verifications skip them.
+    /// The databases without a replica on this node. Its verifications skip them, and so do its backups while it is stopped.
     ///
     /// # Errors
     ///

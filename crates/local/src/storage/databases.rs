@@ -58,7 +58,8 @@ impl Storage {
     }
 
     /// Opens a database by this node's catalog, without waiting for the lease.
-    pub(crate) fn open_local(&self, name: &str) -> Result<Database, crate::Error> {
+    #[doc(hidden)] // for cluster nodes
+    pub fn open_local(&self, name: &str) -> Result<Database, crate::Error> {
         Ok(Database::new(
             self.catalog().open(name, None)?,
             self.clone(),

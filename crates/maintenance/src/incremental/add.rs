@@ -5,14 +5,15 @@
 //! size-tiered compaction. If the changes are unknown, or no run remains, the whole database is copied.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
+use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::schema::Qualified;
 use bonsaidb_engine::changeset::State;
 use bonsaidb_engine::progress::ProgressReporter;
 use bonsaidb_engine::transactions::retention;
 use bonsaidb_local::Storage;
 use bonsaidb_local::config::BackupProgress;
+use bonsaidb_local::internal::shard_name::catalog_name;
 use bonsaidb_local::internal::{self, Omissions, Source};
 
 use super::archive::{Archive, Damage};
@@ -31,18 +32,24 @@ const TIER_FANOUT: usize = 8;
 /// The limit on runs per database. A restore reads all of them at once.
 const RUNS_MAX: usize = 64;
 
+/// The options of new backups.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Options {
+    pub is_plain: bool,
+    pub is_this_node_only: bool,
+}
+
 /// Adds a backup of all databases.
-pub(super) fn add(storage: &Storage, archive: Archive<'_>, claim: Claim<'_>) -> Result<Manifest> {
+pub(super) fn add(
+    storage: &Storage,
+    archive: Archive<'_>,
+    claim: Claim<'_>,
+    options: Options,
+) -> Result<Manifest> {
     // Read the catalog before the data, so that a deleted database never gets the id of its successor.
-    let entries = storage.catalog_entries().ok();
-    let (databases, elsewhere) = Source::list(storage)?;
-    let entries = entries.filter(|_| storage.is_node() || !elsewhere.is_empty());
-    let ids = entries.map(|entries| {
-        entries
-            .into_iter()
-            .map(|(id, one)| (one.name, id))
-            .collect()
-    });
+    let ids = internal::catalog_ids(storage).ok();
+    let (databases, mut elsewhere) = Source::list(storage, options.is_this_node_only)?;
+    let ids = ids.filter(|_| storage.is_node() || !elsewhere.is_empty());
     let backups = archive.backups()?;
     // Unreadable backups cannot serve as a base.
     let mut readable = backups.iter().rev();
@@ -59,27 +66,50 @@ pub(super) fn add(storage: &Storage, archive: Archive<'_>, claim: Claim<'_>) -> 
         has_same_key: last.as_ref().is_some_and(|last| last.key == key),
         omissions: Omissions::default(),
     };
-    let last = last.map_or(Vec::new(), |last| last.databases);
-    let mut copied = Vec::new();
-    let mut histories = Vec::new();
-    Source::visit_all(storage, &databases, |database, source| {
-        let last = last.iter().find(|last| last.name == database.name);
-        let stored = source.and_then(|source| {
-            let stored = writer.copy(&source, last, storage.backup_reporter())?;
-            histories.push((Arc::clone(source.engine()), stored.transaction));
-            Ok(stored)
-        });
-        match stored {
+    let (last, last_ids) = last.map_or((Vec::new(), None), |last| (last.databases, last.ids));
+    let last_of = |name: &str| last.iter().find(|last| last.name == name);
+    let results = Source::copy_all(storage, &databases, |source| {
+        if storage.is_node() && !options.is_plain && !archive.keys.is_active() {
+            refuse_encrypted(source)?;
+        }
+        writer.copy(
+            source,
+            last_of(&source.info().name),
+            storage.backup_reporter(),
+        )
+    })?;
+    let (mut copied, mut histories, mut unavailable) = (Vec::new(), Vec::new(), Vec::new());
+    for (database, result) in results {
+        let name = &*database.name;
+        match result {
+            Ok(stored) => {
+                if stored.is_stale {
+                    unavailable.push(name);
+                } else if stored.history.is_some() {
+                    histories.push((name, stored.transaction));
+                }
+                copied.push(stored);
+            }
             Err(error) if error.is_damage() => {
                 writer.omissions.add(&error);
-                if let Some(last) = last {
-                    copied.extend(writer.carry_forward(last)?);
+                copied.extend(writer.carry_forward(last_of(name))?);
+            }
+            // The last copy is carried forward, so that pruning does not remove it.
+            Err(_) => {
+                unavailable.push(name);
+                let [id, last_id] =
+                    [&ids, &last_ids].map(|ids| ids.as_ref()?.get(catalog_name(name)));
+                match writer.carry_forward(last_of(name).filter(|_| id == last_id))? {
+                    Some(last) => copied.push(StoredDatabase {
+                        is_stale: true,
+                        ..last
+                    }),
+                    None => _ = elsewhere.insert(catalog_name(name).to_owned()),
                 }
             }
-            stored => copied.push(stored?),
         }
-        Ok(())
-    })?;
+    }
+    writer.omissions.add_unavailable(&unavailable);
     let mut manifest = Manifest {
         number: claim.number,
         repository: writer.repository,
@@ -93,12 +123,24 @@ pub(super) fn add(storage: &Storage, archive: Archive<'_>, claim: Claim<'_>) -> 
         ids,
     };
     claim.commit(archive, &mut manifest, &mut writer.dedup)?;
-    for (engine, last) in histories {
-        if let Err(error) = engine.housekeeper.trimmer.trim_history(last) {
-            tracing::warn!(db.namespace = %engine.name, %error, "the history was not trimmed, so the next backup repeats it");
+    for (name, last) in histories {
+        if let Err(error) = Source::trim_history(storage, name, last, options.is_this_node_only) {
+            tracing::warn!(db.namespace = name, %error, "the history was not trimmed, so the next backup repeats it");
         }
     }
     writer.omissions.check().map(|()| manifest)
+}
+
+/// Fails for a database that another node encrypts, which an unencrypted backup would expose.
+fn refuse_encrypted(source: &Source) -> Result<()> {
+    let name = &source.info().name;
+    if !source.info().is_encrypted || name == ADMIN_DATABASE_NAME {
+        return Ok(());
+    }
+    let text = format!(
+        "database `{name}` is encrypted, and this node has no key for backups: make the backup on a node with a `vault_key_storage`"
+    );
+    Err(bonsaidb_core::Error::invalid_request(text).into())
 }
 
 /// The state of a backup in progress.
@@ -120,25 +162,27 @@ impl BackupWriter<'_> {
         last: Option<&StoredDatabase>,
         reporter: ProgressReporter<BackupProgress>,
     ) -> Result<StoredDatabase> {
-        let snapshot = source.snapshot();
-        let transaction = snapshot.sequence().as_u64();
-        let mut collections = BTreeMap::new();
-        for name in source.collections() {
-            collections.insert(name.encoded(), source.key_layout(&name)?.clone());
-        }
+        let (info, transaction) = (source.info(), source.info().transaction);
+        let collections = info
+            .collections
+            .iter()
+            .map(|(name, layout)| (name.encoded(), layout.clone()))
+            .collect::<BTreeMap<_, _>>();
         // Visit all runs, even after an incomplete one, so that their objects are deduplicated.
         let runs = last.iter().flat_map(|last| &last.runs);
         let are_complete = runs.filter(|run| !self.dedup.trust_run(run)).count() == 0;
         // Another database may have had the name.
         let ancestor = match last {
-            Some(last) if marks::is_descendant(snapshot, &self.repository, last)? => Some(last),
+            Some(last) if marks::is_descendant(&source.marks(&self.repository)?, last) => {
+                Some(last)
+            }
             _ => None,
         };
         let base = ancestor.filter(|ancestor| {
             self.has_same_key
                 && ancestor.has_revisions
                 && are_complete
-                && ancestor.schema == *source.schema()
+                && ancestor.schema == info.schema
                 && ancestor.collections == collections
         });
         let (reused, changed) = match base {
@@ -168,16 +212,17 @@ impl BackupWriter<'_> {
         let damaged = damaged.finish(transaction)?;
         let history = history::copy(source, &mut self.dedup, &mut self.omissions)?;
         // Without a mark, the next backup reads everything again. A read-only storage cannot write one.
-        let make_mark =
-            |_| marks::write(source.engine(), snapshot, &self.repository, ancestor).ok();
+        let make_mark = |_| marks::write(source, &self.repository, ancestor).ok();
         Ok(StoredDatabase {
-            name: source.name().to_owned(),
-            schema: source.schema().clone(),
+            name: info.name.clone(),
+            schema: info.schema.clone(),
             collections,
             runs,
             has_revisions: true,
-            is_encrypted: Some(source.engine().store.is_encrypted()),
-            counters: source.counters(),
+            is_encrypted: Some(info.is_encrypted),
+            counters: info.counters.clone(),
+            placement: source.placement.clone(),
+            is_stale: info.is_stale,
             transaction,
             history,
             mark: copied.damaged.and_then(make_mark),
@@ -231,7 +276,8 @@ impl BackupWriter<'_> {
     }
 
     /// Returns the last backup's copy of an unreadable database, unless that copy is damaged too.
-    fn carry_forward(&mut self, last: &StoredDatabase) -> Result<Option<StoredDatabase>> {
+    fn carry_forward(&mut self, last: Option<&StoredDatabase>) -> Result<Option<StoredDatabase>> {
+        let Some(last) = last else { return Ok(None) };
         if self.has_same_key {
             return Ok(Some(last.clone()));
         }

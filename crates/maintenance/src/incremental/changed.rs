@@ -7,9 +7,8 @@ use bonsaidb_core::schema::Qualified;
 use bonsaidb_core::transaction::Changes;
 use bonsaidb_engine::changeset::{KEYS, key_of};
 use bonsaidb_engine::kv::row_key_of;
-use bonsaidb_engine::transactions;
 use bonsaidb_local::internal::Source;
-use bonsaidb_store::{Reservation, Usage};
+use bonsaidb_store::Reservation;
 
 use crate::Result;
 
@@ -30,7 +29,7 @@ impl ChangedKeys {
         Self {
             keys: BTreeSet::new(),
             bytes: 0,
-            reservation: source.engine().store.memory().reserve(Usage::Imports),
+            reservation: source.reserve_memory(),
         }
     }
 
@@ -69,10 +68,9 @@ impl ChangedKeys {
 
 /// Returns the keys that changed after transaction `id`, or `None` if the log was trimmed or they exceed the budget.
 pub(super) fn after(source: &Source, mut id: u64) -> Result<Option<ChangedKeys>> {
-    let snapshot = source.snapshot();
     let mut changed = ChangedKeys::new(source);
-    while id < snapshot.sequence().as_u64() {
-        let page = source.engine().transaction_log.after(snapshot, id, None)?;
+    while id < source.info().transaction {
+        let page = source.transactions_after(id)?;
         if page.last_id <= id {
             return Ok(None);
         }
@@ -92,13 +90,12 @@ pub(super) fn after(source: &Source, mut id: u64) -> Result<Option<ChangedKeys>>
 
 /// Returns the keys that one transaction changed, unless its record is damaged or trimmed.
 pub(super) fn in_transaction(source: &Source, id: u64) -> Result<Option<ChangedKeys>> {
-    let table = source.engine().transaction_log.table;
-    let executed = match transactions::list(source.snapshot(), table, Some(id), Some(1)) {
+    let executed = match source.transaction(id) {
         Err(error) if error.is_damaged_value() => return Ok(None),
         executed => executed?,
     };
     let mut changed = ChangedKeys::new(source);
-    let Some(executed) = executed.first().filter(|executed| executed.id == id) else {
+    let Some(executed) = executed else {
         return Ok(None);
     };
     let fits = changed.add_changes(&executed.changes)?;

@@ -11,7 +11,7 @@
 
 use bonsaidb_core as core;
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
-use bonsaidb_local::internal::{Lineage, foreign_backup};
+use bonsaidb_local::internal::{Lineage, foreign_backup, read_marks};
 use bonsaidb_local::{Error, Storage};
 
 use super::archive::{Archive, Damage, ObjectId, at, format_number};
@@ -171,7 +171,10 @@ fn has_mark(storage: &Storage, manifest: &Manifest) -> Result<bool> {
         return Ok(false);
     };
     let snapshot = storage.store().database(ADMIN_DATABASE_NAME)?.snapshot()?;
-    marks::is_descendant(&snapshot, &manifest.repository, admin)
+    Ok(marks::is_descendant(
+        &read_marks(&snapshot, &manifest.repository)?,
+        admin,
+    ))
 }
 
 /// Returns the greatest claim of any storage but `id`, or the number 0.

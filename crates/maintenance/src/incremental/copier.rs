@@ -8,16 +8,16 @@ use std::fmt::Display;
 
 use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::schema::{CollectionName, Qualified};
-use bonsaidb_engine::changeset::{KEYS, State, key_of, split_key};
+use bonsaidb_engine::changeset::{KEYS, State, key_of};
 use bonsaidb_engine::progress::ProgressReporter;
 use bonsaidb_local::Error;
 use bonsaidb_local::config::BackupProgress;
-use bonsaidb_local::internal::{Omissions, Source};
+use bonsaidb_local::internal::{Omissions, Source, document_value};
 use bonsaidb_store as store;
 
 use super::changed::ChangedKeys;
 use super::fallback::Fallback;
-use super::run::{Run, RunWriter, document_value};
+use super::run::{Run, RunWriter};
 use crate::Result;
 
 /// The number of changes between progress reports.
@@ -53,7 +53,7 @@ impl Copier<'_, '_> {
             None => self.copy_all()?,
         }
         self.report(true);
-        let transaction = self.source.snapshot().sequence().as_u64();
+        let transaction = self.source.info().transaction;
         Ok(CopyResult {
             run: self.run.finish(transaction)?,
             damaged: self.fits.then_some(self.damaged),
@@ -61,14 +61,14 @@ impl Copier<'_, '_> {
     }
 
     fn copy_all(&mut self) -> Result<()> {
-        let collections = self.source.collections().into_iter();
+        let collections = self.source.info().collections.keys();
         // Keys begin with the encoded names, which sort differently.
         let collections = collections.map(|collection| (collection.encoded(), collection));
         for (container, collection) in collections.collect::<BTreeMap<_, _>>() {
-            self.copy_documents(&container, &collection)?;
+            self.copy_documents(&container, collection)?;
         }
         let source = self.source;
-        source.visit_keys(|row, entry| {
+        source.visit_keys(&mut |row, entry| {
             let value = entry.map(|entry| Some(entry.encode(None)));
             self.push_result(&key_of(KEYS, row), value)
         })
@@ -76,9 +76,8 @@ impl Copier<'_, '_> {
 
     fn copy_documents(&mut self, container: &str, collection: &CollectionName) -> Result<()> {
         // The ids on a damaged page are unknown, so its documents cannot fall back one by one.
-        let pages = self.source.documents(collection, self.fallback.has_any())?;
-        for page in pages {
-            let page = page?;
+        let (source, needs_ids) = (self.source, self.fallback.has_any());
+        source.visit_documents(collection, needs_ids, &mut |page| {
             let mut damaged = page.damaged.into_iter().peekable();
             for (index, document) in page.documents.iter().enumerate() {
                 while let Some(damaged) = damaged.next_if(|damaged| damaged.after <= index) {
@@ -90,28 +89,13 @@ impl Copier<'_, '_> {
             for damaged in damaged {
                 self.carry_forward(&key_of(container, &damaged.id), &damaged.error)?;
             }
-        }
-        Ok(())
+            Ok(())
+        })
     }
 
     fn copy_changed(&mut self, changed: ChangedKeys) -> Result<()> {
-        for key in changed.keys {
-            let Some((container, id)) = split_key(&key) else {
-                continue;
-            };
-            let value = match container {
-                KEYS => {
-                    let entry = self.source.entry(id);
-                    entry.map(|entry| entry.map(|entry| entry.encode(None)))
-                }
-                _ => self
-                    .source
-                    .document(container, id)
-                    .map(|found| found.as_ref().map(document_value)),
-            };
-            self.push_result(&key, value)?;
-        }
-        Ok(())
+        let (source, keys) = (self.source, Vec::from_iter(changed.keys));
+        source.visit_values(&keys, &mut |key, value| self.push_result(key, value))
     }
 
     fn push_result(&mut self, key: &[u8], value: Result<Option<Vec<u8>>>) -> Result<()> {
@@ -150,7 +134,7 @@ impl Copier<'_, '_> {
 
     fn report(&mut self, is_complete: bool) {
         self.reporter.report(BackupProgress::new(
-            self.source.name(),
+            &self.source.info().name,
             self.copied,
             is_complete,
         ));

@@ -32,17 +32,16 @@ pub(super) fn copy(
     dedup: &mut DedupWriter<'_>,
     omissions: &mut Omissions,
 ) -> Result<Option<History>> {
-    let Some(table) = source.engine().transaction_log.history else {
+    if !source.info().has_history {
         return Ok(None);
-    };
-    let snapshot = source.snapshot();
-    let last = snapshot.sequence().as_u64();
+    }
+    let last = source.info().transaction;
     let mut batch = Batch::default();
     let mut copied = History {
         since: last,
         runs: Vec::new(),
     };
-    history::visit(snapshot, table, |transaction, changes| {
+    source.visit_history(&mut |transaction, changes| {
         copied.since = copied.since.min(transaction.saturating_sub(1));
         match changes.and_then(|changes| batch.push_all(transaction, &changes)) {
             Err(error) if error.is_damaged_value() => {

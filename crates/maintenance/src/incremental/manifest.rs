@@ -73,6 +73,12 @@ pub(super) struct StoredDatabase {
     /// The keys of unreadable values. The next backup retries them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub damaged: Option<Run>,
+    /// The placement policy, if a cluster had one for it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub placement: Option<serde_json::Value>,
+    /// Whether this may be an earlier state, because the database had no quorum.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_stale: bool,
 }
 
 impl StoredDatabase {

@@ -10,15 +10,11 @@
 use std::io;
 
 use bonsaidb_core::hex;
-use bonsaidb_engine::Engine;
 use bonsaidb_local::Error;
-use bonsaidb_store::{Read, Scope, Snapshot};
+use bonsaidb_local::internal::Source;
 
 use super::manifest::StoredDatabase;
 use crate::Result;
-
-/// Maps a repository id to its marks, separated by a space.
-const MARKS_TABLE: &str = "backups";
 
 /// Returns a random mark or repository id.
 pub(super) fn random() -> Result<String> {
@@ -27,52 +23,32 @@ pub(super) fn random() -> Result<String> {
     Ok(hex::encode(&random))
 }
 
-/// Whether the snapshot descends from a backed-up state.
-pub(super) fn is_descendant(
-    snapshot: &Snapshot,
-    repository: &str,
-    state: &StoredDatabase,
-) -> Result<bool> {
-    let (Some(table), Some(mark)) = (snapshot.find_table(MARKS_TABLE, Scope::Node), &state.mark)
-    else {
-        return Ok(false);
-    };
-    match snapshot
-        .get(table, repository.as_bytes())
-        .map_err(Error::from)
-    {
-        Err(error) if error.is_damaged_value() => Ok(false),
-        marks => Ok(marks?.is_some_and(|marks| {
-            let mut marks = marks.split(|byte| *byte == b' ');
-            marks.any(|found| found == mark.as_bytes())
-        })),
-    }
+/// Whether a snapshot with these marks, which spaces separate, descends from a backed-up state.
+pub(super) fn is_descendant(marks: &[u8], state: &StoredDatabase) -> bool {
+    let mut marks = marks.split(|byte| *byte == b' ');
+    state
+        .mark
+        .as_ref()
+        .is_some_and(|mark| marks.any(|found| found == mark.as_bytes()))
 }
 
 /// Writes and returns the mark of a snapshot, and makes both durable. `last` is the database in the last backup, if
 /// that is an ancestor.
 pub(super) fn write(
-    engine: &Engine,
-    snapshot: &Snapshot,
+    source: &Source,
     repository: &str,
     last: Option<&StoredDatabase>,
 ) -> Result<String> {
     // The backup includes buffered entries. After a crash without the mark, the next backup reads all entries.
-    engine.key_value.flush()?;
+    source.flush_keys()?;
     let former = last.and_then(|last| Some((last.mark.clone()?, last.transaction)));
     let mark = match &former {
-        Some((mark, transaction)) if *transaction == snapshot.sequence().as_u64() => {
+        Some((mark, transaction)) if *transaction == source.info().transaction => {
             return Ok(mark.clone());
         }
         _ => random()?,
     };
     let marks = former.map_or_else(|| mark.clone(), |(former, _)| format!("{former} {mark}"));
-    let marks = marks.into_bytes();
-    engine.store.derive(|plan| {
-        let table = plan.table(MARKS_TABLE, Scope::Node)?;
-        plan.put(table, repository.as_bytes().to_vec(), marks.clone());
-        Ok::<_, Error>(())
-    })?;
-    engine.store.flush()?;
+    source.write_marks(repository, marks.as_bytes())?;
     Ok(mark)
 }

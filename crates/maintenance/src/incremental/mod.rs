@@ -97,7 +97,7 @@ use crate::Result;
 pub struct IncrementalBackups<L> {
     storage: Storage,
     location: L,
-    is_plain: bool,
+    options: add::Options,
 }
 
 /// The summary of one backup in [`IncrementalBackups`].
@@ -110,11 +110,19 @@ pub struct BackupInfo {
     pub made_at: SystemTime,
     /// The names of the databases in it.
     pub databases: Vec<String>,
+    /// The databases and shards of a cluster that it lacks, or of which it may have an earlier state.
+    pub missing: Vec<String>,
 }
 
 impl From<Manifest> for BackupInfo {
     fn from(manifest: Manifest) -> Self {
+        let stale = manifest.databases.iter().filter(|one| one.is_stale);
         Self {
+            missing: stale
+                .map(|one| &one.name)
+                .chain(&manifest.elsewhere)
+                .cloned()
+                .collect(),
             number: manifest.number,
             made_at: manifest.made_at(),
             databases: manifest
@@ -132,14 +140,22 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
         Self {
             storage: storage.clone(),
             location,
-            is_plain: false,
+            options: add::Options::default(),
         }
     }
 
     /// Disables encryption for new backups, even if the storage is encrypted.
     #[must_use]
     pub fn plain(mut self) -> Self {
-        self.is_plain = true;
+        self.options.is_plain = true;
+        self
+    }
+
+    /// Limits new backups of a cluster to the databases and shards that this node has, to keep data in its region or
+    /// to share the work. [`restore_together`](Self::restore_together) combines such backups.
+    #[must_use]
+    pub fn this_node_only(mut self) -> Self {
+        self.options.is_this_node_only = true;
         self
     }
 
@@ -157,6 +173,8 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
     /// since, everything is read, and only new objects are stored. A retry after an interruption also skips the stored
     /// objects.
     ///
+    /// On a cluster node, it copies the whole cluster. Each snapshot has all writes that were acknowledged before the call.
+    ///
     /// Progress goes to the [listener](bonsaidb_local::config::Builder::on_backup_progress).
     ///
     /// # Errors
@@ -165,7 +183,8 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
     ///   meanwhile.
     /// - [`Error::Backup`] if the location fails. Earlier backups are unaffected.
     /// - [`Error::IncompleteBackup`] if the storage is damaged. The backup is made, with the previous backup's version
-    ///   of the damaged data. Every backup reports this until that data is rewritten.
+    ///   of the damaged data. Every backup reports this until that data is rewritten. It also names the databases of a
+    ///   cluster that have no quorum: the backup has a surviving replica of them, or the previous version.
     /// - [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the handle may list everything.
     pub fn add(&self) -> Result<BackupInfo> {
         let objects = self.location.erased();
@@ -174,9 +193,14 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
         let mut keyring = Keyring::open(objects, &self.storage)?;
         let keys = &keyring;
         let claim = Claim::take(&self.storage, Archive { objects, keys })?;
-        keyring.prepare(objects, &self.storage, self.is_plain, claim.number)?;
+        keyring.prepare(objects, &self.storage, self.options.is_plain, claim.number)?;
         let keys = &keyring;
-        let backup = BackupInfo::from(add::add(&self.storage, Archive { objects, keys }, claim)?);
+        let backup = BackupInfo::from(add::add(
+            &self.storage,
+            Archive { objects, keys },
+            claim,
+            self.options,
+        )?);
         self.storage.record_backup(backup.made_at);
         Ok(backup)
     }

@@ -29,8 +29,7 @@ pub(super) fn restore(
     options: &RestoreOptions,
 ) -> Result<()> {
     let backup = Manifest::load(archive, number)?;
-    restore_databases(storage, archive, backup.databases, options, None)?;
-    let mut omissions = Omissions::default();
+    let mut omissions = restore_databases(storage, archive, &backup.databases, options, None)?;
     if options.selects_all() {
         record_restore(storage, archive, &backup.repository)?;
         add_missing_parts(&backup.elsewhere, &mut omissions);
@@ -69,6 +68,9 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
                     continue;
                 }
                 let last = last_transactions.entry(database.name.clone()).or_default();
+                if database.is_stale && database.transaction <= *last {
+                    continue;
+                }
                 *last = database.transaction.max(*last);
                 newest.insert(database.name.clone(), (repository, database));
             }
@@ -80,12 +82,9 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
             }
             add_missing_parts(&elsewhere, &mut omissions);
         }
-        let databases = newest.into_iter().map(|(name, contents)| RestoreSource {
-            schema: contents.1.schema.clone(),
-            is_encrypted: contents.1.is_encrypted == Some(true),
-            name,
-            contents,
-        });
+        let databases = newest
+            .into_values()
+            .map(|contents| source(contents.1, None, contents));
         restore_all(
             &self.storage,
             databases.collect(),
@@ -119,7 +118,7 @@ fn add_missing_parts(parts: &BTreeSet<String>, omissions: &mut Omissions) {
     let names = databases.iter().copied().collect::<Vec<_>>().join("`, `");
     for _ in databases {
         omissions.add(&format_args!(
-            "no repository has `{names}`: restore together with the backups of other nodes"
+            "no repository has `{names}`: restore another backup, or this one together with those of other nodes"
         ));
     }
 }
@@ -161,22 +160,19 @@ pub(super) fn restore_until(
         transaction,
     })?;
     let options = RestoreOptions::default().rename(database, name);
-    restore_databases(storage, archive, vec![found], &options, Some(transaction))
+    restore_databases(storage, archive, &[found], &options, Some(transaction))?.check()
 }
 
 fn restore_databases(
     storage: &Storage,
     archive: Archive<'_>,
-    databases: Vec<StoredDatabase>,
+    databases: &[StoredDatabase],
     options: &RestoreOptions,
     until: Option<u64>,
-) -> Result<()> {
-    let databases = databases.into_iter().map(|database| RestoreSource {
-        schema: database.schema.clone(),
-        is_encrypted: database.is_encrypted == Some(true),
-        name: database.name.clone(),
-        contents: database,
-    });
+) -> Result<Omissions> {
+    let databases = databases
+        .iter()
+        .map(|database| source(database, until, database));
     let mut omissions = Omissions::default();
     restore_all(
         storage,
@@ -185,7 +181,18 @@ fn restore_databases(
         |database| Ok(database.collections.clone()),
         |database, writer| fill(archive, database, until, writer, &mut omissions),
     )?;
-    omissions.check()
+    Ok(omissions)
+}
+
+fn source<T>(database: &StoredDatabase, until: Option<u64>, contents: T) -> RestoreSource<T> {
+    RestoreSource {
+        schema: database.schema.clone(),
+        name: database.name.clone(),
+        is_encrypted: database.is_encrypted == Some(true),
+        placement: database.placement.clone(),
+        version: until.unwrap_or(database.transaction).to_string(),
+        contents,
+    }
 }
 
 fn fill(
@@ -197,6 +204,16 @@ fn fill(
 ) -> Result<()> {
     let schematic = writer.schematic();
     check_key_types(database, &schematic)?;
+    if database.is_stale && until.is_none() {
+        let name = &database.name;
+        let text =
+            format!("`{name}` had no quorum during the backup, and may lack its last writes");
+        if writer.is_dry_run() {
+            let advice = "restore another backup, or delete the database first";
+            return Err(core::Error::invalid_request(format!("{text}: {advice}")).into());
+        }
+        omissions.add(&text);
+    }
     writer.add_counters(&database.counters);
     let collections = schematic.collections();
     let collections = collections.map(|collection| (collection.encoded(), collection));

@@ -6,7 +6,6 @@
 
 use std::vec;
 
-use bonsaidb_core::document::OwnedDocument;
 use bonsaidb_engine::changeset::{self, Changeset, KEYS, State, split_key};
 use bonsaidb_local::Error;
 use bonsaidb_store::varint;
@@ -169,15 +168,7 @@ impl<'a> RunReader<'a> {
     }
 }
 
-/// Returns the value of a document in a run: its revision number, varint, and its contents.
-pub(super) fn document_value(document: &OwnedDocument) -> Vec<u8> {
-    let mut value = Vec::with_capacity(5 + document.contents.len());
-    varint::push(document.header.revision.id.into(), &mut value);
-    value.extend_from_slice(&document.contents);
-    value
-}
-
-/// Returns the revision number and the contents in such a value.
+/// Returns the revision number and the contents in the value of a document.
 pub(super) fn split_document(mut value: &[u8]) -> Option<(u32, &[u8])> {
     Some((u32::try_from(varint::split(&mut value)?).ok()?, value))
 }

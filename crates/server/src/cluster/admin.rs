@@ -46,6 +46,8 @@ pub enum AdminRequest {
     Configure(Settings),
     PlanBalance,
     Apply(Plan),
+    /// Returns the databases of restores that are running or were interrupted.
+    UnfinishedRestores,
 }
 
 /// Sends a request to the server that has `folder` open.
@@ -160,6 +162,10 @@ async fn execute(
         AdminRequest::Label(id, labels) => json!(node()?.set_labels(id, labels).await?),
         AdminRequest::Configure(settings) => json!(node()?.configure(settings).await?),
         AdminRequest::Apply(plan) => json!(node()?.apply(plan).await?),
+        AdminRequest::UnfinishedRestores => {
+            let storage = storage.to_blocking();
+            json!(bonsaidb_local::run_blocking(move || storage.unfinished_restores()).await?)
+        }
         AdminRequest::PlanBalance => json!(node()?.plan_balance().await?),
         AdminRequest::Promote(id) => json!(node()?.promote(id).await?),
         AdminRequest::SetMode(mode) => json!(node()?.set_mode(mode).await?),

@@ -1,0 +1,353 @@
+//! Tests of backing up a whole cluster through a node that lacks some of its databases.
+
+#![allow(clippy::many_single_char_names)] // the names of nodes
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Mutex;
+
+use bonsaidb_cluster::{Mode, PlacementPolicy};
+use bonsaidb_core::connection::{Connection, StorageConnection};
+use bonsaidb_core::document::KeyId;
+use bonsaidb_core::keyvalue::KeyValue;
+use bonsaidb_core::schema::{Collection, SchemaName, SerializedCollection};
+use bonsaidb_local::config::Builder;
+use bonsaidb_local::vault::LocalVaultKeyStorage;
+use bonsaidb_local::{BackupLocation, Database, Error, Watch};
+use bonsaidb_maintenance::IncrementalBackups;
+use serde::{Deserialize, Serialize};
+use tempfile::tempdir;
+
+use crate::machines::{Machine, Note, cluster, note, run, until};
+
+#[derive(Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "readings")]
+pub struct Reading(pub u64);
+
+type Hook<'a> = Box<dyn FnOnce() -> io::Result<()> + Send + 'a>;
+
+/// A folder that runs a hook when the first document of a database is stored or loaded.
+pub struct Hooked<'a> {
+    folder: &'a Path,
+    database: &'a str,
+    hook: Mutex<Option<Hook<'a>>>,
+}
+
+impl<'a> Hooked<'a> {
+    pub fn new(
+        folder: &'a Path,
+        database: &'a str,
+        hook: impl FnOnce() -> io::Result<()> + Send + 'a,
+    ) -> Self {
+        Self {
+            folder,
+            database,
+            hook: Mutex::new(Some(Box::new(hook))),
+        }
+    }
+
+    fn at(&self, database: &str, container: &str) -> io::Result<&Path> {
+        let hook = self
+            .hook
+            .lock()
+            .unwrap()
+            .take_if(|_| database == self.database && container.contains('.'));
+        hook.map_or(Ok(()), |hook| hook()).map(|()| self.folder)
+    }
+}
+
+impl Drop for Hooked<'_> {
+    fn drop(&mut self) {
+        assert!(std::thread::panicking() || self.hook.lock().unwrap().is_none());
+    }
+}
+
+impl BackupLocation for Hooked<'_> {
+    type Error = io::Error;
+
+    fn store(
+        &self,
+        schema: &SchemaName,
+        db: &str,
+        at: &str,
+        name: &str,
+        object: &[u8],
+    ) -> io::Result<()> {
+        self.at(db, at)?.store(schema, db, at, name, object)
+    }
+
+    fn load(&self, schema: &SchemaName, db: &str, at: &str, name: &str) -> io::Result<Vec<u8>> {
+        self.at(db, at)?.load(schema, db, at, name)
+    }
+
+    fn list_schemas(&self) -> io::Result<Vec<SchemaName>> {
+        self.folder.list_schemas()
+    }
+
+    fn list_databases(&self, schema: &SchemaName) -> io::Result<Vec<String>> {
+        self.folder.list_databases(schema)
+    }
+
+    fn list_stored(&self, schema: &SchemaName, db: &str, at: &str) -> io::Result<Vec<String>> {
+        self.folder.list_stored(schema, db, at)
+    }
+}
+
+pub fn register_readings(machines: &[&Machine]) {
+    for machine in machines {
+        machine.storage.register_schema::<Reading>().unwrap();
+    }
+}
+
+impl Machine {
+    pub fn series(&self, folder: impl AsRef<Path>) -> IncrementalBackups<PathBuf> {
+        IncrementalBackups::new(&self.storage, folder.as_ref().to_owned())
+    }
+
+    /// Creates `readings`, with two shards, twenty documents and a key.
+    pub fn create_readings(&self) -> Database {
+        let readings = self
+            .storage
+            .create_sharded_database::<Reading>("readings", 2, false)
+            .unwrap();
+        for id in 0..20 {
+            Reading(id).insert_into(&id, &readings).unwrap();
+        }
+        readings.set_key("unit", &"kelvin").execute().unwrap();
+        readings
+    }
+
+    fn move_away(&self, to: &[&Self]) {
+        self.move_notes(to);
+        until(|| !self.has("notes"));
+    }
+}
+
+fn restored(folder: &Path) -> Machine {
+    let machine = Machine::new();
+    register_readings(&[&machine]);
+    machine.storage.restore(folder).unwrap();
+    machine
+}
+
+#[test]
+fn a_series_copies_the_changes_and_the_history_of_a_remote_database() {
+    let machine = || Machine::with(|configuration| configuration.keep_history(true));
+    let a = &machine().bootstrap();
+    let b = &machine().join(a);
+    a.wait_converged();
+    a.move_away(&[b]);
+    let (notes, folder) = (b.notes(), tempdir().unwrap());
+    let mut all = Note::push_all((0..100).map(note), &notes).unwrap();
+    for key in 0..12 {
+        // More than the window of one call.
+        notes
+            .set_binary_key(key.to_string(), &vec![key; 400 << 10])
+            .execute()
+            .unwrap();
+    }
+    a.series(&folder).add().unwrap();
+
+    b.push([100]);
+    let before = notes.last_transaction_id().unwrap().unwrap();
+    all.remove(0).delete(&notes).unwrap();
+    notes.delete_key("0").unwrap();
+    let watch = Watch::default();
+    watch.during(|| a.series(&folder).add()).unwrap();
+    assert_eq!(
+        (&*watch.position().database, watch.position().count),
+        ("notes", 3)
+    );
+    assert_eq!(a.series(&folder).verify().unwrap(), []);
+    let snapshot = b
+        .storage
+        .store()
+        .database("notes")
+        .unwrap()
+        .snapshot()
+        .unwrap();
+    let history = notes
+        .access()
+        .engine
+        .newest()
+        .transaction_log
+        .history
+        .unwrap();
+    assert!(!bonsaidb_engine::tables::has_rows(&snapshot, history).unwrap());
+
+    let [last, earlier] = [Machine::new(), Machine::new()];
+    last.series(&folder).restore().unwrap();
+    last.expect(1..101);
+    for key in (0..12).map(|key| key.to_string()) {
+        let [copy, original] = [&last.notes(), &notes].map(|db| db.get_key(&key).query().unwrap());
+        assert!(copy == original, "{key}");
+    }
+    earlier
+        .series(&folder)
+        .restore_until("notes", before, "notes")
+        .unwrap();
+    earlier.expect(0..101);
+}
+
+#[test]
+fn a_backup_survives_the_loss_of_the_leader_that_it_reads() {
+    let [a, mut others @ ..] = cluster::<4>(Mode::Quorum);
+    others.sort_by_key(Machine::id);
+    a.move_away(&others.each_ref());
+    a.push(0..5);
+    let folder = tempdir().unwrap();
+    let crash = || {
+        a.push([5]);
+        others[0].kill();
+        Ok(())
+    };
+    a.storage
+        .backup(&Hooked::new(folder.path(), "notes", crash))
+        .unwrap();
+    // The copy has restarted from a later snapshot.
+    restored(folder.path()).expect(0..6);
+
+    // The next one, with that node down, removes the file of a deleted document.
+    let notes = a.notes();
+    Note::all(&notes).query().unwrap()[0]
+        .delete(&notes)
+        .unwrap();
+    a.storage.backup(folder.path()).unwrap();
+    restored(folder.path()).expect(1..6);
+    let files = folder
+        .path()
+        .join("private.notes/notes/private.notes")
+        .read_dir();
+    assert_eq!(files.unwrap().count(), 5);
+}
+
+#[test]
+fn a_backup_keeps_a_database_that_moves_and_drops_one_that_is_deleted() {
+    let [a, b] = &cluster(Mode::Leader);
+    a.move_away(&[b]);
+    b.push(0..5);
+    let folder = tempdir().unwrap();
+    let move_back = || {
+        a.begin_move(&[a]);
+        until(|| a.status().is_placed("notes"));
+        a.push([5]);
+        Ok(())
+    };
+    a.storage
+        .backup(&Hooked::new(folder.path(), "notes", move_back))
+        .unwrap();
+    restored(folder.path()).expect(0..5);
+    until(|| !b.has("notes")); // The snapshot is released.
+
+    register_readings(&[a, b]);
+    a.create_readings();
+    run(a
+        .node()
+        .place("readings", PlacementPolicy::default().with_nodes([b.id()])))
+    .unwrap();
+    a.wait_converged();
+    let folder = tempdir().unwrap();
+    let recreate = || {
+        b.storage.delete_database("readings").unwrap();
+        b.create_readings();
+        Ok(())
+    };
+    a.storage
+        .backup(&Hooked::new(folder.path(), "readings_1of2", recreate))
+        .unwrap();
+    let restored = restored(folder.path());
+    restored.expect(0..6);
+    restored
+        .storage
+        .database::<Reading>("readings")
+        .unwrap_err();
+}
+
+#[test]
+fn databases_without_a_quorum_are_named_by_the_backup_and_by_its_restore() {
+    let [a, mut b] = cluster(Mode::Leader);
+    a.move_away(&[&b]);
+    a.push(0..3);
+    let [series, full] = [(); 2].map(|()| tempdir().unwrap());
+    a.series(&series).add().unwrap();
+    a.storage.backup(full.path()).unwrap();
+    for (name, nodes) in [("lost", vec![b.id()]), ("leaderless", vec![b.id(), a.id()])] {
+        note(1)
+            .push_into(&a.storage.create_database::<Note>(name, false).unwrap())
+            .unwrap();
+        run(a
+            .node()
+            .place(name, PlacementPolicy::default().with_nodes(nodes)))
+        .unwrap();
+    }
+    a.wait_converged();
+    until(|| !a.has("lost"));
+    b.kill();
+    let errors = std::thread::scope(|scope| {
+        let added = scope.spawn(|| a.series(&series).add().unwrap_err());
+        [
+            a.storage.backup(full.path()).unwrap_err(),
+            added.join().unwrap(),
+        ]
+    });
+    for error in errors {
+        assert!(
+            error.to_string().contains("`notes`, `lost`, `leaderless`"),
+            "{error}"
+        );
+    }
+    restored(full.path()).expect(0..3);
+
+    a.series(&series).keep_last(1).unwrap();
+    let last = a.series(&series).list().unwrap().remove(0).unwrap();
+    assert_eq!(last.missing, ["notes", "leaderless", "lost"]);
+    let restored = Machine::new();
+    let error = restored.series(&series).restore().unwrap_err();
+    assert!(
+        matches!(error, Error::IncompleteBackup { count: 3, .. }),
+        "{error}"
+    );
+    restored.push([3]);
+    let replace = bonsaidb_local::RestoreOptions::default().replace();
+    restored
+        .series(&series)
+        .restore_backup(last.number, &replace)
+        .unwrap_err();
+    restored.expect(0..4);
+    let leaderless = restored.storage.database::<Note>("leaderless").unwrap();
+    assert_eq!(Note::all(&leaderless).count().unwrap(), 1);
+}
+
+#[test]
+fn what_another_node_encrypts_is_encrypted_in_a_series_or_refused() {
+    let [keys, folder, refused] = [(); 3].map(|()| tempdir().unwrap());
+    let with_key = || {
+        Machine::with(|it| it.vault_key_storage(LocalVaultKeyStorage::new(keys.path()).unwrap()))
+    };
+    let a = &Machine::with(|it| it.default_encryption_key(KeyId::Master)).bootstrap();
+    a.move_notes(&[a]);
+    a.push(0..3);
+    let (keyless, b) = (Machine::new().join(a), with_key().join(a));
+    a.wait_converged();
+    let error = keyless.series(&refused).add().unwrap_err().to_string();
+    assert!(error.contains("`notes` is encrypted"), "{error}");
+
+    b.series(&folder).add().unwrap();
+    Machine::new().series(&folder).restore().unwrap_err();
+    let c = &with_key().bootstrap();
+    let d = &Machine::new().join(c);
+    let options = bonsaidb_local::RestoreOptions::default().ignore_placement();
+    c.series(&folder).restore_backup(1, &options).unwrap();
+    until(|| d.has("notes"));
+    for machine in [c, d] {
+        machine.expect(0..3);
+        assert!(
+            machine
+                .storage
+                .store()
+                .database("notes")
+                .unwrap()
+                .is_encrypted()
+        );
+    }
+}

@@ -1,0 +1,222 @@
+//! Tests of restoring backups into a running cluster.
+
+#![allow(clippy::many_single_char_names)] // the names of nodes
+
+use std::io;
+
+use bonsaidb_cluster::{Labels, Mode, PlacementPolicy, Replicas};
+use bonsaidb_core::admin::User;
+use bonsaidb_core::connection::{Connection, ReadLevel, StorageConnection};
+use bonsaidb_core::keyvalue::KeyValue;
+use bonsaidb_core::permissions::Statement;
+use bonsaidb_core::permissions::bonsai::{
+    BonsaiAction, DatabaseAction, DocumentAction, KeyValueAction, ServerAction,
+};
+use bonsaidb_core::schema::SerializedCollection;
+use bonsaidb_local::RestoreOptions;
+use tempfile::{TempDir, tempdir};
+
+use crate::backups::{Hooked, Reading, register_readings};
+use crate::machines::{Machine, Note, cluster, note, run};
+
+impl Machine {
+    #[track_caller]
+    fn expect_readings(&self, name: &str, shards: u16) {
+        let readings = self
+            .storage
+            .database::<Reading>(name)
+            .unwrap()
+            .with_read_level(ReadLevel::Current);
+        assert_eq!(readings.count_shards().unwrap(), shards);
+        assert_eq!(Reading::all(&readings).count().unwrap(), 20);
+        for id in 0..20 {
+            assert_eq!(
+                Reading::get(&id, &readings).unwrap().unwrap().contents.0,
+                id
+            );
+        }
+        assert!(readings.get_key("unit").query().unwrap().is_some());
+    }
+
+    fn users(&self) -> Vec<String> {
+        let users = User::all(&self.storage.admin())
+            .query()
+            .unwrap()
+            .into_iter();
+        users.map(|user| user.contents.username).collect()
+    }
+
+    fn label(&self) {
+        run(self
+            .node()
+            .set_labels(self.id(), Labels::from([("region".into(), "eu".into())])))
+        .unwrap();
+    }
+}
+
+/// Returns a full backup with `notes`, `readings` and a user.
+fn backup() -> TempDir {
+    let (source, folder) = (Machine::new(), tempdir().unwrap());
+    register_readings(&[&source]);
+    source
+        .storage
+        .create_database::<Note>("notes", false)
+        .unwrap();
+    source.push(0..3);
+    source.create_readings();
+    source.storage.create_user("ada").unwrap();
+    source.storage.backup(folder.path()).unwrap();
+    folder
+}
+
+fn failure() -> io::Result<()> {
+    Err(io::Error::other("unplugged"))
+}
+
+#[test]
+fn a_smaller_cluster_gets_the_data_the_accounts_and_the_policies() {
+    let [series, full] = [(); 2].map(|()| tempdir().unwrap());
+    let in_eu = |replicas| {
+        PlacementPolicy::default()
+            .with_replicas(replicas)
+            .with_label("region", "eu")
+    };
+    let deleted = {
+        let [a, b, c] = &cluster(Mode::Quorum);
+        register_readings(&[a, b, c]);
+        b.label();
+        c.label();
+        run(a.node().place("notes", in_eu(2))).unwrap();
+        a.configure(|settings| settings.replicas = Replicas::Count(1));
+        b.create_readings();
+        run(a.node().place(
+            "readings_2of2",
+            PlacementPolicy::default().with_nodes([c.id()]),
+        ))
+        .unwrap();
+        a.wait_converged();
+        c.storage.create_user("ada").unwrap();
+        c.push(0..3);
+        let deleted = note(3).push_into(&c.notes()).unwrap();
+        deleted.delete(&c.notes()).unwrap();
+        a.series(&series).add().unwrap();
+        a.storage.backup(full.path()).unwrap();
+        deleted.header.id
+    };
+    for is_full in [false, true] {
+        let [a, b] = &cluster(Mode::Leader);
+        register_readings(&[a, b]);
+        let restore = || {
+            if is_full {
+                b.storage.restore(full.path())
+            } else {
+                b.series(&series).restore()
+            }
+        };
+        let error = restore().unwrap_err().to_string();
+        assert!(error.contains("no node with region=eu"), "{error}");
+        assert_eq!(a.storage.catalog_entries().unwrap().len(), 1);
+        a.label();
+        restore().unwrap();
+        a.wait_converged();
+        a.expect(0..3);
+        a.expect_readings("readings", 2);
+        assert_eq!(a.users(), ["ada"]);
+        assert!(note(3).push_into(&b.notes()).unwrap().header.id > deleted);
+        let policies = ["notes", "readings_1of2", "readings_2of2"]
+            .map(|name| a.status().placements[name].policy.to_string());
+        assert_eq!(policies, ["replicas=1 region=eu", "", "replicas=1"]);
+    }
+}
+
+#[test]
+fn an_interrupted_restore_is_reported_and_finished_through_another_node() {
+    let ([a, b], backup) = (&cluster(Mode::Leader), backup());
+    register_readings(&[a, b]);
+    b.storage
+        .restore(&Hooked::new(backup.path(), "readings_2of2", failure))
+        .unwrap_err();
+    assert_eq!(
+        a.storage.unfinished_restores().unwrap(),
+        ["_admin", "notes", "readings"]
+    );
+    a.storage.database::<Reading>("readings").unwrap_err();
+    assert!(a.users().is_empty());
+    a.push([3]);
+
+    a.storage.restore(backup.path()).unwrap();
+    b.expect(0..4);
+    b.expect_readings("readings", 2);
+    assert_eq!(b.users(), ["ada"]);
+    assert!(b.storage.unfinished_restores().unwrap().is_empty());
+    let error = a.storage.restore(backup.path()).unwrap_err().to_string();
+    assert!(error.contains("`notes`, `readings`, `_admin`"), "{error}");
+}
+
+#[test]
+fn data_is_replaced_only_on_request_and_by_a_readable_backup() {
+    let ([a, b], single, backup) = (&cluster(Mode::Leader), &Machine::new(), backup());
+    register_readings(&[a, b, single]);
+    single
+        .storage
+        .create_database::<Note>("notes", false)
+        .unwrap();
+    for machine in [b, single] {
+        let (storage, replace) = (&machine.storage, RestoreOptions::default().replace());
+        machine.push([7]);
+        for name in ["bob", "ada", "eve"] {
+            storage.create_user(name).unwrap();
+        }
+        storage.restore(backup.path()).unwrap_err();
+        storage.database::<Reading>("readings").unwrap_err();
+        storage
+            .restore_with(&Hooked::new(backup.path(), "notes", failure), &replace)
+            .unwrap_err();
+        let inserting = Statement::for_any()
+            .allowing(&BonsaiAction::Server(ServerAction::CreateDatabase))
+            .allowing(&BonsaiAction::Database(DatabaseAction::Document(
+                DocumentAction::Insert,
+            )))
+            .allowing(&BonsaiAction::Database(DatabaseAction::KeyValue(
+                KeyValueAction::ExecuteOperation,
+            )));
+        let limited = storage
+            .with_effective_permissions(inserting.into())
+            .unwrap();
+        let error = limited
+            .restore_with(backup.path(), &replace.clone().only("notes"))
+            .unwrap_err();
+        assert!(error.to_string().contains("DeleteDatabase"), "{error}");
+        machine.expect([7]);
+
+        storage.restore_with(backup.path(), &replace).unwrap();
+        machine.expect(0..3);
+        assert_eq!(machine.users(), ["ada"]);
+    }
+}
+
+#[test]
+fn one_sharded_database_is_restored_beside_others_with_any_number_of_shards() {
+    let ([a, b], backup) = (&cluster(Mode::Leader), backup());
+    register_readings(&[a, b]);
+    a.configure(|settings| settings.replicas = Replicas::Count(1));
+    a.push([7]);
+    // As `serve` creates it.
+    a.storage
+        .create_database::<Reading>("readings", false)
+        .unwrap();
+    let only = RestoreOptions::default().only("readings");
+    b.storage.restore_with(backup.path(), &only).unwrap();
+    a.expect_readings("readings", 2);
+    for (name, shards) in [("one", 1), ("three", 3)] {
+        a.storage
+            .create_sharded_database::<Reading>(name, shards, false)
+            .unwrap();
+        b.storage
+            .restore_with(backup.path(), &only.clone().rename("readings", name))
+            .unwrap();
+        a.expect_readings(name, shards);
+    }
+    a.expect([7]);
+    assert!(a.users().is_empty());
+}
