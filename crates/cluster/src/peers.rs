@@ -212,6 +212,47 @@ mod tests {
     use super::*;
     use crate::mesh::{decode, encode};
 
+    #[tokio::test(start_paused = true)]
+    async fn a_lost_link_to_a_leader_differs_from_a_dead_leader() {
+        let second = Duration::from_secs(1);
+        let heartbeat = |node, is_leading, heard| {
+            let mut roster = Roster::default();
+            roster.set(
+                "notes",
+                ReplicaStatus {
+                    is_leading,
+                    ..ReplicaStatus::default()
+                },
+            );
+            Heartbeat {
+                node,
+                incarnation: 0,
+                lineage: Lineage::default(),
+                members: Members::default(),
+                status: NodeStatus::default(),
+                roster_version: (0, 0),
+                changes: roster.since(0),
+                heard,
+            }
+        };
+        for (is_leading, is_alive) in [(true, true), (true, false), (false, true)] {
+            let (own, witness) = (PeerTable::default(), PeerTable::default());
+            let hear =
+                |table: &PeerTable| table.record(heartbeat(1, is_leading, BTreeMap::new()), true);
+            hear(&own);
+            hear(&witness);
+            tokio::time::advance(second * 2).await;
+            own.mark_down(1, Instant::now());
+            if is_alive {
+                hear(&witness);
+            }
+            own.record(heartbeat(2, false, witness.heard()), true);
+            assert_eq!(own.lacks_link_to_leader(second), is_leading && is_alive);
+            hear(&own);
+            assert!(!own.lacks_link_to_leader(second));
+        }
+    }
+
     /// Regression: a forced failover could overlook the newest replica of a node that had just started.
     #[test]
     fn a_node_is_eligible_only_once_its_roster_has_arrived() {
@@ -261,6 +302,7 @@ mod tests {
             status,
             (0, 0),
             serialization::to_vec(&RosterDelta::default()).unwrap(),
+            PeerTable::default().heard(),
         ))
         .unwrap();
         assert_eq!(decode::<Heartbeat>(&sent).unwrap().status.version, "9.0.0");
