@@ -1,7 +1,9 @@
 //! A wall-clock timer on the job pool, which runs one task at the earliest requested time. Runs never overlap.
 
 use std::sync::{Arc, OnceLock};
-use std::time::{Duration, Instant, UNIX_EPOCH};
+use std::time::{Duration, Instant};
+
+pub use bonsaidb_store::environment::unix_time as now;
 
 use crate::jobs::Jobs;
 use crate::sync::Latch;
@@ -10,11 +12,6 @@ use crate::sync::Latch;
 const TICK_NANOS: u32 = 100_000_000;
 /// The longest sleep. The pool's clock misses a suspension of the machine, and changes of the wall clock.
 const SLEEP_MAX: Duration = Duration::from_secs(10);
-
-/// Returns the time since the Unix epoch.
-pub fn now() -> Duration {
-    UNIX_EPOCH.elapsed().unwrap_or_default()
-}
 
 /// A task, which returns the time of its next run.
 type Task = Box<dyn Fn() -> Option<Duration> + Send + Sync>;

@@ -142,7 +142,18 @@ impl Pool {
         state.last_number += 1;
         let number = state.last_number;
         state.queue.insert((due, number), job);
-        if state.idle == 0 && state.threads < threads_max {
+        if let Some(simulator) = store::environment::simulator() {
+            // Delayed jobs follow the real clock, so a simulation runs none of them.
+            if due <= Instant::now() {
+                let pool = Arc::clone(self);
+                simulator.spawn(Box::new(move || {
+                    let job = pool.state.lock().queue.remove(&(due, number));
+                    if let Some(job) = job {
+                        job();
+                    }
+                }));
+            }
+        } else if state.idle == 0 && state.threads < threads_max {
             let pool = Arc::clone(self);
             match spawn_thread(Box::new(move || pool.work())) {
                 Ok(_) => state.threads += 1,

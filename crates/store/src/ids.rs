@@ -2,7 +2,8 @@
 //! records in the shared WAL.
 
 use std::fmt;
-use std::hash::{BuildHasher, Hasher, RandomState};
+
+use crate::environment;
 
 /// The replication scope of a table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -153,7 +154,7 @@ pub(crate) struct StreamId(pub(crate) u64);
 impl StreamId {
     /// Returns a random 64-bit id, which is unique with overwhelming probability.
     pub(crate) fn random() -> Self {
-        Self(RandomState::new().build_hasher().finish())
+        Self(environment::random())
     }
 }
 

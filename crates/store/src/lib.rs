@@ -43,6 +43,8 @@ mod catalog;
 mod checkpoint;
 mod database;
 mod encryption;
+#[doc(hidden)] // for the layers above
+pub mod environment;
 mod error;
 mod file_cache;
 mod files;

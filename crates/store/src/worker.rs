@@ -3,6 +3,7 @@
 use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
 
+use crate::environment;
 use crate::sync::lock;
 
 /// A handle that runs at most one thread at a time.
@@ -36,13 +37,17 @@ impl Worker {
             return true;
         }
         let shared = Arc::clone(&self.state);
-        let thread = thread::Builder::new()
-            .name(self.name.to_owned())
-            .spawn(move || {
-                while lock(&shared).take_request() {
-                    work();
-                }
-            });
+        let run = move || {
+            while lock(&shared).take_request() {
+                work();
+            }
+        };
+        if let Some(simulator) = environment::simulator() {
+            simulator.spawn(Box::new(run));
+            state.is_running = true;
+            return true;
+        }
+        let thread = thread::Builder::new().name(self.name.to_owned()).spawn(run);
         if let Ok(thread) = thread {
             state.is_running = true;
             state.thread = Some(thread);

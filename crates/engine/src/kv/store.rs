@@ -3,11 +3,12 @@
 
 use std::ops::{Bound, ControlFlow};
 use std::sync::{Arc, Condvar, Mutex};
-use std::time::{Instant, SystemTime, UNIX_EPOCH};
+use std::time::Instant;
 
 #[cfg(feature = "async")]
 use bonsaidb_core::circulate::flume;
 use bonsaidb_core::keyvalue::{Command, KeyOperation, KeyRange, Numeric, Output, Timestamp, Value};
+use bonsaidb_store::environment;
 use bonsaidb_store::{self as store, Snapshot};
 
 use super::cache::{Cache, Key, Lookup, STEP, Slot};
@@ -48,8 +49,7 @@ pub struct KeyValueStore {
 
 /// The time that expirations are compared with. Before 1970, nothing has expired.
 pub(super) fn now() -> Timestamp {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH);
-    Timestamp::MIN + since.unwrap_or_default()
+    Timestamp::MIN + environment::unix_time()
 }
 
 impl KeyValueStore {

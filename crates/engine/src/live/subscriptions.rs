@@ -1,7 +1,6 @@
 //! The subscribed filters of one database: their quotas, their leases, and their invalidation by commits.
 
 use std::collections::BTreeMap;
-use std::hash::{BuildHasher, RandomState};
 
 use bonsaidb_core as core;
 use bonsaidb_core::document::OwnedDocument;
@@ -10,6 +9,7 @@ use bonsaidb_core::request::WatchRequest;
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::transaction::DocumentChanges;
 use bonsaidb_store::Snapshot;
+use bonsaidb_store::environment;
 
 use super::predicate_index::{Entry, PredicateIndex};
 use super::{FilterHash, Waiters};
@@ -79,7 +79,7 @@ impl Subscriptions {
         if let Some(owner) = owner {
             self.reserve(owner, memory(filter), waiters)?;
         }
-        let version = RandomState::new().hash_one(());
+        let version = environment::random();
         let watched = self.collections.entry(collection.clone());
         let (_, index) = watched.or_insert((evaluator, PredicateIndex::default()));
         let entry = index.insert(&predicate, version);

@@ -4,8 +4,7 @@
 //! A restored or recreated database gets a new epoch, so it never repeats an id of its predecessor. A change feed
 //! position or page token of the predecessor is thus detected.
 
-use std::time::UNIX_EPOCH;
-
+use bonsaidb_store::environment;
 use bonsaidb_store::{Plan, Read, Sequence, TableId};
 
 use crate::Result;
@@ -16,7 +15,7 @@ const KEY: &[u8] = b"epoch";
 
 /// Gives a new database its epoch, in microseconds since 1970. Ids cannot catch up with the clock: a transaction takes longer than that.
 pub fn begin(plan: &mut Plan<'_>, meta: TableId) {
-    let since = UNIX_EPOCH.elapsed().unwrap_or_default();
+    let since = environment::unix_time();
     let epoch = u64::try_from(since.as_micros()).unwrap_or_default();
     plan.put(meta, KEY.to_vec(), epoch.to_le_bytes().to_vec());
     plan.skip_sequence_to(Sequence::from(epoch));

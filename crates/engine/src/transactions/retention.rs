@@ -6,8 +6,9 @@
 //! The clock is read only while planning, so replay is deterministic.
 
 use std::ops::ControlFlow;
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 
+use bonsaidb_store::environment;
 use bonsaidb_store::{Read, TableId};
 
 use super::damaged;
@@ -132,7 +133,7 @@ impl Segment {
 
 /// The time, in milliseconds since 1970.
 pub fn now_ms() -> u64 {
-    let since = UNIX_EPOCH.elapsed().unwrap_or_default();
+    let since = environment::unix_time();
     u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
 }
 

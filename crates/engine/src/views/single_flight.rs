@@ -4,6 +4,8 @@
 
 use std::sync::{Arc, Condvar};
 
+use bonsaidb_store::environment::yield_while;
+
 use crate::sync::{Latch, LatchGuard};
 use crate::views::ViewSnapshot;
 use crate::{Error, Result};
@@ -40,6 +42,7 @@ impl SingleFlight {
         work: impl FnOnce() -> Result<ViewSnapshot>,
     ) -> Result<ViewSnapshot> {
         let mut flight = loop {
+            yield_while(|| self.state.lock().is_running);
             let mut state = self.state.lock();
             if !state.is_running {
                 break self.start(state);
@@ -68,6 +71,7 @@ impl SingleFlight {
 
     /// Starts a flight, after the current one.
     pub fn begin(&self) -> FlightGuard<'_> {
+        yield_while(|| self.state.lock().is_running);
         let mut state = self.state.lock();
         while state.is_running {
             state = state.wait(&self.finished);

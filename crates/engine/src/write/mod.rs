@@ -20,7 +20,6 @@ mod transaction;
 mod work;
 
 use std::collections::BTreeMap;
-use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 
 use bonsaidb_core as core;
@@ -28,6 +27,7 @@ use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::keyvalue::{AppliedWithKeys, Command::Get, KeyTransaction};
 use bonsaidb_core::schema::{CollectionName, ViewName};
 use bonsaidb_core::transaction::{Command, Mutation, Operation, Target, WriteToken};
+use bonsaidb_store::environment;
 use bonsaidb_store::{Error::WouldBlock, Pending, Snapshot};
 use constraints::Constraints;
 pub(crate) use eviction::EVICTION_BATCH;
@@ -101,7 +101,7 @@ impl Writer {
             context,
             key_value,
             views: views.clone(),
-            first_incarnation: RandomState::new().hash_one(()),
+            first_incarnation: environment::random(),
             eager,
             constraints,
         }

@@ -43,5 +43,11 @@ fn spawn_blocking(
         let caller = tracing::Span::current();
         move || caller.in_scope(work)
     };
+    #[cfg(feature = "replication")]
+    if let Some(simulator) = bonsaidb_store::environment::simulator() {
+        let (sender, outcome) = tokio::sync::oneshot::channel();
+        simulator.spawn(Box::new(|| drop(sender.send(work()))));
+        return runtime.spawn(async { outcome.await.expect("simulated work does not panic") });
+    }
     runtime.spawn_blocking(cpu_time::metered(work))
 }

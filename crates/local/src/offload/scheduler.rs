@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
+use bonsaidb_store::environment::simulator;
 use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
 
 /// Inline work that takes longer has waited for the disk, or was preempted.
@@ -80,7 +81,11 @@ impl Scheduler {
     }
 
     fn offload_from(&self, now: Instant) {
-        let until = self.ms_at(now + OFFLOAD_FOR);
+        // A simulation must not depend on the real clock.
+        let until = match simulator() {
+            Some(_) => 0,
+            None => self.ms_at(now + OFFLOAD_FOR),
+        };
         self.offload_until_ms.store(until, Relaxed);
     }
 

@@ -4,16 +4,16 @@
 //! its delete, it then blocks no name, and cannot return under its old one after a loss of power. Opening a store
 //! removes the trash that is left.
 
-use std::hash::{BuildHasher, RandomState};
 use std::io::{self, ErrorKind};
 use std::sync::Arc;
 
 use super::{Backing, Folder, OpenMode, is_busy, join, parent};
+use crate::environment;
 use crate::error::{Error, Result, is_full};
 
 /// Returns a new path for trash in a folder.
 pub(crate) fn trash_path(folder: &str) -> String {
-    let number = RandomState::new().hash_one(());
+    let number = environment::random();
     join(folder, &format!("removed-{number:016x}.tmp"))
 }
 

@@ -13,6 +13,7 @@ use std::task::Waker;
 use std::time::Instant;
 
 use super::CommitQueueEntry;
+use crate::environment::yield_while;
 use crate::ids::{LogIndex, Progress};
 use crate::raft_log::{Content, Entry, EntryId, Proposal, WriteSet};
 use crate::sync::lock;
@@ -89,6 +90,7 @@ impl Quorum {
 
     /// Waits until this node leads, unless another does. Returns whether it leads.
     pub(crate) fn wait_for_lead(&self, until: Instant) -> bool {
+        yield_while(|| self.is_lead_expected());
         let left = until.saturating_duration_since(Instant::now());
         let (waiting, is_expected) = (lock(&self.waiting), |_: &mut _| self.is_lead_expected());
         drop(self.changed.wait_timeout_while(waiting, left, is_expected));
@@ -202,6 +204,7 @@ impl Quorum {
 
     /// Waits until `entry` is committed or rolled back. Returns false if it was abandoned first.
     pub(crate) fn wait(&self, entry: &CommitQueueEntry) -> bool {
+        yield_while(|| !self.is_ready(entry));
         let mut waiting = lock(&self.waiting);
         while !self.is_ready(entry) {
             let woken = self.changed.wait(waiting);

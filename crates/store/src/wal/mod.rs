@@ -22,7 +22,7 @@ mod segment;
 mod writer;
 mod yielding;
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, Weak};
@@ -69,7 +69,7 @@ pub(crate) struct Wal {
     /// Whether the last segments were missing when the WAL was opened.
     pub(crate) is_tail_missing: bool,
     /// The recovered records of databases that are not open yet.
-    recovered: Mutex<HashMap<StreamId, RecoveredStream>>,
+    recovered: Mutex<BTreeMap<StreamId, RecoveredStream>>,
 }
 
 /// The WAL's callbacks into the owner of a stream.
@@ -233,10 +233,13 @@ impl Wal {
 
     /// Discards the recovered records of deleted databases, selected by name.
     pub(crate) fn forget_recovered(&self, is_deleted: impl Fn(Option<&str>) -> bool) {
-        let gone: Vec<_> = lock(&self.recovered)
-            .extract_if(|_, recovered| is_deleted(recovered.name()))
-            .collect();
-        for (stream, _) in gone {
+        let mut gone = Vec::new();
+        lock(&self.recovered).retain(|stream, recovered| {
+            let is_gone = is_deleted(recovered.name());
+            gone.extend(is_gone.then_some(*stream));
+            !is_gone
+        });
+        for stream in gone {
             lock(&self.retention).forget(stream);
         }
         self.remove_obsolete();

@@ -3,7 +3,7 @@
 //! Recovery follows the back links between segments, and ignores files outside that chain. A group is valid if all its
 //! frames are intact. An invalid last group is a torn write and ends the WAL. Anywhere else it is corruption.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 
@@ -26,7 +26,7 @@ pub(super) type LastRecords = BTreeMap<StreamId, u64>;
 /// The result of WAL recovery.
 #[derive(Debug, Default)]
 pub(super) struct Recovered {
-    pub(super) streams: HashMap<StreamId, RecoveredStream>,
+    pub(super) streams: BTreeMap<StreamId, RecoveredStream>,
     /// All segment files, including empty ones.
     pub(super) segments: BTreeMap<u64, LastRecords>,
     /// The segments without a header: a crash has interrupted their creation, or they were emptied.

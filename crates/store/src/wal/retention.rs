@@ -4,7 +4,7 @@
 //! 1. A segment is purged only when all its records are checkpointed or belong to deleted databases.
 //! 2. Segments are purged oldest first, and never the last one with a header, which proves that the WAL was not lost.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::sync::Weak;
 
 use super::WalClient;
@@ -19,7 +19,7 @@ pub(super) struct Retention {
     segments: BTreeMap<u64, LastRecords>,
     /// The segments that recovery found without a header.
     blank: Vec<u64>,
-    streams: HashMap<StreamId, StreamState>,
+    streams: BTreeMap<StreamId, StreamState>,
     /// Whether all databases with recovered records were opened.
     all_known: bool,
 }

@@ -6,9 +6,9 @@
 //! Once the next segment has a durable group, the header also links to it. This lets recovery detect lost trailing
 //! segments.
 
-use std::hash::{BuildHasher, RandomState};
 use std::ops::Range;
 
+use crate::environment;
 use crate::fs::WAL_FOLDER;
 use crate::rows::seeded_crc;
 
@@ -68,8 +68,7 @@ impl Header {
     pub(super) fn new(id: u64, before: Position, length: u64) -> Self {
         let mut salt = [0; 16];
         for half in salt.chunks_mut(8) {
-            // The standard library's one source of unpredictable numbers.
-            half.copy_from_slice(&RandomState::new().hash_one(id).to_le_bytes());
+            half.copy_from_slice(&environment::random().to_le_bytes());
         }
         Self {
             id,

@@ -3,7 +3,7 @@
 //!
 //! The hash is implemented here because it is part of the file format.
 
-use std::hash::{BuildHasher, RandomState};
+use bonsaidb_store::environment;
 
 /// The parameters of a tree. They are stored with it, so changed defaults affect only new trees.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,7 +27,7 @@ impl Shape {
     pub fn new() -> Self {
         let mut seed = [0; 16];
         for half in seed.chunks_exact_mut(8) {
-            half.copy_from_slice(&RandomState::new().hash_one(0).to_le_bytes());
+            half.copy_from_slice(&environment::random().to_le_bytes());
         }
         Self {
             seed,

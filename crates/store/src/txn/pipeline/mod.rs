@@ -29,6 +29,7 @@ use self::state::State;
 pub(crate) use self::state::StopReason;
 use crate::catalog::Catalog;
 use crate::encryption::MasterKeys;
+use crate::environment::yield_while;
 use crate::error::{Error, Result};
 use crate::ids::{LogIndex, StreamId};
 use crate::mvcc::{FileVersion, Version};
@@ -395,17 +396,23 @@ impl Pipeline {
 
     /// Waits for a checkpoint or another state change, if the memtables are full.
     pub(crate) fn wait_for_capacity(&self) {
-        let state = lock(&self.state);
         // A pending freeze waits for commits, not for a checkpoint.
-        if self.is_full_state(&state) && state.freeze_point.is_none() && !self.is_stalled() {
+        let is_blocked = |state: &State| {
+            self.is_full_state(state) && state.freeze_point.is_none() && !self.is_stalled()
+        };
+        yield_while(|| is_blocked(&lock(&self.state)));
+        let state = lock(&self.state);
+        if is_blocked(&state) {
             drop(self.changed.wait(state));
         }
     }
 
     /// Waits until the frozen memtable is written, if there is one and that can be done.
     pub(crate) fn wait_for_checkpoint(&self, timeout: std::time::Duration) {
+        let is_blocked = |state: &State| state.published.frozen.is_some() && !self.is_stalled();
+        yield_while(|| self.check_usable().is_ok() && is_blocked(&lock(&self.state)));
         let state = lock(&self.state);
-        if state.published.frozen.is_some() && !self.is_stalled() {
+        if is_blocked(&state) {
             drop(self.changed.wait_timeout(state, timeout));
         }
     }
