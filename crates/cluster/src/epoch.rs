@@ -9,7 +9,7 @@
 
 use std::collections::BTreeMap;
 
-use bonsaidb_store::{EntryId, Sequence};
+use bonsaidb_store::{EntryId, Replica};
 use serde::{Deserialize, Serialize};
 
 use crate::NodeId;
@@ -41,7 +41,8 @@ pub(crate) struct Epoch {
     pub forks: BTreeMap<u64, Fork>,
 }
 
-/// The last entry and the last transaction that an epoch took over.
+/// The last entry that an epoch took over, and the last transaction that its source knew to be committed. Other nodes
+/// may have different transactions with the ids after that.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Fork {
     pub term: u64,
@@ -50,12 +51,14 @@ pub(crate) struct Fork {
 }
 
 impl Fork {
-    pub fn new(last: EntryId, transaction: Sequence) -> Self {
-        Self {
+    /// The position of a source, before it applies the rest of its log.
+    pub fn of(replica: &Replica) -> Result<Self, bonsaidb_store::Error> {
+        let last = replica.entries().last();
+        Ok(Self {
             term: last.term,
             index: last.index.as_u64(),
-            transaction: transaction.as_u64(),
-        }
+            transaction: replica.snapshot()?.state().sequence.as_u64(),
+        })
     }
 
     /// The marker for a group that continues unchanged in the new epoch.

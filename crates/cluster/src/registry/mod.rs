@@ -131,9 +131,7 @@ impl GroupRegistry {
     }
 
     pub fn fork(&self, id: u64) -> Result<Fork> {
-        let replica = self.group(id)?.group.replica();
-        let transaction = replica.snapshot()?.state().sequence;
-        Ok(Fork::new(replica.entries().last(), transaction))
+        Ok(Fork::of(&self.group(id)?.group.replica())?)
     }
 }
 

@@ -16,7 +16,7 @@ use bonsaidb_store::Replica;
 
 use super::ReplicaFiles;
 use crate::catalog::{ADMIN_GROUP, Catalog};
-use crate::epoch::{Fork, Lineage};
+use crate::epoch::{Epoch, Fork, Lineage};
 use crate::node_file::Transition;
 use crate::placement::{FailoverRecord, Placement};
 use crate::raft::{bootstrap, clear_vote, term_of};
@@ -36,14 +36,26 @@ impl ReplicaFiles {
 
     fn bootstrap_epoch(&self, mut lineage: Lineage) -> Result<()> {
         let mut epoch = lineage.0.pop().ok_or(Error::Stopped)?;
+        // Each fork is stored before its log is applied, which would hide the commit index from a second attempt.
+        let store = |epoch: &Epoch| {
+            self.node.update_file(|state| {
+                state.lineage.0 = lineage.0.iter().chain([epoch]).cloned().collect()
+            })
+        };
+        let admin = self.node.store().replica(ADMIN_DATABASE_NAME)?;
         if epoch.forks.is_empty() {
-            epoch.forks = self.forks(&lineage)?;
-            lineage.0.push(epoch.clone());
-            self.node.update_file(|state| state.lineage = lineage)?;
+            epoch.forks.insert(ADMIN_GROUP, Fork::of(&admin)?);
+            store(&epoch)?;
+        }
+        if epoch.forks.len() == 1 {
+            Self::apply_all(&admin)?;
+            epoch.forks.extend(self.database_forks(&lineage)?);
+            store(&epoch)?;
         }
         let initial_members = (self.node.members(), [self.node.id].into());
         for (id, _, replica) in self.replicas()? {
             if epoch.forks.get(&id).is_some_and(|fork| !fork.is_unforked()) {
+                Self::apply_all(&replica)?;
                 let term = epoch.id.first_term();
                 bootstrap(&replica, id, term, &initial_members)?;
             }
@@ -51,8 +63,7 @@ impl ReplicaFiles {
         Ok(())
     }
 
-    fn forks(&self, former: &Lineage) -> Result<BTreeMap<u64, Fork>> {
-        Self::apply_all(&self.node.store().replica(ADMIN_DATABASE_NAME)?)?;
+    fn database_forks(&self, former: &Lineage) -> Result<BTreeMap<u64, Fork>> {
         let catalog = Catalog::read(&self.node.storage)?;
         let ids = catalog.layout.databases.keys();
         let unforked = ids.map(|&id| (id, Fork::unforked(catalog.first_term(former, id))));
@@ -60,10 +71,8 @@ impl ReplicaFiles {
         for (id, _, replica) in self.replicas()? {
             let follows_admin = catalog.placement(id) == Some(&Placement::default())
                 && replica.entries().last().index.as_u64() > 0;
-            if id == ADMIN_GROUP || follows_admin {
-                Self::apply_all(&replica)?;
-                let state = replica.snapshot()?.state();
-                forks.insert(id, Fork::new(state.last, state.sequence));
+            if follows_admin {
+                forks.insert(id, Fork::of(&replica)?);
             }
         }
         Ok(forks)
