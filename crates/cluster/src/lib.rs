@@ -47,6 +47,7 @@ mod ticker;
 mod timing;
 mod version;
 
+use bonsaidb_core::keyvalue::Timestamp;
 use bonsaidb_store::sync::lock;
 
 pub use error::Error;
@@ -61,7 +62,16 @@ pub use status::{DatabaseStatus, NodeStatus, ReplicaStatus, Status};
 pub use version::ProtocolVersions;
 
 fn random<const N: usize>() -> std::io::Result<[u8; N]> {
+    #[cfg(test)]
+    if let Some(bytes) = simulation::runtime::bytes() {
+        return Ok(bytes);
+    }
     let mut bytes = [0; N];
     aws_lc_rs::rand::fill(&mut bytes).map_err(|_| std::io::Error::other("no random numbers"))?;
     Ok(bytes)
+}
+
+/// The wall clock, which a simulation replaces.
+fn now() -> Timestamp {
+    Timestamp::MIN + bonsaidb_store::environment::unix_time()
 }

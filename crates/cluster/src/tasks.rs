@@ -4,9 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::Semaphore;
-use tokio::task::spawn_blocking;
 
 use crate::Result;
+#[cfg(not(test))]
+pub(crate) use {bonsaidb_core::request::block_on, tokio::task::spawn_blocking};
+
+#[cfg(test)]
+pub(crate) use crate::simulation::runtime::{block_on, spawn_blocking};
 
 /// The interval at which background tasks poll for work.
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(50);

@@ -5,7 +5,6 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
-use bonsaidb_core::keyvalue::Timestamp;
 use bonsaidb_local::node_support::is_part_of;
 
 use tokio::time::sleep;
@@ -172,7 +171,7 @@ impl Placer {
                     && status.databases().all(|name| status.step(name).is_none())
             };
             // One round at a time, so that few moves outlast the maintenance window.
-            if hours.is_some_and(|hours| hours.contains(Timestamp::now().seconds)) && is_stable() {
+            if hours.is_some_and(|hours| hours.contains(crate::now().seconds)) && is_stable() {
                 planner.balance();
                 planner.keep_first_round();
             }

@@ -86,6 +86,10 @@ impl State {
 impl Mesh {
     /// Binds the TCP port, in the current runtime.
     pub fn listen(identity: &Identity, address: SocketAddr) -> io::Result<Self> {
+        #[cfg(test)]
+        if let Some(sockets) = crate::simulation::nodes::listen(identity.certificate()) {
+            return Ok(Self::new(sockets, identity.certificate()));
+        }
         Ok(Self::new(
             TlsSockets::bind(identity, address)?,
             identity.certificate(),

@@ -27,6 +27,10 @@ pub(crate) struct Identity {
 
 impl Identity {
     pub fn generate() -> io::Result<Self> {
+        #[cfg(test)]
+        if let Some(certificate) = crate::simulation::runtime::bytes::<32>() {
+            return Ok(Self::from_bytes(certificate.to_vec(), Vec::new()));
+        }
         let generated = rcgen::generate_simple_self_signed([NAME.to_owned()]);
         let generated = generated.map_err(io::Error::other)?;
         Ok(Self {

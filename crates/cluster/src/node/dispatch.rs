@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use bonsaidb_core::keyvalue::Timestamp;
 use futures_util::FutureExt;
 use tokio::time::timeout;
 
@@ -118,7 +117,7 @@ impl Services {
                 running.group.expedite();
                 let caller = term.map(|term| (from, term));
                 let index = self.reads.index_as_leader(&running, caller).await?;
-                encode(&(index, Timestamp::now()))?
+                encode(&(index, crate::now()))?
             }
             PeerRequest::Forward { group, request } => {
                 Box::pin(self.router.serve_write(group, request)).await?

@@ -150,6 +150,18 @@ impl Node {
 
     /// Binds the port. Nothing is written yet.
     fn listen(storage: &Storage, file: NodeFile) -> Result<Self> {
+        #[cfg(test)]
+        if bonsaidb_store::environment::simulator().is_some() {
+            let services = Opaque::new(Services::new(
+                storage,
+                file,
+                &tokio::runtime::Handle::current(),
+            )?);
+            return Ok(Self {
+                services,
+                runtime: None,
+            });
+        }
         let mut runtime = Builder::new_multi_thread();
         let runtime = runtime.thread_name("bonsaidb-node").enable_all().build()?;
         match Services::new(storage, file, runtime.handle()) {

@@ -37,6 +37,11 @@ pub(crate) struct LogSyncer(Arc<dyn Fn(Flush) + Send + Sync>);
 impl LogSyncer {
     /// Starts the sync thread, which ends with the last clone.
     pub fn start() -> io::Result<Self> {
+        #[cfg(test)]
+        if bonsaidb_store::environment::simulator().is_some() {
+            use crate::simulation::runtime::{log_syncer, sync_time};
+            return Ok(log_syncer(sync_time()));
+        }
         let (sender, flushes) = mpsc::channel::<Flush>();
         let thread = std::thread::Builder::new().name("bonsaidb-entries".to_owned());
         thread.spawn(move || flushes.into_iter().for_each(|flush| flush()))?;

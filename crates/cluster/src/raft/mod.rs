@@ -22,10 +22,10 @@ use std::io;
 
 use bonsaidb_store::{Content, Entry, EntryId, LogIndex, Proposal, Step, WriteSet};
 use openraft::EntryPayload;
+#[cfg(not(test))]
+use openraft::TokioRuntime as Runtime;
 use openraft::vote::RaftLeaderId;
 use serde::{Deserialize, Serialize};
-#[cfg(not(test))]
-use {openraft::TokioRuntime as Runtime, tokio::task::spawn_blocking};
 
 pub(crate) use self::activity::Activity;
 pub(crate) use self::log_store::{
@@ -39,7 +39,8 @@ pub(crate) use self::state_machine::{LocalEffects, ReplicaHandle, StateMachine};
 pub(crate) use self::throttle::Throttle;
 use crate::mesh::{decode, encode};
 #[cfg(test)]
-use crate::simulation::runtime::{Runtime, spawn_blocking};
+use crate::simulation::runtime::Runtime;
+use crate::tasks::spawn_blocking;
 use crate::{Member, NodeId};
 
 openraft::declare_raft_types!(

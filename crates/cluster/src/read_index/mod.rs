@@ -98,7 +98,7 @@ impl ReadIndex {
     /// Fetches a read index from the leader, which may be this node.
     pub async fn read_index(&self, running: &RunningGroup) -> Result<u64> {
         let (index, time) = if running.group.is_elected() {
-            (self.index_as_leader(running, None).await?, Timestamp::now())
+            (self.index_as_leader(running, None).await?, crate::now())
         } else {
             let request = PeerRequest::ReadIndex {
                 group: running.channel(),
@@ -150,6 +150,6 @@ impl ReadIndex {
     }
 
     pub fn leader_time(&self) -> Timestamp {
-        lock(&self.clock).map_or_else(Timestamp::now, |(time, at)| time + at.elapsed())
+        lock(&self.clock).map_or_else(crate::now, |(time, at)| time + at.elapsed())
     }
 }

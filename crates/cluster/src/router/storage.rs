@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use bonsaidb_core as core;
 use bonsaidb_core::connection::{Bookmark, ReadLevel};
 use bonsaidb_core::keyvalue::KeyTransaction;
-use bonsaidb_core::request::{AsyncService, Request, block_on};
+use bonsaidb_core::request::{AsyncService, Request};
 use bonsaidb_core::transaction::Transaction;
 use bonsaidb_engine::write::Restored;
 use bonsaidb_local::Database;
@@ -16,6 +16,7 @@ use bonsaidb_local::node_support::{Cluster, LocalService, Policy};
 
 use super::{Router, backup};
 use crate::route::{Peers, Reader, ReplicaRead, Route, Writer};
+use crate::tasks::block_on;
 use crate::{Error, PlacementPolicy};
 
 /// A read that only waits for its read level.

@@ -9,7 +9,7 @@ use bonsaidb_testkit::disk::Faults;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::history::History;
+use super::history::{History, rows};
 use super::network::Network;
 use super::node::{DATABASES, INITIAL_NODES, Node};
 use crate::{Member, NodeId};
@@ -109,6 +109,14 @@ impl Cluster {
         self.nodes[node].crash(&mut self.history).await;
     }
 
+    /// Replaces a node by a new one with an empty disk.
+    pub async fn wipe(&mut self, node: usize) {
+        let new_id = self.ids().last().unwrap() + 1;
+        self.crash(node).await;
+        self.nodes[node] = Node::empty(new_id);
+        self.has_other_members = true;
+    }
+
     /// Cuts all links of a node.
     pub fn isolate(&self, node: usize) {
         let id = self.nodes[node].id;
@@ -172,16 +180,12 @@ impl Cluster {
             }
             self.load(1, usize::from(!has_written)).await;
         }
-        let rows = |node: &Node| {
-            let mut copy = node.replica().snapshot().unwrap();
-            std::iter::from_fn(|| copy.next_chunk().unwrap()).collect::<Vec<_>>()
-        };
-        let expected = rows(&self.nodes[0]);
+        let expected = rows(&self.nodes[0].replica());
         for node in &self.nodes {
             self.history
                 .check(&node.store().database(DATABASES[0]).unwrap());
             assert!(
-                rows(node) == expected,
+                rows(&node.replica()) == expected,
                 "4: the rows of node {} differ",
                 node.id
             );

@@ -94,11 +94,7 @@ impl Cluster {
         let new_id = self.ids().last().unwrap() + 1;
         match fault {
             // With other voters, the loss of a disk may leave no quorum.
-            Fault::Wipe if !self.has_other_members => {
-                self.crash(node).await;
-                self.nodes[node] = Node::empty(new_id);
-                self.has_other_members = true;
-            }
+            Fault::Wipe if !self.has_other_members => self.wipe(node).await,
             Fault::Crash | Fault::Wipe => self.crash(node).await,
             Fault::CrashAll => {
                 self.nodes

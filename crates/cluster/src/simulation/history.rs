@@ -96,6 +96,12 @@ impl History {
     }
 }
 
+/// All replicated rows, as a snapshot has them.
+pub(super) fn rows(replica: &Replica) -> Vec<Vec<u8>> {
+    let mut copy = replica.snapshot().unwrap();
+    std::iter::from_fn(|| copy.next_chunk().unwrap()).collect()
+}
+
 pub(super) fn transact(plan: &mut Plan<'_>, mark: u64) -> Result<(), Error> {
     let table = plan.table("checksum", Scope::Replicated)?;
     plan.guard(table, b"");

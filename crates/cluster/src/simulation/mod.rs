@@ -13,6 +13,8 @@
 //! 5. No task panics, and a group fails only if its disk does.
 //! 6. A read index covers every entry that any node had applied when the read began.
 //!
+//! [`nodes`] simulates whole nodes, with the same harness.
+//!
 //! `.ci/broken-rules` breaks each rule of the design, and expects the simulation to fail.
 
 mod cluster;
@@ -21,6 +23,8 @@ mod history;
 mod liveness;
 mod network;
 mod node;
+pub(crate) mod nodes;
+mod openraft_issues;
 mod reads;
 pub(crate) mod runtime;
 mod tests;

@@ -8,15 +8,13 @@ use std::time::Duration;
 
 use bonsaidb_store::{Options, Replica, Store};
 use bonsaidb_testkit::disk::{Faults, FaultyFolder};
-use tokio::sync::mpsc;
-use tokio::time::sleep;
 
 use super::history::{self, History, Write};
 use super::network::{Network, SimulatedTransport};
-use super::runtime::{number, pick};
+use super::runtime::{log_syncer, number, sync_time};
 use crate::group::retention::Retention;
 use crate::group::{Group, GroupContext};
-use crate::raft::{LogSyncer, Members, encode_members};
+use crate::raft::{Members, encode_members};
 use crate::{Member, NodeId};
 
 /// The databases, by the numbers of their groups. Writers use the first.
@@ -97,7 +95,7 @@ impl Node {
             id,
             folder: FaultyFolder::new(0),
             databases: 1,
-            sync_time: Duration::from_millis(pick(&[1, 1, 4, 20])),
+            sync_time: sync_time(),
             first_term: 0,
             up: None,
         }
@@ -107,25 +105,16 @@ impl Node {
         if self.up.is_some() {
             return;
         }
-        let (sender, mut flushes) = mpsc::unbounded_channel();
         let shared = GroupContext {
             node: self.id,
             store: open(&self.folder),
             mesh: Arc::new(SimulatedTransport(network.clone(), self.id)),
-            writer: LogSyncer::new(move |flush| _ = sender.send(flush)),
+            writer: log_syncer(self.sync_time),
             local_effects: Arc::new(history::local_effects),
             throttle: Arc::default(),
             leader_changes: Arc::default(),
             timing: Arc::default(),
         };
-        let sync_time = self.sync_time;
-        tokio::spawn(async move {
-            let mut batch = Vec::new();
-            while flushes.recv_many(&mut batch, usize::MAX).await > 0 {
-                sleep(sync_time).await;
-                batch.drain(..).for_each(|flush| flush());
-            }
-        });
         let mut groups = Vec::new();
         for (id, name) in DATABASES.iter().enumerate().take(self.databases) {
             shared

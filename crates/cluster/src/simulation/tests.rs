@@ -108,6 +108,24 @@ fn a_slow_quorum_leaves_no_write_undecided() {
 }
 
 #[test]
+fn a_wiped_voter_elects_no_leader_that_lacks_its_writes() {
+    simulate(0, async {
+        let mut cluster = Cluster::start(|_| ()).await;
+        let leader = cluster.wait_for_leader().await;
+        let (wiped, behind) = ((leader + 1) % 3, (leader + 2) % 3);
+        cluster.crash(behind).await;
+        cluster.load(3, 1).await;
+        cluster.wipe(wiped).await;
+        cluster.crash(leader).await;
+        for node in [wiped, behind] {
+            cluster.nodes[node].start(&cluster.network).await;
+        }
+        cluster.load(50, 1).await;
+        cluster.finish().await;
+    });
+}
+
+#[test]
 fn a_node_neither_leads_nor_votes_below_its_floor() {
     simulate(0, async {
         let mut cluster =

@@ -6,7 +6,6 @@ use std::time::Duration;
 use bonsaidb_core as core;
 use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::connection::{Page, TransactionsAfter};
-use bonsaidb_core::request::block_on;
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::transaction::Executed;
 use bonsaidb_engine::Error;
@@ -21,6 +20,7 @@ use crate::backup_protocol::{BATCH_BYTES, BackupRequest, Batch, Failure, Row, Sn
 use crate::mesh::{Call, encode};
 use crate::protocol::PeerRequest;
 use crate::router::Router;
+use crate::tasks::block_on;
 
 /// Detects a hanging disk. The failure detector notices a dead node much sooner.
 const BATCH_TIMEOUT: Duration = Duration::from_secs(300);

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use bonsaidb_core as core;
 use bonsaidb_core::connection::ReadLevel;
-use bonsaidb_core::request::{RequestContext, block_on};
+use bonsaidb_core::request::RequestContext;
 use bonsaidb_local::Database;
 use bonsaidb_local::internal::{LocalSnapshot, SnapshotReader};
 use bonsaidb_local::node_support::LocalService;
@@ -25,6 +25,7 @@ use crate::NodeId;
 use crate::backup_protocol::BackupRequest;
 use crate::route::{Peers, Reader};
 use crate::tasks::POLL_INTERVAL;
+use crate::tasks::block_on;
 
 pub(super) type Result<T, E = bonsaidb_local::Error> = std::result::Result<T, E>;
 

@@ -7,7 +7,6 @@ use std::mem::take;
 use std::sync::{Arc, Mutex, Weak};
 
 use bonsaidb_core::arc_bytes::serde::Bytes;
-use bonsaidb_core::request::block_on;
 use bonsaidb_local::internal::{LocalSnapshot, SnapshotReader};
 use futures_util::future::join;
 use serde::Serialize;
@@ -18,6 +17,7 @@ use super::Result;
 use crate::backup_protocol::{BATCH_BYTES, BackupRequest, Batch, Failure, Row, SnapshotRead};
 use crate::mesh::{Responder, encode};
 use crate::router::Router;
+use crate::tasks::block_on;
 use crate::tasks::{Offload, POLL_INTERVAL};
 use crate::{lock, random};
 

@@ -1,0 +1,160 @@
+//! The requests of simulated clients.
+//!
+//! Each database is a ledger. A write appends its unique number, the *mark*, and stores it in the *head* document too.
+//! A read returns the head. So the final ledger gives the order of all writes, and the position of each read.
+
+use bonsaidb_core::admin::{PermissionGroup, User};
+use bonsaidb_core::connection::{
+    AsyncStorageConnection, IdentityReference, ReadLevel, StorageConnection,
+};
+use bonsaidb_core::document::Header;
+use bonsaidb_core::permissions::Statement;
+use bonsaidb_core::request::RequestContext;
+use bonsaidb_core::schema::{Collection, Schema, SerializedCollection};
+use bonsaidb_core::transaction::{Operation, OperationResult, Transaction};
+use bonsaidb_core::{Error, Result};
+use bonsaidb_local::{AsyncDatabase, AsyncStorage, Storage};
+use serde::{Deserialize, Serialize};
+
+/// The database on all nodes.
+pub(super) const EVERYWHERE: &str = "everywhere";
+/// The database that the operator moves.
+pub(super) const PLACED: &str = "placed";
+pub(super) const DATABASES: [&str; 2] = [EVERYWHERE, PLACED];
+/// The number of users. Each has all permissions, until they are revoked.
+pub(super) const USERS: usize = 24;
+const GROUP: &str = "staff";
+
+#[derive(Debug, Schema)]
+#[schema(name = "ledger", collections = [Head, Entry])]
+pub(super) struct Ledger;
+
+#[derive(Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "head")]
+struct Head {
+    mark: usize,
+}
+
+#[derive(Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "entries")]
+struct Entry {
+    mark: usize,
+}
+
+/// A state of the head: its mark and its header.
+pub(super) type Version = (usize, Header);
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Action {
+    Append,
+    /// A compare-and-set: appends if the head still has this version.
+    AppendTo(Version),
+    Read,
+    /// Reads with the permissions of a user.
+    ReadAs(usize),
+    Revoke(usize),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Request {
+    pub mark: usize,
+    pub database: &'static str,
+    pub action: Action,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Outcome {
+    /// The head after the request, unless the ledger is empty.
+    Head(Option<Version>),
+    Conflict,
+    Denied,
+    Revoked,
+}
+
+impl Request {
+    pub fn is_append(&self) -> bool {
+        matches!(self.action, Action::Append | Action::AppendTo(_))
+    }
+
+    /// Makes one attempt. After an error, the outcome is unknown.
+    pub async fn execute(self, storage: AsyncStorage, context: RequestContext) -> Result<Outcome> {
+        match self.try_execute(&storage, context).await {
+            // A node that is behind may lack the head.
+            Err(Error::DocumentConflict(..) | Error::DocumentNotFound(..)) => Ok(Outcome::Conflict),
+            Err(Error::PermissionDenied(_)) => Ok(Outcome::Denied),
+            outcome => outcome,
+        }
+    }
+
+    async fn try_execute(
+        &self,
+        storage: &AsyncStorage,
+        context: RequestContext,
+    ) -> Result<Outcome> {
+        let mark = self.mark;
+        let set_head = match &self.action {
+            Action::Append => Operation::overwrite_serialized::<Head, _>(&0, &Head { mark })?,
+            Action::AppendTo((_, header)) => {
+                Operation::update_serialized::<Head>(header.clone().try_into()?, &Head { mark })?
+            }
+            Action::Read => return self.read(storage).await,
+            Action::ReadAs(user) => {
+                let user = IdentityReference::user(user_name(*user))?;
+                return self.read(&storage.assume_identity(user).await?).await;
+            }
+            Action::Revoke(user) => {
+                storage
+                    .remove_permission_group_from_user(user_name(*user), GROUP)
+                    .await?;
+                return Ok(Outcome::Revoked);
+            }
+        };
+        let database = open(storage, self.database).await?.with_context(context);
+        let transaction =
+            Transaction::from(set_head).with(Operation::push_serialized::<Entry>(&Entry { mark })?);
+        match transaction.apply_async(&database).await?.swap_remove(0) {
+            OperationResult::DocumentUpdated { header, .. } => {
+                Ok(Outcome::Head(Some((mark, header))))
+            }
+            other => panic!("{self:?} has returned {other:?}"),
+        }
+    }
+
+    async fn read(&self, storage: &AsyncStorage) -> Result<Outcome> {
+        let head = Head::get_async(&0, &open(storage, self.database).await?).await?;
+        Ok(Outcome::Head(head.map(|head| {
+            (head.contents.mark, head.header.try_into().unwrap())
+        })))
+    }
+}
+
+/// Returns the marks of a ledger, in order.
+pub(super) async fn read_ledger(storage: AsyncStorage, database: &str) -> Result<Vec<usize>> {
+    let entries = Entry::all_async(&open(&storage, database).await?)
+        .query()
+        .await?;
+    Ok(entries.iter().map(|entry| entry.contents.mark).collect())
+}
+
+async fn open(storage: &AsyncStorage, name: &str) -> Result<AsyncDatabase> {
+    Ok(storage
+        .database::<Ledger>(name)
+        .await?
+        .with_read_level(ReadLevel::Current))
+}
+
+pub(super) fn create_users(storage: &Storage) -> Result<()> {
+    let group =
+        PermissionGroup::named(GROUP).with_group_ids([Statement::allow_all_for_any_resource()]);
+    let group = group.push_into(&storage.admin())?.header.id;
+    let users = (0..USERS).map(|number| {
+        let mut user = User::default_with_username(user_name(number));
+        user.groups.push(group);
+        user
+    });
+    User::push_all(users, &storage.admin()).map(drop)
+}
+
+fn user_name(number: usize) -> String {
+    format!("user-{number}")
+}
