@@ -39,7 +39,7 @@ impl ReplicaFiles {
         // Each fork is stored before its log is applied, which would hide the commit index from a second attempt.
         let store = |epoch: &Epoch| {
             self.node.update_file(|state| {
-                state.lineage.0 = lineage.0.iter().chain([epoch]).cloned().collect()
+                state.lineage.0 = lineage.0.iter().chain([epoch]).cloned().collect();
             })
         };
         let admin = self.node.store().replica(ADMIN_DATABASE_NAME)?;

@@ -24,8 +24,7 @@ use super::storage::BARRIER;
 use crate::NodeId;
 use crate::backup_protocol::BackupRequest;
 use crate::route::{Peers, Reader};
-use crate::tasks::POLL_INTERVAL;
-use crate::tasks::block_on;
+use crate::tasks::{POLL_INTERVAL, block_on};
 
 pub(super) type Result<T, E = bonsaidb_local::Error> = std::result::Result<T, E>;
 

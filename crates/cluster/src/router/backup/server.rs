@@ -17,8 +17,7 @@ use super::Result;
 use crate::backup_protocol::{BATCH_BYTES, BackupRequest, Batch, Failure, Row, SnapshotRead};
 use crate::mesh::{Responder, encode};
 use crate::router::Router;
-use crate::tasks::block_on;
-use crate::tasks::{Offload, POLL_INTERVAL};
+use crate::tasks::{Offload, POLL_INTERVAL, block_on};
 use crate::{lock, random};
 
 /// The snapshots by their random ids. The call that has opened one owns it.
