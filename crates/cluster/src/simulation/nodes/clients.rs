@@ -101,6 +101,7 @@ impl Client {
         let action = match (below(100), history.heads.get(database)) {
             (..5, _) if revoked < USERS => Action::Revoke(revoked),
             (..15, _) => Action::ReadAs(revoked.saturating_sub(1)),
+            (..25, _) => Action::Query,
             (..50, _) => Action::Read,
             (..75, Some(head)) => Action::AppendTo(head.clone()),
             _ => Action::Append,

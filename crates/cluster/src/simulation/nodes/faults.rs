@@ -109,6 +109,17 @@ impl World {
         }
     }
 
+    /// Begins a forced failover, during which the power of its machine fails.
+    pub fn interrupt_failover(&mut self, host: usize) {
+        let machine = &self.machines[host];
+        let task = machine
+            .spawn(|node, _| async move { node.force_failover().await })
+            .unwrap();
+        self.inject(Fault::TornWrite, host);
+        self.run_until("the failover ends", |_| task.is_finished().then_some(()));
+        self.restart(host);
+    }
+
     /// Up to `count` random machines that have joined.
     pub fn some_hosts(&self, count: usize) -> Vec<usize> {
         let mut hosts = self.hosts();

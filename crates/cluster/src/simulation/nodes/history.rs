@@ -41,7 +41,7 @@ impl History {
                     .is_none_or(|since| request.mark < *since);
                 assert!(
                     is_allowed,
-                    "8: {request:?} has succeeded after the revocation"
+                    "9: {request:?} has succeeded after the revocation"
                 );
             }
             (_, Outcome::Head(Some(head))) => {
@@ -50,10 +50,10 @@ impl History {
                     newest.clone_from(head);
                 }
             }
-            (Action::Read, Outcome::Head(None))
+            (Action::Read | Action::Query, Outcome::Head(None))
             | (Action::AppendTo(_), Outcome::Conflict)
             | (Action::ReadAs(_), Outcome::Denied) => {}
-            _ => panic!("7: {request:?} has the outcome {outcome:?}"),
+            _ => panic!("8: {request:?} has the outcome {outcome:?}"),
         }
         self.events.push((request, Some(outcome)));
     }
@@ -83,7 +83,7 @@ impl History {
         for (mark, position) in ledger.iter().zip(1..) {
             assert!(
                 positions.insert(*mark, position).is_none(),
-                "6: write {mark} was applied twice"
+                "7: write {mark} was applied twice"
             );
         }
         for (request, outcome) in self
@@ -100,7 +100,7 @@ impl History {
             } else if *outcome != Outcome::Conflict {
                 assert!(
                     is_applied || quarantined.contains(&request.mark),
-                    "10: {request:?} is lost without a record"
+                    "11: {request:?} is lost without a record"
                 );
             }
         }
@@ -111,7 +111,7 @@ impl History {
         let position_of = |(mark, _): &Version| {
             *positions
                 .get(mark)
-                .expect("7: a client has seen a write that is lost")
+                .expect("8: a client has seen a write that is lost")
         };
         // The length of the ledger that the ended requests prove: now, and at the beginning of each request.
         let (mut length, mut lengths) = (0, BTreeMap::new());
@@ -123,13 +123,13 @@ impl History {
             if let Some(&position) = positions.get(&request.mark) {
                 assert!(
                     position > before,
-                    "7: {request:?} has taken effect before it began"
+                    "8: {request:?} has taken effect before it began"
                 );
                 if let Action::AppendTo(expected) = &request.action {
                     assert_eq!(
                         position,
                         position_of(expected) + 1,
-                        "7: {request:?} has missed a conflict"
+                        "8: {request:?} has missed a conflict"
                     );
                 }
             }
@@ -143,11 +143,11 @@ impl History {
             };
             assert!(
                 seen >= before,
-                "7: {request:?} has read position {seen}, after {before}"
+                "8: {request:?} has read position {seen}, after {before}"
             );
             assert!(
                 seen <= positions.len(),
-                "7: {request:?} was refused without a conflict"
+                "8: {request:?} was refused without a conflict"
             );
             length = length.max(seen);
         }

@@ -86,5 +86,5 @@ pub(super) fn pause() {
 }
 
 fn with_driver<T>(work: impl FnOnce(&Driver) -> T) -> T {
-    DRIVER.with_borrow(|driver| work(driver.as_ref().expect("11: a task blocks the runtime")))
+    DRIVER.with_borrow(|driver| work(driver.as_ref().expect("12: a task blocks the runtime")))
 }

@@ -6,12 +6,12 @@
 //!
 //! Invariants checked, in addition to 3 to 5 of [the group level](super):
 //!
-//! 6. A write is applied at most once, wherever it is retried.
-//! 7. Writes, refusals and current reads are linearizable.
-//! 8. No request succeeds with a permission whose revocation was acknowledged before.
-//! 9. A move never leaves fewer replicas than the policy has.
-//! 10. After a forced failover, each acknowledged write is in the database or in a quarantine folder.
-//! 11. No task blocks the runtime of a node while it waits for another task.
+//! 7. A write is applied at most once, wherever it is retried.
+//! 8. Writes, refusals and current reads are linearizable.
+//! 9. No request succeeds with a permission whose revocation was acknowledged before.
+//! 10. A move never leaves fewer replicas than the policy has.
+//! 11. After a forced failover, each acknowledged write is in the database or in a quarantine folder.
+//! 12. No task blocks the runtime of a node while it waits for another task.
 
 mod clients;
 mod convergence;

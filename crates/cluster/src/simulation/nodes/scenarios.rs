@@ -6,7 +6,6 @@ use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::request::RequestContext;
 use bonsaidb_core::transaction::WriteToken;
 
-use super::machine::Start;
 use super::workload::{Action, EVERYWHERE, Outcome, PLACED, Request};
 use super::world::World;
 use crate::simulation::runtime::{seeded, with_seeds};
@@ -53,14 +52,6 @@ impl World {
         self.machines[host]
             .spawn(|_, storage| request.clone().execute(storage, context))
             .unwrap()
-    }
-
-    fn restart(&mut self, host: usize) {
-        self.machines[host].power_off();
-        self.machines[host].start(Start::Open);
-        self.run_until("the restart", |world| {
-            world.machines[host].is_up().then_some(())
-        });
     }
 
     /// Leaves `old` as a leader of [`PLACED`] that has its lease, but knows neither of its successor nor of the last write.
@@ -147,7 +138,7 @@ fn a_forwarded_write_whose_response_is_lost_is_applied_once() {
         assert_eq!(
             world.wait(forwarded).unwrap(),
             committed,
-            "6: the retry has another result"
+            "7: the retry has another result"
         );
     });
 }
@@ -164,7 +155,7 @@ fn a_late_first_attempt_gets_the_result_of_its_retry() {
         assert_eq!(
             world.wait(first).unwrap(),
             retried,
-            "6: the attempts have different results"
+            "7: the attempts have different results"
         );
     });
 }
@@ -253,7 +244,7 @@ fn of_two_concurrent_failovers_one_is_fenced_and_quarantined() {
         assert_eq!(
             (world.ledger(EVERYWHERE).len(), world.quarantined().len()),
             (2, 1),
-            "10: the epochs have mixed"
+            "11: the epochs have mixed"
         );
     });
 }
@@ -307,7 +298,7 @@ fn openraft_1892_a_longer_log_of_an_earlier_epoch_is_not_merged_with_a_snapshot(
         assert_eq!(
             world.quarantined().len(),
             20,
-            "10: writes are lost without a record"
+            "11: writes are lost without a record"
         );
         world
             .call(old, |node, _| async move { node.promote(node.id()).await })

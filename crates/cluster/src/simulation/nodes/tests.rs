@@ -77,6 +77,9 @@ fn a_forced_failover_loses_no_write_without_a_record() {
                 }
             }
             world.history.begin_failover();
+            if chance(40) {
+                world.interrupt_failover(promoted);
+            }
             match world.force_failover(promoted) {
                 Ok(()) | Err(crate::Error::LeaderReachable) => {} // No quorum may be lost.
                 Err(error) => panic!("4: the failover has failed: {error}"),
@@ -97,11 +100,11 @@ fn a_forced_failover_loses_no_write_without_a_record() {
             let ledger = world.ledger(EVERYWHERE);
             assert!(
                 ledger.contains(&written),
-                "10: a write of the new epoch is lost"
+                "11: a write of the new epoch is lost"
             );
             assert!(
                 ledger.starts_with(&common[0]) && world.ledger(PLACED).starts_with(&common[1]),
-                "10: a replicated write is lost"
+                "11: a replicated write is lost"
             );
         });
     });

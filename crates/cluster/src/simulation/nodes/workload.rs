@@ -31,6 +31,7 @@ pub(super) struct Ledger;
 
 #[derive(Debug, Serialize, Deserialize, Collection)]
 #[collection(name = "head")]
+#[index(mark)]
 struct Head {
     mark: usize,
 }
@@ -50,6 +51,8 @@ pub(super) enum Action {
     /// A compare-and-set: appends if the head still has this version.
     AppendTo(Version),
     Read,
+    /// Reads through a lazy index, which each node updates on demand.
+    Query,
     /// Reads with the permissions of a user.
     ReadAs(usize),
     Revoke(usize),
@@ -98,6 +101,17 @@ impl Request {
                 Operation::update_serialized::<Head>(header.clone().try_into()?, &Head { mark })?
             }
             Action::Read => return self.read(storage).await,
+            Action::Query => {
+                let mut heads = Head::by_mark_async(&open(storage, self.database).await?)
+                    .query()
+                    .await?;
+                assert!(heads.len() <= 1, "8: the index has {heads:?}");
+                return Ok(Outcome::Head(
+                    heads
+                        .pop()
+                        .map(|head| (head.key, head.source.try_into().unwrap())),
+                ));
+            }
             Action::ReadAs(user) => {
                 let user = IdentityReference::user(user_name(*user))?;
                 return self.read(&storage.assume_identity(user).await?).await;

@@ -139,6 +139,15 @@ impl World {
         self.replicas_min = hosts.len();
     }
 
+    /// Cuts the power of a machine, and waits until it is up again.
+    pub fn restart(&mut self, host: usize) {
+        self.machines[host].power_off();
+        self.machines[host].start(Start::Open);
+        self.run_until("the restart", |world| {
+            world.machines[host].is_up().then_some(())
+        });
+    }
+
     pub fn force_failover(&mut self, host: usize) -> crate::Result<()> {
         self.call(host, |node, _| async move { node.force_failover().await })
     }
@@ -235,7 +244,7 @@ impl World {
         }
         assert!(
             self.holders.len() >= self.replicas_min,
-            "9: only the machines {:?} have a replica\n{}",
+            "10: only the machines {:?} have a replica\n{}",
             self.holders,
             self.describe()
         );
