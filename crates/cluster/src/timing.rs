@@ -104,6 +104,18 @@ impl Timing {
         lock(&self.links).get(&node)?.round_trip()
     }
 
+    /// The approximate age of a peer's last sample, unless it has expired. Gossip takes two a second.
+    pub fn silence_of(&self, node: NodeId) -> Option<Duration> {
+        Some(
+            lock(&self.links)
+                .get(&node)?
+                .buckets
+                .back()?
+                .begun
+                .elapsed(),
+        )
+    }
+
     /// The longest round trip that recurs with any peer, stalls included.
     pub fn delay(&self) -> Duration {
         Duration::from_millis(self.delay_ms.load(Ordering::Relaxed).into())

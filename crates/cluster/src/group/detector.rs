@@ -94,11 +94,18 @@ impl Detector {
     }
 
     /// Records that this node runs. The first tick after quiescence restarts all timers.
-    pub fn tick(&mut self) {
+    pub fn tick(&mut self, leader: Option<NodeId>) {
         let now = Instant::now();
         self.stalled += self.stall(now);
         if self.ticked_at.replace(now).is_none() {
-            self.timer_from = self.now();
+            // The leader's node may have been silent for a while. It still gets the time to respond.
+            let silence = leader
+                .and_then(|leader| self.timing.silence_of(leader))
+                .unwrap_or_default();
+            let elapsed = silence
+                .min(self.election_timeout())
+                .saturating_sub(self.response_time());
+            self.timer_from = self.now().checked_sub(elapsed).unwrap_or(self.timer_from);
             self.assume_quorum();
         }
     }

@@ -37,7 +37,7 @@ impl Leadership {
             let latest = data.borrow_watched().last_quorum_acked;
             {
                 let mut detector = lock(&self.detector);
-                detector.tick();
+                detector.tick(server.current_leader);
                 detector.observe_term(voted.term, voted.voted_for == server.id);
                 if is_sole_voter || is_leader && elected.is_none() {
                     detector.assume_quorum();
