@@ -80,7 +80,10 @@ impl Locator {
         let has_changed = || {
             running.group.touch();
             // The first leader that becomes known is usually the node being called.
-            leader.is_some() && self.live_leader(&running) != leader
+            let is_called =
+                |node| leader.is_none() && node == *lock(&self.groups.routes.get(id).next);
+            let current = self.live_leader(&running);
+            current != leader && !is_called(current)
         };
         self.node.ticker.abort_if(has_changed, response).await
     }
