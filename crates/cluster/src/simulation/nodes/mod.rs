@@ -17,6 +17,7 @@ mod clients;
 mod convergence;
 mod faults;
 mod history;
+mod liveness;
 mod lockstep;
 mod machine;
 mod network;

@@ -26,6 +26,8 @@ pub(super) struct Network {
     pub now: Duration,
     pub cuts: BTreeSet<Link>,
     pub delay_ms_max: u64,
+    /// The least delay of a segment.
+    pub latency: Duration,
     /// The percentage of segments that need a retransmission.
     pub loss_percent: usize,
     /// The machines without power, which do not even refuse connections.
@@ -98,7 +100,7 @@ impl Network {
     }
 
     fn send(&mut self, pipe: usize, segment: Segment) {
-        let mut arrival = self.now + up_to_ms(self.delay_ms_max);
+        let mut arrival = self.now + self.latency + up_to_ms(self.delay_ms_max);
         if chance(self.loss_percent) {
             arrival += up_to_ms(RETRANSMISSION_MS_MAX);
         }

@@ -10,10 +10,10 @@ use super::workload::{Action, EVERYWHERE, Outcome, PLACED, Request};
 use super::world::World;
 use crate::simulation::runtime::{seeded, with_seeds};
 
-const SECOND: Duration = Duration::from_secs(1);
+pub(super) const SECOND: Duration = Duration::from_secs(1);
 
 /// Runs a scenario with `N` machines, of which the first leads, and checks its history.
-fn scenario<const N: usize>(run: fn(&mut World, [usize; N])) {
+pub(super) fn scenario<const N: usize>(run: fn(&mut World, [usize; N])) {
     with_seeds(1, |seed| {
         seeded(seed, || {
             let mut world = World::start(N);
@@ -43,7 +43,7 @@ fn attempt(is_retry: bool) -> RequestContext {
 }
 
 impl World {
-    fn send(
+    pub(super) fn send(
         &self,
         host: usize,
         request: &Request,
