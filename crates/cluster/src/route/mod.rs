@@ -28,6 +28,7 @@ pub(crate) use peers::{
     ForwardedRead, LEADER_TIMEOUT, LeaderRequest, Peers, ReadOutput, ReplicaRead, WriteResult,
 };
 pub(crate) use read::Reader;
+use read::read_internal;
 pub(crate) use tokens::Tokens;
 pub(crate) use write::Writer;
 
@@ -69,13 +70,24 @@ impl AsyncService for Route {
                 });
                 Ok(().into())
             }
-            (Scope::Replica | Scope::Node, request) => local.call(request).await,
+            (Scope::Replica, request) => {
+                let request = &request;
+                read_internal(local, |replica| async move {
+                    replica.call(request.clone()).await
+                })
+                .await
+            }
+            (Scope::Node, request) => local.call(request).await,
         }
     }
 
     async fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn AsyncPages>> {
         if self.local.is_internal() {
-            return self.local.scan(selection, page_bytes).await;
+            let selection = &selection;
+            let scan = |replica: LocalService| async move {
+                replica.scan(selection.clone(), page_bytes).await
+            };
+            return read_internal(&self.local, scan).await;
         }
         let scan = ReplicaRead::Scan(selection, page_bytes);
         match Reader::new(&*self.peers, &self.local).read(scan).await? {

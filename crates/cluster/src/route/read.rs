@@ -86,8 +86,7 @@ impl<'a> Reader<'a> {
                 continue; // The database may have moved away meanwhile.
             }
             let output = if engine.transaction_log.table == ABSENT {
-                let text = format!("this node has no replica of database `{name}` yet");
-                Err(Error::unavailable(text))
+                Err(no_replica(name))
             } else {
                 self.execute(&replica, read.clone()).await
             };
@@ -145,4 +144,27 @@ impl<'a> Reader<'a> {
             }
         })
     }
+}
+
+/// Runs a read of the storage itself on this node's replica, without waiting. An administrative request keeps its handle
+/// of `_admin` for several steps, between which a snapshot or a failover may replace the replica.
+pub(super) async fn read_internal<T, F: Future<Output = Result<T>>>(
+    local: &LocalService,
+    read: impl Fn(LocalService) -> F,
+) -> Result<T> {
+    let is_replaced = |replica: &LocalService| replica.access().engine.store.is_replaced();
+    let result = read(local.clone()).await;
+    if result.is_ok() || local.name() != ADMIN_DATABASE_NAME || !is_replaced(local) {
+        return result;
+    }
+    let replica = local.current().await?;
+    let result = read(replica.clone()).await;
+    if replica.access().engine.transaction_log.table == ABSENT || is_replaced(&replica) {
+        return Err(no_replica(ADMIN_DATABASE_NAME));
+    }
+    result
+}
+
+fn no_replica(name: &str) -> Error {
+    Error::unavailable(format!("this node has no replica of database `{name}` yet"))
 }

@@ -4,6 +4,7 @@
 use std::sync::OnceLock;
 
 use bonsaidb_core::Result;
+use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::connection::{Pages, Selection};
 use bonsaidb_core::request::{Request, Response, Service};
 use bonsaidb_engine::sync::WaitPolicy;
@@ -37,8 +38,13 @@ impl Database {
     #[doc(hidden)] // for servers
     pub fn try_inline(&self, request: Request) -> Inline {
         let writes = request.operations();
-        let reads_replica =
-            || self.is_internal() && self.shards() == 1 && matches!(request, Request::Get(..));
+        // The routing layer repeats a read of `_admin` whose replica was replaced.
+        let reads_replica = || {
+            self.is_internal()
+                && self.state.name != ADMIN_DATABASE_NAME
+                && self.shards() == 1
+                && matches!(request, Request::Get(..))
+        };
         let is_short = Inline::is_possible(&request)
             && (!self.is_distributed() || reads_replica())
             && (writes.is_empty() || is_quick_to_plan(self, writes));

@@ -2,11 +2,14 @@
 
 use std::time::Duration;
 
-use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
+use bonsaidb_core::admin::{ADMIN_DATABASE_NAME, User};
+use bonsaidb_core::connection::AsyncStorageConnection;
 use bonsaidb_core::request::RequestContext;
+use bonsaidb_core::schema::SerializedCollection;
 use bonsaidb_core::transaction::WriteToken;
+use bonsaidb_local::node_support::LocalService;
 
-use super::workload::{Action, EVERYWHERE, Outcome, PLACED, Request};
+use super::workload::{Action, EVERYWHERE, Outcome, PLACED, Request, USERS};
 use super::world::World;
 use crate::simulation::runtime::{seeded, with_seeds};
 
@@ -219,6 +222,30 @@ fn an_uncommitted_write_of_the_promoted_node_hides_no_lost_write() {
         world.request(old, EVERYWHERE, Action::Append).unwrap_err();
         world.request(other, EVERYWHERE, Action::Append).unwrap();
         world.force_failover(old).unwrap();
+    });
+}
+
+/// Regression: its next read failed with "the storage is closed".
+#[test]
+fn an_administrative_request_continues_after_its_replica_is_replaced() {
+    scenario(|world, [old, new]| {
+        let internal = world.call(old, |_, storage| async move {
+            let admin = LocalService::from(&storage.admin().await.into_blocking());
+            admin.current().await.unwrap().to_async()
+        });
+        world.isolate(&[old]);
+        world.history.begin_failover();
+        world.request(old, EVERYWHERE, Action::Append).unwrap();
+        world.force_failover(new).unwrap();
+        world.converge();
+        let users = world.call(old, |_, _| async move {
+            let users = User::all_async(&internal).query().await?;
+            User::get_async(&users[0].header.id, &internal)
+                .await?
+                .unwrap();
+            User::all_async(&internal).count().await
+        });
+        assert_eq!(users.unwrap(), USERS as u64);
     });
 }
 
