@@ -282,10 +282,12 @@ impl Reconciler {
         let view = self.view().ok_or(Error::NoLeader)?;
         let goal = view.goal(running).ok_or(Error::NoLeader)?;
         let (mut members, mut voters) = group.members();
-        let initialized = &voters
+        let mut initialized = &voters
             | &self
                 .peers
                 .with_replica(&running.database, |replica| replica.is_initialized);
+        // A leader is no voter once it has completed a change of voters that its predecessor began.
+        initialized.insert(self.node.id);
         match self
             .group_state(running, &view, &(&group.caught_up() & &initialized))
             .step(&goal)

@@ -201,6 +201,35 @@ fn a_move_keeps_the_old_replica_until_the_new_one_is_complete() {
     });
 }
 
+/// Regression: a leader without a vote did not count itself as caught up, and so never took the next step.
+#[test]
+fn a_change_of_voters_ends_under_a_leader_that_it_demotes() {
+    scenario(|world, [admin, old, second, third]| {
+        world.place(&[old, second, third]);
+        world.request(old, PLACED, Action::Append).unwrap();
+        let policy = world
+            .policy(&[old, second, third])
+            .with_mode(crate::Mode::Leader);
+        world.machines[admin].spawn(|node, _| async move { node.place(PLACED, policy).await });
+        world.run_until("the joint configuration", |world| {
+            let mut statuses = [second, third]
+                .into_iter()
+                .filter_map(|host| world.machines[host].status());
+            statuses.find(|status| {
+                status
+                    .replica(status.node, PLACED)
+                    .unwrap()
+                    .voter_sets
+                    .len()
+                    == 2
+            })
+        });
+        world.machines[old].power_off();
+        world.has_load = true; // The others campaign, and need its vote.
+        world.run_for(2 * SECOND);
+    });
+}
+
 #[test]
 fn a_lost_machine_is_replaced_under_load() {
     scenario(|world, [lost, second, third]| {
