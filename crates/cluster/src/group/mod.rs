@@ -199,6 +199,9 @@ impl Group {
         let served = async {
             match kind {
                 StreamKind::Snapshot(_) => self.snapshots.receive(&self.raft, stream).await,
+                StreamKind::Raft(_) => {
+                    raft::serve_appends(&self.raft, activity, Box::new(stream)).await
+                }
                 _ => raft::serve(&self.raft, activity, *floor, may_campaign, probe, stream).await,
             }
         };

@@ -20,7 +20,7 @@ use crate::NodeId;
 use crate::mesh::encode;
 
 /// Term and index of an entry; zeros where there is none.
-type Position = (u64, u64);
+pub(super) type Position = (u64, u64);
 
 pub(super) fn position(id: Option<&LogId>) -> Position {
     let EntryId { term, index } = entry_id(id);

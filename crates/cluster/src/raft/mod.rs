@@ -8,6 +8,7 @@ mod log_store;
 mod message;
 mod network;
 mod pacing;
+mod pipeline;
 mod probe;
 mod snapshot;
 mod state_machine;
@@ -33,6 +34,7 @@ pub(crate) use self::log_store::{
 };
 pub(crate) use self::network::{Network, serve};
 pub(crate) use self::pacing::Pacing;
+pub(crate) use self::pipeline::serve_appends;
 pub(crate) use self::probe::{Heartbeat, Probe};
 pub(crate) use self::snapshot::SnapshotTransfer;
 pub(crate) use self::state_machine::{LocalEffects, ReplicaHandle, StateMachine};

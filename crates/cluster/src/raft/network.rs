@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bonsaidb_store::EntryId;
-use futures_util::Stream;
+use futures_util::{Stream, StreamExt, stream};
 use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{RPCOption, stream_append_sequential};
@@ -21,6 +21,7 @@ use tokio::time::timeout;
 
 use super::log_store::StoredVote;
 use super::message::{AppendResult, Request, VoteResult, id_at, position};
+use super::pipeline::Session;
 use super::state_machine::SnapshotData;
 use super::transport::{MessageStream, Transport};
 use super::{Activity, Pacing, Probe, Raft, SnapshotTransfer, Types, Vote, entry_id};
@@ -80,15 +81,61 @@ impl Peer {
         mesh.open(self.node, kind(*group)).await
     }
 
+    /// Runs a session of pipelined appends.
+    async fn replicate(
+        &self,
+        requests: impl Stream<Item = AppendEntriesRequest<Types>> + Send + Unpin + 'static,
+    ) -> RpcResult<BoxStream<'_, RpcResult<StreamAppendResult<Types>>>> {
+        let Network {
+            pacing,
+            activity,
+            timing,
+            ..
+        } = &self.network;
+        // openraft's back-off after a failure delays the first request.
+        let (first, rest) = Box::pin(Arc::clone(pacing).pace(requests))
+            .into_future()
+            .await;
+        let Some(first) = first else {
+            return Ok(Box::pin(stream::empty()));
+        };
+        let matched = first.prev_log_id;
+        let stream = self.or_back_off(self.open(StreamKind::Raft).await).await?;
+        let session = Session::new(
+            stream::iter([first]).chain(rest),
+            stream,
+            Arc::clone(timing),
+        );
+        Ok(Box::pin(stream::try_unfold(
+            (session, matched),
+            move |(mut session, mut matched)| async move {
+                let ack = self.or_back_off(session.next_ack().await).await?;
+                if let Some(Ok(last)) = ack
+                    && last != std::mem::replace(&mut matched, last)
+                {
+                    activity.touch(); // The follower expects heartbeats now.
+                }
+                Ok(ack.map(|ack| (ack, (session, matched))))
+            },
+        )))
+    }
+
+    async fn or_back_off<T>(&self, result: io::Result<T>) -> RpcResult<T> {
+        if result.is_err() {
+            self.network.activity.back_off().await;
+        }
+        result.map_err(|error| RPCError::Unreachable(Unreachable::new(&error)))
+    }
+
     async fn call<A: for<'a> Deserialize<'a>>(&mut self, request: Request) -> RpcResult<A> {
         let time = self.network.timing.scale(RPC_TIMEOUT);
-        let is_replication = matches!(request, Request::Append(_)) && !self.is_heartbeat;
+
         let response = async {
             let message = request.encode()?;
             // A timeout drops the stream, so that a late response is not mistaken for the next one.
             let mut stream = match self.stream.take() {
                 Some(stream) => stream,
-                None if is_replication => self.open(StreamKind::Raft).await?,
+
                 None => self.open(StreamKind::Heartbeat).await?,
             };
             stream.write(&message).await?;
@@ -110,13 +157,9 @@ impl RaftNetworkV2<Types> for Peer {
         request: AppendEntriesRequest<Types>,
         _: RPCOption,
     ) -> RpcResult<AppendEntriesResponse<Types>> {
-        let has_entries = !request.entries.is_empty();
-
         let appended = self.call::<AppendResult>(Request::Append(request)).await;
         if appended.is_err() {
             self.network.activity.back_off().await;
-        } else if has_entries {
-            self.network.activity.touch(); // The follower expects heartbeats now.
         }
         Ok(appended?.into())
     }
@@ -129,8 +172,10 @@ impl RaftNetworkV2<Types> for Peer {
     where
         S: Stream<Item = AppendEntriesRequest<Types>> + Send + Unpin + 'static,
     {
-        let requests = Box::pin(Arc::clone(&self.network.pacing).pace(requests));
-        stream_append_sequential(self, requests, option)
+        if self.is_heartbeat {
+            return stream_append_sequential(self, requests, option);
+        }
+        Box::pin(self.replicate(requests))
     }
 
     async fn vote(
