@@ -101,6 +101,7 @@ impl Leases {
     /// Waits until each node has applied this node's `_admin`, or its lease has expired.
     pub async fn await_admin_applied(&self) -> Result<()> {
         let admin = self.groups.admin()?;
+        admin.group.expedite();
         let (index, term) = (admin.group.applied()?, admin.group.term());
         let (mut others, _) = admin.group.members();
         others.remove(&self.node.id);

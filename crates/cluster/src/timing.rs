@@ -27,6 +27,7 @@ const BUCKET: Duration = Duration::from_millis(500);
 const WINDOW: Duration = Duration::from_secs(15);
 /// The number of slowest buckets that are ignored.
 const OUTLIERS: usize = 2;
+const LOCAL_ROUND_TRIP: Duration = Duration::from_micros(500);
 
 /// The source of all timeouts that wait for a peer.
 pub(crate) struct Timing {
@@ -114,6 +115,16 @@ impl Timing {
                 .begun
                 .elapsed(),
         )
+    }
+
+    /// Whether the network adds less to a commit than processors and disks do.
+    pub fn is_local_network(&self) -> bool {
+        let is_local = |link: &Link| {
+            link.buckets
+                .iter()
+                .any(|bucket| bucket.least < LOCAL_ROUND_TRIP)
+        };
+        lock(&self.links).values().all(is_local)
     }
 
     /// The longest round trip that recurs with any peer, stalls included.

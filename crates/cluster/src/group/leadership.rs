@@ -17,8 +17,10 @@ use futures_util::StreamExt;
 use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
 use tokio::sync::{Notify, mpsc};
+use tokio::time::Instant;
 
 use super::detector::Detector;
+use super::rounds::{ROUND_MAX, Rounds};
 use crate::lock;
 use crate::raft::{Activity, Network, Pacing, Payload, Raft, ReplicaHandle, Types};
 use crate::timing::Timing;
@@ -61,11 +63,24 @@ pub(super) struct Leadership {
 
 impl Leadership {
     /// Submits proposals to openraft, and detects refusals.
-    pub async fn propose(self: Arc<Self>, mut proposals: mpsc::UnboundedReceiver<Payload>) {
+    pub async fn propose(
+        self: Arc<Self>,
+        mut proposals: mpsc::UnboundedReceiver<Payload>,
+        rounds: Arc<Rounds>,
+    ) {
+        let was_quick = AtomicBool::new(false);
         let (sender, mut outcomes) = mpsc::unbounded_channel();
         let send = async {
             let mut batch = Vec::new();
             while proposals.recv_many(&mut batch, BATCH_MAX).await > 0 {
+                let mut round = None;
+                if was_quick.load(Ordering::Relaxed) && self.timing.is_local_network() {
+                    round = Some(rounds.join().await);
+                    batch.extend(
+                        std::iter::from_fn(|| proposals.try_recv().ok())
+                            .take(BATCH_MAX - batch.len()),
+                    );
+                }
                 // Nothing is admitted behind a barrier until it is decided.
                 let has_barrier = matches!(batch.last(), Some(Payload::Barrier));
                 if !has_barrier || batch.len() > 1 {
@@ -74,12 +89,12 @@ impl Leadership {
                 let Ok(results) = self.raft.client_write_many(batch.drain(..)).await else {
                     return;
                 };
-                let _ = sender.send((results, has_barrier));
+                let _ = sender.send((results, has_barrier, Instant::now(), round));
             }
         };
         let check = async {
             let mut refusals = 0;
-            while let Some((mut results, has_barrier)) = outcomes.recv().await {
+            while let Some((mut results, has_barrier, sent_at, _round)) = outcomes.recv().await {
                 let mut term = None;
                 while let Some(result) = StreamExt::next(&mut results).await {
                     term = match result {
@@ -91,6 +106,7 @@ impl Leadership {
                         self.interrupted.notify_one();
                     }
                 }
+                was_quick.store(sent_at.elapsed() < ROUND_MAX, Ordering::Relaxed);
                 if has_barrier {
                     let is_stuck = term.is_none() && self.is_sole_voter();
                     refusals = if is_stuck { refusals + 1 } else { 0 };

@@ -9,6 +9,7 @@ mod membership;
 mod quiescence;
 mod read_index;
 pub(crate) mod retention;
+mod rounds;
 mod ticker;
 
 use std::collections::BTreeMap;
@@ -30,6 +31,7 @@ use self::leader_log::{LeaderChanges, LeaderLog};
 use self::leadership::Leadership;
 pub(crate) use self::read_index::LeaderState;
 use self::read_index::ReadState;
+use self::rounds::Rounds;
 use crate::NodeId;
 use crate::member::GroupMembers;
 use crate::mesh::{Mesh, StreamKind};
@@ -63,6 +65,7 @@ pub(crate) struct GroupContext<T = Mesh> {
     pub throttle: Arc<Throttle>,
     pub timing: Arc<Timing>,
     pub leader_changes: Arc<LeaderChanges>,
+    pub rounds: Arc<Rounds>,
 }
 
 /// openraft's timeouts cannot change while it runs. So its timers are off, and [`ticker`] does their work.
@@ -172,7 +175,7 @@ impl Group {
         });
         leadership.update(true);
         let mut tasks = JoinSet::new();
-        tasks.spawn(Arc::clone(&leadership).propose(proposed));
+        tasks.spawn(Arc::clone(&leadership).propose(proposed, Arc::clone(&context.rounds)));
         tasks.spawn(Arc::clone(&leadership).run_ticker(leader_log));
         Ok(Self {
             raft,

@@ -163,6 +163,9 @@ impl Node {
             });
         }
         let mut runtime = Builder::new_multi_thread();
+        // A commit passes through a dozen short tasks, and each would wake an idle worker.
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        runtime.worker_threads(cores.div_ceil(4));
         let runtime = runtime.thread_name("bonsaidb-node").enable_all().build()?;
         match Services::new(storage, file, runtime.handle()) {
             Ok(services) => Ok(Self {

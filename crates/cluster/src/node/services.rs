@@ -67,6 +67,7 @@ impl Services {
             local_effects: Arc::new(apply_remote_entry),
             throttle: Arc::default(),
             leader_changes: Arc::default(),
+            rounds: Arc::default(),
             timing: Arc::clone(&node.timing),
         };
         let files = ReplicaFiles::new(&node);

@@ -45,7 +45,17 @@ impl LogSyncer {
         let (sender, flushes) = mpsc::channel::<Flush>();
         let thread = std::thread::Builder::new().name("bonsaidb-entries".to_owned());
         thread.spawn(move || flushes.into_iter().for_each(|flush| flush()))?;
-        Ok(Self::new(move |flush| _ = sender.send(flush)))
+        let (enqueue, mut queued) = tokio::sync::mpsc::unbounded_channel();
+        tokio::spawn(async move {
+            while let Some(first) = queued.recv().await {
+                // The other groups append and send first, so that one sync covers them all.
+                tokio::task::yield_now().await;
+                let batch = std::iter::successors(Some(first), |_| queued.try_recv().ok())
+                    .collect::<Vec<Flush>>();
+                let _ = sender.send(Box::new(|| batch.into_iter().for_each(|flush| flush())));
+            }
+        });
+        Ok(Self::new(move |flush| _ = enqueue.send(flush)))
     }
 
     /// `enqueue` must run the flushes sequentially.

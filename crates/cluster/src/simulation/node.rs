@@ -113,6 +113,7 @@ impl Node {
             local_effects: Arc::new(history::local_effects),
             throttle: Arc::default(),
             leader_changes: Arc::default(),
+            rounds: Arc::default(),
             timing: Arc::default(),
         };
         let mut groups = Vec::new();
