@@ -25,6 +25,7 @@ mod network;
 mod node;
 pub(crate) mod nodes;
 mod openraft_issues;
+mod pipelining;
 mod reads;
 pub(crate) mod runtime;
 mod tests;
