@@ -105,7 +105,8 @@ mod tests {
             (300_000, "3 days"),
         ] {
             // The margin keeps the result stable while the clock advances.
-            let moment = SystemTime::now() - Duration::from_millis(seconds * 1_000 + 100);
+            let moment =
+                std::time::SystemTime::now() - Duration::from_millis(seconds * 1_000 + 100);
             assert_eq!(age(moment), expected);
         }
     }

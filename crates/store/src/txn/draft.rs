@@ -284,6 +284,7 @@ mod tests {
                 key: [&[0; NUMBER_BYTES], suffix.as_bytes()].concat(),
                 value: Vec::new(),
                 is_first,
+                index: None,
             });
         }
         let before = Progress {

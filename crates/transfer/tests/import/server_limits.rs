@@ -10,6 +10,7 @@ use crate::support::{Note, fails, open};
 #[test]
 fn a_request_has_a_limited_number_of_lines() {
     let options = LineOptions {
+        is_atomic: false,
         existing: Existing::Fail,
         renumbers: false,
         skips_reference_checks: false,
