@@ -17,6 +17,19 @@ pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// The pause before the retry of a request that found no leader.
 pub(crate) const RETRY_INTERVAL: Duration = Duration::from_millis(10);
 
+/// The name of the threads of a node's runtime.
+pub(crate) const THREAD_NAME: &str = "bonsaidb-node";
+
+/// Runs a blocking wait. A worker of the node first hands its other tasks to a new thread; the runtime of an application
+/// may not permit that.
+pub(crate) fn block_in_place<T>(wait: impl FnOnce() -> T) -> T {
+    if std::thread::current().name() == Some(THREAD_NAME) {
+        tokio::task::block_in_place(wait)
+    } else {
+        wait()
+    }
+}
+
 /// A concurrency limit: a semaphore that starts with `N` permits.
 pub(crate) struct Limit<const N: usize>(pub Semaphore);
 

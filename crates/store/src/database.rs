@@ -174,18 +174,18 @@ impl Database {
         self.inner.submit(WriteKind::Transaction, true, &mut plan)
     }
 
-    /// Like [`submit`](Self::submit). Without `may_lease`, it neither takes a lease nor waits for one.
+    /// Like [`submit`](Self::submit). Without `may_block`, it takes no lease, and waits for no lease, checkpoint or election.
     ///
     /// # Errors
     ///
     /// Those of [`submit`](Self::submit), and [`Error::WouldBlock`].
     pub fn try_submit<T, E: From<Error>>(
         &self,
-        may_lease: bool,
+        may_block: bool,
         mut plan: impl FnMut(&mut Plan<'_>) -> Result<T, E>,
     ) -> Result<Pending<(T, Option<LogIndex>), E>> {
         self.inner
-            .submit(WriteKind::Transaction, may_lease, &mut plan)
+            .submit(WriteKind::Transaction, may_block, &mut plan)
     }
 
     /// Runs `plan` on the state that a transaction would see now, and discards its writes. It waits for no commit, so the result is

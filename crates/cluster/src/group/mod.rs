@@ -259,8 +259,7 @@ impl Group {
 
     /// The last entry that is applied here.
     pub fn applied(&self) -> Result<u64, bonsaidb_store::Error> {
-        let applied = self.handle.get().applied()?;
-        Ok(applied.index.as_u64())
+        Ok(self.handle.with(Replica::applied_index)?.as_u64())
     }
 
     /// The match index of each node. Only the leader knows them.

@@ -166,7 +166,10 @@ impl Node {
         // A commit passes through a dozen short tasks, and each would wake an idle worker.
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         runtime.worker_threads(cores.div_ceil(4));
-        let runtime = runtime.thread_name("bonsaidb-node").enable_all().build()?;
+        let runtime = runtime
+            .thread_name(crate::tasks::THREAD_NAME)
+            .enable_all()
+            .build()?;
         match Services::new(storage, file, runtime.handle()) {
             Ok(services) => Ok(Self {
                 services: Opaque::new(services),

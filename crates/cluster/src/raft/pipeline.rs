@@ -92,11 +92,16 @@ impl<S: Stream<Item = AppendEntriesRequest<Types>> + Unpin> Session<S> {
 
     async fn send(&mut self, request: AppendEntriesRequest<Types>) -> io::Result<()> {
         let message = Request::Append(request).encode()?;
-        if self.in_flight.is_empty() {
-            self.extend_deadline();
-        }
         self.in_flight.push_back(message.len());
         self.bytes += message.len();
+        let start = if self.in_flight.len() == 1 {
+            Instant::now() + self.timing.scale(ACK_TIMEOUT)
+        } else {
+            self.deadline.deadline()
+        };
+        self.deadline
+            .as_mut()
+            .reset(start + transfer_time(message.len()));
         tokio::select! {
             biased;
             sent = self.stream.write(&message) => sent,
@@ -108,7 +113,8 @@ impl<S: Stream<Item = AppendEntriesRequest<Types>> + Unpin> Session<S> {
         Ok(match decode(message)? {
             Ack::Matched(count, last) if count <= self.in_flight.len() => {
                 self.bytes -= self.in_flight.drain(..count).sum::<usize>();
-                self.extend_deadline();
+                let time = self.timing.scale(ACK_TIMEOUT) + transfer_time(self.bytes);
+                self.deadline.as_mut().reset(Instant::now() + time);
                 Ok(id_at(last))
             }
             Ack::Matched(..) => return Err(io::ErrorKind::InvalidData.into()),
@@ -118,12 +124,11 @@ impl<S: Stream<Item = AppendEntriesRequest<Types>> + Unpin> Session<S> {
             Ack::HigherVote(vote) => Err(StreamAppendError::HigherVote(vote.into())),
         })
     }
+}
 
-    fn extend_deadline(&mut self) {
-        self.deadline
-            .as_mut()
-            .reset(Instant::now() + self.timing.scale(ACK_TIMEOUT));
-    }
+/// The time that bytes take at 1 Mbit/s. Without this allowance, a large entry would time out on every attempt.
+fn transfer_time(bytes: usize) -> Duration {
+    Duration::from_micros(bytes as u64 * 8)
 }
 
 /// The requests that a follower receives, with back-pressure from its state machine.

@@ -63,7 +63,9 @@ impl ReplicaHandle {
 
     /// Runs `work` while the replica cannot be replaced.
     pub fn with<T>(&self, work: impl FnOnce(&Replica) -> T) -> T {
-        work(&sync::read(&self.replica))
+        // Installing a snapshot holds the lock across syncs.
+        let replica = self.replica.try_read().ok();
+        work(&replica.unwrap_or_else(|| crate::tasks::block_in_place(|| sync::read(&self.replica))))
     }
 
     /// Starts to receive a snapshot into a separate file.

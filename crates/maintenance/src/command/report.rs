@@ -92,8 +92,6 @@ fn age(seconds: u64) -> String {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
 
     #[test]
@@ -104,10 +102,7 @@ mod tests {
             (10_000, "2 hours"),
             (300_000, "3 days"),
         ] {
-            // The margin keeps the result stable while the clock advances.
-            let moment =
-                std::time::SystemTime::now() - Duration::from_millis(seconds * 1_000 + 100);
-            assert_eq!(age(moment), expected);
+            assert_eq!(age(seconds), expected);
         }
     }
 }

@@ -65,11 +65,11 @@ impl Instance {
     pub(crate) fn submit<T, E: From<Error>>(
         self: &Arc<Self>,
         kind: WriteKind,
-        may_lease: bool,
+        may_block: bool,
         plan: &mut dyn FnMut(&mut Plan<'_>) -> Result<T, E>,
     ) -> Result<Pending<(T, Option<LogIndex>), E>> {
         let mut last = None;
-        let submitted = self.plan_until_admitted(kind, may_lease, &mut |planned| {
+        let submitted = self.plan_until_admitted(kind, may_block, &mut |planned| {
             last = None; // The result of an outdated attempt may hold locks that this one needs.
             last.insert(plan(planned)).is_ok()
         })?;
@@ -81,11 +81,16 @@ impl Instance {
     fn plan_until_admitted(
         self: &Arc<Self>,
         kind: WriteKind,
-        may_lease: bool,
+        may_block: bool,
         plan: &mut dyn FnMut(&mut Plan<'_>) -> bool,
     ) -> Result<Pending<Option<LogIndex>, Error>> {
         self.check_write()?;
-        self.file.apply_back_pressure()?;
+        // The caller's thread may be the one that commits what back-pressure waits for.
+        if may_block {
+            self.file.apply_back_pressure()?;
+        } else if self.pipeline.is_full() || self.file.is_over_budget() {
+            return Err(Error::WouldBlock);
+        }
         let pending = |result, entry| Pending {
             result: Some(result),
             commit: PendingCommit::new(self, entry),
@@ -93,7 +98,7 @@ impl Instance {
         let mut attempts = Attempts::new(&self.leases);
         let mut deadline = None;
         loop {
-            if may_lease {
+            if may_block {
                 attempts.next();
             } else if !attempts.try_next() {
                 return Err(Error::WouldBlock);
@@ -107,6 +112,7 @@ impl Instance {
             let changes_tables = draft.catalog.is_some();
             let since = (kind == WriteKind::Transaction).then(Instant::now);
             let admission = match self.checkpointer.admit(draft, &head) {
+                Err(Error::NotLeading { .. }) if !may_block => return Err(Error::WouldBlock),
                 Err(Error::NotLeading { .. }) if self.await_election(&mut deadline) => continue,
                 admission => admission?,
             };

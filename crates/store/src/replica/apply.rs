@@ -82,9 +82,7 @@ impl Replica {
         let pipeline = &self.inner.pipeline;
         let bytes_max = BATCH_BYTES.min(pipeline.limits.freeze_bytes() / 8);
         if !may_block
-            && (count_batchable(entries, bytes_max) < entries.len()
-                || pipeline.would_block()
-                || self.inner.file.is_over_budget())
+            && (count_batchable(entries, bytes_max) < entries.len() || pipeline.would_block())
         {
             return Err(Error::WouldBlock);
         }

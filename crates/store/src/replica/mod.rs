@@ -68,8 +68,17 @@ impl Replica {
     }
 
     /// Returns the index of the last entry that is applied. Unlike [`applied`](Self::applied), it reads nothing.
-    pub fn applied_index(&self) -> LogIndex {
-        self.inner.pipeline.last_published().progress.index
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Closed`], [`Error::DatabaseDeleted`].
+    pub fn applied_index(&self) -> Result<LogIndex> {
+        let pipeline = &self.inner.pipeline;
+        let published = pipeline.published(false)?;
+        Ok(published
+            .unwrap_or_else(|| pipeline.last_published())
+            .progress
+            .index)
     }
 
     /// Returns a Raft snapshot of the applied state, for a follower that needs purged entries. The follower calls

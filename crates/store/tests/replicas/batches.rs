@@ -37,7 +37,7 @@ fn a_batch_is_one_commit_with_the_rows_of_its_entries() {
 
     up.database.flush().unwrap();
     let recovered = RunningNode::open(&Arc::new(folder.crash_image(0)), &mut Random::new(1));
-    assert_eq!(recovered.replica.applied_index(), last(&leader));
+    assert_eq!(recovered.replica.applied_index().unwrap(), last(&leader));
     assert_eq!(local_rows(&recovered), local_rows(&leader));
     recovered.check();
 }
