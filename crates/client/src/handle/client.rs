@@ -125,6 +125,8 @@ impl AsyncClient {
             database,
             operation: encode(operation)?,
             effect,
+            // The next message must not be sent before the new server has this one.
+            may_hedge: effect != Effect::BufferedWrite,
             timeout: self.timeout,
             level: self.level,
         })

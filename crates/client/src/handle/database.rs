@@ -124,7 +124,12 @@ impl AsyncService for AsyncRemoteDatabase {
             return Box::pin(self.watch(watch)).await;
         }
         let is_long_poll = matches!(request, Request::FollowTransactions { wait: true, .. });
-        let call = self.prepare(Some(&self.name), &request, request.effect())?;
+        let mut call = self.prepare(Some(&self.name), &request, request.effect())?;
+        // A failed condition is a response, and the retry may have committed since.
+        call.may_hedge &= !matches!(
+            request,
+            Request::TransactionWithKeys(..) | Request::KeyTransaction(_)
+        );
         drop(request);
         let response = loop {
             match self.link.call(&call).await.map_err(Error::from) {

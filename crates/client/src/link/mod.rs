@@ -65,6 +65,8 @@ pub(crate) struct PreparedCall<'a> {
     pub database: Option<&'a str>,
     pub operation: Vec<u8>,
     pub effect: Effect,
+    /// Whether the response to an attempt still counts after a retry was sent.
+    pub may_hedge: bool,
     pub timeout: Duration,
     pub level: Option<ReadLevel>,
 }

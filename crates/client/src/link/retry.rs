@@ -65,8 +65,7 @@ where
         };
         match outcome {
             Outcome::Response(response) => return Ok(response),
-            // The next message must not be sent before the new server has this one.
-            Outcome::Left(attempt) if prepared.effect != Effect::BufferedWrite => {
+            Outcome::Left(attempt) if prepared.may_hedge => {
                 hedged.get_or_insert(attempt);
             }
             Outcome::Left(_) | Outcome::Again => {}

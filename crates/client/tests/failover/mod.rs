@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use bonsaidb_client::AsyncClient;
 use bonsaidb_core::connection::AsyncStorageConnection;
+use bonsaidb_core::keyvalue::KeyTransaction;
 use bonsaidb_core::pubsub::{AsyncPubSub, AsyncSubscriber};
 use bonsaidb_core::request::{AsyncService, Request};
 use bonsaidb_core::transaction::Transaction;
@@ -87,6 +88,19 @@ async fn a_long_request_survives_a_stall_of_its_node() {
         after(35, || first.script().is_frozen = false)
     );
     assert_eq!(written.unwrap(), (0, 40));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_conditional_write_takes_the_response_of_its_retry() {
+    let ([first, second], client) = cluster();
+    (first.script().delay, second.script().delay) = (SECOND * 20, SECOND * 20);
+    let request = Request::TransactionWithKeys(Transaction::new(), KeyTransaction::new());
+    let (written, (), ()) = join!(
+        send(&client, request),
+        after(10, || first.script().is_frozen = true),
+        after(15, || first.script().is_frozen = false)
+    );
+    assert_eq!(written.unwrap().0, 1);
 }
 
 #[tokio::test(start_paused = true)]
