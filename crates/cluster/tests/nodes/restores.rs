@@ -170,6 +170,9 @@ fn data_is_replaced_only_on_request_and_by_a_readable_backup() {
         storage.restore(backup.path()).unwrap_err();
         storage.database::<Reading>("readings").unwrap_err();
         storage
+            .restore_with(&Hooked::new(backup.path(), "_admin", failure), &replace)
+            .unwrap_err();
+        storage
             .restore_with(&Hooked::new(backup.path(), "notes", failure), &replace)
             .unwrap_err();
         let inserting = Statement::for_any()
@@ -187,6 +190,11 @@ fn data_is_replaced_only_on_request_and_by_a_readable_backup() {
             .restore_with(backup.path(), &replace.clone().only("notes"))
             .unwrap_err();
         assert!(error.to_string().contains("DeleteDatabase"), "{error}");
+        let renamed = RestoreOptions::default()
+            .only("notes")
+            .rename("notes", "mine");
+        let error = limited.restore_with(backup.path(), &renamed).unwrap_err();
+        assert!(error.to_string().contains("List"), "{error}");
         machine.expect([7]);
 
         storage.restore_with(backup.path(), &replace).unwrap();
@@ -207,6 +215,15 @@ fn one_sharded_database_is_restored_beside_others_with_any_number_of_shards() {
         .unwrap();
     let only = RestoreOptions::default().only("readings");
     b.storage.restore_with(backup.path(), &only).unwrap();
+    let one_shard = RestoreOptions::default().only("readings_2of2").replace();
+    let error = b
+        .storage
+        .restore_with(backup.path(), &one_shard)
+        .unwrap_err();
+    assert!(
+        error.to_string().contains("would delete the others"),
+        "{error}"
+    );
     a.expect_readings("readings", 2);
     for (name, shards) in [("one", 1), ("three", 3)] {
         a.storage

@@ -60,6 +60,7 @@ pub fn restore_all<T>(
         let layout = Layout {
             shards: restore.selected.shards,
             policies: Vec::new(),
+            is_encrypted: restore.selected.is_encrypted,
         };
         if restore.selected.name == ADMIN_DATABASE_NAME
             || !restore.create(&layout, &mut fill, |_| Ok(()))?
@@ -90,8 +91,13 @@ fn restore_planned<T>(
         journal: journal::read(storage)?,
     };
     let (mut layouts, mut refused, mut pending) = (Vec::new(), Vec::new(), Vec::new());
-    for Restore { selected, .. } in &restores {
-        match planner.step(selected)? {
+    for restore @ Restore { selected, .. } in &restores {
+        let step = planner.step(selected)?;
+        if options.replaces && matches!(step, Step::Recreate | Step::Overwrite(..)) {
+            // A damaged or stale backup must not cost the present data.
+            restore.write(restore.writer(Target::Nowhere), None, fill)?;
+        }
+        match step {
             Step::Refuse => refused.push(&*selected.name),
             Step::Skip(_) => {}
             _ => pending.push(journal::operation(&selected.name, Some(journal::pending()))),
@@ -157,13 +163,7 @@ impl<T> Restore<'_, T> {
                 }
                 return self.merge(documents, keys, fill).map(|()| "restored");
             }
-            Step::Recreate => {
-                if self.options.replaces {
-                    // A damaged backup must not cost the present data.
-                    self.write(self.writer(Target::Nowhere), None, fill)?;
-                }
-                self.delete(planner)?;
-            }
+            Step::Recreate => self.delete(planner)?,
             Step::Create => {}
         }
         if self.create(layout, fill, |epoch| {
@@ -208,8 +208,7 @@ impl<T> Restore<'_, T> {
         let mut staged = StagedDatabase::new(storage.catalog());
         let (mut parts, mut copied) = (Vec::new(), 0);
         for part in Part::all(layout.shards) {
-            let Some(open) =
-                staged.add(&part.name(name), &self.schematic, selected.is_encrypted)?
+            let Some(open) = staged.add(&part.name(name), &self.schematic, layout.is_encrypted)?
             else {
                 return Ok(false);
             };

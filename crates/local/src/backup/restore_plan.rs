@@ -38,6 +38,7 @@ pub(super) enum Step {
 pub(super) struct Layout {
     pub shards: u16,
     pub policies: Vec<Policy>,
+    pub is_encrypted: bool,
 }
 
 pub(super) struct Planner<'a> {
@@ -90,8 +91,11 @@ impl Planner<'_> {
     /// Returns the layout in the backup, adapted to the cluster. What an operator chose for an existing database wins.
     pub fn layout<T>(&self, selected: &Selected<T>) -> Result<Layout> {
         let (catalog, name) = (self.storage.catalog(), &selected.name);
-        let mut shards = selected.shards;
+        let (mut shards, mut is_encrypted) = (selected.shards, selected.is_encrypted);
         if catalog.contains(name)? {
+            // A database that cannot be read can still be replaced.
+            let existing = Source::take(&self.storage.unrestricted(), name, true);
+            is_encrypted |= existing.is_ok_and(|source| source.info().is_encrypted);
             // One shard is no choice, unless the restore names the database: `serve` creates it so.
             let existing = catalog.shard_count(name)?;
             if existing > 1 || self.options.names.values().any(|new| new == name) {
@@ -118,7 +122,11 @@ impl Planner<'_> {
         if let Some(change) = change {
             self.options.note(name, &change);
         }
-        Ok(Layout { shards, policies })
+        Ok(Layout {
+            shards,
+            policies,
+            is_encrypted,
+        })
     }
 
     fn snapshot(&self, name: &str) -> Result<Source> {

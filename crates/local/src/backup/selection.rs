@@ -81,7 +81,7 @@ pub(super) fn select<T>(
                 "only the parts that were named are restored, and the other shards get nothing"
             );
         }
-        let mut renamed = options.names.iter();
+        let (mut renamed, stored_name) = (options.names.iter(), database.name.clone());
         if let Some((_, name)) =
             renamed.find(|(former, _)| shards::name::base_name(former) == database.name)
         {
@@ -107,7 +107,17 @@ pub(super) fn select<T>(
             }
         }
         check(storage, &collections, name)?;
+        if *name != stored_name {
+            // Otherwise a new name would grant access to the data.
+            super::source::check_readable(storage, &stored_name, collections.collections())?;
+        }
         match listed.iter().find(|listed| listed.name == *name) {
+            Some(_) if options.replaces && database.check_complete().is_err() => {
+                let text = format!(
+                    "replacing `{name}` by some of its shards would delete the others: select the whole database, or restore these under another name"
+                );
+                return Err(core::Error::invalid_request(text).into());
+            }
             Some(listed) => check_schema_name(name, &database.schema, &listed.schema)?,
             None => unsupported::check_schema(name, &schematic, database.shards)?,
         }

@@ -247,7 +247,7 @@ pub fn catalog_ids(storage: &Storage) -> Result<BTreeMap<String, u64>> {
 }
 
 /// Fails unless the handle may read these collections of a database, and its key-value store.
-fn check_readable<'a>(
+pub(super) fn check_readable<'a>(
     storage: &Storage,
     database: &str,
     collections: impl Iterator<Item = &'a CollectionName>,

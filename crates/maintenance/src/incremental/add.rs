@@ -90,13 +90,17 @@ pub(super) fn add(
                 }
                 copied.push(stored);
             }
-            Err(error) if error.is_damage() => {
+            Err(error) if error.is_damage() && !storage.is_node() => {
                 writer.omissions.add(&error);
                 copied.extend(writer.carry_forward(last_of(name))?);
             }
             // The last copy is carried forward, so that pruning does not remove it.
-            Err(_) => {
-                unavailable.push(name);
+            Err(error) => {
+                if error.is_damage() {
+                    writer.omissions.add(&error);
+                } else {
+                    unavailable.push(name);
+                }
                 let [id, last_id] =
                     [&ids, &last_ids].map(|ids| ids.as_ref()?.get(catalog_name(name)));
                 match writer.carry_forward(last_of(name).filter(|_| id == last_id))? {

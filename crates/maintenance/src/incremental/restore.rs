@@ -206,8 +206,9 @@ fn fill(
     check_key_types(database, &schematic)?;
     if database.is_stale && until.is_none() {
         let name = &database.name;
-        let text =
-            format!("`{name}` had no quorum during the backup, and may lack its last writes");
+        let text = format!(
+            "`{name}` had no quorum during the backup or was damaged, and may lack its last writes"
+        );
         if writer.is_dry_run() {
             let advice = "restore another backup, or delete the database first";
             return Err(core::Error::invalid_request(format!("{text}: {advice}")).into());
