@@ -213,3 +213,21 @@ fn every_outcome_of_a_proposal_wakes_its_future() {
     let closed = outcome(&|up| up.store.close().unwrap());
     assert!(matches!(closed, Err(Error::Undecided { .. })));
 }
+
+/// Regression: it waited for the commits that its own thread had to make.
+#[test]
+fn a_non_blocking_submit_does_not_wait_for_the_quorum_of_a_full_memtable() {
+    let up = single_node(&Arc::new(FaultyFolder::new(1)), 1);
+    let submit = |mark| {
+        let submitted = up.database.try_submit(false, |plan| transact(plan, mark));
+        // This commits nothing, and starts the freeze of a large memtable.
+        up.replica.apply(2.into(), &local_effects).unwrap();
+        submitted
+    };
+    let pending = (1..10_000)
+        .map_while(|mark| submit(mark).ok())
+        .collect::<Vec<_>>();
+    let refused = submit(0);
+    up.replica.abandon();
+    assert!(!pending.is_empty() && matches!(refused, Err(Error::WouldBlock)));
+}
