@@ -29,6 +29,7 @@ pub async fn list(context: RequestContext<'_>, _: &mut Query) -> Result<Response
 struct NewDatabase {
     name: String,
     schema: String,
+    #[serde(default, deserialize_with = "crate::message::non_null")]
     shards: Option<u16>,
 }
 
