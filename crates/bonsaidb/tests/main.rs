@@ -3,6 +3,7 @@
 mod after_shutdown;
 mod any_server;
 mod cluster_clients;
+mod cluster_forwarding;
 mod cluster_messages;
 mod cluster_overload;
 mod command_line;

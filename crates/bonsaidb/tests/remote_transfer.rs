@@ -33,7 +33,7 @@ struct Egg {
 
 #[derive(Debug, PartialEq, Serialize, Deserialize, Collection)]
 #[collection(name = "notes")]
-struct Note(String);
+pub struct Note(pub String);
 
 #[derive(Debug, Schema)]
 #[schema(name = "farm", collections = [Hen, Egg, Note])]

@@ -46,6 +46,7 @@ mod tasks;
 mod ticker;
 mod timing;
 mod version;
+mod worker;
 
 use bonsaidb_core::keyvalue::Timestamp;
 use bonsaidb_store::sync::lock;
@@ -60,6 +61,8 @@ pub use placement::{
 };
 pub use status::{DatabaseStatus, NodeStatus, ReplicaStatus, Status};
 pub use version::ProtocolVersions;
+#[doc(hidden)] // for the server
+pub use worker::with_worker;
 
 fn random<const N: usize>() -> std::io::Result<[u8; N]> {
     #[cfg(test)]

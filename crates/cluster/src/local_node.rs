@@ -17,7 +17,7 @@ use crate::catalog::Catalog;
 use crate::change_signal::ChangeSignal;
 use crate::epoch::EpochId;
 use crate::member::MemberList;
-use crate::mesh::Mesh;
+use crate::mesh::{Call, Mesh, encode};
 use crate::node_file::{NodeFile, NodeState};
 use crate::protocol::PeerRequest;
 use crate::ticker::Ticker;
@@ -134,6 +134,15 @@ impl LocalNode {
         node: NodeId,
         request: &PeerRequest<'_>,
     ) -> Result<A> {
-        Ok(self.mesh.call(node, request.lane(), request).await?)
+        Ok(self.send(node, request).await?.receive().await?)
+    }
+
+    pub async fn send(&self, node: NodeId, request: &PeerRequest<'_>) -> io::Result<Call> {
+        let bytes = encode(request)?;
+        if request.is_relayed() {
+            self.mesh.relay(node, bytes).await
+        } else {
+            self.mesh.send(node, request.lane(), bytes).await
+        }
     }
 }

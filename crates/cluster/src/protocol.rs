@@ -11,8 +11,11 @@ use crate::epoch::Lineage;
 use crate::mesh::Lane;
 use crate::node_file::Members;
 use crate::outbox::Batch;
-use crate::route::{ForwardedRead, LeaderRequest};
+use crate::route::{ForwardedRead, LeaderRequest, ReadBody};
 use crate::{Labels, Member, Mode, NodeId, PlacementPolicy, Plan, Settings};
+
+/// A longer request is decoded on a blocking thread.
+pub(crate) const INLINE_BYTES_MAX: usize = 64 << 10;
 
 /// A request on the control or data lane. New variants go to the end. A field `group` is a
 /// [channel](crate::epoch::channel).
@@ -58,6 +61,18 @@ pub(crate) enum PeerRequest<'a> {
 }
 
 impl PeerRequest<'_> {
+    /// Whether this carries the bytes of a client, and so comes from a task of a server.
+    pub fn is_relayed(&self) -> bool {
+        match self {
+            Self::Forward {
+                request: LeaderRequest::Write(write, _),
+                ..
+            } => write.encoded.is_some(),
+            Self::Read { read, .. } => matches!(read.read, ReadBody::Relayed(..)),
+            _ => false,
+        }
+    }
+
     pub fn lane(&self) -> Lane {
         match self {
             Self::Forward { .. }

@@ -185,6 +185,26 @@ impl ServerState {
         Ok(())
     }
 
+    /// Runs a request of `bytes` on a worker from `acquire`. A cluster node releases it while the request waits for other nodes.
+    #[cfg_attr(not(feature = "cluster"), allow(unused_variables))]
+    pub async fn on_worker<W: Future, F: Future + ?Sized>(
+        &self,
+        acquire: impl Fn() -> W,
+        bytes: usize,
+        request: std::pin::Pin<&mut F>,
+    ) -> F::Output {
+        let worker = acquire().await;
+        #[cfg(feature = "cluster")]
+        if self.cluster.node().is_some() {
+            let park = || self.quotas.try_park(bytes);
+            return Box::pin(bonsaidb_cluster::with_worker(
+                worker, acquire, park, request,
+            ))
+            .await;
+        }
+        request.await
+    }
+
     /// Runs in the background the migrations that a standalone storage runs while opening. A node needs a leader for
     /// them.
     fn upgrade_storage(&self) {

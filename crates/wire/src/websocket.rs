@@ -104,6 +104,10 @@ impl<S: Stream<Item = Result<M, E>>, M: Message, E: Debug> AsyncRead for Message
         let length = self.received.len().min(buffer.remaining());
         buffer.put_slice(&self.received[..length]);
         self.received.advance(length);
+        if self.received.is_empty() {
+            // It shares the library's buffer, which would shrink until each message takes two reads.
+            self.received = Bytes::new();
+        }
         Poll::Ready(Ok(()))
     }
 }

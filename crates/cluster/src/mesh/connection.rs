@@ -156,8 +156,10 @@ impl Driver {
     /// Ready if there is more to write in the next turn.
     fn poll_write(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         // Tokio may run a newly woken task next. New output therefore waits for one turn, in which the tasks that are
-        // ready add their messages to the same write.
-        if replace(&mut self.has_yielded, false) {
+        // ready add their messages to the same write. A lone call does not wait.
+        if replace(&mut self.has_yielded, false)
+            || self.output.is_empty() && lock(&self.connection.multiplexer).has_lone_output()
+        {
             self.connection
                 .with(|streams| streams.transmit(&mut self.output, TURN_BYTES));
         }

@@ -10,6 +10,7 @@
 //! | is established | the old one is stuck | is replaced |
 
 use std::io::{self, ErrorKind};
+use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -17,8 +18,9 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
+use tokio::runtime::{self, Handle};
 use tokio::sync::Notify;
-use tokio::task::JoinSet;
+use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{sleep, timeout};
 
 use super::connection::Connection;
@@ -71,11 +73,21 @@ pub(super) struct Dialer {
 
 #[derive(Default)]
 struct State {
+    /// The classes that are kept open.
+    classes: Range<usize>,
     connections: [Option<Arc<Connection>>; CLASSES],
     /// The error of the last dial. Callers without a connection get it instead of waiting.
     failure: Option<(ErrorKind, String)>,
     versions: Option<ProtocolVersions>,
     is_closed: bool,
+    delegates: Vec<Delegate>,
+}
+
+/// A dialer of one class to the same peer, on another runtime.
+struct Delegate {
+    key: (runtime::Id, usize),
+    dialer: Arc<Dialer>,
+    task: JoinHandle<()>,
 }
 
 impl State {
@@ -85,21 +97,22 @@ impl State {
             .filter(|connection| connection.is_open())
     }
 
-    fn is_healthy(&self, class: usize) -> bool {
+    fn healthy(&self, class: usize) -> Option<&Arc<Connection>> {
         self.open(class)
-            .is_some_and(|connection| connection.silent_ticks() < SUSPECT_TICKS)
+            .filter(|connection| connection.silent_ticks() < SUSPECT_TICKS)
     }
 
     /// The classes whose connections are missing or suspect.
     fn unhealthy(&self) -> Vec<usize> {
-        (0..CLASSES)
-            .filter(|class| !self.is_healthy(*class))
+        self.classes
+            .clone()
+            .filter(|class| self.healthy(*class).is_none())
             .collect()
     }
 
     fn give_up_suspects(&mut self) {
         let unhealthy = self.unhealthy();
-        if unhealthy.len() == CLASSES {
+        if unhealthy.len() == self.classes.len() {
             self.versions = None; // The peer may return with another build.
         }
         self.disconnect(unhealthy);
@@ -116,11 +129,14 @@ impl State {
 }
 
 impl Dialer {
-    pub fn new(endpoint: &Arc<Endpoint>, member: Member) -> Arc<Self> {
+    pub fn new(endpoint: &Arc<Endpoint>, member: Member, classes: Range<usize>) -> Arc<Self> {
         Arc::new(Self {
             member,
             endpoint: Arc::clone(endpoint),
-            state: Mutex::default(),
+            state: Mutex::new(State {
+                classes,
+                ..State::default()
+            }),
             changed: Notify::new(),
             retry: Notify::new(),
         })
@@ -134,6 +150,23 @@ impl Dialer {
             (None, None) => state.is_closed.then(|| Err(ErrorKind::NotConnected.into())),
         })
         .await
+    }
+
+    /// Returns a healthy connection whose task is on the current runtime. The first call there begins to dial it.
+    pub fn connection_here(&self, class: usize) -> Option<Arc<Connection>> {
+        let (runtime, mut state) = (Handle::try_current().ok()?, lock(&self.state));
+        let key = (runtime.id(), class);
+        if let Some(delegate) = state.delegates.iter().find(|one| one.key == key) {
+            let state = lock(&delegate.dialer.state);
+            return state.healthy(class).cloned();
+        }
+        if !state.is_closed {
+            let dialer = Self::new(&self.endpoint, self.member.clone(), class..class + 1);
+            let task = runtime.spawn(Arc::clone(&dialer).run());
+            state.delegates.retain(|one| !one.task.is_finished());
+            state.delegates.push(Delegate { key, dialer, task });
+        }
+        None
     }
 
     pub fn versions(&self) -> Option<ProtocolVersions> {
@@ -151,6 +184,9 @@ impl Dialer {
         self.update(|state| {
             state.is_closed = true;
             state.disconnect(0..CLASSES);
+            for delegate in state.delegates.drain(..) {
+                delegate.dialer.close();
+            }
         });
     }
 
@@ -277,7 +313,7 @@ impl Dialer {
             sleep(GRACE_PERIOD).await;
         }
         self.update(|state| {
-            if state.is_closed || state.is_healthy(class) {
+            if state.is_closed || state.healthy(class).is_some() {
                 return;
             }
             let (task, dialer) = (connection.run(socket, |_, _| {}), Arc::clone(self));

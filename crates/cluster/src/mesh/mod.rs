@@ -11,6 +11,7 @@ mod hello;
 mod listener;
 mod multiplexer;
 mod platform;
+mod relay;
 mod rpc;
 mod sockets;
 mod stream;
@@ -41,6 +42,7 @@ pub(crate) use self::rpc::{Call, Responder};
 #[cfg(test)]
 pub(crate) use self::sockets::{ByteStream, Handshake};
 pub(crate) use self::sockets::{Io, Sockets};
+use self::stream::CLASSES;
 pub(crate) use self::stream::{Lane, Stream, StreamKind};
 pub(crate) use self::tcp::TlsSockets;
 use self::ticks::{CONNECT_TICKS, JOIN_TICKS, within};
@@ -136,7 +138,7 @@ impl Mesh {
             .get(&node)
             .filter(|_| !self.closed.initialized())?;
         Some(Arc::clone(state.dialers.entry(node).or_insert_with(|| {
-            let dialer = Dialer::new(&self.endpoint, member.clone());
+            let dialer = Dialer::new(&self.endpoint, member.clone(), 0..CLASSES);
             self.runtime.spawn(Arc::clone(&dialer).run());
             dialer
         })))
@@ -180,29 +182,17 @@ impl Mesh {
     /// Opens a stream to a member, without a round trip. It waits for a dial that is in progress, and fails at once if
     /// the member is known to be unreachable. Cancelling it does not cancel the dial.
     pub async fn open(&self, node: NodeId, kind: StreamKind) -> io::Result<Stream> {
-        // The epoch is read before any wait: a message of one epoch must not arrive in the next.
-        let (epoch, dialer) = {
-            let mut state = lock(&self.state);
-            (state.epoch, self.dialer(&mut state, node))
-        };
-        let dialer = dialer.ok_or(ErrorKind::NotConnected)?;
-        Stream::open(
-            dialer.connection(kind.class()).await?,
-            encode(&(epoch, kind))?,
-        )
+        let (header, dialer) = self.address(node, kind)?;
+        Stream::open(dialer.connection(kind.class()).await?, header)
     }
 
-    /// Sends a request, and returns its response of one message.
-    pub async fn call<A: DeserializeOwned>(
-        &self,
-        node: NodeId,
-        lane: Lane,
-        request: &impl Serialize,
-    ) -> io::Result<A> {
-        self.send(node, lane, encode(request)?)
-            .await?
-            .receive()
-            .await
+    /// Returns the header of a new stream, and its dialer. This precedes any wait: a message of one epoch must not arrive in the next.
+    fn address(&self, node: NodeId, kind: StreamKind) -> io::Result<(Vec<u8>, Arc<Dialer>)> {
+        let mut state = lock(&self.state);
+        let dialer = self
+            .dialer(&mut state, node)
+            .ok_or(ErrorKind::NotConnected)?;
+        Ok((encode(&(state.epoch, kind))?, dialer))
     }
 
     /// Sends a request on the standing connection of its lane.

@@ -207,6 +207,11 @@ impl Multiplexer {
         !self.control.is_empty() || !self.send_queue.is_empty()
     }
 
+    /// Whether there is output, and no other stream that could add to it.
+    pub fn has_lone_output(&self) -> bool {
+        self.streams.len() == 1 && self.has_output()
+    }
+
     /// Appends frames to `to`, until it has `bytes` or nothing is left.
     pub fn transmit(&mut self, to: &mut Vec<u8>, bytes: usize) {
         let is_dialer = self.is_dialer();

@@ -9,12 +9,9 @@ use super::services::Services;
 use crate::catalog::ADMIN_GROUP;
 use crate::lease_duration::LEASE_MIN;
 use crate::mesh::{Caller, Lane, Responder, Stream, StreamKind, decode, encode};
-use crate::protocol::PeerRequest;
+use crate::protocol::{INLINE_BYTES_MAX, PeerRequest};
 use crate::tasks::Offload;
 use crate::{Error, Result};
-
-/// A longer request is decoded on a blocking thread.
-const INLINE_BYTES_MAX: usize = 64 << 10;
 
 impl Services {
     /// Serves peers until this node stops.

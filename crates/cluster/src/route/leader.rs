@@ -21,7 +21,8 @@ use bonsaidb_local::{Database, DatabaseNonBlocking};
 use tokio::time::Instant;
 
 use super::backoff::Backoff;
-use super::peers::{LeaderRequest, Peers, Write, WriteResult};
+use super::peers::{LeaderRequest, Peers, WriteResult};
+use super::transaction::Write;
 
 /// The most key-value operations that are planned in the calling task.
 const INLINE_KEYS_MAX: usize = 16;

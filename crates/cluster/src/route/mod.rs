@@ -13,6 +13,7 @@ mod leader;
 mod peers;
 mod read;
 mod tokens;
+mod transaction;
 mod write;
 
 use std::sync::Arc;
@@ -25,7 +26,8 @@ use bonsaidb_local::DatabaseNonBlocking;
 use bonsaidb_local::node_support::LocalService;
 pub(crate) use leader::{execute_as_leader, retryable};
 pub(crate) use peers::{
-    ForwardedRead, LEADER_TIMEOUT, LeaderRequest, Peers, ReadOutput, ReplicaRead, WriteResult,
+    ForwardedRead, LEADER_TIMEOUT, LeaderRequest, Peers, ReadBody, ReadOutput, ReplicaRead,
+    WriteResult,
 };
 pub(crate) use read::Reader;
 use read::read_internal;

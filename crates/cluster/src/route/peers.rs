@@ -5,16 +5,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use bonsaidb_core::arc_bytes::OwnedBytes;
 use bonsaidb_core::connection::{AsyncPages, ReadLevel, Selection, ViewQuery};
-use bonsaidb_core::keyvalue::{AppliedWithKeys, KeyTransaction, Timestamp};
+use bonsaidb_core::keyvalue::{AppliedWithKeys, Timestamp};
 use bonsaidb_core::request::{Request, RequestContext, Response};
-use bonsaidb_core::transaction::{Transaction, WriteToken};
 use bonsaidb_core::{Error, Result};
-use bonsaidb_engine::write::Restored;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use super::tokens::Tokens;
+use super::transaction::Write;
 use crate::admission::Admission;
 use crate::outbox::PubSubMessage;
 
@@ -76,16 +76,6 @@ pub(crate) enum LeaderRequest {
     Prepare,
 }
 
-/// An idempotent transaction. Every write request becomes one.
-#[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Write {
-    pub token: WriteToken,
-    pub documents: Transaction,
-    pub keys: Option<KeyTransaction>,
-    /// Set if the write is part of a restore.
-    pub restored: Option<Restored>,
-}
-
 /// The result of a [`LeaderRequest`]: `None` if a key-value condition does not hold, or if it was no write.
 pub(crate) type WriteResult = Result<Option<AppliedWithKeys>>;
 
@@ -102,10 +92,34 @@ pub(crate) enum ReplicaRead {
 /// A read for another node.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct ForwardedRead {
-    pub read: ReplicaRead,
+    pub read: ReadBody,
     pub context: RequestContext,
     /// Whether the response has the size limit of a session.
     pub is_limited: bool,
+}
+
+/// A [`ReplicaRead`] between nodes.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) enum ReadBody {
+    /// A client's encoding of a [`Request`], and the page size if it is a scan.
+    Relayed(OwnedBytes, Option<usize>),
+    Built(Box<ReplicaRead>),
+}
+
+impl ReadBody {
+    pub fn decode(self) -> Result<ReplicaRead> {
+        Ok(match self {
+            Self::Built(read) => *read,
+            Self::Relayed(request, page_bytes) => {
+                match (bonsaidb_wire::decode(&request)?, page_bytes) {
+                    (Request::Select(selection), Some(bytes)) => {
+                        ReplicaRead::Scan(selection, bytes)
+                    }
+                    (request, _) => ReplicaRead::Request(request),
+                }
+            }
+        })
+    }
 }
 
 /// The result of a [`ReplicaRead`].

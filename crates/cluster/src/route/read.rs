@@ -2,6 +2,7 @@
 //! level, and otherwise to another node.
 
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
+use bonsaidb_core::arc_bytes::OwnedBytes;
 use bonsaidb_core::connection::{HasSession, ReadLevel};
 use bonsaidb_core::keyvalue::Output;
 use bonsaidb_core::request::{AsyncService, Request, RequestContext};
@@ -13,7 +14,8 @@ use tokio::time::Instant;
 
 use super::backoff::Backoff;
 use super::leader;
-use super::peers::{ForwardedRead, LeaderRequest, Peers, ReadOutput, ReplicaRead};
+use super::peers::{ForwardedRead, LeaderRequest, Peers, ReadBody, ReadOutput, ReplicaRead};
+use crate::worker::{keep_worker, without_worker};
 
 /// One routed read. The caller has acquired the lease.
 pub(crate) struct Reader<'a> {
@@ -51,16 +53,29 @@ impl<'a> Reader<'a> {
             }
             leader::current_replica(self.local).await?;
             let forwarded = ForwardedRead {
-                read: read.clone(),
+                read: self.body_of(&read),
                 context: self.context,
                 is_limited: self.local.session().is_some(),
             };
+            // The workers bound the memory of the responses that arrive.
+            let kept = keep_worker();
             match self.peers.forward_read(name, forwarded).await {
                 Err(error) if error.is_unavailable() && Instant::now() < until => {}
                 output => return output,
             }
-            self.peers.sleep(backoff.advance()).await?;
-            self.peers.acquire_lease(self.context.level).await?;
+            drop(kept);
+            without_worker(self.peers.sleep(backoff.advance())).await?;
+            without_worker(self.peers.acquire_lease(self.context.level)).await?;
+        }
+    }
+
+    fn body_of(&self, read: &ReplicaRead) -> ReadBody {
+        match (self.local.encoded_request().cloned().map(OwnedBytes), read) {
+            (Some(encoded), ReplicaRead::Request(_)) => ReadBody::Relayed(encoded, None),
+            (Some(encoded), ReplicaRead::Scan(_, bytes)) => {
+                ReadBody::Relayed(encoded, Some(*bytes))
+            }
+            _ => ReadBody::Built(Box::new(read.clone())),
         }
     }
 
@@ -76,10 +91,11 @@ impl<'a> Reader<'a> {
             let before = self.local.access().engine.newest();
             // The lease covers `_admin`, unless a level is given.
             if (name != ADMIN_DATABASE_NAME || context.level.is_some())
-                && !self.peers.catch_up(name, &context, until).await?
+                && !without_worker(self.peers.catch_up(name, &context, until)).await?
             {
                 return Ok(None);
             }
+            let _kept = keep_worker();
             let replica = self.local.current().await?;
             let engine = replica.access().engine;
             if before.store.is_replaced() && !engine.store.is_replaced() {

@@ -1,6 +1,7 @@
 //! The routing of writes in a cluster: each write request becomes one idempotent transaction, which is sent to the
 //! database's Raft leader.
 
+use std::pin::pin;
 use std::sync::Arc;
 
 use bonsaidb_core::admin::{self, ADMIN_DATABASE_NAME};
@@ -17,10 +18,10 @@ use bonsaidb_local::{Database, DatabaseNonBlocking};
 use postcard::experimental::serialized_size;
 
 use super::leader;
-use super::peers::{
-    LeaderRequest, Peers, ReadOutput, ReplicaRead, Write, WriteResult, unexpected_output,
-};
+use super::peers::{LeaderRequest, Peers, ReadOutput, ReplicaRead, WriteResult, unexpected_output};
 use super::read::Reader;
+use super::transaction::{Write, parts};
+use crate::worker::without_worker;
 
 /// One routed write. The caller has acquired the lease.
 pub(crate) struct Writer<'a> {
@@ -33,17 +34,14 @@ impl Writer<'_> {
     pub async fn call(&self, request: Request) -> Result<Response> {
         Ok(match request {
             Request::Transaction(documents) => self.apply(documents).await?.into(),
-            Request::TransactionWithKeys(documents, keys) => {
-                self.write(documents, Some(keys), None).await?.into()
-            }
-            Request::KeyTransaction(keys) => {
-                let applied = self.write(Transaction::new(), Some(keys), None).await?;
-                applied.map(|applied| applied.keys).into()
-            }
-            Request::KeyOperation(operation) => {
-                let mut keys = KeyTransaction::new();
-                keys.operations.push(operation);
-                let applied = self.write(Transaction::new(), Some(keys), None).await?;
+            Request::TransactionWithKeys(..) => self.commit(request).await?.into(),
+            Request::KeyTransaction(_) => self
+                .commit(request)
+                .await?
+                .map(|applied| applied.keys)
+                .into(),
+            Request::KeyOperation(_) => {
+                let applied = self.commit(request).await?;
                 let output = applied.and_then(|mut applied| applied.keys.pop());
                 output.ok_or_else(unexpected_output)?.into()
             }
@@ -92,7 +90,20 @@ impl Writer<'_> {
                 "the list of databases changes only by `create_database` and `delete_database`",
             ));
         }
-        let bytes = serialized_size(&(&documents, &keys)).map_err(Error::protocol)?;
+        without_worker(pin!(self.send(documents, keys, restored))).await
+    }
+
+    async fn send(
+        &self,
+        documents: Transaction,
+        keys: Option<KeyTransaction>,
+        restored: Option<Restored>,
+    ) -> WriteResult {
+        let encoded = self.local.encoded_request().cloned();
+        let bytes = match &encoded {
+            Some(encoded) => encoded.len(),
+            None => serialized_size(&(&documents, &keys)).map_err(Error::protocol)?,
+        };
         let _permit = self.peers.admission().enter(self.local.name(), bytes).await;
         let context = self.local.context();
         let slot = self.peers.tokens().take(context.token)?;
@@ -101,6 +112,7 @@ impl Writer<'_> {
             documents,
             keys,
             restored,
+            encoded,
         });
         let is_retry = context.is_retry && context.token.is_some();
         leader::send(
@@ -109,6 +121,11 @@ impl Writer<'_> {
             LeaderRequest::Write(write, is_retry),
         )
         .await
+    }
+
+    async fn commit(&self, request: Request) -> WriteResult {
+        let (documents, keys) = parts(request)?;
+        self.write(documents, keys, None).await
     }
 
     async fn apply(&self, documents: Transaction) -> Result<Vec<OperationResult>> {

@@ -13,9 +13,9 @@ use tokio::time::{sleep, timeout};
 
 use super::Router;
 use crate::mesh::{Call, Responder, encode};
-use crate::protocol::PeerRequest;
+use crate::protocol::{INLINE_BYTES_MAX, PeerRequest};
 use crate::route::{
-    ForwardedRead, LeaderRequest, Peers, ReadOutput, Reader, execute_as_leader, retryable,
+    ForwardedRead, LeaderRequest, Peers, ReadBody, ReadOutput, Reader, execute_as_leader, retryable,
 };
 use crate::tasks::{Offload, POLL_INTERVAL};
 use crate::{Error, Result};
@@ -46,11 +46,7 @@ impl Router {
         let (group, read) = (self.groups.channel(id), Box::new(read));
         let request = PeerRequest::Read { group, read };
         let send = |node| async move {
-            let mut call = self
-                .node
-                .mesh
-                .send(node, request.lane(), encode(&request)?)
-                .await?;
+            let mut call = self.node.send(node, &request).await?;
             let output = call.receive().await?;
             self.groups.routes.get(id).record_read(node);
             Ok((output, call))
@@ -110,10 +106,13 @@ impl Router {
             local,
             context: read.context,
         };
-        Ok(reader
-            .read_local(&read.read)
-            .await?
-            .map(|(_, output)| output))
+        let read = match read.read {
+            ReadBody::Relayed(ref request, _) if request.len() > INLINE_BYTES_MAX => {
+                local.run(|_| read.read.decode()).await?
+            }
+            body => body.decode()?,
+        };
+        Ok(reader.read_local(&read).await?.map(|(_, output)| output))
     }
 
     /// Wakes the local change feeds of a remote database at its next commit.

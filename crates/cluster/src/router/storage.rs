@@ -17,6 +17,7 @@ use bonsaidb_local::node_support::{Cluster, LocalService, Policy};
 use super::{Router, backup};
 use crate::route::{Peers, Reader, ReplicaRead, Route, Writer};
 use crate::tasks::block_on;
+use crate::worker::without_worker;
 use crate::{Error, PlacementPolicy};
 
 /// A read that only waits for its read level.
@@ -37,7 +38,7 @@ impl Cluster for Router {
     }
 
     async fn await_lease_async(&self, level: Option<ReadLevel>) -> Result<(), core::Error> {
-        self.acquire_lease(level).await
+        without_worker(self.acquire_lease(level)).await
     }
 
     async fn await_replica(

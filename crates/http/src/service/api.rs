@@ -120,13 +120,17 @@ impl Http {
             };
             let response = async {
                 // Logins have their own limiter.
-                let _permit = match quota {
-                    Some(quota) if !request.target.starts_with("/login") => {
-                        Some(quota.acquire_worker().await)
+                let quota = quota.filter(|_| !request.target.starts_with("/login"));
+                let bytes = request.target.len() + request.body.len();
+                let response = pin!(respond(auth.storage(), access, request));
+                match quota {
+                    Some(quota) => {
+                        state
+                            .on_worker(|| quota.acquire_worker(), bytes, response)
+                            .await
                     }
-                    _ => None,
-                };
-                respond(auth.storage(), access, request).await
+                    None => response.await,
+                }
             };
             timeout(RESPONSE_TIMEOUT, response).await.map_err(|_| {
                 let detail = "the request timed out, and may still take effect";

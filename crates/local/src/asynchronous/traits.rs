@@ -1,13 +1,17 @@
 //! The implementations of the connection traits for `AsyncDatabase`, the embedded async handle.
 
+use std::sync::Arc;
+
 use async_trait::async_trait;
 use bonsaidb_core::Result;
+use bonsaidb_core::arc_bytes::ArcBytes;
 use bonsaidb_core::connection::{AsyncPages, Selection};
 use bonsaidb_core::handle::{AsyncDatabaseHandle, AsyncPubSubHandle, PubSubHandle};
 use bonsaidb_core::request::{AsyncService, Request, Response};
 
 use super::{AsyncDatabase, AsyncStorage};
 use crate::Subscriber;
+use crate::database::Routing;
 use crate::service::{Inline, LocalService, Stack};
 
 impl AsyncDatabase {
@@ -17,9 +21,28 @@ impl AsyncDatabase {
             runtime: Some(self.runtime.clone()),
         }
     }
-}
 
-impl AsyncDatabase {
+    /// Returns a handle that must execute only `request`, which a cluster node then forwards as the client's `encoded` bytes.
+    /// The request is only read.
+    #[doc(hidden)] // for servers
+    #[must_use]
+    pub fn relaying(
+        mut self,
+        request: &mut Request,
+        encoded: impl FnOnce() -> ArcBytes<'static>,
+    ) -> Self {
+        let database = &mut self.database;
+        // Shards get parts of a request, and authorization sets the scan budget of each query.
+        if database.is_distributed()
+            && database.shards() == 1
+            && is_single_step(request)
+            && request.queries_mut().is_empty()
+        {
+            database.routing = Routing::Context(Arc::new((database.context(), Some(encoded()))));
+        }
+        self
+    }
+
     /// Executes a point read while it holds the output of `permit`. A cluster node first waits for the read level, so that a limit on
     /// concurrent reads does not limit those that share a round trip.
     ///
@@ -64,6 +87,28 @@ impl AsyncDatabase {
         }
         self.call(request).await
     }
+}
+
+/// Whether a request reaches a replica as it is. Long polls and deletions by query become other requests.
+const fn is_single_step(request: &Request) -> bool {
+    matches!(
+        request,
+        Request::Transaction(..)
+            | Request::TransactionWithKeys(..)
+            | Request::KeyOperation(..)
+            | Request::KeyTransaction(..)
+            | Request::Get(..)
+            | Request::GetMultiple(..)
+            | Request::Select(..)
+            | Request::Count(..)
+            | Request::IdCounter(..)
+            | Request::Reduce(..)
+            | Request::ReduceGrouped(..)
+            | Request::ReduceByFirstFields(..)
+            | Request::ListKeys(..)
+            | Request::KeyExpiration(..)
+            | Request::ListTransactions(..)
+    )
 }
 
 #[async_trait]

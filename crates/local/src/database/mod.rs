@@ -93,7 +93,7 @@ impl Database {
     #[inline]
     pub fn access(&self) -> Access<'_> {
         let token = match &self.routing {
-            Routing::Context(context) => context.token.as_ref(),
+            Routing::Context(context) => context.0.token.as_ref(),
             Routing::Default | Routing::Local => None,
         };
         Access {

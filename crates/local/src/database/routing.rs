@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use bonsaidb_core as core;
+use bonsaidb_core::arc_bytes::ArcBytes;
 use bonsaidb_core::connection::{Bookmark, ReadLevel};
 use bonsaidb_core::request::{RequestContext, Scope};
 use bonsaidb_core::transaction::WriteToken;
@@ -19,7 +20,8 @@ pub(crate) enum Routing {
     Default,
     /// A handle of the storage itself, which reads this node's replica without waiting.
     Local,
-    Context(Arc<RequestContext>),
+    /// With the client's encoding of the one request of this handle, if it can be relayed.
+    Context(Arc<(RequestContext, Option<ArcBytes<'static>>)>),
 }
 
 impl Database {
@@ -46,15 +48,24 @@ impl Database {
     /// Returns a handle whose requests have this context. Servers make one for each request of a client.
     #[must_use]
     pub fn with_context(mut self, context: RequestContext) -> Self {
-        self.routing = Routing::Context(Arc::new(context));
+        self.routing = Routing::Context(Arc::new((context, None)));
         self
     }
 
     /// Returns the context of this handle's requests.
     pub fn context(&self) -> RequestContext {
         match &self.routing {
-            Routing::Context(context) => **context,
+            Routing::Context(context) => context.0,
             Routing::Default | Routing::Local => RequestContext::default(),
+        }
+    }
+
+    /// Returns the bytes that a client has sent for the one request of this handle, if no layer changes that request.
+    #[doc(hidden)] // for the cluster
+    pub fn encoded_request(&self) -> Option<&ArcBytes<'static>> {
+        match &self.routing {
+            Routing::Context(context) => context.1.as_ref(),
+            Routing::Default | Routing::Local => None,
         }
     }
 

@@ -32,8 +32,8 @@ impl Connection {
     ) -> Result<Reply, Fault> {
         let response = match control {
             Control::Storage(request) => {
-                let _permit = self.quota.acquire_worker_for(envelope).await?;
-                encode(&self.serve_storage(&storage, request).await?)
+                let served = std::pin::pin!(self.serve_storage(&storage, request));
+                encode(&self.quota.on_worker_for(envelope, served).await?)
             }
             Control::Login(login) => encode(&self.log_in(envelope, &storage, login).await?),
             Control::EndSession => encode(&self.end_session(envelope.session).await),

@@ -76,8 +76,11 @@ impl Connection {
             Admission::Request | Admission::ApiCall => {}
         }
         let is_api_call = matches!(admission, Admission::ApiCall);
-        let _permit = self.quota.acquire_worker().await;
-        let (head, body) = gateway.respond(caller, request).await?;
+        let mut response = gateway.respond(caller, request);
+        let (head, body) = self
+            .quota
+            .on_worker(request.len(), response.as_mut())
+            .await?;
         if is_api_call && head.status < 400 {
             self.quota.promote_anonymous()?;
         }

@@ -5,6 +5,7 @@
 //! API call. Until then all its work is charged to its address, its buffers are small, and it can be evicted.
 
 use std::net::IpAddr;
+use std::pin::{Pin, pin};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
@@ -110,16 +111,44 @@ impl ConnectionQuota {
         )
     }
 
+    /// Runs a request of `bytes` on a worker, which it releases while it waits for other nodes.
+    pub async fn on_worker<F: Future + ?Sized>(
+        &self,
+        bytes: usize,
+        request: Pin<&mut F>,
+    ) -> F::Output {
+        self.server
+            .on_worker(|| self.acquire_worker(), bytes, request)
+            .await
+    }
+
+    /// Like `on_worker`, but fails if the request times out before it begins.
+    pub async fn on_worker_for<T>(
+        &self,
+        envelope: &Envelope<'_>,
+        request: Pin<&mut impl Future<Output = Result<T>>>,
+    ) -> Result<T> {
+        let queued_at = Instant::now();
+        let request = pin!(async {
+            check_timeout(envelope, queued_at)?;
+            request.await
+        });
+        self.on_worker(envelope.operation.len(), request).await
+    }
+
     /// Like `acquire_worker`, but fails if the request has timed out meanwhile.
     pub async fn acquire_worker_for<'a>(
         &'a self,
         envelope: &Envelope<'_>,
     ) -> Result<impl Sized + Send + use<'a>> {
-        let deadline = Instant::now() + Duration::from_millis(envelope.timeout_ms.into());
-        let permit = self.acquire_worker().await;
-        if Instant::now() > deadline {
-            return Err(Error::Networking(networking::Error::RequestTimeout));
-        }
-        Ok(permit)
+        let (queued_at, permit) = (Instant::now(), self.acquire_worker().await);
+        check_timeout(envelope, queued_at).map(|()| permit)
     }
+}
+
+fn check_timeout(envelope: &Envelope<'_>, queued_at: Instant) -> Result<()> {
+    if queued_at.elapsed() > Duration::from_millis(envelope.timeout_ms.into()) {
+        return Err(Error::Networking(networking::Error::RequestTimeout));
+    }
+    Ok(())
 }

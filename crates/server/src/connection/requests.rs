@@ -8,8 +8,9 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use bonsaidb_core::Error;
+use bonsaidb_core::arc_bytes::ArcBytes;
 use bonsaidb_core::arc_bytes::serde::Bytes;
-use bonsaidb_core::connection::{HasSession, Selection, Session};
+use bonsaidb_core::connection::{AsyncPages, HasSession, Page, Selection, Session};
 use bonsaidb_core::request::{
     AsyncService, PAGE_BYTES, Request, RequestContext, Response, WatchRequest,
 };
@@ -24,6 +25,13 @@ use super::{Connection, limits};
 use crate::metrics::{Protocol, RequestTimer, SlowRequest};
 use crate::quota::Meter;
 
+/// The state of a request after its first turn on a worker.
+enum Begun {
+    Done(Vec<u8>),
+    Scan(Page, Box<dyn AsyncPages>),
+    Watch(AsyncDatabase, Box<WatchRequest>),
+}
+
 impl Connection {
     /// Executes a request and sends its response. A panic fails this request alone.
     pub(super) async fn serve(self: &Arc<Self>, id: u32, body: Vec<u8>) {
@@ -34,6 +42,7 @@ impl Connection {
 
     /// Decodes and executes a request, unless it is the retry of a write whose result the server has.
     async fn reply(self: &Arc<Self>, id: u32, body: Vec<u8>) -> Result<Reply, Fault> {
+        let body = ArcBytes::from(body);
         let memory = lock(&self.channel.buffers).large.remove(&id);
         let (state, meter) = (&self.server.state, self.quota.meter());
         let incoming = match meter.run(pin!(self.decode(&body))).await {
@@ -71,7 +80,7 @@ impl Connection {
     async fn execute(
         &self,
         id: u32,
-        body: &[u8],
+        body: &ArcBytes<'static>,
         incoming: Incoming,
         meter: &Arc<Meter>,
     ) -> Result<Reply, Fault> {
@@ -101,7 +110,7 @@ impl Connection {
         let (timer, running) = (state.metrics.begin(self.protocol(), name), meter.begin());
         let reply = match operation {
             Operation::Database(_, request) => {
-                let served = self.serve_database(id, &envelope, &storage, context, request);
+                let served = self.serve_database(id, body, &envelope, &storage, context, request);
                 let served = meter.run(pin!(served)).await;
                 served.map(Reply::Whole).or_else(|error| {
                     let request = || decode::<Request>(envelope.operation);
@@ -157,6 +166,7 @@ impl Connection {
     async fn serve_database(
         &self,
         id: u32,
+        body: &ArcBytes<'static>,
         envelope: &Envelope<'_>,
         storage: &AsyncStorage,
         context: RequestContext,
@@ -165,10 +175,13 @@ impl Connection {
         let name = envelope.database.unwrap_or_default();
         limits::check_name(name)?;
         let database = storage.database_by_name(name).await?.with_context(context);
-        let on_worker = |request| Box::pin(self.serve_on_worker(id, envelope, &database, request));
-        let Some(mut request) = request else {
-            return on_worker(None).await;
+        let on_worker = |database, request| {
+            Box::pin(self.serve_on_worker(id, body, envelope, database, request))
         };
+        let Some(mut request) = request else {
+            return on_worker(database, None).await;
+        };
+        let database = database.relaying(&mut request, || operation_of(body, envelope));
         let response = match request {
             Request::Transaction(ref transaction)
                 if transaction
@@ -176,7 +189,7 @@ impl Connection {
                     .iter()
                     .any(|one| one.command.count_queries() > 0) =>
             {
-                return on_worker(Some(request)).await;
+                return on_worker(database, Some(request)).await;
             }
             // These hold no thread.
             Request::Transaction(_) | Request::KeyOperation(_) | Request::Publish(..) => {
@@ -205,7 +218,7 @@ impl Connection {
                 };
                 database.read_with_permit(request, permits).await
             }
-            _ => return on_worker(Some(request)).await,
+            _ => return on_worker(database, Some(request)).await,
         };
         encode(&response?)
     }
@@ -215,21 +228,35 @@ impl Connection {
     async fn serve_on_worker(
         &self,
         id: u32,
+        body: &ArcBytes<'static>,
         envelope: &Envelope<'_>,
-        database: &AsyncDatabase,
+        database: AsyncDatabase,
         request: Option<Request>,
     ) -> Result<Vec<u8>, Error> {
-        let permit = self.quota.acquire_worker_for(envelope).await?;
-        let mut pages = match request.map_or_else(|| decode(envelope.operation), Ok)? {
-            Request::Select(selection) => database.scan(selection, PAGE_BYTES).await?,
-            Request::Watch(watch) => {
-                drop(permit);
-                return encode(&self.watch(database, watch).await?);
-            }
-            request => return encode(&database.call(request).await?),
+        let begun = pin!(async {
+            let (database, request) = if let Some(request) = request {
+                (database, request)
+            } else {
+                let mut request = decode(envelope.operation)?;
+                (
+                    database.relaying(&mut request, || operation_of(body, envelope)),
+                    request,
+                )
+            };
+            Ok(match request {
+                Request::Select(selection) => {
+                    let mut pages = database.scan(selection, PAGE_BYTES).await?;
+                    Begun::Scan(pages.next_page().await?.unwrap_or_default(), pages)
+                }
+                Request::Watch(watch) => Begun::Watch(database, watch),
+                request => Begun::Done(encode(&database.call(request).await?)?),
+            })
+        });
+        let (mut page, mut pages) = match self.quota.on_worker_for(envelope, begun).await? {
+            Begun::Done(response) => return Ok(response),
+            Begun::Watch(database, watch) => return encode(&self.watch(&database, watch).await?),
+            Begun::Scan(page, pages) => (page, pages),
         };
-        let mut page = pages.next_page().await?.unwrap_or_default();
-        drop(permit);
         while page.has_more {
             let encoded = encode(&Response::Page(page))?;
             self.channel.push(id, encoded).await?;
@@ -258,6 +285,12 @@ impl Connection {
     pub(super) fn protocol(&self) -> Protocol {
         Protocol::of(*self.client.transport(), self.client.address())
     }
+}
+
+/// Returns the operation of an envelope that was decoded from `body`, without a copy.
+fn operation_of(body: &ArcBytes<'static>, envelope: &Envelope<'_>) -> ArcBytes<'static> {
+    let start = envelope.operation.as_ptr().addr() - body.as_ptr().addr();
+    body.slice(start..start + envelope.operation.len())
 }
 
 /// Returns the collection or the view of an encoded request, for the slow-request log.

@@ -50,6 +50,11 @@ const TASK_BYTES: usize = 16 << 10;
 /// The maximum number of connections and open HTTP streams per identity.
 const CONNECTIONS_MAX: usize = 16_384;
 
+/// The places for requests that wait for other nodes without a worker. Further requests keep theirs.
+const PARKED_MAX: usize = 1_024;
+/// A request takes one place, and another for each this many bytes: it waits in its decoded form.
+const PARKED_UNIT_BYTES: usize = 8 << 10;
+
 /// The owner of a quota.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Principal {
@@ -82,6 +87,7 @@ pub struct Quotas {
 struct Pools {
     cores: f64,
     workers: Semaphore,
+    parked: Semaphore,
     /// One reserved worker for all anonymous clients, since anyone can have many addresses.
     anonymous_worker: Arc<Semaphore>,
     /// The memory for large requests, in KiB.
@@ -152,6 +158,7 @@ impl Quotas {
         let pools = Pools {
             cores: u32::try_from(cores).map_or(1., f64::from),
             workers: Semaphore::new(workers),
+            parked: Semaphore::new(PARKED_MAX),
             anonymous_worker: Arc::new(Semaphore::new(1)),
             requests: memory(REQUEST_BYTES),
             anonymous_requests: memory(REQUEST_BYTES_ANONYMOUS),
@@ -176,6 +183,12 @@ impl Quotas {
             all.entry(principal)
                 .or_insert_with(|| Arc::new(Quota::new(&self.pools, principal))),
         )
+    }
+
+    /// Reserves room for a request of this size to wait without a worker, if there is any.
+    pub fn try_park(&self, bytes: usize) -> Option<SemaphorePermit<'_>> {
+        let places = u32::try_from(1 + bytes / PARKED_UNIT_BYTES).ok()?;
+        self.pools.parked.try_acquire_many(places).ok()
     }
 
     /// Returns whether a worker becomes free, or any request ends, within `timeout`.

@@ -149,7 +149,11 @@ async fn nodes_without_a_common_version_name_both_ranges() {
         client,
         link,
     } = Pair::speaking([(3, 4), (2, 2)]);
-    let called = client.mesh.call::<()>(1, Lane::Gossip, &()).await;
+    let called = client
+        .mesh
+        .send(1, Lane::Gossip, Vec::new())
+        .await
+        .map(drop);
     for error in [called, client.mesh.join(&server.member, &()).await].map(Result::unwrap_err) {
         assert_eq!(error.kind(), ErrorKind::Unsupported);
         assert!(

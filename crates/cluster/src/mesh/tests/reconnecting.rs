@@ -109,3 +109,44 @@ async fn a_node_restarts_on_its_port_and_is_reached_at_once() {
     pair.server.mesh.open(2, StreamKind::Raft(1)).await.unwrap();
     assert!(pair.send(Lane::Data, 1).await.is_some());
 }
+
+#[tokio::test(start_paused = true)]
+async fn relayed_calls_get_a_connection_that_recovers_and_closes_with_the_others() {
+    let mut pair = Pair::new();
+    pair.open().await;
+    let (mesh, link, kind) = (
+        Arc::clone(&pair.client.mesh),
+        pair.link.clone(),
+        StreamKind::Rpc(Lane::Data),
+    );
+    let mut relay = async || {
+        (
+            mesh.relay(1, vec![7]).await.unwrap(),
+            pair.server.requests.recv().await.unwrap(),
+        )
+    };
+    let (mut first, _responder) = relay().await;
+    sleep(ms(100)).await;
+    let (mut second, _responder) = relay().await;
+    assert_eq!(link.borrow().connects, 2 * CLASSES + 1);
+
+    // Only the first call has used the node's own connection.
+    let (_, dialer) = mesh.address(1, kind).unwrap();
+    dialer.connection(kind.class()).await.unwrap().close();
+    assert!(first.receive::<()>().now_or_never().unwrap().is_err());
+    assert!(second.receive::<()>().now_or_never().is_none());
+
+    link.send_modify(|link| link.is_cut = true);
+    assert!(
+        timeout(ms(3_500), second.receive::<()>())
+            .await
+            .unwrap()
+            .is_err()
+    );
+    link.send_modify(|link| link.is_cut = false);
+    sleep(ms(600)).await;
+    assert!(dialer.connection_here(kind.class()).is_some());
+    let (mut third, _responder) = relay().await;
+    mesh.close();
+    assert!(third.receive::<()>().now_or_never().unwrap().is_err());
+}
