@@ -74,6 +74,7 @@ const EQUIVALENTS: &[(&str, &str)] = &[
     ("`set_numeric_key`", "`kv set`"),
     ("`Storage::verify`", "`verify`"),
     ("`Storage::restore`", "`restore`"),
+    ("`Storage::abandon_restores`", "`backups abandon`"),
     ("`Storage::restore_with`", "`backups restore --only --as`"),
     (
         "`RestoreOptions::skip_unknown_collections`",

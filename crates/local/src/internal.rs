@@ -20,7 +20,7 @@ use crate::folder::LockedFolder;
 pub use crate::shards::name as shard_name;
 pub use crate::shards::unsupported::no_history;
 use crate::shards::{Part, unsupported};
-pub use crate::snapshot_reader::{Presence, SnapshotInfo, SnapshotReader, Visitor};
+pub use crate::snapshot_reader::{DamageCounts, Presence, SnapshotInfo, SnapshotReader, Visitor};
 pub use crate::unreadable::unreadable_documents;
 #[cfg(feature = "encryption")]
 pub use crate::vault::Vault;

@@ -36,7 +36,15 @@ pub struct SnapshotInfo {
     pub is_unused: bool,
     /// Whether it may lack acknowledged writes, because no quorum has confirmed it.
     pub is_stale: bool,
+    /// The cluster node that has this replica.
+    pub node: Option<u64>,
+    /// The token of the fence, if a restore has stopped its writes.
+    #[cfg(feature = "replication")]
+    pub fence: Option<u64>,
 }
+
+/// The number of items that a backup could not read in the replicas of one database, by node.
+pub type DamageCounts = BTreeMap<u64, u64>;
 
 /// The state of a document or an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

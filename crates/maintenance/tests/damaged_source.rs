@@ -296,6 +296,67 @@ fn a_database_whose_file_is_lost_stays_in_the_backups() {
     first(repository.add());
     assert_eq!(repository.keep_last(1).unwrap(), []);
     storage.delete_database("work").unwrap();
-    repository.restore().unwrap();
+    assert!(first(repository.restore()).contains("may lack its last writes"));
     assert_eq!(take(&storage, "work"), texts(&[("a", "first")]));
+}
+
+/// Regression: on one machine, the copy from before the damage passed for a current one.
+#[test]
+fn a_copy_that_was_carried_forward_replaces_no_database() {
+    for is_full in [false, true] {
+        let fixture = Fixture::new(false);
+        let [file, aside, full] =
+            ["one/work/data.redb", "aside", "full"].map(|name| fixture.path(name));
+        let back_up = |storage: &Storage| {
+            if is_full {
+                storage.backup(&full)
+            } else {
+                fixture.repository(storage).add().map(drop)
+            }
+        };
+        let storage = fixture.open();
+        write(&storage, "a", "first");
+        back_up(&storage).unwrap();
+        write(&storage, "a", "second");
+        storage.close().unwrap();
+        fs::rename(&file, &aside).unwrap();
+        let storage = fixture.open();
+        first(back_up(&storage));
+        storage.close().unwrap();
+        fs::rename(&aside, &file).unwrap();
+
+        let (storage, options) = (fixture.open(), RestoreOptions::default().replace());
+        let restored = if is_full {
+            storage.restore_with(&full, &options)
+        } else {
+            fixture.repository(&storage).restore_backup(2, &options)
+        };
+        let error = restored.unwrap_err().to_string();
+        assert!(error.contains("may lack its last writes"), "{error}");
+        assert_eq!(take(&storage, "work"), texts(&[("a", "second")]));
+    }
+}
+
+#[test]
+fn a_restore_warns_of_documents_that_the_backup_could_not_read() {
+    let fixture = Fixture::new(false);
+    let (storage, full) = (fixture.open(), fixture.path("full"));
+    write(&storage, "a", "to be damaged");
+    let storage = fixture.damage(storage, "to be damaged");
+    first(fixture.repository(&storage).add());
+    first(storage.backup(&full));
+    let (sender, notes) = std::sync::mpsc::channel();
+    let options = RestoreOptions::default().replace().send_notes(sender);
+    fixture
+        .repository(&storage)
+        .restore_backup(1, &options)
+        .unwrap();
+    storage.restore_with(&full, &options).unwrap();
+    assert_eq!(
+        notes
+            .try_iter()
+            .filter(|note| note.contains("older or missing"))
+            .count(),
+        2
+    );
 }

@@ -186,7 +186,7 @@ async fn unfinished_restore(folder: &Path) -> Option<String> {
         .ok()?;
     let names = databases.join("`, `");
     (!names.is_empty()).then(|| {
-        format!("the restore of `{names}` is unfinished: wait for it, or repeat its command")
+        format!("the restore of `{names}` is unfinished: wait for it, repeat its command, or run `backups abandon`")
     })
 }
 

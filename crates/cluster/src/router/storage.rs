@@ -11,7 +11,7 @@ use bonsaidb_core::request::{AsyncService, Request};
 use bonsaidb_core::transaction::Transaction;
 use bonsaidb_engine::write::Restored;
 use bonsaidb_local::Database;
-use bonsaidb_local::internal::SnapshotReader;
+use bonsaidb_local::internal::{DamageCounts, SnapshotReader};
 use bonsaidb_local::node_support::{Cluster, LocalService, Policy};
 
 use super::{Router, backup};
@@ -61,8 +61,9 @@ impl Cluster for Router {
         self: Arc<Self>,
         database: &str,
         may_wait: bool,
+        damage: &DamageCounts,
     ) -> backup::Result<Box<dyn SnapshotReader>> {
-        self.take_snapshot(database, may_wait)
+        self.take_snapshot(database, may_wait, damage)
     }
 
     fn trim_history(&self, database: &str, last: u64) -> backup::Result<()> {

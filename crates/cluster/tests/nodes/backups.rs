@@ -117,6 +117,25 @@ impl Machine {
         readings
     }
 
+    /// Restarts the node with a bit flipped in each occurrence of these texts in `notes`.
+    fn damage(&mut self, texts: &[&str]) {
+        self.kill();
+        let file = self.path().join("notes/data.redb");
+        let mut bytes = std::fs::read(&file).unwrap();
+        for at in 0..bytes.len() {
+            if texts
+                .iter()
+                .any(|text| bytes[at..].starts_with(text.as_bytes()))
+            {
+                bytes[at] ^= 1;
+            }
+        }
+        std::fs::write(file, bytes).unwrap();
+        self.start().unwrap();
+        self.wait_converged();
+        assert_ne!(self.storage.verify().unwrap(), []);
+    }
+
     fn move_away(&self, to: &[&Self]) {
         self.move_notes(to);
         until(|| !self.has("notes"));
@@ -309,10 +328,12 @@ fn databases_without_a_quorum_are_named_by_the_backup_and_by_its_restore() {
     );
     restored.push([3]);
     let replace = bonsaidb_local::RestoreOptions::default().replace();
-    restored
+    let error = restored
         .series(&series)
         .restore_backup(last.number, &replace)
-        .unwrap_err();
+        .unwrap_err()
+        .to_string();
+    assert!(error.contains("delete the database first"), "{error}");
     restored.expect(0..4);
     let leaderless = restored.storage.database::<Note>("leaderless").unwrap();
     assert_eq!(Note::all(&leaderless).count().unwrap(), 1);
@@ -348,6 +369,49 @@ fn what_another_node_encrypts_is_encrypted_in_a_series_or_refused() {
                 .database("notes")
                 .unwrap()
                 .is_encrypted()
+        );
+    }
+}
+
+#[test]
+fn a_backup_reads_the_replica_with_the_least_damage() {
+    let [mut a, mut b] = cluster(Mode::Leader);
+    let values = ["the first value", "the second value"];
+    for (key, value) in ["1", "2"].iter().zip(values) {
+        a.notes().set_key(*key, &value).execute().unwrap();
+    }
+    b.expect([]);
+    b.damage(&values);
+    let [series, full] = [(); 2].map(|()| tempdir().unwrap());
+    b.series(&series).add().unwrap();
+    b.storage.backup(full.path()).unwrap();
+    let error = a.series(&series).add().unwrap_err().to_string();
+    assert!(error.contains("belongs to one node"), "{error}");
+    let copy = Machine::new();
+    copy.series(&series).restore().unwrap();
+    for copy in [copy, restored(full.path())] {
+        assert_eq!(
+            copy.notes().get_key("1").into().unwrap(),
+            Some(values[0].to_owned())
+        );
+    }
+
+    a.damage(&values[..1]);
+    b.wait_converged();
+    for machine in [a, b].each_ref() {
+        let folder = tempdir().unwrap();
+        let error = machine.storage.backup(folder.path()).unwrap_err();
+        assert!(
+            matches!(error, Error::IncompleteBackup { count: 1, .. }),
+            "{error}"
+        );
+        assert_eq!(
+            restored(folder.path())
+                .notes()
+                .list_keys("")
+                .query()
+                .unwrap(),
+            ["2"]
         );
     }
 }

@@ -3,10 +3,12 @@
 #![allow(clippy::many_single_char_names)] // the names of nodes
 
 use std::io;
+use std::sync::{Mutex, mpsc};
 
 use bonsaidb_cluster::{Labels, Mode, PlacementPolicy, Replicas};
 use bonsaidb_core::admin::User;
 use bonsaidb_core::connection::{Connection, ReadLevel, StorageConnection};
+use bonsaidb_core::document::KeyId;
 use bonsaidb_core::keyvalue::KeyValue;
 use bonsaidb_core::permissions::Statement;
 use bonsaidb_core::permissions::bonsai::{
@@ -14,6 +16,8 @@ use bonsaidb_core::permissions::bonsai::{
 };
 use bonsaidb_core::schema::SerializedCollection;
 use bonsaidb_local::RestoreOptions;
+use bonsaidb_local::config::Builder;
+use bonsaidb_maintenance::BackupsCommand;
 use tempfile::{TempDir, tempdir};
 
 use crate::backups::{Hooked, Reading, register_readings};
@@ -44,6 +48,10 @@ impl Machine {
             .unwrap()
             .into_iter();
         users.map(|user| user.contents.username).collect()
+    }
+
+    fn is_encrypted(&self, name: &str) -> bool {
+        self.storage.store().database(name).unwrap().is_encrypted()
     }
 
     fn label(&self) {
@@ -236,4 +244,158 @@ fn one_sharded_database_is_restored_beside_others_with_any_number_of_shards() {
     }
     a.expect([7]);
     assert!(a.users().is_empty());
+}
+
+/// Restores the unused `readings` on a new node, and calls `meanwhile` between its last check and its deletion.
+fn restore_around(
+    host: &Machine,
+    meanwhile: impl FnOnce(),
+) -> (Machine, Result<(), bonsaidb_local::Error>) {
+    let ((pause, paused), (resume, resumed)) = (mpsc::channel(), mpsc::channel::<()>());
+    let resumed = Mutex::new(resumed);
+    let machine = Machine::with(|it| {
+        it.on_backup_progress(move |_| {
+            let _ = pause.send(());
+            let _ = resumed.lock().unwrap().recv();
+        })
+    })
+    .join(host);
+    register_readings(&[host, &machine]);
+    host.storage
+        .create_sharded_database::<Reading>("readings", 2, false)
+        .unwrap();
+    host.wait_converged();
+    let (backup, only) = (backup(), RestoreOptions::default().only("readings"));
+    let result = std::thread::scope(|scope| {
+        let restore = scope.spawn(|| machine.storage.restore_with(backup.path(), &only));
+        paused
+            .recv_timeout(std::time::Duration::from_secs(60))
+            .unwrap();
+        meanwhile();
+        drop(resume);
+        restore.join().unwrap()
+    });
+    (machine, result)
+}
+
+/// Regression: these writes were acknowledged, and then deleted.
+#[test]
+fn an_unused_database_takes_no_writes_before_its_deletion() {
+    let [a] = &cluster(Mode::Leader);
+    let (b, result) = restore_around(a, || {
+        let readings = a.storage.database::<Reading>("readings").unwrap();
+        let documents = (0..8).map(|id| Reading(id).insert_into(&id, &readings).unwrap_err().error);
+        for error in documents.chain([readings.set_key("a", &1).execute().unwrap_err()]) {
+            assert!(error.to_string().contains("takes no writes"), "{error}");
+        }
+    });
+    result.unwrap();
+    b.expect_readings("readings", 2);
+    Reading(20)
+        .push_into(&a.storage.database::<Reading>("readings").unwrap())
+        .unwrap();
+}
+
+#[test]
+fn a_restore_deletes_no_database_that_takes_writes_again() {
+    for is_abandoned in [true, false] {
+        let [a] = &cluster(Mode::Leader);
+        let (b, result) = restore_around(a, || {
+            if is_abandoned {
+                assert_eq!(a.storage.abandon_restores().unwrap(), ["readings"]);
+            } else {
+                a.storage.delete_database("readings").unwrap();
+            }
+            let readings = a
+                .storage
+                .create_sharded_database::<Reading>("readings", 2, true)
+                .unwrap();
+            Reading::push_all((0..8).map(Reading), &readings).unwrap();
+            readings.set_key("a", &1).execute().unwrap();
+        });
+        let error = result.unwrap_err().to_string();
+        assert!(error.contains("another command"), "{error}");
+        let readings = a.storage.database::<Reading>("readings").unwrap();
+        assert_eq!(Reading::all(&readings).count().unwrap(), 8);
+        assert_eq!(
+            b.storage.unfinished_restores().unwrap().is_empty(),
+            is_abandoned
+        );
+    }
+}
+
+#[test]
+fn a_first_write_that_races_a_restore_fails_or_survives() {
+    let ([a, b], backup) = (&cluster(Mode::Leader), backup());
+    for name in ["one", "two", "three"] {
+        let notes = a.storage.create_database::<Note>(name, false).unwrap();
+        let options = RestoreOptions::default()
+            .only("notes")
+            .rename("notes", name);
+        let (written, restored) = std::thread::scope(|scope| {
+            let restore = scope.spawn(|| b.storage.restore_with(backup.path(), &options));
+            // The entry in the journal directly precedes the fence.
+            while !restore.is_finished() && a.storage.unfinished_restores().unwrap().is_empty() {
+                std::thread::yield_now();
+            }
+            (note(7).push_into(&notes), restore.join().unwrap())
+        });
+        assert!(written.is_ok() || restored.is_ok(), "{restored:?}");
+        a.wait_converged();
+        let notes = a.storage.database::<Note>(name).unwrap();
+        note(8).push_into(&notes).unwrap();
+        let expected = 1 + written.map_or(0, |_| 1) + restored.map_or(0, |()| 3);
+        assert_eq!(Note::all(&notes).count().unwrap(), expected);
+        assert!(a.storage.unfinished_restores().unwrap().is_empty());
+    }
+}
+
+/// Regression: the repeated restore used the layout of the backup.
+#[test]
+fn a_restore_keeps_placement_shards_and_encryption_across_interruptions() {
+    let a = &Machine::with(|it| it.default_encryption_key(KeyId::Master)).bootstrap();
+    let (b, backup) = (&Machine::new().join(a), backup());
+    register_readings(&[a, b]);
+    a.storage
+        .create_sharded_database::<Reading>("readings", 3, false)
+        .unwrap();
+    let policy = PlacementPolicy::default().with_nodes([b.id()]);
+    run(a.node().place("readings_2of3", policy.clone())).unwrap();
+    a.wait_converged();
+    for _ in 0..2 {
+        b.storage
+            .restore(&Hooked::new(backup.path(), "readings_2of2", failure))
+            .unwrap_err();
+    }
+    assert!(b.is_encrypted("notes"));
+    // As `serve` does after a restart.
+    b.storage
+        .create_database::<Reading>("readings", false)
+        .unwrap();
+    b.storage.restore(backup.path()).unwrap();
+    a.wait_converged();
+    b.expect_readings("readings", 3);
+    assert!(b.is_encrypted("readings_2of3"));
+    assert_eq!(a.status().placements["readings_2of3"].policy, policy);
+}
+
+#[test]
+fn an_abandoned_restore_keeps_what_it_has_restored() {
+    let ([a, b], backup) = (&cluster(Mode::Leader), backup());
+    register_readings(&[a, b]);
+    a.storage
+        .restore(&Hooked::new(backup.path(), "readings_2of2", failure))
+        .unwrap_err();
+    let listing = Statement::for_any().allowing(&BonsaiAction::Server(ServerAction::ListDatabases));
+    let limited = b
+        .storage
+        .with_effective_permissions(listing.into())
+        .unwrap();
+    let error = limited.abandon_restores().unwrap_err();
+    assert!(error.to_string().contains("CreateDatabase"), "{error}");
+    assert_eq!(a.storage.unfinished_restores().unwrap().len(), 3);
+
+    BackupsCommand::Abandon {}.execute(&b.storage).unwrap();
+    assert!(a.storage.unfinished_restores().unwrap().is_empty());
+    b.expect(0..3);
 }

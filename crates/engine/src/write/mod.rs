@@ -13,6 +13,8 @@ mod integrity;
 mod modify;
 mod pending;
 mod reads;
+#[cfg(feature = "replication")]
+mod restore_fence;
 mod restored;
 #[cfg(test)]
 mod tests;
@@ -32,6 +34,8 @@ use bonsaidb_store::{Error::WouldBlock, Pending, Snapshot};
 use constraints::Constraints;
 pub(crate) use eviction::EVICTION_BATCH;
 pub use pending::PendingWrite;
+#[cfg(feature = "replication")]
+pub use restore_fence::Fence;
 pub use restored::{IdCounters, Restored};
 use transaction::TransactionPlanner;
 
@@ -128,7 +132,9 @@ impl Writer {
             return self.submit_read(write);
         }
         // A read-only transaction is idempotent anyway, and recording its result would let a reader commit.
-        let token = write.token.filter(|_| !write.is_read_only());
+        let token = write
+            .token
+            .filter(|_| write.restored.is_some() || !write.is_read_only());
         let mut idempotent = token.map(|token| self.idempotent(token, write));
         self.plan(write, idempotent.as_mut(), 0).or_else(|error| {
             let is_postponed = matches!(error, Error::KeyLocked | Error::Store(WouldBlock));
@@ -172,6 +178,10 @@ impl Writer {
                 && let Some(applied) = idempotent.find(plan)?
             {
                 return Ok((applied, None));
+            }
+            #[cfg(feature = "replication")]
+            if self.context.store.is_replicated() {
+                restore_fence::plan(plan, &self.context, &write)?;
             }
             if let Some(validator) = &mut writes.validator {
                 match (validator.validate(plan), &idempotent) {

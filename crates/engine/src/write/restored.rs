@@ -19,6 +19,9 @@ pub struct Restored {
     pub revisions: Vec<u32>,
     /// The id counters to merge.
     pub counters: Vec<IdCounters>,
+    /// The change of the fence.
+    #[cfg(feature = "replication")]
+    pub fence: Option<super::Fence>,
 }
 
 /// Records the versions of restored documents that are newer than their type in this program.

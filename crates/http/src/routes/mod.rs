@@ -297,7 +297,7 @@ GET "/problems" MAINTAIN "Verify all databases, and list the damage" => maintena
 POST "/backup" LIST_DATABASES "Copy all databases to a folder of the server's machine" => maintenance::back_up {
         body: r#"{"path": "/backups/notes"}"#
     };
-POST "/backups" LIST_DATABASES "Add, list, verify or restore incremental backups" => maintenance::backups {
+POST "/backups" LIST_DATABASES "Add, list, verify or restore incremental backups, or abandon a restore" => maintenance::backups {
         body: BACKUPS_COMMAND, response: BACKUPS_REPORT, errors: &[404, 409]
     };
 POST "/restore" CREATE_DATABASE "Restore the databases of a backup" => maintenance::restore {

@@ -244,6 +244,7 @@ pub const TASK_REQUEST: &str = r#"{"|": [
 pub const BACKUPS_COMMAND: &str = r#"{"|": [
     {"command": {"|": ["list", "verify"]}, "folder": "/backups/notes"},
     {"command": {"|": ["add"]}, "folder": "/backups/notes", "keep?": 14, "this_node?": false},
+    {"command": {"|": ["abandon"]}},
     {
         "command": {"|": ["restore"]}, "folder": "/backups/notes", "backup?": 7, "with?": ["/backups/other"], "only?": "notes", "name?": "notes-before",
         "until?": 1204, "skip_unknown_collections?": false, "replace?": false, "ignore_placement?": false

@@ -68,12 +68,12 @@ fn write_all(
     let (mut reporter, mut omissions) = (storage.backup_reporter(), Omissions::default());
     let mut inventories = BTreeMap::new();
     let mut copied = Vec::<CatalogEntry>::new();
-    let results = Source::copy_all(storage, databases, |source| {
+    let results = Source::copy_all(storage, databases, &mut omissions, |source, omissions| {
         let writer = Writer {
             objects,
             source,
             reporter: &mut reporter,
-            omissions: &mut omissions,
+            omissions,
             is_staged,
             inventory: InventoryBuilder::default(),
             revisions: Changeset::default(),
@@ -143,7 +143,7 @@ impl Writer<'_> {
     /// Copies the database, and returns the checksum of its inventory.
     fn copy(mut self) -> Result<Checksum> {
         self.reporter.check()?;
-        let (source, omitted) = (self.source, self.omissions.count());
+        let source = self.source;
         let container = container_name(state::CONTAINER, self.is_staged);
         let at = source.container(&container);
         // Without an inventory, files may have legacy names: writing `bob` could then replace the file `Bob`, and keep
@@ -166,7 +166,7 @@ impl Writer<'_> {
                 policy.to_string().as_bytes(),
             )?;
         }
-        let object = std::mem::take(&mut self.inventory).finish(self.omissions.count() > omitted);
+        let object = std::mem::take(&mut self.inventory).finish(self.omissions.count() > 0);
         self.objects.store(at, inventory::NAME, &object)?;
         // This also removes superseded legacy files.
         self.objects.retain(at, &|name| {

@@ -134,6 +134,13 @@ struct DatabaseReader<'a> {
 impl DatabaseReader<'_> {
     fn restore_into(mut self, writer: &mut RestoreWriter<'_>) -> Result<()> {
         let state = self.read_state()?;
+        if !self.backup.is_unchecked && !self.backup.inventories.is_empty() {
+            if !self.backup.inventories.contains_key(self.name) {
+                writer.report_stale(self.name)?;
+            } else if !self.inventory.is_complete {
+                writer.report_damage();
+            }
+        }
         self.check_key_types()?;
         let is_placement = |name: &str| (name == state::PLACEMENT).then_some(());
         self.load(state::CONTAINER, is_placement, |(), _, _| Ok(()))?; // Verifies its checksum.

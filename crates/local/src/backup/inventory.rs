@@ -54,7 +54,7 @@ pub(super) struct Inventory {
     /// The checksums, where they are known, by container and name.
     objects: BTreeMap<String, BTreeMap<String, Option<Checksum>>>,
     /// Whether other objects are foreign, or left from an earlier backup.
-    is_complete: bool,
+    pub is_complete: bool,
 }
 
 impl Inventory {

@@ -72,6 +72,9 @@ impl LocalSnapshot {
             has_history: engine.transaction_log.history.is_some(),
             is_unused,
             is_stale: false,
+            node: None,
+            #[cfg(feature = "replication")]
+            fence: bonsaidb_engine::write::Fence::token(snapshot),
         };
         Ok(Self {
             kv,

@@ -2,7 +2,7 @@
 //! addressed by schema, database, container (such as a collection) and name.
 
 use bonsaidb_core::AnyError;
-use bonsaidb_core::schema::SchemaName;
+use bonsaidb_core::schema::{Qualified, SchemaName};
 
 use crate::{Error, Result};
 
@@ -264,7 +264,11 @@ impl Container<'_> {
     /// Returns an error that names an object of this container.
     pub fn error(self, name: &str, source: impl AnyError) -> Error {
         let (container, database) = (self.name, self.database);
-        let object = format!("object `{name}` in `{container}` of database `{database}`");
+        let object = if self.schema.encoded() == INCREMENTAL_SCHEMA {
+            format!("object `{name}` in `{database}/{container}`")
+        } else {
+            format!("object `{name}` in `{container}` of database `{database}`")
+        };
         failed(&object, source)
     }
 }

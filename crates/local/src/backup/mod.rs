@@ -21,6 +21,9 @@ pub mod location;
 pub mod omissions;
 mod parallel_load;
 pub mod restore;
+mod restore_abandon;
+#[cfg(feature = "replication")]
+mod restore_fence;
 mod restore_journal;
 mod restore_options;
 mod restore_plan;
@@ -114,7 +117,8 @@ impl Storage {
     ///
     /// A cluster never merges. It refuses the restore with [`core::Error::InvalidRequest`](bonsaidb_core::Error) if one of
     /// the databases has data, unless that is to be [replaced](RestoreOptions::replace). An unused database is created
-    /// again, so open its handles afterwards. After an interruption, repeat the call on any node.
+    /// again, so open its handles afterwards. A concurrent write to it either fails, or makes the restore fail. After an
+    /// interruption, repeat the call on any node, or [abandon](Self::abandon_restores) it.
     ///
     /// # Errors
     ///

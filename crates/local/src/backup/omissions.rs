@@ -20,6 +20,12 @@ impl Omissions {
         }
     }
 
+    pub(super) fn extend(&mut self, other: Self) {
+        if let Some((count, first)) = other.0 {
+            self.0.get_or_insert((0, first)).0 += count;
+        }
+    }
+
     pub(super) fn count(&self) -> u64 {
         self.0.as_ref().map_or(0, |(count, _)| *count)
     }

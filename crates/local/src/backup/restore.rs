@@ -18,9 +18,9 @@ use bonsaidb_core::keyvalue::KeyTransaction;
 use bonsaidb_core::schema::Schematic;
 use bonsaidb_core::transaction::Transaction;
 
-use super::restore_journal as journal;
+use super::restore_journal::{self as journal, Entry, Layout};
 use super::restore_options::RestoreOptions;
-use super::restore_plan::{Layout, Planner, Step, refusal};
+use super::restore_plan::{Planner, Step, refusal};
 use super::restore_writer::{RestoreWriter, Target};
 use super::selection::{RestoreSource, Selected, is_system, select};
 use super::state::Layouts;
@@ -32,7 +32,7 @@ use crate::{Database, Result, Storage};
 /// The time that a node gets to remove the files of a deleted database.
 const DELETION_TIMEOUT: Duration = Duration::from_secs(60);
 /// The lock of planned restores, among those of locations. A command that was interrupted may still run in the server.
-const LOCK: &str = "\0restore";
+pub(super) const LOCK: &str = "\0restore";
 
 type Fill<'a, T> = &'a mut dyn FnMut(&T, &mut RestoreWriter<'_>) -> Result<()>;
 
@@ -56,16 +56,24 @@ pub fn restore_all<T>(
     if storage.is_node() || options.replaces {
         return restore_planned(storage, options, restores.collect(), &mut fill);
     }
+    // A restore that replaces may have been interrupted. Damage in `_admin` must not prevent this one.
+    let journal = match journal::read(storage) {
+        Err(error) if error.is_damage() => [].into(),
+        journal => journal?,
+    };
+    let planner = Planner {
+        storage,
+        options,
+        journal,
+    };
     for restore in restores {
-        let layout = Layout {
-            shards: restore.selected.shards,
-            policies: Vec::new(),
-            is_encrypted: restore.selected.is_encrypted,
-        };
-        if restore.selected.name == ADMIN_DATABASE_NAME
-            || !restore.create(&layout, &mut fill, |_| Ok(()))?
-        {
+        let name = &restore.selected.name;
+        let layout = planner.layout(&restore.selected, planner.recorded_layout(name))?;
+        if name == ADMIN_DATABASE_NAME || !restore.create(&layout, &mut fill, |_| Ok(()))? {
             restore.merge(Transaction::new(), KeyTransaction::new(), &mut fill)?;
+        }
+        if planner.journal.contains_key(name) {
+            journal::set(storage, name, None)?;
         }
     }
     Ok(())
@@ -100,15 +108,19 @@ fn restore_planned<T>(
         match step {
             Step::Refuse => refused.push(&*selected.name),
             Step::Skip(_) => {}
-            _ => pending.push(journal::operation(&selected.name, Some(journal::pending()))),
+            _ => {
+                let entry = Entry::pending(planner.recorded_layout(&selected.name));
+                pending.push(journal::operation(&selected.name, Some(&entry)));
+            }
         }
-        let layout = planner.layout(selected)?;
+        let former = planner.former_layout(&selected.name)?;
+        let layout = planner.layout(selected, former.as_ref())?;
         unsupported::check_schema(
             &selected.name,
             &*storage.registry().schema(&selected.schema)?,
             layout.shards,
         )?;
-        layouts.push(layout);
+        layouts.push((layout, former));
     }
     if !refused.is_empty() {
         return Err(refusal(&refused));
@@ -117,10 +129,10 @@ fn restore_planned<T>(
     if restores.len() > 1 {
         journal::write(storage, pending)?;
     }
-    for (restore, layout) in restores.iter().zip(&layouts) {
+    for (restore, (layout, former)) in restores.iter().zip(&layouts) {
         options.note(
             &restore.selected.name,
-            restore.execute(&planner, layout, fill)?,
+            restore.execute(&planner, layout, former.as_ref(), fill)?,
         );
     }
     journal::write(
@@ -145,13 +157,18 @@ impl<T> Restore<'_, T> {
         &self,
         planner: &Planner<'_>,
         layout: &Layout,
+        former: Option<&Layout>,
         fill: Fill<'_, T>,
     ) -> Result<&'static str> {
         let (storage, name) = (self.storage, &self.selected.name);
         let entry = |epoch| {
+            let restored = Some(journal::identity(&self.selected.version(), epoch));
             journal::operation(
                 name,
-                Some(journal::restored(&self.selected.version(), epoch)),
+                Some(&Entry {
+                    restored,
+                    ..Entry::pending(former)
+                }),
             )
         };
         match planner.step(&self.selected)? {
@@ -163,7 +180,7 @@ impl<T> Restore<'_, T> {
                 }
                 return self.merge(documents, keys, fill).map(|()| "restored");
             }
-            Step::Recreate => self.delete(planner)?,
+            Step::Recreate => self.delete(planner, former.unwrap_or(layout))?,
             Step::Create => {}
         }
         if self.create(layout, fill, |epoch| {
@@ -174,18 +191,18 @@ impl<T> Restore<'_, T> {
         Err(core::Error::DatabaseNameAlreadyTaken(name.clone()).into())
     }
 
-    /// Deletes the database unless it has just been used, and waits until this node has removed its files.
-    fn delete(&self, planner: &Planner<'_>) -> Result<()> {
+    /// Records the layout of the database, deletes it, and waits until this node has removed its files.
+    fn delete(&self, planner: &Planner<'_>, former: &Layout) -> Result<()> {
         let (storage, name) = (self.storage, &self.selected.name);
         let parts = Part::all(storage.catalog().shard_count(name)?);
-        journal::write(
-            storage,
-            [journal::operation(name, Some(journal::pending()))],
-        )?;
-        if matches!(planner.step(&self.selected)?, Step::Refuse) {
-            return Err(refusal(&[name]));
+        if planner.options.replaces {
+            journal::set(storage, name, Some(&Entry::pending(Some(former))))?;
+            storage.delete_database(name)?;
+        } else {
+            // Only a cluster plans a restore that does not replace.
+            #[cfg(feature = "replication")]
+            super::restore_fence::delete_unused(planner, name, former)?;
         }
-        storage.delete_database(name)?;
         let begun = Instant::now();
         for part in parts {
             while storage.store().database_exists(&part.name(name))?
@@ -283,7 +300,7 @@ impl<T> Restore<'_, T> {
             &self.selected.name,
             target,
             &self.schematic,
-            self.options.skips_unknown,
+            self.options,
         )
     }
 

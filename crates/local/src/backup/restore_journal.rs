@@ -1,8 +1,9 @@
 //! The journal of unfinished restores, in the key-value store of `_admin`. It is replicated, so any node can report an
 //! interrupted restore, and resume it.
 //!
-//! Each database of a restore has an entry, until all are restored. It is empty at first. Before the database becomes
-//! visible, the entry gets its version in the backup and its new epoch.
+//! Each database of a restore has an entry, until all are restored. It is empty at first. Before an existing database
+//! is deleted, the entry gets its layout. Before the new one becomes visible, the entry gets its version in the backup and
+//! its epoch.
 
 use std::collections::BTreeMap;
 
@@ -12,32 +13,91 @@ use bonsaidb_core::keyvalue::{Command, KeyOperation, KeyTransaction, SetCommand,
 use bonsaidb_core::transaction::Transaction;
 use bonsaidb_engine::tables::split_row_key;
 use bonsaidb_engine::write::Restored;
+use serde::{Deserialize, Serialize};
 
 use super::local_snapshot::LocalSnapshot;
+use crate::host::Policy;
+use crate::shards::Part;
 use crate::snapshot_reader::SnapshotReader;
 use crate::{Result, Storage};
 
 pub(super) const NAMESPACE: &str = "_restore";
 
-/// Returns the entry of a database that is still to be restored.
-pub(super) fn pending() -> Value {
-    Value::Bytes(Vec::new().into())
+/// The shards and the encryption of a database, and the policy of each part.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(super) struct Layout {
+    pub shards: u16,
+    pub policies: Vec<Policy>,
+    pub is_encrypted: bool,
 }
 
-/// Returns the entry of a restored database.
-pub(super) fn restored(version: &str, epoch: u64) -> Value {
-    Value::Bytes(format!("{version}{epoch}").into_bytes().into())
+impl Layout {
+    /// Returns the policy of a part, or that of the database if the number of shards differs.
+    pub fn policy(&self, part: Part) -> Policy {
+        let number = if part.shards == self.shards {
+            part.number
+        } else {
+            0
+        };
+        self.policies.get(usize::from(number))?.clone()
+    }
+}
+
+/// The state of the restore of one database.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(super) struct Entry {
+    /// The layout of the database that the restore replaces.
+    pub former: Option<Layout>,
+    /// The token of the fence under which that database may be deleted.
+    pub fence: Option<u64>,
+    /// The [identity] of the restored database.
+    pub restored: Option<String>,
+}
+
+impl Entry {
+    /// Returns the entry of a database that is still to be restored.
+    pub fn pending(former: Option<&Layout>) -> Self {
+        Self {
+            former: former.cloned(),
+            ..Self::default()
+        }
+    }
+
+    pub fn encode(&self) -> Value {
+        Value::Bytes(serde_json::json!(self).to_string().into_bytes().into())
+    }
+
+    /// Earlier versions stored only the identity, or nothing.
+    fn decode(value: &Value) -> Self {
+        let Value::Bytes(bytes) = value else {
+            return Self::default();
+        };
+        serde_json::from_slice(bytes).unwrap_or_else(|_| Self {
+            restored: String::from_utf8(bytes.to_vec()).ok(),
+            ..Self::default()
+        })
+    }
+}
+
+/// Returns the text by which a repeated restore recognizes a database that it has restored.
+pub(super) fn identity(version: &str, epoch: u64) -> String {
+    format!("{version}{epoch}")
 }
 
 /// Returns the operation that sets or deletes an entry.
-pub(super) fn operation(database: &str, entry: Option<Value>) -> KeyOperation {
+pub(super) fn operation(database: &str, entry: Option<&Entry>) -> KeyOperation {
     KeyOperation {
         namespace: Some(NAMESPACE.to_owned()),
         key: database.to_owned(),
         command: entry.map_or(Command::Delete, |entry| {
-            Command::Set(SetCommand::new(entry))
+            Command::Set(SetCommand::new(entry.encode()))
         }),
     }
+}
+
+/// Sets or deletes one entry.
+pub(super) fn set(storage: &Storage, database: &str, entry: Option<&Entry>) -> Result<()> {
+    write(storage, [operation(database, entry)])
 }
 
 pub(super) fn write(
@@ -53,12 +113,12 @@ pub(super) fn write(
 }
 
 /// Reads this node's replica of the journal.
-pub(super) fn read(storage: &Storage) -> Result<BTreeMap<String, Value>> {
+pub(super) fn read(storage: &Storage) -> Result<BTreeMap<String, Entry>> {
     let mut entries = BTreeMap::new();
     LocalSnapshot::take(storage.open_local(ADMIN_DATABASE_NAME)?)?.visit_keys(
         &mut |row, entry| {
             if let Some((NAMESPACE, database)) = split_row_key(row) {
-                entries.insert(database.to_owned(), entry?.value);
+                entries.insert(database.to_owned(), Entry::decode(&entry?.value));
             }
             Ok(())
         },

@@ -89,6 +89,15 @@ impl RestoreOptions {
 
     pub(super) fn note(&self, database: &str, text: &str) {
         tracing::info!(db.namespace = database, "{text}");
+        self.send(database, text);
+    }
+
+    pub(super) fn warn(&self, database: &str, text: &str) {
+        tracing::warn!(db.namespace = database, "{text}");
+        self.send(database, text);
+    }
+
+    fn send(&self, database: &str, text: &str) {
         if let Some(notes) = &self.notes {
             let _ = notes.send(format!("{database}: {text}")); // The log has it.
         }

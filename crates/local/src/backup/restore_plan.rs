@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use bonsaidb_core as core;
 use bonsaidb_core::admin::{self, ADMIN_DATABASE_NAME};
 use bonsaidb_core::connection::HasSession;
-use bonsaidb_core::keyvalue::{Command, KeyOperation, KeyTransaction, Value};
+use bonsaidb_core::keyvalue::{Command, KeyOperation, KeyTransaction};
 use bonsaidb_core::permissions::bonsai::ServerAction;
 use bonsaidb_core::request::{Needs, Resource};
 use bonsaidb_core::schema::Collection;
@@ -13,12 +13,12 @@ use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_engine::tables::split_row_key;
 
 use super::omissions::no_quorum;
-use super::restore_journal as journal;
+use super::restore_journal::{self as journal, Entry, Layout};
 use super::restore_options::RestoreOptions;
 use super::selection::{Selected, is_system};
 use super::source::Source;
-use crate::host::Policy;
 use crate::shards::Part;
+use crate::snapshot_reader::{DamageCounts, SnapshotInfo};
 use crate::{Result, Storage};
 
 /// The treatment of one database.
@@ -34,17 +34,10 @@ pub(super) enum Step {
     Refuse,
 }
 
-/// The shards of a new database, and the policy of each part.
-pub(super) struct Layout {
-    pub shards: u16,
-    pub policies: Vec<Policy>,
-    pub is_encrypted: bool,
-}
-
 pub(super) struct Planner<'a> {
     pub storage: &'a Storage,
     pub options: &'a RestoreOptions,
-    pub journal: BTreeMap<String, Value>,
+    pub journal: BTreeMap<String, Entry>,
 }
 
 impl Planner<'_> {
@@ -55,11 +48,12 @@ impl Planner<'_> {
             return Ok(Step::Create);
         }
         if !replaces {
-            let parts = Part::all(storage.catalog().shard_count(name)?);
-            let parts = parts.map(|part| Ok(self.snapshot(&part.name(name))?.info().clone()));
-            let parts = parts.collect::<Result<Vec<_>>>()?;
-            if self.journal.get(name)
-                == Some(&journal::restored(&selected.version(), parts[0].epoch))
+            let parts = part_infos(storage, name)?;
+            let identity = Some(journal::identity(&selected.version(), parts[0].epoch));
+            if self
+                .journal
+                .get(name)
+                .is_some_and(|entry| entry.restored == identity)
             {
                 return Ok(Step::Skip("restored by an earlier attempt"));
             }
@@ -72,7 +66,7 @@ impl Planner<'_> {
                 .check(storage.session(), name)?;
             return Ok(Step::Recreate);
         }
-        let (documents, keys) = deletions(&self.snapshot(name)?)?;
+        let (documents, keys) = deletions(&snapshot(storage, name)?)?;
         Ok(
             if replaces || documents.operations.is_empty() && keys.operations.is_empty() {
                 Needs::Transaction(&documents).check(storage.session(), name)?;
@@ -88,18 +82,52 @@ impl Planner<'_> {
         )
     }
 
-    /// Returns the layout in the backup, adapted to the cluster. What an operator chose for an existing database wins.
-    pub fn layout<T>(&self, selected: &Selected<T>) -> Result<Layout> {
-        let (catalog, name) = (self.storage.catalog(), &selected.name);
+    /// Returns the layout that an earlier attempt has recorded before it deleted a database.
+    pub fn recorded_layout(&self, name: &str) -> Option<&Layout> {
+        self.journal.get(name)?.former.as_ref()
+    }
+
+    /// Returns the layout of the database that the restore replaces. The recorded one takes the place of defaults, since a
+    /// program that restarts creates its missing databases.
+    pub fn former_layout(&self, name: &str) -> Result<Option<Layout>> {
+        let (storage, recorded) = (self.storage, self.recorded_layout(name).cloned());
+        if is_system(name) || !storage.catalog().contains(name)? {
+            return Ok(recorded);
+        }
+        let recorded = recorded.unwrap_or_default();
+        let shards = match storage.catalog().shard_count(name)? {
+            1 => recorded.shards.max(1),
+            shards => shards,
+        };
+        let policies = Part::all(shards).map(|part| {
+            let cluster = storage.cluster()?;
+            cluster
+                .policy(&part.name(name))
+                .or_else(|| cluster.policy(name))
+                .or_else(|| recorded.policy(part))
+        });
+        let existing = Source::take(&storage.unrestricted(), name, true, &DamageCounts::new());
+        if existing.is_err() {
+            let text = "it cannot be read, so only the backup and the configuration decide on its encryption";
+            self.options.warn(name, text);
+        }
+        Ok(Some(Layout {
+            shards,
+            policies: policies.collect(),
+            is_encrypted: recorded.is_encrypted
+                || existing.is_ok_and(|source| source.info().is_encrypted),
+        }))
+    }
+
+    /// Returns the layout in the backup, adapted to the cluster. What an operator chose for the `former` database wins.
+    pub fn layout<T>(&self, selected: &Selected<T>, former: Option<&Layout>) -> Result<Layout> {
+        let name = &selected.name;
         let (mut shards, mut is_encrypted) = (selected.shards, selected.is_encrypted);
-        if catalog.contains(name)? {
-            // A database that cannot be read can still be replaced.
-            let existing = Source::take(&self.storage.unrestricted(), name, true);
-            is_encrypted |= existing.is_ok_and(|source| source.info().is_encrypted);
+        if let Some(former) = former {
+            is_encrypted |= former.is_encrypted;
             // One shard is no choice, unless the restore names the database: `serve` creates it so.
-            let existing = catalog.shard_count(name)?;
-            if existing > 1 || self.options.names.values().any(|new| new == name) {
-                shards = existing;
+            if former.shards > 1 || self.options.names.values().any(|new| new == name) {
+                shards = former.shards;
             }
         }
         let (mut policies, mut change) = (Vec::new(), None);
@@ -111,9 +139,8 @@ impl Planner<'_> {
                     .find(|(one, _)| *one == part)
                     .or(selected.parts.first());
                 let stored = stored.filter(|_| !self.options.ignores_placement);
-                let mut policy = cluster
-                    .policy(&part.name(name))
-                    .or_else(|| cluster.policy(name))
+                let mut policy = former
+                    .and_then(|former| former.policy(part))
                     .or_else(|| stored?.1.placement.clone());
                 change = cluster.adapt_policy(name, &mut policy)?.or(change);
                 policies.push(policy);
@@ -128,14 +155,21 @@ impl Planner<'_> {
             is_encrypted,
         })
     }
+}
 
-    fn snapshot(&self, name: &str) -> Result<Source> {
-        let source = Source::take(self.storage, name, true)?;
-        if source.info().is_stale {
-            return Err(core::Error::unavailable(no_quorum(&[name])).into());
-        }
-        Ok(source)
+/// Returns the current state of a database and of each of its shards.
+pub(super) fn part_infos(storage: &Storage, name: &str) -> Result<Vec<SnapshotInfo>> {
+    Part::all(storage.catalog().shard_count(name)?)
+        .map(|part| Ok(snapshot(storage, &part.name(name))?.info().clone()))
+        .collect()
+}
+
+fn snapshot(storage: &Storage, name: &str) -> Result<Source> {
+    let source = Source::take(storage, name, true, &DamageCounts::new())?;
+    if source.info().is_stale {
+        return Err(core::Error::unavailable(no_quorum(&[name])).into());
     }
+    Ok(source)
 }
 
 /// Returns the writes that empty a system database, but for the catalog and the journal.

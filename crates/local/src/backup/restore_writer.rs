@@ -13,6 +13,7 @@ use bonsaidb_engine::tables::split_row_key;
 use bonsaidb_engine::write::{IdCounters, Restored, Write};
 
 use super::restore_journal;
+use super::restore_options::RestoreOptions;
 use super::selection::is_system;
 use crate::config::{BackupProgress, ProgressReporter};
 use crate::kv::Entry;
@@ -44,7 +45,7 @@ pub struct RestoreWriter<'a> {
     target: Target<'a>,
     schematic: Arc<Schematic>,
     reporter: ProgressReporter<BackupProgress>,
-    skips_unknown: bool,
+    options: &'a RestoreOptions,
     batch_bytes: usize,
     /// The pending batch.
     documents: Transaction,
@@ -60,7 +61,7 @@ impl<'a> RestoreWriter<'a> {
         name: &'a str,
         target: Target<'a>,
         schematic: &Arc<Schematic>,
-        skips_unknown: bool,
+        options: &'a RestoreOptions,
     ) -> Self {
         let memory_bytes = storage.registry().admin().store.memory().bytes();
         Self {
@@ -71,7 +72,7 @@ impl<'a> RestoreWriter<'a> {
                 _ => schematic,
             }),
             reporter: storage.backup_reporter(),
-            skips_unknown,
+            options,
             batch_bytes: BATCH_BYTES.min(memory_bytes / 16),
             documents: Transaction::new(),
             keys: KeyTransaction::new(),
@@ -87,9 +88,26 @@ impl<'a> RestoreWriter<'a> {
         (self.documents, self.keys) = (documents, keys);
     }
 
-    /// Whether this pass only checks the backup, before present data is deleted.
-    pub const fn is_dry_run(&self) -> bool {
-        matches!(self.target, Target::Nowhere)
+    /// Reports that the backup has an earlier state of the database or shard `stored`, and returns the message. Fails if
+    /// that state is to replace present data.
+    pub fn report_stale(&self, stored: &str) -> Result<String> {
+        let text = format!(
+            "`{stored}` had no quorum during the backup or was damaged, and may lack its last writes"
+        );
+        if matches!(self.target, Target::Nowhere) {
+            let text = format!("{text}: restore another backup, or delete the database first");
+            return Err(bonsaidb_core::Error::invalid_request(text).into());
+        }
+        self.options.warn(self.name, &text);
+        Ok(text)
+    }
+
+    /// Reports that the backup has earlier versions of some documents or entries, or lacks them.
+    pub fn report_damage(&self) {
+        if !matches!(self.target, Target::Nowhere) {
+            let text = "some documents or entries were damaged during the backup, and are older or missing";
+            self.options.warn(self.name, text);
+        }
     }
 
     pub fn schematic(&self) -> Arc<Schematic> {
@@ -100,7 +118,7 @@ impl<'a> RestoreWriter<'a> {
     pub fn skip(&self, collection: CollectionName) -> Result<()> {
         let database = self.name.to_owned();
         // The collections of system databases depend on Cargo features, and programs cannot add any.
-        if !self.skips_unknown && !is_system(&database) {
+        if !self.options.skips_unknown && !is_system(&database) {
             return Err(Error::UnknownCollectionInBackup {
                 database,
                 collection,

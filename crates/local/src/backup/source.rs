@@ -1,6 +1,7 @@
 //! The read side of a backup: it lists the databases, and takes a snapshot of each, wherever a cluster has placed it.
 //!
-//! 1. Each database and shard is copied from one snapshot. If its replica is lost, the copy restarts from another.
+//! 1. Each database and shard is copied from one snapshot. If its replica is lost or damaged, the copy restarts from
+//!    another. If all are damaged, the one with the least damage is copied.
 //! 2. In a cluster, only the catalog decides that a database was deleted: a replica that has moved looks the same.
 //! 3. The parts of a sharded database that is deleted meanwhile are all left out.
 
@@ -17,17 +18,18 @@ use bonsaidb_store::{self as store, Reservation, Usage};
 
 use super::local_snapshot::LocalSnapshot;
 use super::location::Container;
+use super::omissions::Omissions;
 use crate::host::Policy;
 use crate::kv::Entry;
 use crate::shards::Part;
 use crate::shards::name::{base_name, catalog_name};
-use crate::snapshot_reader::SnapshotReader;
+use crate::snapshot_reader::{DamageCounts, SnapshotReader};
 use crate::{Error, Result, Storage};
 
 /// The number of snapshots that are taken together. Each keeps its file open until it is copied.
 const SNAPSHOT_BATCH: usize = 64;
 /// The most times that the copy of a database restarts.
-const RESTARTS_MAX: usize = 4;
+const RESTARTS_MAX: usize = 6;
 
 /// The snapshot of a database or shard.
 pub struct Source {
@@ -90,7 +92,8 @@ impl Source {
     pub fn copy_all<'a, T>(
         storage: &Storage,
         databases: &'a [connection::Database],
-        mut copy: impl FnMut(&Self) -> Result<T>,
+        omissions: &mut Omissions,
+        mut copy: impl FnMut(&Self, &mut Omissions) -> Result<T>,
     ) -> Result<Vec<(&'a connection::Database, Result<T>)>> {
         let ids = catalog_ids(storage)?;
         let is_listed = |name: &str, now: &BTreeMap<_, _>| {
@@ -99,8 +102,8 @@ impl Source {
         };
         // After one timeout, the elections that can succeed are over.
         let mut may_wait = true;
-        let mut take = |database: &connection::Database| {
-            let source = Self::take(storage, catalog_name(&database.name), may_wait);
+        let mut take = |database: &connection::Database, damage: &DamageCounts| {
+            let source = Self::take(storage, catalog_name(&database.name), may_wait, damage);
             may_wait &= !source
                 .as_ref()
                 .map_or_else(is_unavailable, |source| source.info().is_stale);
@@ -112,12 +115,35 @@ impl Source {
             for database in databases.iter().filter(|_| !storage.is_node()) {
                 drop(storage.open_by_name(catalog_name(&database.name)));
             }
-            let sources = databases.iter().map(&mut take).collect::<Vec<_>>();
+            let sources = databases
+                .iter()
+                .map(|database| take(database, &DamageCounts::new()))
+                .collect::<Vec<_>>();
             for (database, mut source) in databases.iter().zip(sources) {
+                let mut damage = DamageCounts::new();
                 for restarts in 0.. {
                     let may_restart =
                         restarts < RESTARTS_MAX && !source.as_ref().is_err_and(is_unavailable);
-                    match source.and_then(|source| copy(&source)) {
+                    let node = source.as_ref().ok().and_then(|source| source.info().node);
+                    let mut omitted = Omissions::default();
+                    let result = source.and_then(|source| copy(&source, &mut omitted));
+                    if let (Some(node), count @ 1.., true) =
+                        (node, damage_count(&result, &omitted), may_restart)
+                    {
+                        tracing::warn!(
+                            db.namespace = database.name,
+                            "the replica on node {node:016x} is damaged: run `verify` there"
+                        );
+                        damage.insert(node, count);
+                        source = take(database, &damage);
+                        if source
+                            .as_ref()
+                            .is_ok_and(|other| other.is_alternative_to(node, &damage))
+                        {
+                            continue;
+                        }
+                    }
+                    match result {
                         Err(error)
                             if storage.is_node()
                                 && (is_unavailable(&error)
@@ -129,14 +155,17 @@ impl Source {
                             }
                             if may_restart {
                                 tracing::warn!(db.namespace = database.name, %error, "the backup of a database restarts");
-                                source = take(database);
+                                source = take(database, &damage);
                                 continue;
                             }
                             results.push((database, Err(core::Error::unavailable(error).into())));
                         }
                         Err(error) if is_deletion(&error) => {}
                         Err(error) if !error.is_damage() => return Err(error),
-                        result => results.push((database, result)),
+                        result => {
+                            omissions.extend(omitted);
+                            results.push((database, result));
+                        }
                     }
                     break;
                 }
@@ -148,11 +177,16 @@ impl Source {
     }
 
     /// Takes a snapshot, given the name in the catalog. With `may_wait`, it waits for an election.
-    pub(super) fn take(storage: &Storage, name: &str, may_wait: bool) -> Result<Self> {
+    pub(super) fn take(
+        storage: &Storage,
+        name: &str,
+        may_wait: bool,
+        damage: &DamageCounts,
+    ) -> Result<Self> {
         let (reader, placement) = if let Some(cluster) = storage.cluster() {
             let placement = cluster.policy(name);
             (
-                Reader::Replicated(cluster.snapshot(name, may_wait)?),
+                Reader::Replicated(cluster.snapshot(name, may_wait, damage)?),
                 placement,
             )
         } else {
@@ -164,6 +198,15 @@ impl Source {
             placement,
             storage: storage.clone(),
         })
+    }
+
+    /// Whether this is a current snapshot on another node, with no more known damage.
+    fn is_alternative_to(&self, node: u64, damage: &DamageCounts) -> bool {
+        let info = self.info();
+        !info.is_stale
+            && info
+                .node
+                .is_some_and(|own| own != node && damage.get(&own) <= damage.get(&node))
     }
 
     /// Fails if a different database has taken the name, or the handle may not read all collections.
@@ -259,6 +302,15 @@ pub(super) fn check_readable<'a>(
     }
     let action = DatabaseAction::KeyValue(KeyValueAction::ExecuteOperation);
     Ok(check(Needs::action(action, Resource::KeyValue))?)
+}
+
+/// Returns the number of items that a copy could not read. Damage that has ended the copy counts most.
+fn damage_count<T>(copied: &Result<T>, omitted: &Omissions) -> u64 {
+    match copied {
+        Ok(_) => omitted.count(),
+        Err(error) if error.is_damage() => u64::MAX,
+        Err(_) => 0,
+    }
 }
 
 /// Whether a cluster cannot reach a database.

@@ -7,7 +7,7 @@ use bonsaidb_core::schema::SchemaName;
 use bonsaidb_engine::update_tables;
 
 use super::rebuild::holds_documents;
-use super::staging::is_unfinished;
+use super::unfinished::is_unfinished;
 use super::{Catalog, CatalogEntry};
 use crate::database_name::check_new_name;
 use crate::host::{Host, REPLICATION};

@@ -7,7 +7,9 @@ pub mod encryption;
 mod lifecycle;
 pub mod rebuild;
 pub mod replicated;
+#[cfg(feature = "backup")]
 mod staging;
+mod unfinished;
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -20,6 +22,7 @@ use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_store as store;
 pub use lifecycle::Creation;
 pub use replicated::CatalogEntry;
+#[cfg(feature = "backup")]
 pub use staging::StagedDatabase;
 
 use crate::database_name::ELSEWHERE_FILE;

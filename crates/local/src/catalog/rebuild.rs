@@ -11,7 +11,7 @@ use bonsaidb_engine::tables::{has_rows, stored_collections};
 use bonsaidb_store::{Database, Store};
 
 use super::Catalog;
-use super::staging::{is_unfinished, set_unfinished};
+use super::unfinished::{is_unfinished, set_unfinished};
 use crate::host::Host;
 use crate::shards::{self, Part};
 use crate::{Error, Result};

@@ -107,9 +107,9 @@ pub async fn insert_async(
     Ok(true)
 }
 
-/// Removes the entries of a database.
+/// Returns the transaction that removes the present entries of a database.
 #[twin(optional)]
-pub async fn remove_async(admin: &impl AsyncConnection, name: &str) -> Result<()> {
+pub async fn removal_async(admin: &impl AsyncConnection, name: &str) -> Result<Transaction> {
     let mut transaction = Transaction::new();
     // Between a name and those of its shards are the names of other databases.
     let shards = [format!("{name}_1"), format!("{name}_:")];
@@ -124,7 +124,13 @@ pub async fn remove_async(admin: &impl AsyncConnection, name: &str) -> Result<()
         ));
     }
 
-    match transaction.apply_async(admin).await {
+    Ok(transaction)
+}
+
+/// Removes the entries of a database.
+#[twin(optional)]
+pub async fn remove_async(admin: &impl AsyncConnection, name: &str) -> Result<()> {
+    match removal_async(admin, name).await?.apply_async(admin).await {
         Ok(deleted) if !deleted.is_empty() => Ok(()),
         Ok(_) | Err(core::Error::DocumentNotFound(..)) => {
             Err(core::Error::DatabaseNotFound(name.to_owned()).into())

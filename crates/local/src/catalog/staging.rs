@@ -8,16 +8,15 @@
 use std::sync::Arc;
 
 use bonsaidb_core::schema::{SchemaName, Schematic};
-use bonsaidb_engine::tables::{META_TABLE, read_row};
 use bonsaidb_engine::update_tables;
-use bonsaidb_store::{Database, Scope};
 
 use super::lifecycle::name_taken;
+use super::unfinished::set_unfinished;
 use super::{Catalog, CatalogEntry, replicated};
+use crate::Result;
 use crate::database_name::check_new_name;
 use crate::host::{Host, Policy, REPLICATION};
 use crate::registry::{OpenDatabase, Slot};
-use crate::{Error, Result};
 
 /// A new database and its shards. Dropping it deletes them, unless they are published.
 pub struct StagedDatabase<'a, H> {
@@ -118,26 +117,4 @@ impl<H> Drop for StagedDatabase<'_, H> {
             state.is_staged = false;
         }
     }
-}
-
-/// The row of the meta table that marks a staged database.
-const UNFINISHED_KEY: &[u8] = b"unfinished";
-
-/// Sets or clears the mark of a staged database.
-pub(super) fn set_unfinished(database: &Database, is_unfinished: bool) -> Result<()> {
-    database.transact(|plan| {
-        let meta = plan.table(META_TABLE, Scope::Replicated)?;
-        if is_unfinished {
-            plan.put(meta, UNFINISHED_KEY.to_vec(), Vec::new());
-        } else {
-            plan.delete(meta, UNFINISHED_KEY.to_vec());
-        }
-        Ok::<_, Error>(())
-    })?;
-    Ok(())
-}
-
-/// Whether a database has the mark, as after a crash during a restore.
-pub(super) fn is_unfinished(database: &Database) -> Result<bool> {
-    Ok(read_row(&database.snapshot()?, META_TABLE, UNFINISHED_KEY)?.is_some())
 }

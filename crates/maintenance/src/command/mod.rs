@@ -1,4 +1,4 @@
-//! The `backups` commands: add, list, verify and restore. They are values, so that a running server can execute them.
+//! The `backups` commands: add, list, verify, restore and abandon. They are values, so that a running server can execute them.
 
 mod report;
 
@@ -85,6 +85,8 @@ pub enum BackupsCommand {
         #[serde(default)]
         ignore_placement: bool,
     },
+    /// Abandon an interrupted restore. The databases that it has restored stay
+    Abandon {},
 }
 
 impl BackupsCommand {
@@ -105,6 +107,7 @@ impl BackupsCommand {
                 vec![folder]
             }
             Self::Restore { folder, with, .. } => with.iter_mut().chain([folder]).collect(),
+            Self::Abandon {} => Vec::new(),
         }
     }
 
@@ -190,6 +193,14 @@ impl BackupsCommand {
                 }
                 restore(storage, folder, *backup, with, &options)?;
                 report.notes.extend(notes.try_iter());
+            }
+            Self::Abandon {} => {
+                report
+                    .notes
+                    .push(match &*storage.abandon_restores()?.join("`, `") {
+                        "" => "no restore is unfinished".to_owned(),
+                        names => format!("abandoned the restore of `{names}`"),
+                    });
             }
         }
         Ok(report)

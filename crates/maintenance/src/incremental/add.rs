@@ -64,11 +64,11 @@ pub(super) fn add(
             _ => marks::random()?,
         },
         has_same_key: last.as_ref().is_some_and(|last| last.key == key),
-        omissions: Omissions::default(),
     };
+    let mut omissions = Omissions::default();
     let (last, last_ids) = last.map_or((Vec::new(), None), |last| (last.databases, last.ids));
     let last_of = |name: &str| last.iter().find(|last| last.name == name);
-    let results = Source::copy_all(storage, &databases, |source| {
+    let results = Source::copy_all(storage, &databases, &mut omissions, |source, omissions| {
         if storage.is_node() && !options.is_plain && !archive.keys.is_active() {
             refuse_encrypted(source)?;
         }
@@ -76,6 +76,7 @@ pub(super) fn add(
             source,
             last_of(&source.info().name),
             storage.backup_reporter(),
+            omissions,
         )
     })?;
     let (mut copied, mut histories, mut unavailable) = (Vec::new(), Vec::new(), Vec::new());
@@ -90,14 +91,10 @@ pub(super) fn add(
                 }
                 copied.push(stored);
             }
-            Err(error) if error.is_damage() && !storage.is_node() => {
-                writer.omissions.add(&error);
-                copied.extend(writer.carry_forward(last_of(name))?);
-            }
             // The last copy is carried forward, so that pruning does not remove it.
             Err(error) => {
                 if error.is_damage() {
-                    writer.omissions.add(&error);
+                    omissions.add(&error);
                 } else {
                     unavailable.push(name);
                 }
@@ -113,7 +110,7 @@ pub(super) fn add(
             }
         }
     }
-    writer.omissions.add_unavailable(&unavailable);
+    omissions.add_unavailable(&unavailable);
     let mut manifest = Manifest {
         number: claim.number,
         repository: writer.repository,
@@ -132,7 +129,7 @@ pub(super) fn add(
             tracing::warn!(db.namespace = name, %error, "the history was not trimmed, so the next backup repeats it");
         }
     }
-    writer.omissions.check().map(|()| manifest)
+    omissions.check().map(|()| manifest)
 }
 
 /// Fails for a database that another node encrypts, which an unencrypted backup would expose.
@@ -155,7 +152,6 @@ struct BackupWriter<'a> {
     repository: String,
     /// Whether the last backup has the same encryption key. Otherwise none of its objects are reused.
     has_same_key: bool,
-    omissions: Omissions,
 }
 
 impl BackupWriter<'_> {
@@ -165,6 +161,7 @@ impl BackupWriter<'_> {
         source: &Source,
         last: Option<&StoredDatabase>,
         reporter: ProgressReporter<BackupProgress>,
+        omissions: &mut Omissions,
     ) -> Result<StoredDatabase> {
         let (info, transaction) = (source.info(), source.info().transaction);
         let collections = info
@@ -190,7 +187,7 @@ impl BackupWriter<'_> {
                 && ancestor.collections == collections
         });
         let (reused, changed) = match base {
-            Some(ancestor) => self.changed_keys(source, ancestor)?,
+            Some(ancestor) => self.changed_keys(source, ancestor, omissions)?,
             None => (0, None),
         };
         let copied = Copier {
@@ -198,7 +195,7 @@ impl BackupWriter<'_> {
             collections: &collections,
             run: RunWriter::new(&mut self.dedup),
             fallback: Fallback::new(self.archive, ancestor, reused),
-            omissions: &mut self.omissions,
+            omissions,
             reporter,
             copied: 0,
             damaged: ChangedKeys::new(source),
@@ -214,7 +211,7 @@ impl BackupWriter<'_> {
             damaged.push(key, None)?;
         }
         let damaged = damaged.finish(transaction)?;
-        let history = history::copy(source, &mut self.dedup, &mut self.omissions)?;
+        let history = history::copy(source, &mut self.dedup, omissions)?;
         // Without a mark, the next backup reads everything again. A read-only storage cannot write one.
         let make_mark = |_| marks::write(source, &self.repository, ancestor).ok();
         Ok(StoredDatabase {
@@ -236,9 +233,10 @@ impl BackupWriter<'_> {
 
     /// Returns the number of runs to reuse, and the keys that changed after them. `None` calls for a full copy.
     fn changed_keys(
-        &mut self,
+        &self,
         source: &Source,
         last: &StoredDatabase,
+        omissions: &mut Omissions,
     ) -> Result<(usize, Option<ChangedKeys>)> {
         let mut damage = None;
         for reused in [runs_to_reuse(&last.runs), last.runs.len()] {
@@ -259,8 +257,7 @@ impl BackupWriter<'_> {
             }
         }
         if let Some(damage) = damage {
-            self.omissions
-                .add(&format_args!("{damage}, so everything was copied"));
+            omissions.add(&format_args!("{damage}, so everything was copied"));
         }
         Ok((0, None))
     }

@@ -144,7 +144,7 @@ pub(super) fn check_descendant(
             // The previous backup identifies the owner.
             Err(error) if Damage::is_permanent_error(&error) => continue,
             Err(error) if Damage::of(&error) == Some(&Damage::NoKey) => {
-                return Err(foreign_backup());
+                return Err(foreign_backup(storage));
             }
             manifest => manifest?,
         };
@@ -158,7 +158,7 @@ pub(super) fn check_descendant(
         return if manifest.is_made_by(storage) && !is_stale {
             Ok(())
         } else {
-            Err(foreign_backup())
+            Err(foreign_backup(storage))
         };
     }
     Ok(())

@@ -76,7 +76,7 @@ pub(super) struct StoredDatabase {
     /// The placement policy, if a cluster had one for it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub placement: Option<serde_json::Value>,
-    /// Whether this may be an earlier state, because the database had no quorum.
+    /// Whether this may be an earlier state, because the database had no quorum or was damaged.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_stale: bool,
 }

@@ -110,7 +110,7 @@ pub struct BackupInfo {
     pub made_at: SystemTime,
     /// The names of the databases in it.
     pub databases: Vec<String>,
-    /// The databases and shards of a cluster that it lacks, or of which it may have an earlier state.
+    /// The databases and shards that it lacks, or of which it may have an earlier state.
     pub missing: Vec<String>,
 }
 
@@ -248,6 +248,8 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
     ///
     /// Those of [`Storage::restore_with`], and [`Error::ChangedPrimaryKey`]. [`Error::IncompleteBackup`] names the
     /// databases that were on other nodes of a cluster, unless the options select databases: all others are restored.
+    /// It also names a database that is restored in an [earlier state](BackupInfo::missing). Such a copy
+    /// [replaces](RestoreOptions::replace) no existing database.
     pub fn restore_backup(&self, number: u32, options: &RestoreOptions) -> Result<()> {
         self.read(|archive| restore::restore(&self.storage, archive, number, options))
     }

@@ -28,6 +28,10 @@ pub(super) fn restore(
     number: u32,
     options: &RestoreOptions,
 ) -> Result<()> {
+    if !archive.backups()?.contains(&number) {
+        let text = format!("there is no backup {number} in this location");
+        return Err(Error::Backup(Box::new(std::io::Error::other(text))));
+    }
     let backup = Manifest::load(archive, number)?;
     let mut omissions = restore_databases(storage, archive, &backup.databases, options, None)?;
     if options.selects_all() {
@@ -195,6 +199,10 @@ fn source<T>(database: &StoredDatabase, until: Option<u64>, contents: T) -> Rest
     }
 }
 
+#[derive(Debug, thiserror::Error)]
+#[error("database `{0}`: {1}. `RestoreOptions::only` selects other databases")]
+struct UnreadableDatabase(String, #[source] Error);
+
 fn fill(
     archive: Archive<'_>,
     database: &StoredDatabase,
@@ -205,23 +213,23 @@ fn fill(
     let schematic = writer.schematic();
     check_key_types(database, &schematic)?;
     if database.is_stale && until.is_none() {
-        let name = &database.name;
-        let text = format!(
-            "`{name}` had no quorum during the backup or was damaged, and may lack its last writes"
-        );
-        if writer.is_dry_run() {
-            let advice = "restore another backup, or delete the database first";
-            return Err(core::Error::invalid_request(format!("{text}: {advice}")).into());
-        }
-        omissions.add(&text);
+        omissions.add(&writer.report_stale(&database.name)?);
+    } else if database.damaged.is_some() {
+        writer.report_damage();
     }
     writer.add_counters(&database.counters);
     let collections = schematic.collections();
     let collections = collections.map(|collection| (collection.encoded(), collection));
     let collections = collections.collect::<BTreeMap<_, _>>();
-    let mut merged = MergeReader::new(archive, database, until)?;
+    let named = |error| match error {
+        Error::Backup(_) => {
+            Error::Backup(Box::new(UnreadableDatabase(database.name.clone(), error)))
+        }
+        error => error,
+    };
+    let mut merged = MergeReader::new(archive, database, until).map_err(named)?;
     let mut skipped = BTreeSet::new();
-    while let Some((key, state)) = merged.next()? {
+    while let Some((key, state)) = merged.next().map_err(named)? {
         let Some((container, id)) = split_key(&key) else {
             continue;
         };

@@ -52,10 +52,16 @@ fn verify_one(
 ) -> Result<(), UnreadableBackup> {
     let unreadable = |error| UnreadableBackup::new(number, &error);
     let manifest = Manifest::load(archive, number).map_err(unreadable)?;
-    for run in manifest.runs() {
-        let read = || read(archive, run).map_err(unreadable);
-        let found = known.entry(run.list).or_insert_with(read).clone();
-        found.map_err(|former| UnreadableBackup { number, ..former })?;
+    for database in &manifest.databases {
+        for run in database.all_runs() {
+            let read = || read(archive, run).map_err(unreadable);
+            let found = known.entry(run.list).or_insert_with(read).clone();
+            found.map_err(|former| UnreadableBackup {
+                number,
+                detail: format!("database `{}`: {}", database.name, former.detail),
+                ..former
+            })?;
+        }
     }
     Ok(())
 }

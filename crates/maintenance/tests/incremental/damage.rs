@@ -128,3 +128,37 @@ fn a_transient_location_failure_is_not_damage() {
         .retain(|path, _| !is_object(path));
     assert!(repository.verify().unwrap()[0].is_damaged);
 }
+
+#[test]
+fn errors_name_the_database_or_the_backup_that_is_missing() {
+    let folder = tempfile::tempdir().unwrap();
+    let storage = open(&folder.path().join("one"));
+    let db = storage.create_database::<Office>("work", false).unwrap();
+    let backups = MemoryLocation::default();
+    let repository = IncrementalBackups::new(&storage, backups.clone());
+    repository.add().unwrap();
+    let earlier = backups.objects.lock().unwrap().clone();
+    note("text").push_into(&db).unwrap();
+    repository.add().unwrap();
+    let mut objects = backups.objects.lock().unwrap();
+    let (_, manifest) = objects
+        .iter()
+        .find(|(path, _)| path.1[2] == "000002")
+        .unwrap();
+    let manifest = manifest.clone();
+    objects.retain(|path, _| {
+        path.1[1] != "objects" || earlier.contains_key(path) || path.1[2].as_bytes() == manifest
+    });
+    drop(objects);
+    let options = bonsaidb_local::RestoreOptions::default().replace();
+    let restore = |number| {
+        repository
+            .restore_backup(number, &options)
+            .unwrap_err()
+            .to_string()
+    };
+    for error in [restore(2), repository.verify().unwrap().remove(0).detail] {
+        assert!(error.starts_with("database `work`"), "{error}");
+    }
+    assert!(restore(7).contains("there is no backup 7"));
+}

@@ -168,7 +168,8 @@ fn a_lost_database_of_a_plain_backup_is_encrypted_in_the_next_one() {
     }
     storage.delete_database("work").unwrap();
     let options = RestoreOptions::default().only("work");
-    repository.restore_backup(2, &options).unwrap();
+    let error = repository.restore_backup(2, &options).unwrap_err();
+    assert!(matches!(error, Error::IncompleteBackup { .. }), "{error}");
     assert_eq!(
         contents(&storage.database::<Office>("work").unwrap()),
         expected

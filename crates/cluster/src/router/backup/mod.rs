@@ -1,7 +1,7 @@
 //! The choice of the replica from which a backup reads a database. All methods in this file block.
 //!
 //! The order is fixed: this node, then the others by id. An incremental backup leaves its mark in one replica, and has
-//! to read everything from another.
+//! to read everything from another. Replicas in which this backup has found damage come last.
 
 mod client;
 mod server;
@@ -13,7 +13,7 @@ use bonsaidb_core as core;
 use bonsaidb_core::connection::ReadLevel;
 use bonsaidb_core::request::RequestContext;
 use bonsaidb_local::Database;
-use bonsaidb_local::internal::{LocalSnapshot, SnapshotReader};
+use bonsaidb_local::internal::{DamageCounts, LocalSnapshot, SnapshotReader};
 use bonsaidb_local::node_support::LocalService;
 use tokio::time::Instant;
 
@@ -39,6 +39,7 @@ impl Router {
         self: &Arc<Self>,
         database: &str,
         may_wait: bool,
+        damage: &DamageCounts,
     ) -> Result<Box<dyn SnapshotReader>> {
         let deadline = Instant::now() + self.node.timing.scale(QUORUM_TIMEOUT);
         let mut failure = None;
@@ -54,8 +55,9 @@ impl Router {
                 .ok()
         };
         loop {
-            if let Some(snapshot) = self
-                .live_replicas(database)
+            let mut replicas = self.live_replicas(database);
+            replicas.sort_by_key(|(node, _)| damage.get(node));
+            if let Some(snapshot) = replicas
                 .into_iter()
                 .find_map(|replica| take(replica, false))
             {
@@ -141,6 +143,7 @@ impl Router {
         engine.key_value.flush()?; // Entries from before the database was replicated.
         let mut snapshot = LocalSnapshot::take(Database::clone(&replica))?;
         snapshot.info.is_stale = is_stale;
+        snapshot.info.node = Some(self.node.id);
         // A group stops before its files are emptied, or its name is reused.
         let is_same = self
             .groups
