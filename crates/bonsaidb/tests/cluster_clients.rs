@@ -93,6 +93,7 @@ impl TestNode {
         let configuration = configuration
             .with_schema::<()>()
             .and_then(Builder::with_schema::<crate::remote_transfer::Farm>)
+            .and_then(Builder::with_schema::<crate::remote_transfer::Note>)
             .unwrap()
             .with_api::<Count, Count>();
         let server = Server::open(configuration.unwrap()).await.unwrap();

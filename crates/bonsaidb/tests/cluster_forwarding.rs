@@ -5,6 +5,7 @@ use std::time::Duration;
 use bonsaidb::client::AsyncClient;
 use bonsaidb::core::connection::{AsyncConnection, AsyncStorageConnection, ReadLevel};
 use bonsaidb::core::document::{DocumentId, OwnedDocument};
+use bonsaidb::core::find::{Projection, Query};
 use bonsaidb::core::keyvalue::AsyncKeyValue;
 use bonsaidb::core::request::{AsyncService, Request};
 use bonsaidb::core::schema::{Collection, SerializedCollection};
@@ -65,6 +66,21 @@ async fn a_node_without_a_replica_relays_the_bytes_of_its_clients() {
     call(insert(10), insert(11)).await;
     let found = Option::<OwnedDocument>::try_from(call(get(10), get(11)).await).unwrap();
     assert_eq!(found.unwrap().header.id, DocumentId::from_u64(11));
+
+    // The bytes would lack the scan budget of the session, or have the operations of all shards.
+    let sharded = relay
+        .server()
+        .create_sharded_database::<Note>("sharded", 2, false)
+        .await
+        .unwrap();
+    let find = Request::Select(Query::new(Note::collection_name()).select(Projection::Headers));
+    for (database, mut request) in [(&local, find), (&sharded, insert(1))] {
+        drop(
+            (**database)
+                .clone()
+                .relaying(&mut request, || panic!("a changed request is relayed")),
+        );
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
