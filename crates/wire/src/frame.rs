@@ -1,7 +1,10 @@
 //! The frame format of the RPC protocol: `length: u24, kind: u8, id: u32`, little-endian, then `length` bytes.
 
-/// The bytes in front of the body of a frame.
-pub(crate) const HEADER_BYTES: usize = 8;
+use crate::framing::Framing;
+
+const FRAMING: Framing<3, 4> = Framing {
+    body_bytes_max: FRAME_BYTES_MAX,
+};
 
 /// The longest body of a frame. A longer body is split into frames, which limits head-of-line blocking.
 pub(crate) const FRAME_BYTES_MAX: usize = 64 << 10;
@@ -59,38 +62,22 @@ const KINDS: [Kind; 11] = [
 
 /// Adds a frame to `to`. The body has at most [`FRAME_BYTES_MAX`] bytes, in one piece or two.
 pub(crate) fn write(to: &mut Vec<u8>, kind: Kind, id: u32, prefix: &[u8], body: &[u8]) {
-    let length = prefix.len() + body.len();
-    debug_assert!(length <= FRAME_BYTES_MAX);
-    let length = u32::try_from(length).unwrap_or(u32::MAX).to_le_bytes();
-    to.extend_from_slice(&[length[0], length[1], length[2], kind as u8]);
-    to.extend_from_slice(&id.to_le_bytes());
+    FRAMING.write_header(to, kind as u8, id.to_le_bytes(), prefix.len() + body.len());
     to.extend_from_slice(prefix);
     to.extend_from_slice(body);
 }
 
 /// Returns the first frame of `bytes` and its length, or `None` if it is incomplete. An invalid header fails at once.
 pub(crate) fn read(bytes: &[u8]) -> Result<Option<(Frame<'_>, usize)>, &'static str> {
-    let Some((header, rest)) = bytes.split_first_chunk::<HEADER_BYTES>() else {
-        return Ok(None);
-    };
-    let [l0, l1, l2, kind, i0, i1, i2, i3] = *header;
-    let length = u32::from_le_bytes([l0, l1, l2, 0]) as usize;
-    if length > FRAME_BYTES_MAX {
-        return Err("a frame is too long");
-    }
-    let known = KINDS.get(usize::from(kind)).copied();
-    if known.is_none() && kind < FIRST_OPTIONAL_KIND {
-        return Err("a frame has an unknown kind");
-    }
-    let id = u32::from_le_bytes([i0, i1, i2, i3]);
-    let frame = |body| Frame {
-        kind: known,
-        id,
-        body,
-    };
-    Ok(rest
-        .get(..length)
-        .map(|body| (frame(body), HEADER_BYTES + length)))
+    let mut rest = bytes;
+    let frame = FRAMING.read(&mut rest, |kind| {
+        let known = KINDS.get(usize::from(kind)).copied();
+        (known.is_some() || kind >= FIRST_OPTIONAL_KIND).then_some(known)
+    })?;
+    Ok(frame.map(|(kind, id, body)| {
+        let id = u32::from_le_bytes(id);
+        (Frame { kind, id, body }, bytes.len() - rest.len())
+    }))
 }
 
 #[cfg(test)]

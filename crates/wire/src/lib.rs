@@ -9,6 +9,7 @@ mod driver;
 mod envelope;
 mod fault;
 mod frame;
+mod framing;
 mod recent;
 mod stamp;
 
@@ -31,5 +32,6 @@ pub use control::{ApiMessage, Control, Delivery, Health, HttpResponse, Login, Ne
 pub use driver::Driver;
 pub use envelope::{ClusterOptions, Envelope, WriteNumber};
 pub use fault::Fault;
+pub use framing::Framing;
 pub use recent::Recent;
 pub use stamp::{OrderFilter, Stamp};

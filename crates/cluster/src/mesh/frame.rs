@@ -2,7 +2,11 @@
 
 use std::io::{self, ErrorKind};
 
-const HEADER_BYTES: usize = 11;
+use bonsaidb_wire::Framing;
+
+const FRAMING: Framing<2, 8> = Framing {
+    body_bytes_max: BODY_BYTES_MAX,
+};
 /// A longer message is split into frames, between which other streams get their turn.
 pub(super) const BODY_BYTES_MAX: usize = 16 << 10;
 
@@ -22,7 +26,7 @@ pub(super) enum Kind {
     Pong = 6,
 }
 
-const KINDS: [Kind; 7] = [
+pub(super) const KINDS: [Kind; 7] = [
     Kind::Open,
     Kind::Part,
     Kind::Message,
@@ -40,26 +44,15 @@ pub(super) struct Frame<'a> {
 
 /// Appends a frame, whose body has at most [`BODY_BYTES_MAX`].
 pub(super) fn write(to: &mut Vec<u8>, kind: Kind, stream: u64, body: &[u8]) {
-    to.extend_from_slice(&body.len().to_le_bytes()[..2]);
-    to.push(kind as u8);
-    to.extend_from_slice(&stream.to_le_bytes());
+    FRAMING.write_header(to, kind as u8, stream.to_le_bytes(), body.len());
     to.extend_from_slice(body);
 }
 
 /// Removes the first frame from `bytes`, unless it is incomplete.
 pub(super) fn read<'a>(bytes: &mut &'a [u8]) -> io::Result<Option<Frame<'a>>> {
-    let Some((&[low, high, kind, ref stream @ ..], rest)) =
-        bytes.split_first_chunk::<HEADER_BYTES>()
-    else {
-        return Ok(None);
-    };
-    let length = usize::from(u16::from_le_bytes([low, high]));
-    let (Some(&kind), ..=BODY_BYTES_MAX) = (KINDS.get(usize::from(kind)), length) else {
-        return Err(violation("a frame has an invalid header"));
-    };
-    Ok(rest.split_at_checked(length).map(|(body, rest)| {
-        *bytes = rest;
-        let stream = u64::from_le_bytes(*stream);
+    let frame = FRAMING.read(bytes, |kind| KINDS.get(usize::from(kind)).copied());
+    Ok(frame.map_err(violation)?.map(|(kind, stream, body)| {
+        let stream = u64::from_le_bytes(stream);
         Frame { kind, stream, body }
     }))
 }

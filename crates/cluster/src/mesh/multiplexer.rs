@@ -263,6 +263,10 @@ impl Multiplexer {
     /// Ignores frames of unknown streams, which have crossed the end of their stream.
     fn receive_frame(&mut self, frame: &Frame<'_>) -> io::Result<Option<Vec<u8>>> {
         let id = frame.stream;
+        let is_unsent = |stream: &StreamState| stream.header.is_some();
+        if self.is_dialer() && self.streams.get(&id).is_some_and(is_unsent) {
+            return Err(violation("a frame precedes the opening of its stream"));
+        }
         match frame.kind {
             Kind::Open if self.streams.len() >= self.peer.streams => {
                 frame::write(&mut self.control, Kind::End, id, &[]);

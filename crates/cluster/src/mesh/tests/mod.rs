@@ -1,6 +1,7 @@
 //! Tests of the transport between nodes, and the pair of meshes that they use.
 
 mod admission;
+mod hostile;
 mod link;
 mod reconnecting;
 mod streams;

@@ -178,3 +178,15 @@ async fn the_handlers_of_cancelled_calls_count_towards_the_limit() {
     assert!(pair.send(Lane::Data, 1).await.is_some());
     assert_eq!(pair.link.borrow().connects, 2 * stream::CLASSES);
 }
+
+#[test]
+fn random_input_causes_no_panic_and_exceeds_no_limit() {
+    let script = |seed: u32| {
+        let block = |number: u32| crate::sha256::hash(&(seed * 16 + number).to_le_bytes());
+        (0..16).flat_map(block).collect::<Vec<_>>()
+    };
+    let received: usize = (0..10_000)
+        .map(|seed| super::hostile::run(&script(seed)))
+        .sum();
+    assert!(received > 500, "{received}");
+}
