@@ -2,17 +2,21 @@
 //! are hosted.
 
 use std::ops::RangeInclusive;
-use std::sync::{Arc, mpsc};
+use std::pin::Pin;
+use std::sync::{Arc, LazyLock, mpsc};
+use std::thread;
 
 use async_trait::async_trait;
 use bonsaidb_core::Result;
-use bonsaidb_core::request::{AsyncService, Request, Response};
+use bonsaidb_core::request::{AsyncService, Request, Response, block_on};
 use bonsaidb_core::schema::Schematic;
 use bonsaidb_core::transaction::WriteToken;
-use futures_util::future::join_all;
+use futures_util::future::{join_all, maybe_done};
 
 /// The most responses with groups that are held at once. Each may be as large as the result.
 const GROUPED_RESPONSES_MAX: u16 = 16;
+/// The most threads of one request of a blocking caller, including its own.
+const THREADS_MAX: usize = 8;
 
 /// The parts of a sharded database, for the duration of one request.
 #[async_trait]
@@ -25,6 +29,11 @@ pub trait Shards: Send + Sync {
 
     /// Returns the number of shards that a request may use at once, at least 1.
     fn concurrency(&self) -> u16;
+
+    /// Whether a request starts threads for its shards, and blocks until they end.
+    fn uses_threads(&self) -> bool {
+        false
+    }
 
     /// Returns the schema.
     fn schematic(&self) -> &Arc<Schematic>;
@@ -59,15 +68,19 @@ impl dyn Shards + '_ {
 
     /// Runs one future for each shard concurrently. Returns their outputs in order, or the first error in that order.
     /// It cancels none, so no work outlasts the request.
-    pub(crate) async fn gather<T>(
+    pub(crate) async fn gather<T: Send>(
         &self,
-        mut calls: Vec<impl Future<Output = Result<T>>>,
+        calls: Vec<impl Future<Output = Result<T>> + Send>,
     ) -> Result<Vec<T>> {
+        let mut calls: Vec<_> = calls.into_iter().map(Box::pin).map(maybe_done).collect();
         let mut outputs = Vec::new();
-        while !calls.is_empty() {
-            let rest = calls.split_off(calls.len().min(self.concurrency().into()));
-            for output in join_all(std::mem::replace(&mut calls, rest)).await {
-                outputs.push(output?);
+        for batch in calls.chunks_mut(self.concurrency().into()) {
+            if self.uses_threads() {
+                run_on_threads(batch.iter_mut().map(|call| call as _).collect());
+            }
+            join_all(&mut *batch).await;
+            for call in batch {
+                outputs.extend(Pin::new(call).take_output().transpose()?);
             }
         }
         Ok(outputs)
@@ -97,4 +110,20 @@ impl dyn Shards + '_ {
             .try_recv()
             .map_err(|_| bonsaidb_engine::Error::InternalCommunication)?
     }
+}
+
+/// Divides calls among scoped threads and this one. The share of a thread that cannot start stays pending.
+fn run_on_threads(mut calls: Vec<&mut (dyn Future<Output = ()> + Send + Unpin)>) {
+    static CORES: LazyLock<usize> =
+        LazyLock::new(|| thread::available_parallelism().map_or(1, usize::from));
+    let length = calls.len().div_ceil(CORES.clamp(2, THREADS_MAX));
+    let (own, others) = calls.split_at_mut(length);
+    let span = &tracing::Span::current();
+    thread::scope(|scope| {
+        for share in others.chunks_mut(length) {
+            let run = move || span.in_scope(|| block_on(join_all(share)));
+            let _ = thread::Builder::new().spawn_scoped(scope, run);
+        }
+        block_on(join_all(own));
+    });
 }

@@ -1,11 +1,15 @@
 //! Tests of a sharded database in a cluster.
 
+use std::sync::{Condvar, Mutex};
+use std::time::Duration;
+
 use bonsaidb_cluster::Mode;
 use bonsaidb_core::connection::{LowLevelConnection, ReadLevel, StorageConnection};
+use bonsaidb_core::find::Findable;
 use bonsaidb_core::request::RequestContext;
 use bonsaidb_core::schema::{Collection, SerializedCollection};
 use bonsaidb_core::transaction::{Operation, Transaction, WriteToken};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::machines::cluster;
 
@@ -110,4 +114,41 @@ fn a_retried_push_keeps_its_generated_id() {
             .unwrap(),
         8
     );
+}
+
+#[test]
+fn a_blocking_handle_reads_its_local_shards_in_parallel() {
+    /// The number of decodings that must begin before any ends.
+    static MISSING: Mutex<u8> = Mutex::new(0);
+    static BEGUN: Condvar = Condvar::new();
+
+    fn rendezvous<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u64, D::Error> {
+        let mut missing = MISSING.lock().unwrap();
+        *missing = missing.saturating_sub(1);
+        BEGUN.notify_all();
+        let waited =
+            BEGUN.wait_timeout_while(missing, Duration::from_secs(20), |missing| *missing > 0);
+        assert!(!waited.unwrap().1.timed_out(), "one shard is read alone");
+        u64::deserialize(deserializer)
+    }
+
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "samples")]
+    struct Sample {
+        #[serde(deserialize_with = "rendezvous")]
+        value: u64,
+    }
+
+    let [machine] = &cluster::<1>(Mode::Leader);
+    machine.storage.register_schema::<Sample>().unwrap();
+    let samples = machine
+        .storage
+        .create_sharded_database::<Sample>("samples", 2, false)
+        .unwrap();
+    for value in 0..16 {
+        Sample { value }.insert_into(&value, &samples).unwrap();
+    }
+    *MISSING.lock().unwrap() = 2;
+    let found = Sample::find(&samples).filter(|sample| sample.value.lt(10));
+    assert_eq!(found.count().unwrap(), 10);
 }

@@ -115,6 +115,14 @@ impl bonsaidb_shard::Shards for LocalService {
             .map_or(THREADS_MAX, |_| self.shards())
     }
 
+    /// An async caller has the blocking pool. Outside of a cluster, a thread takes longer to start than most requests.
+    #[cfg(feature = "replication")]
+    fn uses_threads(&self) -> bool {
+        self.runtime.is_none()
+            && self.cluster_for(Scope::Leader).is_some()
+            && bonsaidb_store::environment::simulator().is_none()
+    }
+
     fn schematic(&self) -> &std::sync::Arc<bonsaidb_core::schema::Schematic> {
         &self.state.schematic
     }
