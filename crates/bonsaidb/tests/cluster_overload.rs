@@ -8,6 +8,8 @@ use bonsaidb::core::Error;
 use bonsaidb::core::connection::AsyncStorageConnection;
 use bonsaidb::core::keyvalue::AsyncKeyValue;
 use bonsaidb::core::pubsub::AsyncPubSub;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 
 use crate::cluster_clients::{TestNode, wait_until};
@@ -71,4 +73,54 @@ async fn clients_are_refused_while_embedded_writers_wait() {
         remote.get_key("count").into_u64().await.unwrap(),
         Some(count + 1)
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_large_write_is_refused_before_it_is_sent() {
+    static VALUE: [u8; 4 << 20] = [0; _];
+    let node = TestNode::new(None).await;
+    let local = node.server().database::<()>("test").await.unwrap();
+    let mut pending = Vec::new();
+    while node.node().check_load("test").is_ok() {
+        let mut write = Box::pin(async { local.set_binary_key("old", &VALUE).await });
+        let _ = write.as_mut().poll(&mut Context::from_waker(Waker::noop()));
+        pending.push(write);
+        assert!(pending.len() < 100, "nothing is refused");
+    }
+
+    // An HTTP client reads the response only after it has sent the body.
+    let address = node.url().authority().to_owned();
+    let mut http = TcpStream::connect(&address).await.unwrap();
+    let head = format!(
+        "PUT /api/db/test/kv/new HTTP/1.1\r\nHost: localhost\r\nContent-Length: {}\r\n\r\n",
+        VALUE.len()
+    );
+    http.write_all(&[head.as_bytes(), &VALUE].concat())
+        .await
+        .unwrap();
+    let mut status = [0; 12];
+    http.read_exact(&mut status).await.unwrap();
+    assert_eq!(&status, b"HTTP/1.1 503");
+
+    // The proxy passes fewer bytes than two whole attempts have.
+    let proxy = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("ws://{}", proxy.local_addr().unwrap());
+    tokio::spawn(async move {
+        let (requests, responses) = proxy.accept().await?.0.into_split();
+        let mut client = tokio::io::join(requests.take(8 << 20), responses);
+        tokio::io::copy_bidirectional(&mut client, &mut TcpStream::connect(address).await?).await
+    });
+    let client = AsyncClient::new(url.parse().unwrap()).unwrap();
+    let remote = client.database::<()>("test").await.unwrap();
+    remote
+        .publish_bytes(Vec::new(), vec![0; 600_000])
+        .await
+        .unwrap();
+    let refused = node.node().writes_refused();
+    let drain = async {
+        wait_until(async || node.node().writes_refused() > refused + 1).await;
+        drop(pending);
+        Ok(())
+    };
+    tokio::try_join!(remote.set_binary_key("new", &VALUE), drain).unwrap();
 }

@@ -2,7 +2,7 @@
 //! operation.
 
 use bonsaidb_core::connection::{Bookmark, ReadLevel};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
 
 use crate::Identity;
 
@@ -20,6 +20,7 @@ pub struct Envelope<'a> {
     /// The database that the operation is for.
     pub database: Option<&'a str>,
     /// An encoded [`Request`](bonsaidb_core::request::Request) if there is a database, and otherwise a [`Control`](crate::Control).
+    #[serde(serialize_with = "serialize_bytes")]
     pub operation: &'a [u8],
 }
 
@@ -35,6 +36,26 @@ impl<'a> Envelope<'a> {
             operation,
         }
     }
+
+    /// Decodes the first bytes of an envelope. The operation is truncated.
+    pub fn from_prefix(prefix: &'a [u8]) -> Option<Self> {
+        let (fields, operation) =
+            postcard::take_from_bytes::<(_, _, _, _, _, usize)>(prefix).ok()?;
+        let (session, timeout_ms, write, cluster, database, _length) = fields;
+        Some(Self {
+            session,
+            timeout_ms,
+            write,
+            cluster,
+            database,
+            operation,
+        })
+    }
+}
+
+/// Serde would write a slice byte by byte.
+fn serialize_bytes<S: Serializer>(bytes: &[u8], serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_bytes(bytes)
 }
 
 /// The idempotency key of a write, within one client. A request with the last number of its slot is a retry.

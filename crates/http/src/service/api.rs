@@ -105,13 +105,14 @@ impl Http {
             ..self.state.access(state)
         };
         gateway::authorize(auth.storage(), access, method, &target)?;
-        if state.node_id().is_some()
-            && let Some(database) = gateway::written_database(method, &target)
-        {
-            state.check_load(&database)?;
-        }
         let response = async {
             let (body, _memory) = body::read(request, quota.map(|quota| &**quota)).await?;
+            // After the body: a client that is still sending would see a reset instead of the refusal.
+            if state.node_id().is_some()
+                && let Some(database) = gateway::written_database(method, &target)
+            {
+                state.check_load(&database)?;
+            }
             let request = gateway::Request {
                 method,
                 target,

@@ -165,24 +165,33 @@ impl Channel {
         fault
     }
 
-    /// Reserves memory for a large request, and then lets the client send it.
-    pub async fn admit(&self, id: u32, length: u32) {
+    /// Reserves memory for a large request, and then lets the client send it. Fails if `check` does, before or after
+    /// the wait.
+    pub async fn admit(
+        &self,
+        id: u32,
+        length: u32,
+        check: impl Fn() -> Result<(), Error>,
+    ) -> Result<(), Error> {
         if !self.quota.is_privileged() {
             // Charge in advance, so that throttling starts before most of the request is sent.
             self.quota.unprivileged_meter.add(Duration::from_nanos(
                 u64::from(length) * UNPRIVILEGED_NANOS_PER_BYTE,
             ));
         }
+        check()?;
         let memory = self
             .quota
             .current()
             .reserve_request_memory(length as usize)
             .await;
+        check()?;
         // Hold the lock, so that a cancellation finds the reservation.
         let mut buffers = lock(&self.buffers);
         if self.driver.with(|connection| connection.admit(id, length)) {
             buffers.large.insert(id, (memory, Some(deadline(length))));
         }
+        Ok(())
     }
 
     pub async fn respond(&self, id: u32, reply: Result<Reply, Fault>) {

@@ -7,7 +7,7 @@ use bonsaidb_core::request::{Effect, Needs, Request, RequestContext, Scope};
 use bonsaidb_core::transaction::WriteToken;
 use bonsaidb_core::{Error, networking};
 use bonsaidb_local::AsyncStorage;
-use bonsaidb_wire::{Control, Envelope, WriteNumber, decode};
+use bonsaidb_wire::{Control, Envelope, Fault, WriteNumber, decode, encode};
 
 use super::{Connection, limits};
 
@@ -38,7 +38,41 @@ impl Operation {
 }
 
 impl Connection {
-    pub(super) async fn decode(&self, body: &[u8]) -> Result<Incoming, Error> {
+    /// Lets the client send the rest of a large request, unless it writes to an overloaded database.
+    pub(super) async fn admit_large(&self, id: u32, length: u32) {
+        let (state, database) = (&self.server.state, self.written_database(id));
+        let check = || match &database {
+            Some(name) if self.lock().is_admitted => state.check_load(name),
+            _ => Ok(()),
+        };
+        if let Err(error) = self.channel.admit(id, length, check).await {
+            let fault = Fault::from(error);
+            let encoded = encode(&fault).unwrap_or_default();
+            state
+                .metrics
+                .begin(self.protocol(), "unknown")
+                .end(&Err::<(), _>(fault));
+            self.channel.driver.with(|wire| wire.refuse(id, encoded));
+        }
+    }
+
+    /// Returns the database of a cluster that a large request writes, as its first frame tells.
+    fn written_database(&self, id: u32) -> Option<String> {
+        self.server.state.node_id()?;
+        let prefix = self.channel.driver.with_no_wake(|wire| {
+            let prefix = wire.prefix(id)?;
+            Some(prefix[..prefix.len().min(limits::SMALL_BYTES)].to_vec())
+        })?;
+        let envelope = Envelope::from_prefix(&prefix)?;
+        let (storage, name) = (
+            self.client.storage_for(envelope.session),
+            envelope.database?,
+        );
+        limits::is_permitted_write(&storage, name, envelope.operation).then(|| name.to_owned())
+    }
+
+    /// Decodes and admits a request. One that `is_large` has passed the check of the load before it was sent.
+    pub(super) async fn decode(&self, body: &[u8], is_large: bool) -> Result<Incoming, Error> {
         if self.quota.is_privileged() {
             self.quota.current().await_capacity().await;
         }
@@ -52,7 +86,8 @@ impl Connection {
                     .check(storage.session(), name)
                     .and(Err(error))
             })?;
-            if request.scope() == Scope::Leader
+            if !is_large
+                && request.scope() == Scope::Leader
                 && let Err(overloaded) = self.server.state.check_load(name)
             {
                 request.needs().check(storage.session(), name)?;
@@ -138,7 +173,7 @@ mod tests {
         let operation = |count| {
             let ids = vec![DocumentId::default(); count];
             let request = Request::GetMultiple(CollectionName::private("a"), ids);
-            let length = bonsaidb_wire::encode(&request).unwrap().len();
+            let length = encode(&request).unwrap().len();
             Operation::database(request, length)
         };
         assert!(matches!(operation(10), Operation::Database(_, Some(_))));

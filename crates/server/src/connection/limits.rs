@@ -2,7 +2,7 @@
 //! limit on sessions and subscribers.
 
 use bonsaidb_core::Error;
-use bonsaidb_core::connection::HasSession;
+use bonsaidb_core::connection::{HasSession, Session};
 use bonsaidb_core::permissions::bonsai::{
     BonsaiAction, DatabaseAction, DocumentAction, KeyValueAction, PubSubAction,
     database_resource_name,
@@ -36,9 +36,6 @@ pub(super) fn authorize(
     database: &str,
     request: &[u8],
 ) -> Result<(), Error> {
-    use DatabaseAction::{Document, KeyValue, PubSub};
-    use DocumentAction::{Delete, Insert, Overwrite, Update};
-
     let Some(session) = storage.session() else {
         return Ok(());
     };
@@ -49,29 +46,20 @@ pub(super) fn authorize(
     if length <= READ_BYTES_MAX {
         return Ok(());
     }
-    let keys = KeyValue(KeyValueAction::ExecuteOperation);
-    let writes = [
-        Document(Insert),
-        Document(Update),
-        Document(Overwrite),
-        Document(Delete),
-        keys,
-    ];
-    let actions: &[DatabaseAction] = match decode_prefix(request) {
-        Ok(LargeRequest::Transaction) => &writes[..4],
-        Ok(LargeRequest::TransactionWithKeys) => &writes,
-        Ok(LargeRequest::KeyOperation | LargeRequest::KeyTransaction) => &[keys],
-        Ok(LargeRequest::Publish) => &[PubSub(PubSubAction::Publish)],
-        Err(_) => {
-            return Err(Error::limit_exceeded(
-                "a read request is limited to 8 MiB: request less data at once",
-            ));
-        }
-    };
-    session.check_any_within(
-        &database_resource_name(database),
-        actions.iter().copied().map(BonsaiAction::Database),
-    )
+    let request = decode_prefix::<LargeRequest>(request).map_err(|_| {
+        Error::limit_exceeded("a read request is limited to 8 MiB: request less data at once")
+    })?;
+    request.check(session, database)
+}
+
+/// Whether a request that begins with `prefix` is a write of a kind that the session may make in the database.
+pub(super) fn is_permitted_write(storage: &AsyncStorage, database: &str, prefix: &[u8]) -> bool {
+    match decode_prefix(prefix) {
+        Ok(LargeRequest::Publish) | Err(_) => false,
+        Ok(write) => storage
+            .session()
+            .is_none_or(|session| write.check(session, database).is_ok()),
+    }
 }
 
 /// The first variants of [`Request`](bonsaidb_core::request::Request), which alone may be long, without their fields.
@@ -82,6 +70,33 @@ enum LargeRequest {
     KeyOperation,
     KeyTransaction,
     Publish,
+}
+
+impl LargeRequest {
+    /// Fails unless the session may make some request of this kind in the database.
+    fn check(&self, session: &Session, database: &str) -> Result<(), Error> {
+        use DatabaseAction::{Document, KeyValue, PubSub};
+        use DocumentAction::{Delete, Insert, Overwrite, Update};
+
+        let keys = KeyValue(KeyValueAction::ExecuteOperation);
+        let writes = [
+            Document(Insert),
+            Document(Update),
+            Document(Overwrite),
+            Document(Delete),
+            keys,
+        ];
+        let actions: &[DatabaseAction] = match self {
+            Self::Transaction => &writes[..4],
+            Self::TransactionWithKeys => &writes,
+            Self::KeyOperation | Self::KeyTransaction => &[keys],
+            Self::Publish => &[PubSub(PubSubAction::Publish)],
+        };
+        session.check_any_within(
+            &database_resource_name(database),
+            actions.iter().copied().map(BonsaiAction::Database),
+        )
+    }
 }
 
 /// Fails for a session that may do nothing in a database, with the refusal of `check`. So it cannot learn whether the database exists.

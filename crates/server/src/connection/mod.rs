@@ -179,10 +179,7 @@ impl Connection {
             Event::Drained if self.lock().is_admitted => self.start_queued(),
             Event::Large(id, length) => {
                 let connection = Arc::clone(self);
-                self.run(
-                    id,
-                    async move { connection.channel.admit(id, length).await },
-                );
+                self.run(id, async move { connection.admit_large(id, length).await });
             }
             Event::Cancelled(id) => {
                 lock(pipeline).retain(|(_, executed)| executed.id != id);

@@ -45,7 +45,7 @@ impl Connection {
         let body = ArcBytes::from(body);
         let memory = lock(&self.channel.buffers).large.remove(&id);
         let (state, meter) = (&self.server.state, self.quota.meter());
-        let incoming = match meter.run(pin!(self.decode(&body))).await {
+        let incoming = match meter.run(pin!(self.decode(&body, memory.is_some()))).await {
             Ok(incoming) => incoming,
             Err(error) => {
                 let reply = Err(error.into());

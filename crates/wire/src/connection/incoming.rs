@@ -244,6 +244,21 @@ impl Connection {
         true
     }
 
+    /// Returns the first bytes of a [large](Event::Large) request that waits to be admitted.
+    pub fn prefix(&self, id: u32) -> Option<&[u8]> {
+        let partial = self.partial.get(&id)?;
+        (self.limits.is_large(partial.length) && !partial.is_admitted).then_some(&partial.body)
+    }
+
+    /// Fails a [large](Event::Large) request instead of admitting it, so that its rest is never sent.
+    pub fn refuse(&mut self, id: u32, mut fault: Vec<u8>) {
+        if self.prefix(id).is_some() {
+            self.partial.remove(&id);
+            fault.truncate(FRAME_BYTES_MAX);
+            frame::write(&mut self.ready, Kind::Fault, id, &[], &fault);
+        }
+    }
+
     /// Handles a part of a response or a push.
     fn handle_part(&mut self, id: u32, part: &[u8]) -> Result<(), Violation> {
         if !self.open.contains_key(&id) {

@@ -265,6 +265,7 @@ impl Connection {
     /// Ends an id. Returns whether it was open.
     fn close(&mut self, id: u32) -> bool {
         self.release(id);
+        self.long_request.take_if(|long| *long == id);
         let closed = self.open.remove(&id);
         let unsent = closed.iter().flat_map(|open| &open.outgoing);
         let unsent = unsent.map(Body::len).sum::<usize>();

@@ -91,7 +91,6 @@ impl Connection {
     /// Cancels a request or ends a subscriber, at a client.
     pub fn cancel(&mut self, id: u32) {
         self.partial.remove(&id);
-        self.long_request = self.long_request.filter(|long| *long != id);
         let request = self.open.get(&id).map(|open| open.outgoing.front());
         // An unsent request needs no cancel frame.
         let is_known = request.is_some_and(|request| request.is_none_or(|body| body.sent > 0));

@@ -96,6 +96,24 @@ fn a_large_request_that_is_cancelled_halfway_leaves_nothing() {
 }
 
 #[test]
+fn a_refused_large_request_is_not_sent_and_the_next_one_begins() {
+    let (mut client, mut server) = default_pair();
+    for id in [(); 40].map(|()| request(&mut client, vec![1; 600_000])) {
+        flush(&mut client, &mut server);
+        let Some(Event::Large(large, _)) = server.event() else {
+            panic!("request {id} has not begun");
+        };
+        assert_eq!(server.prefix(large).unwrap()[..2], [1, 1]);
+        server.refuse(large, vec![9]);
+        flush(&mut client, &mut server);
+        assert_eq!(client.event(), Some(Event::Fault(large, vec![9])));
+    }
+    assert!(server.partial.is_empty() && client.send_queue.is_empty());
+    assert_eq!((client.in_flight, server.in_flight), (0, 0));
+    assert_eq!(client.request_credit, server.request_credit);
+}
+
+#[test]
 fn a_large_request_must_not_continue_before_admission() {
     let (mut client, mut server) = default_pair();
     let id = request(&mut client, vec![1; 5_000_000]);
