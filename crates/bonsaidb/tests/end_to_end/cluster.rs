@@ -20,6 +20,8 @@ fn three_nodes() -> ([Machine; 3], String) {
     first.serve();
     let token = first.create_administrator();
     first.run(&format!("cluster init {}", free_address()));
+    let refusal = output(&mut first.command("cluster init 127.0.0.1:1")).unwrap_err();
+    assert!(refusal.contains("its port cannot change"), "{refusal}");
     for node in others {
         let printed = first.run("cluster add");
         let join = printed
@@ -67,16 +69,27 @@ fn three_nodes_survive_the_loss_of_their_leader() {
 }
 
 /// Sends a request, and checks the status and a part of the response.
-fn get(address: SocketAddr, path: &str, status: u16, part: &str) -> Result<(), String> {
+fn get(address: SocketAddr, path: &str, status: u16, part: &str) -> Result<String, String> {
+    get_with(address, path, "", status, part)
+}
+
+fn get_with(
+    address: SocketAddr,
+    path: &str,
+    headers: &str,
+    status: u16,
+    part: &str,
+) -> Result<String, String> {
     let mut response = String::new();
-    let request = format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
+    let request =
+        format!("GET {path} HTTP/1.1\r\nHost: localhost\r\n{headers}Connection: close\r\n\r\n");
     let sent = TcpStream::connect(address).and_then(|mut stream| {
         stream.write_all(request.as_bytes())?;
         stream.read_to_string(&mut response)
     });
     sent.map_err(|error| error.to_string())?;
     (response.starts_with(&format!("HTTP/1.1 {status}")) && response.contains(part))
-        .then_some(())
+        .then(|| response.clone())
         .ok_or(response)
 }
 
@@ -89,15 +102,21 @@ fn a_node_without_a_leader_serves_health_checks_and_metrics() {
     alone.spawn(&mut alone.command(&format!(
         "serve -l {address} --http {address} --https {secure} --metrics {metrics}"
     )));
+    let login = format!("Authorization: Bearer {token}\r\n");
+    let scrape = |part| get_with(address, "/metrics", &login, 200, part);
     let expect_no_leader = || {
         wait(|| get(metrics, "/metrics", 200, "bonsaidb_cluster_has_leader 0"));
         for address in [address, metrics] {
             wait(|| get(address, "/livez", 200, "ok"));
             wait(|| get(address, "/readyz", 503, "leader"));
         }
+        // The token may have been revoked meanwhile.
+        let public = wait(|| scrape("cannot check logins"));
+        let samples = public.lines().filter(|line| line.starts_with("bonsaidb_"));
+        assert!(samples.eq(["bonsaidb_cluster_has_leader 0"]), "{public}");
     };
     expect_no_leader();
-    for path in ["/metrics", "/api/db", "/admin/"] {
+    for path in ["/api/db", "/admin/"] {
         get(address, path, 503, "urn:bonsaidb:unavailable").unwrap();
     }
     // The client does not trust the certificate, so it has received one.
@@ -116,6 +135,7 @@ fn a_node_without_a_leader_serves_health_checks_and_metrics() {
         get(address, "/readyz", 200, "cluster: ok")
     });
     get(address, "/metrics", 401, "log in").unwrap();
+    wait(|| scrape("bonsaidb_cluster_node_up"));
     alone.log_in("ws", &token).create_user("after").unwrap();
     second.kill();
     expect_no_leader();

@@ -127,9 +127,9 @@ impl Extension for Options {
         let metrics = self.metrics.map(|address| StartupEndpoint {
             address,
             with_tls: false,
-            service: Arc::new(StartupHttp::with_metrics(storage, cluster)),
+            service: Arc::new(StartupHttp::new(cluster).with_metrics(storage)),
         });
-        Some((Arc::new(StartupHttp::default()), Vec::from_iter(metrics)))
+        Some((Arc::new(StartupHttp::new(cluster)), Vec::from_iter(metrics)))
     }
 }
 

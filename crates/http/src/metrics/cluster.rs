@@ -22,6 +22,15 @@ super::metrics! {
     WITHOUT_QUORUM Gauge "cluster_databases_without_quorum" "The number of databases that reject writes because nodes are down";
 }
 
+/// The metrics for a caller whose login cannot be checked. They tell no more than `/readyz`, which needs none.
+pub(crate) fn public_text(node: &Node) -> String {
+    let mut text = Exposition::default();
+    text.begin(HAS_LEADER)
+        .add(&[], u8::from(node.leader().is_some()));
+    text.into_text()
+        + "# This node cannot check logins now. The address of `serve --metrics` has all metrics.\n"
+}
+
 pub(crate) fn text(node: &Node) -> String {
     let status = &node.last_status();
     let mut text = Exposition::default();

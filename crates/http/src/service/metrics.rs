@@ -78,7 +78,7 @@ impl Http {
         response
     }
 
-    /// Responds with the metrics, if the caller may list databases.
+    /// Responds with the metrics, if the caller may list databases. A node that cannot check that serves the public ones.
     pub(super) async fn serve_metrics(
         &self,
         caller: &HttpClient,
@@ -95,7 +95,14 @@ impl Http {
                 _ => problem,
             })
         };
-        let mut response = response.await.unwrap_or_else(problem_response);
+        let response = response.await;
+        #[cfg(feature = "cluster")]
+        if let (Err(problem), Some(node)) = (&response, self.server.state.cluster.node())
+            && problem.status == 503
+        {
+            return exposition(crate::metrics::cluster::public_text(node));
+        }
+        let mut response = response.unwrap_or_else(problem_response);
         api::add_challenge(&mut response);
         response
     }

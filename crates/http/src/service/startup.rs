@@ -22,49 +22,57 @@ use super::{HttpBody, health, problem_response};
 use crate::metrics::{cluster, render};
 use crate::readiness::Checks;
 
-/// The service. It cannot authenticate, so by default it has no metrics.
-#[derive(Clone, Debug, Default)]
+/// The service. It cannot authenticate, so by default it has only the public metrics.
+#[derive(Clone, Debug)]
+#[must_use]
 pub struct StartupHttp {
-    metrics: Option<(AsyncStorage, Arc<Cluster>)>,
+    cluster: Arc<Cluster>,
+    /// The source of all other metrics.
+    storage: Option<AsyncStorage>,
 }
 
 impl StartupHttp {
-    /// Returns the service for an address whose metrics need no login.
-    #[must_use]
-    pub fn with_metrics(storage: &AsyncStorage, cluster: &Arc<Cluster>) -> Self {
+    /// Returns the service for an ordinary address.
+    pub fn new(cluster: &Arc<Cluster>) -> Self {
         Self {
-            metrics: Some((storage.clone(), Arc::clone(cluster))),
+            cluster: Arc::clone(cluster),
+            storage: None,
         }
     }
 
+    /// Adds all metrics, for an address where they need no login.
+    pub fn with_metrics(mut self, storage: &AsyncStorage) -> Self {
+        self.storage = Some(storage.clone());
+        self
+    }
+
     async fn respond(&self, path: &str) -> Response<HttpBody> {
-        match (path, &self.metrics) {
+        let node = self.cluster.node();
+        match (path, &self.storage) {
             ("/livez", _) => health::live(),
             ("/readyz", _) => health::report(&Checks(vec![(
                 "server",
                 Some("is starting, which needs a leader"),
             )])),
-            ("/metrics", Some((storage, cluster))) => match storage.statistics().await {
+            ("/metrics", Some(storage)) => match storage.statistics().await {
                 Ok(statistics) => {
                     let mut text =
                         render(&Metrics::default(), &Mutex::default(), &statistics, None);
-                    text.extend(cluster.node().map(cluster::text));
+                    text.extend(node.map(cluster::text));
                     exposition(text)
                 }
                 Err(error) => problem_response(error.into()),
             },
-            ("/metrics", None) => {
-                unavailable("the address of `--metrics` has the metrics meanwhile")
-            }
-            _ => unavailable("use another node, or see `cluster status`"),
+            ("/metrics", None) => exposition(node.map(cluster::public_text).unwrap_or_default()),
+            _ => unavailable(),
         }
     }
 }
 
-fn unavailable(advice: &str) -> Response<HttpBody> {
-    let error = Error::unavailable(format!(
-        "this node is starting, which needs a leader: {advice}"
-    ));
+fn unavailable() -> Response<HttpBody> {
+    let error = Error::unavailable(
+        "this node is starting, which needs a leader: use another node, or see `cluster status`",
+    );
     let mut response = problem_response(error.into());
     response
         .headers_mut()

@@ -10,7 +10,7 @@ use crate::cluster::NodeError;
 /// The peer ports. A node takes the first free one.
 const PORTS: Range<u16> = 5646..5656;
 
-fn port(address: &str) -> Option<u16> {
+pub fn port(address: &str) -> Option<u16> {
     address.rsplit_once(':')?.1.parse().ok()
 }
 

@@ -142,6 +142,12 @@ async fn execute(
         }
         AdminRequest::CheckFailover(_) => json!(node()?.check_failover().await?),
         AdminRequest::Init(Some(address)) if cluster.node().is_some() => {
+            let own = node()?.address();
+            if addresses::port(&address).is_some_and(|port| Some(port) != addresses::port(&own)) {
+                return refuse(&format!(
+                    "this server is a node at {own} already, and its port cannot change: name only a host, or add a node with the other port and remove this one"
+                ));
+            }
             node()?.set_host(addresses::host(&address)).await?;
             located(node()?.address())
         }
