@@ -59,7 +59,9 @@ use error::Result;
 #[cfg(feature = "encryption")]
 pub use error::VaultError;
 pub use error::{Error, ReadPasswordError};
-pub use options::{EngineOptions, KeyValuePersistence, PersistenceThreshold};
+pub use options::{
+    DroppedFields, EngineOptions, KeyValuePersistence, PeerTypes, PersistenceThreshold,
+};
 
 pub use cursor::Cursor;
 pub use fold::Fold;

@@ -142,6 +142,12 @@ impl Services {
             PeerRequest::Backup(request) => {
                 Box::pin(self.router.serve_backup(request, responder)).await?
             }
+            PeerRequest::ConfirmRemoved(schema, dropped) => {
+                let checked = self
+                    .router
+                    .offload(move |router| Ok(router.check_removed(&schema, dropped)));
+                encode(&checked.await?)?
+            }
             PeerRequest::Fork(group) => encode(&self.groups.fork(group)?)?,
             PeerRequest::Deliver(delivery) => {
                 self.pubsub.receive(&delivery);

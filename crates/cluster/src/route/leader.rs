@@ -39,7 +39,10 @@ pub(super) async fn send(
         let result = if replica.access().engine.store.takes_writes() {
             execute_as_leader(peers, &replica, &request).await
         } else {
-            peers.forward(local.name(), &request).await
+            peers
+                .forward(local.name(), &request)
+                .await
+                .map_err(attribute_to_leader)
         };
         match result {
             Err(error)
@@ -52,6 +55,18 @@ pub(super) async fn send(
         }
         peers.sleep(backoff.advance()).await?;
     }
+}
+
+/// Adds to an error about a document's type that the type is the leader's. The caller would take it for this node's.
+fn attribute_to_leader(mut error: core::Error) -> core::Error {
+    let message = match &mut error {
+        core::Error::InvalidJson(message) => message,
+        core::Error::InvalidRequest(message) if message.contains("there is no field") => message,
+        core::Error::Other { origin, error } if origin == "serialization" => error,
+        _ => return error,
+    };
+    message.push_str(" (reported by the leader, whose program runs all writes: if it is older than this node's, update it)");
+    error
 }
 
 /// Returns the current replica. Fails if the database was deleted: its handles must not reach a later one of its name.

@@ -5,6 +5,7 @@
 //! belong to the node's. Waits are `unconstrained`, since a blocking caller inside a task never gets a new cooperative budget.
 
 mod backup;
+mod peer_types;
 mod remote;
 mod storage;
 

@@ -12,6 +12,7 @@ mod modes;
 mod placement;
 mod point_reads;
 mod restores;
+mod rolling_updates;
 mod routing;
 mod shards;
 mod versions;

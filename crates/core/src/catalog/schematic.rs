@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, HashSet};
 
 use crate::catalog::evaluation::source;
 use crate::catalog::foreign_key::ForeignKey;
-use crate::catalog::unknown_fields::FindUnknownFields;
+use crate::catalog::unknown_fields::{self, FindUnknownFields};
 use crate::catalog::upgrade::BeginUpgrade;
 use crate::catalog::{Collection, Decode, JsonDocuments, Schema, Serialized, View};
 use crate::evaluate::{Evaluator, Source};
@@ -354,6 +354,29 @@ impl Schematic {
         collection: &CollectionName,
     ) -> Option<FindUnknownFields> {
         self.collections.get(collection)?.unknown_fields
+    }
+
+    /// Returns the paths of the fields in `contents` that a collection's type ignores. Returns `None` if there is no such type
+    /// with the default format.
+    #[doc(hidden)]
+    #[inline] // The default build does not use it.
+    pub fn unknown_fields(
+        &self,
+        collection: &CollectionName,
+        contents: &[u8],
+    ) -> Option<Result<Vec<String>>> {
+        let definition = self
+            .collections
+            .get(collection)
+            .filter(|definition| definition.format == Some("pot"))?;
+        #[cfg(feature = "json")]
+        if let Some(json) = definition.json {
+            return Some(json.unknown_fields(contents));
+        }
+        let format = definition.source.format()?;
+        Some(unknown_fields::find(contents, &|contents| {
+            (format.serialize)(&*(format.deserialize)(contents)?)
+        }))
     }
 
     /// Fails if `id` or `contents` do not decode as the types of the collection, as far as these are known.

@@ -53,7 +53,7 @@ impl Display for IncompleteView {
         }
         write!(
             f,
-            ". Overwrite or delete {them}, or query with `skip_unreadable`"
+            ". If a newer program wrote {them}, update this one (in a cluster, on every node). Otherwise overwrite or delete {them}, or query with `skip_unreadable`"
         )
     }
 }

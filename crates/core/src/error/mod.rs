@@ -239,7 +239,7 @@ pub enum Error {
         attempts: u32,
     },
     /// A write would replace a document that a newer program wrote, and lose a part of it.
-    #[error("{0}: update the program to change it")]
+    #[error("{0}: update the program (in a cluster, on every node) to change it")]
     NewerDocument(Box<NewerDocument>),
     /// A cluster node has refused a write, since too many wait for its database. Nothing was written. A client retries
     /// by itself, and returns this error when its timeout leaves no time for that.

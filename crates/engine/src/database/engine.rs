@@ -206,7 +206,7 @@ impl Engine {
         encryption::check_key(&view.encryption_key)?;
         if self.store.is_replicated() && !self.options.read_only && view.tables().is_err() {
             let text = format!(
-                "the program of the leader lacks view `{name}`, or has another version of it"
+                "the program of the leader lacks view `{name}`, or has another version of it or of its documents: run the same program on every node"
             );
             return Err(core::Error::unavailable(text).into());
         }

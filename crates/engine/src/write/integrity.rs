@@ -203,6 +203,8 @@ impl<'a> TransactionPlanner<'a> {
             format_args!("clearing field `{}` of `{}`", link.key.field, link.source()),
             || clear(&document.contents, &is_selected),
         )?;
+        self.rewrites
+            .inspect(&self.writer.context, plan, collection, &document)?;
         self.implied_bytes += contents.len();
         let keeps_id = collection
             .natural_id(Some(id), &contents)

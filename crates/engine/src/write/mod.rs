@@ -16,6 +16,7 @@ mod reads;
 #[cfg(feature = "replication")]
 mod restore_fence;
 mod restored;
+mod rewrites;
 #[cfg(test)]
 mod tests;
 mod transaction;

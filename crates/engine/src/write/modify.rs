@@ -193,6 +193,9 @@ fn update(
         updater.apply_to(&collection.name, document)
     })?;
     writes.work.spend_steps(&writes.writer.context, steps)?;
+    writes
+        .rewrites
+        .inspect(&writes.writer.context, plan, collection, document)?;
     if contents.len() > GROWN_BYTES_MAX.max(document.contents.len()) {
         let name = core::display::Document(&collection.name, id);
         return Err(core::Error::limit_exceeded(format!(

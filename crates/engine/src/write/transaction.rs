@@ -14,6 +14,7 @@ use super::head_query::check_query_count;
 use super::modify::Modifier;
 use super::reads::{Validator, misplaced_read};
 use super::restored::record_versions;
+use super::rewrites::{self, RewriteGuard};
 use super::work::Work;
 use super::{Restored, Writer};
 use crate::documents::natural_ids;
@@ -36,6 +37,7 @@ pub(super) struct TransactionPlanner<'a> {
     pub validator: Option<Box<Validator<'a>>>,
     /// Whether an operation is a modification.
     pub has_modifications: bool,
+    pub rewrites: RewriteGuard,
     record: Record,
     /// The number of changed documents and keys.
     pub changed: u64,
@@ -67,6 +69,7 @@ impl<'a> TransactionPlanner<'a> {
             work: Work::default(),
             validator: None,
             has_modifications: false,
+            rewrites: RewriteGuard::default(),
             restored,
         }
     }
@@ -260,13 +263,23 @@ impl<'a> TransactionPlanner<'a> {
         });
         let _paused = build_eager_views(&self.writer.context, views, repairs)?;
         let may_lease = wait != WaitPolicy::Inline;
-        let pending = self.writer.context.store.try_submit(may_lease, |plan| {
-            self.begin();
-            for counters in self.restored.iter().flat_map(|restored| &restored.counters) {
-                counters.plan(plan, &self.writer.context)?;
+        let pending = loop {
+            let pending = self.writer.context.store.try_submit(may_lease, |plan| {
+                self.begin();
+                for counters in self.restored.iter().flat_map(|restored| &restored.counters) {
+                    counters.plan(plan, &self.writer.context)?;
+                }
+                plan_all(&mut self, plan)
+            })?;
+            if !self.rewrites.has_unconfirmed() {
+                break pending;
             }
-            plan_all(&mut self, plan)
-        })?;
+            drop(pending); // `finish` has failed this attempt.
+            if let Err(error) = self.rewrites.confirm(&self.writer.context, wait) {
+                self.release_ids();
+                return Err(error);
+            }
+        };
         Ok(pending.map(|planned| match planned {
             Ok((output, index)) => {
                 if let Some(index) = index {
@@ -285,18 +298,23 @@ impl<'a> TransactionPlanner<'a> {
                 Ok(output)
             }
             Err(error) => {
-                for one in self.collections {
-                    one.ids.release(one.collection);
-                }
+                self.release_ids();
                 Err(error)
             }
         }))
+    }
+
+    fn release_ids(self) {
+        for one in self.collections {
+            one.ids.release(one.collection);
+        }
     }
 
     fn begin(&mut self) {
         for one in &mut self.collections {
             one.begin();
         }
+        self.rewrites.begin();
         self.record = Record::default();
         self.changed = 0;
         self.implied_bytes = 0;
@@ -308,6 +326,9 @@ impl<'a> TransactionPlanner<'a> {
     pub fn finish(&mut self, plan: &mut Plan<'_>) -> Result<()> {
         if !self.writer.constraints.is_empty() {
             self.enforce_constraints(plan)?;
+        }
+        if self.rewrites.has_unconfirmed() {
+            return Err(rewrites::unconfirmed().into());
         }
         for one in &mut self.collections {
             one.finish(plan)?;

@@ -3,6 +3,7 @@
 
 use bonsaidb_core::circulate::Relay;
 use bonsaidb_core::connection::{AccessPolicy, Sort, ViewQuery};
+use bonsaidb_core::schema::{SchemaName, Schematic};
 
 use crate::{Result, Storage};
 
@@ -10,7 +11,15 @@ impl Storage {
     /// Attaches the storage to a cluster node, for that node's lifetime.
     #[doc(hidden)]
     pub fn set_cluster(&self, cluster: std::sync::Weak<dyn super::Cluster>) {
+        *crate::sync::lock(&self.registry().options.peer_types) = Some(cluster.clone());
         *crate::sync::lock(&self.state.cluster) = Some(cluster);
+    }
+
+    /// Returns a schema of this program.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn registered_schema(&self, name: &SchemaName) -> Option<std::sync::Arc<Schematic>> {
+        self.registry().schema(name).ok()
     }
 
     /// The key that a node of a cluster encrypts its private key with, if there is a vault.

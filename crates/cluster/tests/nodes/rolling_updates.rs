@@ -1,0 +1,180 @@
+//! Tests of clusters whose nodes have different document types.
+//!
+//! Regression: a leader with the older type dropped the new fields of each document that it patched.
+
+use std::time::{Duration, SystemTime};
+
+use bonsaidb_cluster::Mode;
+use bonsaidb_core::Error;
+use bonsaidb_core::connection::{Connection, ReadLevel, StorageConnection};
+use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::filter::{Change, Update};
+use bonsaidb_core::find::{Findable, UpdateFields};
+use bonsaidb_core::schema::{Collection, Ref, Schema, SerializedCollection};
+use bonsaidb_core::transaction::{Modification, Mutation, Target};
+use bonsaidb_local::Database;
+use bonsaidb_local::config::Builder;
+use serde::{Deserialize, Serialize};
+
+use crate::machines::{Machine, run, until, wait};
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize, Collection)]
+#[collection(name = "people")]
+struct Old {
+    age: u8,
+    #[references(on_delete = clear)]
+    host: Option<Ref<Old>>,
+    #[expires]
+    until: Option<SystemTime>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, Collection)]
+#[collection(name = "people")]
+struct New {
+    age: u8,
+    #[references(on_delete = clear)]
+    host: Option<Ref<New>>,
+    #[expires]
+    until: Option<SystemTime>,
+    #[serde(default)]
+    phone: String,
+}
+
+/// Returns a leader and a follower with these schemas, and their handles of one database.
+fn pair<Leader: Schema, Follower: Schema>() -> ([Machine; 2], [Database; 2]) {
+    let leader = Machine::with(|program| program.with_schema::<Leader>().unwrap()).bootstrap();
+    run(leader.node().set_mode(Mode::Leader)).unwrap();
+    let first = leader
+        .storage
+        .create_database::<Leader>("people", false)
+        .unwrap();
+    let follower =
+        Machine::with(|program| program.with_schema::<Follower>().unwrap()).join(&leader);
+    leader.wait_converged();
+    let second = wait(|| follower.storage.database::<Follower>("people"));
+    (
+        [leader, follower],
+        [first, second.with_read_level(ReadLevel::Current)],
+    )
+}
+
+fn guest(host: Option<u64>) -> New {
+    New {
+        host: host.map(Ref::new),
+        phone: "555".into(),
+        ..New::default()
+    }
+}
+
+fn read(id: u64, db: &Database) -> New {
+    New::get(&id, db).unwrap().unwrap().contents
+}
+
+fn patch(id: u64, json: &str, db: &Database) -> Result<(), Error> {
+    let changes = vec![Change::MergePatch(json.into())];
+    Modification::new(
+        Target::Id(DocumentId::from_u64(id)),
+        Mutation::Update(Update { changes }),
+    )
+    .apply(New::collection_name(), db)
+    .map(drop)
+}
+
+/// Lets a document expire, and waits until the sweeper has passed it.
+fn expire(id: u64, db: &Database) {
+    let expired = |seconds| Old {
+        until: Some(SystemTime::now() - Duration::from_secs(seconds)),
+        ..Old::default()
+    };
+    expired(20).overwrite_into(&id, db).unwrap();
+    let later = expired(10).push_into(db).unwrap().header.id;
+    until(|| {
+        let executed = db.list_executed_transactions(None, None).unwrap();
+        let mut changes = executed
+            .iter()
+            .flat_map(|one| &one.changes.documents().unwrap().documents);
+        changes.any(|change| change.deleted && change.id.deserialize::<u64>().unwrap() == later)
+    });
+}
+
+#[test]
+fn an_old_leader_drops_no_field_that_a_follower_knows() {
+    let (mut machines, [old, new]) = pair::<Old, New>();
+    let host = Old::default().insert_into(&1, &old).unwrap();
+    guest(Some(1)).insert_into(&2, &new).unwrap();
+    for db in [&new, &old] {
+        for refused in [
+            patch(2, r#"{"age": 4}"#, db),
+            New::update_fields(&2, db, |p| p.age.set(4)).map(drop),
+            New::find(db).update(|p| p.age.set(4)).map(drop),
+            host.delete(db),
+        ] {
+            assert!(
+                matches!(&refused, Err(Error::NewerDocument(newer)) if newer.unknown_fields == ["phone"]),
+                "{refused:?}"
+            );
+        }
+    }
+    New::update_fields(&1, &new, |p| p.age.increment(1)).unwrap();
+    assert_eq!(read(1, &new).age, 1);
+    let unknown = New::update_fields(&1, &new, |p| p.phone.set("1")).unwrap_err();
+    assert!(unknown.to_string().contains("by the leader"), "{unknown}");
+    let unknown = patch(1, r#"{"phone": "1"}"#, &new).unwrap_err();
+    assert!(unknown.to_string().contains("by the leader"), "{unknown}");
+    expire(1, &old);
+    assert_eq!(read(2, &old), guest(Some(1)));
+
+    machines[1].kill();
+    let refused = Old::update_fields(&2, &old, |p| p.age.set(4)).unwrap_err();
+    assert!(refused.to_string().contains("may know them"), "{refused}");
+    assert_eq!(read(2, &old), guest(Some(1)));
+}
+
+#[test]
+fn a_field_that_all_nodes_lack_is_dropped() {
+    let (mut machines, [leader, follower]) = pair::<Old, Old>();
+    for (id, host) in [(1, None), (2, Some(1)), (3, None), (4, None)] {
+        guest(host).insert_into(&id, &leader).unwrap();
+    }
+    let updated = New {
+        age: 1,
+        ..New::default()
+    };
+    Old::update_fields(&3, &follower, |p| p.age.increment(1)).unwrap();
+    assert_eq!(read(3, &leader), updated);
+    expire(1, &leader);
+    assert_eq!(read(2, &leader), New::default());
+
+    machines[1].kill();
+    Old::find(&leader).update(|p| p.age.increment(1)).unwrap();
+    assert_eq!(read(4, &leader), updated);
+}
+
+#[test]
+fn an_old_leader_is_named_when_it_cannot_index_a_new_version() {
+    #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "people")]
+    #[index(number, unique)]
+    struct First {
+        number: u8,
+    }
+
+    #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "people", previous = [First])]
+    #[index(number, unique)]
+    struct Second {
+        number: u8,
+    }
+
+    impl From<First> for Second {
+        fn from(First { number }: First) -> Self {
+            Self { number }
+        }
+    }
+
+    let (machines, [_, new]) = pair::<First, Second>();
+    let refused = Second { number: 1 }.push_into(&new).unwrap_err().error;
+    assert!(refused.to_string().contains("by the leader"), "{refused}");
+    run(machines[0].node().promote(machines[1].node().id())).unwrap();
+    wait(|| Second { number: 1 }.push_into(&new));
+}
