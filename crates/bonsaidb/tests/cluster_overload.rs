@@ -4,6 +4,7 @@ use std::task::{Context, Waker};
 use std::time::Duration;
 
 use bonsaidb::client::AsyncClient;
+use bonsaidb::client::url::Url;
 use bonsaidb::core::Error;
 use bonsaidb::core::connection::AsyncStorageConnection;
 use bonsaidb::core::keyvalue::AsyncKeyValue;
@@ -13,6 +14,22 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 
 use crate::cluster_clients::{TestNode, wait_until};
+
+static VALUE: [u8; 4 << 20] = [0; _];
+
+/// Returns the status of a write with a body of `bytes`. Like most clients, it reads only after it has sent all.
+async fn delete_by_http(url: Url, bytes: usize) -> String {
+    let mut http = TcpStream::connect(url.authority()).await.unwrap();
+    let head = format!(
+        "DELETE /api/db/test/kv/new HTTP/1.1\r\nHost: localhost\r\nContent-Length: {bytes}\r\n\r\n"
+    );
+    http.write_all(&[head.as_bytes(), &VALUE[..bytes]].concat())
+        .await
+        .unwrap();
+    let mut status = [0; 12];
+    http.read_exact(&mut status).await.unwrap();
+    String::from_utf8_lossy(&status[9..]).into_owned()
+}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn clients_are_refused_while_embedded_writers_wait() {
@@ -77,7 +94,6 @@ async fn clients_are_refused_while_embedded_writers_wait() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_large_write_is_refused_before_it_is_sent() {
-    static VALUE: [u8; 4 << 20] = [0; _];
     let node = TestNode::new(None).await;
     let local = node.server().database::<()>("test").await.unwrap();
     let mut pending = Vec::new();
@@ -88,21 +104,10 @@ async fn a_large_write_is_refused_before_it_is_sent() {
         assert!(pending.len() < 100, "nothing is refused");
     }
 
-    // An HTTP client reads the response only after it has sent the body.
-    let address = node.url().authority().to_owned();
-    let mut http = TcpStream::connect(&address).await.unwrap();
-    let head = format!(
-        "PUT /api/db/test/kv/new HTTP/1.1\r\nHost: localhost\r\nContent-Length: {}\r\n\r\n",
-        VALUE.len()
-    );
-    http.write_all(&[head.as_bytes(), &VALUE].concat())
-        .await
-        .unwrap();
-    let mut status = [0; 12];
-    http.read_exact(&mut status).await.unwrap();
-    assert_eq!(&status, b"HTTP/1.1 503");
+    assert_eq!(delete_by_http(node.url(), VALUE.len()).await, "503");
 
     // The proxy passes fewer bytes than two whole attempts have.
+    let address = node.url().authority().to_owned();
     let proxy = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("ws://{}", proxy.local_addr().unwrap());
     tokio::spawn(async move {
@@ -123,4 +128,26 @@ async fn a_large_write_is_refused_before_it_is_sent() {
         Ok(())
     };
     tokio::try_join!(remote.set_binary_key("new", &VALUE), drain).unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn http_writes_that_wait_for_a_worker_count_as_load() {
+    let node = TestNode::new(None).await;
+    let local = node.server().database::<()>("test").await.unwrap();
+    let mut pending = Vec::new();
+    // One fewer than the limit.
+    for _ in 0..15 {
+        let mut write = Box::pin(async { local.set_binary_key("old", &VALUE).await });
+        local.get_key("other").await.unwrap(); // The write must not wait for the lease.
+        let _ = write.as_mut().poll(&mut Context::from_waker(Waker::noop()));
+        pending.push(write);
+    }
+    node.node().check_load("test").unwrap();
+    let mut writes: JoinSet<_> = (0..60)
+        .map(|_| delete_by_http(node.url(), 1_000_000))
+        .collect();
+    assert_eq!(writes.join_next().await.unwrap().unwrap(), "503");
+    drop(pending);
+    writes.join_all().await;
+    wait_until(async || node.node().check_load("test").is_ok()).await;
 }

@@ -52,6 +52,8 @@ struct Queue {
 struct Backlog {
     writes: u32,
     units: u32,
+    /// The units of further writes, which still wait for a worker of the server.
+    queued_units: u32,
     /// The duration of the write that has left last, and the units of the backlog when it entered.
     sample: (Duration, u32),
     refuses_until: Option<Instant>,
@@ -65,21 +67,26 @@ impl Backlog {
         self.units
     }
 
+    const fn total_units(&self) -> u32 {
+        self.units + self.queued_units
+    }
+
     /// The delay of another write. Beyond one window, it is proportional to the backlog.
     fn expected_delay(&self) -> Duration {
         let (delay, units) = self.sample;
-        delay.saturating_mul(self.units.max(WINDOW_UNITS)) / units.max(WINDOW_UNITS)
+        delay.saturating_mul(self.total_units().max(WINDOW_UNITS)) / units.max(WINDOW_UNITS)
     }
 
     /// Returns the retry hint, if another write is refused.
     fn refuse(&mut self, timing: &Timing) -> Option<Duration> {
-        let is_long = self.writes >= BACKLOG_WRITES_MIN || self.units > BACKLOG_UNITS_MIN;
+        let is_long = self.writes >= BACKLOG_WRITES_MIN || self.total_units() > BACKLOG_UNITS_MIN;
         if !is_long && self.refuses_until.is_none() {
             return None;
         }
         let (delay, now) = (self.expected_delay(), Instant::now());
         let retry_after = (delay / 2).clamp(RETRY_AFTER_MIN, RETRY_AFTER_MAX);
-        if self.units >= BACKLOG_UNITS_MAX || is_long && delay > timing.scale(DELAY_TARGET) {
+        if self.total_units() >= BACKLOG_UNITS_MAX || is_long && delay > timing.scale(DELAY_TARGET)
+        {
             // Hysteresis: otherwise a writer would retake the place that it has just freed, and refused ones would starve.
             self.refuses_until = Some(now + retry_after / 2);
         }
@@ -98,13 +105,13 @@ pub(crate) struct Permit {
     backlog_units: u32,
 }
 
+/// A write that waits for a worker of the server, with its units.
+pub(crate) struct QueuedWrite(Arc<Queue>, u32);
+
 impl Admission {
     /// Waits until a write of `bytes` fits into the window of its database.
     pub async fn enter(&self, database: &str, bytes: usize) -> Permit {
-        // The largest write leaves room for others.
-        let units = u32::try_from(1 + bytes / UNIT_BYTES)
-            .unwrap_or(u32::MAX)
-            .min(WINDOW_UNITS / 2);
+        let units = units_of(bytes);
         let queue = self.queue(base_name(database));
         let backlog_units = lock(&queue.backlog).add(units);
         let mut permit = Permit {
@@ -120,6 +127,13 @@ impl Admission {
             permit.is_in_window = true;
         }
         permit
+    }
+
+    /// Counts a write of `bytes` towards the load, until the result is dropped.
+    pub fn track_queued(&self, database: &str, bytes: usize) -> QueuedWrite {
+        let (queue, units) = (self.queue(database), units_of(bytes));
+        lock(&queue.backlog).queued_units += units;
+        QueuedWrite(queue, units)
     }
 
     fn queue(&self, database: &str) -> Arc<Queue> {
@@ -155,6 +169,19 @@ impl Admission {
     }
 }
 
+/// The largest write leaves room for others.
+fn units_of(bytes: usize) -> u32 {
+    u32::try_from(1 + bytes / UNIT_BYTES)
+        .unwrap_or(u32::MAX)
+        .min(WINDOW_UNITS / 2)
+}
+
+impl Drop for QueuedWrite {
+    fn drop(&mut self) {
+        lock(&self.0.backlog).queued_units -= self.1;
+    }
+}
+
 impl Drop for Permit {
     fn drop(&mut self) {
         if self.is_in_window {
@@ -162,7 +189,10 @@ impl Drop for Permit {
         }
         let mut backlog = lock(&self.queue.backlog);
         if backlog.writes == 1 {
-            *backlog = Backlog::default();
+            *backlog = Backlog {
+                queued_units: backlog.queued_units,
+                ..Backlog::default()
+            };
         } else {
             backlog.writes -= 1;
             backlog.units -= self.units;

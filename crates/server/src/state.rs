@@ -205,6 +205,28 @@ impl ServerState {
         request.await
     }
 
+    /// Like [`check_load`](Self::check_load), for a write of `bytes` that needs a worker. It counts towards the load
+    /// until the result is dropped.
+    ///
+    /// # Errors
+    ///
+    /// [`Overloaded`](bonsaidb_core::Error::Overloaded).
+    #[cfg_attr(not(feature = "cluster"), allow(unused_variables))]
+    pub fn enqueue_write(
+        &self,
+        database: &str,
+        bytes: usize,
+    ) -> bonsaidb_core::Result<impl Send + use<>> {
+        self.check_load(database)?;
+        #[cfg(feature = "cluster")]
+        return Ok(self
+            .cluster
+            .node()
+            .map(|node| node.track_queued_write(database, bytes)));
+        #[cfg(not(feature = "cluster"))]
+        Ok(())
+    }
+
     /// Runs in the background the migrations that a standalone storage runs while opening. A node needs a leader for
     /// them.
     fn upgrade_storage(&self) {

@@ -36,6 +36,15 @@ impl Node {
             .check(database, &self.services.node.timing)
     }
 
+    /// Counts a write of `bytes` that waits for a worker towards the load of `database`, until the result is dropped.
+    #[doc(hidden)] // for the server
+    pub fn track_queued_write(&self, database: &str, bytes: usize) -> impl Send + use<> {
+        self.services
+            .router
+            .admission()
+            .track_queued(database, bytes)
+    }
+
     /// Returns how often [`check_load`](Self::check_load) has failed since the node's start.
     pub fn writes_refused(&self) -> u64 {
         self.services.router.admission().refused()

@@ -108,11 +108,11 @@ impl Http {
         let response = async {
             let (body, _memory) = body::read(request, quota.map(|quota| &**quota)).await?;
             // After the body: a client that is still sending would see a reset instead of the refusal.
-            if state.node_id().is_some()
-                && let Some(database) = gateway::written_database(method, &target)
-            {
-                state.check_load(&database)?;
-            }
+            let queued = state
+                .node_id()
+                .and_then(|_| gateway::written_database(method, &target))
+                .map(|database| state.enqueue_write(&database, body.len()))
+                .transpose()?;
             let request = gateway::Request {
                 method,
                 target,
@@ -123,7 +123,10 @@ impl Http {
                 // Logins have their own limiter.
                 let quota = quota.filter(|_| !request.target.starts_with("/login"));
                 let bytes = request.target.len() + request.body.len();
-                let response = pin!(respond(auth.storage(), access, request));
+                let response = pin!(async {
+                    drop(queued);
+                    respond(auth.storage(), access, request).await
+                });
                 match quota {
                     Some(quota) => {
                         state
