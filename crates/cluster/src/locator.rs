@@ -21,17 +21,30 @@ pub(crate) struct Locator {
 }
 
 impl Locator {
-    /// The known leader of a group, unless it is down.
+    /// The known leader of a group, unless it is unreachable.
     fn live_leader(&self, running: &RunningGroup) -> Option<NodeId> {
         running
             .group
             .leader()
-            .filter(|leader| !self.peers.is_down(*leader))
+            .filter(|leader| !self.is_unreachable(*leader))
+    }
+
+    /// Whether a group has no known leader, or one whose node has not responded for the election timeout.
+    fn needs_election(&self, running: &RunningGroup) -> bool {
+        running
+            .group
+            .leader()
+            .is_none_or(|leader| self.node.timing.is_silent(leader))
+    }
+
+    /// Whether a call would get no response. A peer that can only send is up, but silent.
+    fn is_unreachable(&self, node: NodeId) -> bool {
+        self.peers.is_down(node) || self.node.timing.is_silent(node)
     }
 
     /// Keeps a group awake, and campaigns at once if it lost its leader during quiescence.
     pub fn wake(&self, running: &RunningGroup) {
-        if running.group.touch() && self.live_leader(running).is_none() {
+        if running.group.touch() && self.needs_election(running) {
             running.group.campaign();
         }
     }
@@ -60,9 +73,9 @@ impl Locator {
             self.groups
                 .goal(id)
                 .and_then(|goal| goal.leader)
-                .is_none_or(|node| node == self.node.id || self.peers.is_down(node))
+                .is_none_or(|node| node == self.node.id || self.is_unreachable(node))
         };
-        if running.group.touch() && leader.is_none() && is_preferred() {
+        if running.group.touch() && self.needs_election(&running) && is_preferred() {
             running.group.campaign();
             return Err(Error::NoLeader);
         }
@@ -99,7 +112,7 @@ impl Locator {
             .or_else(|| self.candidates(id).first().copied())
             .ok_or(Error::NoLeader)?;
         lock(&route.next).get_or_insert(node);
-        let is_down = || self.peers.is_down(node);
+        let is_down = || self.is_unreachable(node);
         let response = if is_down() {
             Err(Error::NoLeader)
         } else {
@@ -128,7 +141,7 @@ impl Locator {
         if let Some(listing) = catalog.layout.databases.get(&id) {
             nodes.extend(self.peers.with_replica(&listing.name, |_| true));
         }
-        nodes.retain(|node| *node != self.node.id && !self.peers.is_down(*node));
+        nodes.retain(|node| *node != self.node.id && !self.is_unreachable(*node));
         let mut nodes = Vec::from_iter(nodes);
         nodes.sort_by_key(|node| (Some(*node) != goal.leader, !goal.voters.contains(node)));
         nodes

@@ -160,21 +160,13 @@ impl PeerTable {
             .is_some_and(|peer| peer.seen_at < since && std::mem::take(&mut peer.is_up))
     }
 
-    pub fn record(&self, heartbeat: Heartbeat, is_response: bool) {
-        let node = heartbeat.node;
-        let before = self.insert(heartbeat, is_response);
-        if !before.as_ref().is_some_and(|peer| peer.is_up) {
-            tracing::info!(node = format!("{node:016x}"), "a peer is up");
-        }
-    }
-
     pub fn retain(&self, members: &MemberList) {
         lock(&self.0).retain(|node, _| members.contains_key(node));
     }
 
     /// Only a response carries the roster, so only a response makes a node eligible: the roster of an eligible node is
     /// trusted.
-    fn insert(&self, mut heartbeat: Heartbeat, is_response: bool) -> Option<PeerState> {
+    pub fn record(&self, mut heartbeat: Heartbeat, is_response: bool) {
         let mut peers = lock(&self.0);
         let same_incarnation = peers
             .get_mut(&heartbeat.node)
@@ -192,7 +184,7 @@ impl PeerTable {
             roster,
             is_up: true,
         };
-        peers.insert(peer.heartbeat.node, peer)
+        peers.insert(peer.heartbeat.node, peer);
     }
 
     pub fn status(&self, node: NodeId) -> NodeStatus {
@@ -276,7 +268,7 @@ mod tests {
             (1, false, true),
             (2, false, false),
         ] {
-            peers.insert(heartbeat(incarnation), is_response);
+            peers.record(heartbeat(incarnation), is_response);
             assert_eq!(peers.eligible().contains(&1), is_eligible);
         }
     }

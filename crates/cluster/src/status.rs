@@ -54,13 +54,16 @@ pub struct DatabaseStatus {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 #[serde(default)]
+#[allow(clippy::struct_excessive_bools)] // independent facts
 pub struct NodeStatus {
     /// The advertised address, as `host:port`.
     pub address: String,
     /// Whether it responds to heartbeats.
     pub is_up: bool,
-    /// Whether it is eligible for replicas and leaderships: it holds a lease, and is not stopping.
+    /// Whether it is eligible for replicas and leaderships: it holds a lease, syncs its log, and is not stopping.
     pub is_eligible: bool,
+    /// Whether a sync of its log has been hanging for ten seconds.
+    pub has_stuck_log: bool,
     /// Whether it is being drained for removal.
     pub is_leaving: bool,
     /// Its labels.
@@ -411,6 +414,9 @@ impl Status {
         }
         if let Some((id, node)) = self.nodes.iter().find(|(_, node)| !node.is_up) {
             return Some(format!("node {id:016x} at {} is missing", node.address));
+        }
+        if let Some((id, _)) = self.nodes.iter().find(|(_, node)| node.has_stuck_log) {
+            return Some(format!("node {id:016x} cannot sync its log: see its disk"));
         }
         let unmet = || {
             self.placements

@@ -36,6 +36,10 @@ pub trait Cluster: Placement + PeerTypes {
     #[cfg(feature = "async")]
     async fn await_lease_async(&self, level: Option<ReadLevel>) -> Result<()>;
 
+    /// Wakes an idle database, so that it can replace a lost leader while its request waits for the lease.
+    #[cfg(feature = "async")]
+    fn wake(&self, database: &str);
+
     /// Waits for the lease and the read level of a handle. Returns this node's replica, if it serves reads.
     #[cfg(feature = "async")]
     async fn await_replica(&self, local: &LocalService) -> Result<Option<LocalService>>;

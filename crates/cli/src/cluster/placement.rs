@@ -70,7 +70,7 @@ pub enum PlacementCommand {
         #[command(flatten)]
         wait: WaitOption,
     },
-    /// Show or change how databases are placed and moved
+    /// Show or change the election timeout, and how databases are placed and moved
     Set(Set),
 }
 

@@ -1,6 +1,8 @@
 //! Gossip: nodes exchange heartbeats twice a second. They spread liveness, replica status, members and epochs without a
 //! leader.
 
+use std::collections::BTreeMap;
+use std::io::{self, ErrorKind};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
@@ -31,6 +33,8 @@ pub(crate) struct Gossip {
     files: Arc<ReplicaFiles>,
     groups: Arc<GroupRegistry>,
     roster: Mutex<Roster>,
+    /// Whether each peer was last logged as up.
+    logged: Mutex<BTreeMap<NodeId, bool>>,
 }
 
 impl Gossip {
@@ -67,7 +71,12 @@ impl Gossip {
     pub async fn send_heartbeat(&self, node: NodeId) {
         let (begun, LocalNode { mesh, timing, .. }) = (Instant::now(), &*self.node);
         let response = async {
-            let stream = mesh.open(node, StreamKind::Rpc(Lane::Gossip)).await?; // It may wait for a handshake.
+            let opened = mesh.open(node, StreamKind::Rpc(Lane::Gossip)).await; // It may wait for a handshake.
+            let stream = opened.inspect_err(|error| {
+                if error.kind() == ErrorKind::ConnectionRefused {
+                    timing.record_refusal(node);
+                }
+            })?;
             let (heartbeat, sent) = (self.heartbeat(node, RosterDelta::default), Instant::now());
             let response = Call::start(stream, encode(&heartbeat)?)
                 .await?
@@ -82,10 +91,31 @@ impl Gossip {
         } else {
             ELECTION_TIMEOUT
         };
-        if let Ok(Ok(heartbeat)) = timing.timeout(time, response).await {
-            self.record(heartbeat, true);
-        } else if self.peers.mark_down(node, begun) {
-            tracing::warn!(node = format!("{node:016x}"), "a peer is down");
+        match timing.timeout(time, response).await {
+            Ok(Ok(heartbeat)) => {
+                self.record(heartbeat, true);
+                self.log_change(node, None);
+            }
+            Ok(Err(error)) | Err(error) => {
+                if self.peers.mark_down(node, begun) {
+                    self.log_change(node, Some(&error));
+                }
+            }
+        }
+    }
+
+    /// Only a response is logged as a recovery, since a peer that can only send would flap.
+    fn log_change(&self, id: NodeId, failure: Option<&io::Error>) {
+        let is_up = failure.is_none();
+        if lock(&self.logged).insert(id, is_up) == Some(is_up) || self.node.is_stopping() {
+            return;
+        }
+        let node = format!("{id:016x}");
+        let address = self.node.members().remove(&id).map(|member| member.address);
+        if let Some(error) = failure {
+            tracing::warn!(node, address, %error, "a peer is down");
+        } else {
+            tracing::info!(node, address, "a peer is up");
         }
     }
 
@@ -106,6 +136,10 @@ impl Gossip {
 
     pub fn serve_heartbeat(&self, heartbeat: Heartbeat) -> Heartbeat {
         let (node, (incarnation, version)) = (heartbeat.node, heartbeat.roster_version);
+        let known = self.peers.versions(node).map(|((known, _), _)| known);
+        if known != Some(heartbeat.incarnation) {
+            self.node.timing.record_start(node);
+        }
         self.record(heartbeat, false);
         let since = if incarnation == self.node.incarnation {
             version
@@ -140,6 +174,7 @@ impl Gossip {
         NodeStatus {
             is_up: true,
             is_eligible: self.groups.is_eligible(),
+            has_stuck_log: self.groups.watchdog().is_stuck(),
             heartbeat_age: Some(Duration::ZERO),
             leader_changes: self.groups.leader_changes(),
             election_timeout: self.node.timing.election_timeout(),

@@ -20,6 +20,7 @@ use crate::tasks::POLL_INTERVAL;
 use crate::{DatabaseStatus, Mode, NodeId, ProtocolVersions, Result, Settings, Status};
 
 pub(crate) const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
+const FIRST_ELECTION_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Derives the status of the cluster.
 #[derive(bonsaidb_core::Inject)]
@@ -37,6 +38,29 @@ impl Monitor {
         join(self.leases.renew_lease(), self.gossip.broadcast_heartbeat()).await;
         self.gossip.update_members().await;
         self.status()
+    }
+
+    /// Refreshes the status. While all nodes are healthy, it waits briefly for the databases without a leader, since a
+    /// new one elects its first in the background.
+    pub async fn settled_status(&self) -> Status {
+        let mut status = self.refresh_status().await;
+        let deadline = Instant::now() + self.node.timing.scale(FIRST_ELECTION_TIMEOUT);
+        let electing = status
+            .databases()
+            .filter(|name| status.leader_of(name).is_none());
+        let electing = electing.map(str::to_owned).collect::<Vec<_>>();
+        while status.leader.is_some()
+            && electing.iter().any(|name| status.step(name).is_some())
+            && status
+                .nodes
+                .iter()
+                .all(|(id, node)| node.is_up && status.failed_on(*id).is_none())
+            && Instant::now() < deadline
+        {
+            sleep(POLL_INTERVAL * 2).await;
+            status = self.refresh_status().await;
+        }
+        status
     }
 
     pub fn status(&self) -> Status {

@@ -1,7 +1,5 @@
 //! The failure detector of one Raft group: how long a follower has missed its leader, or a leader its quorum, and when
 //! an election is due. It does no I/O.
-//!
-//! Its clock stands still while this node is stalled, since the messages of that time may wait unread.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -11,15 +9,14 @@ use tokio::time::Instant;
 
 use crate::NodeId;
 use crate::member::is_quorum;
-use crate::raft::Heartbeat;
-use crate::timing::{TICK, Timing};
+use crate::raft::{Heartbeat, PROGRESS_TIMEOUT};
+use crate::timing::{Clock, TICK, Timing};
 
 /// The time in which a healthy peer is heard, beside two round trips.
 const RESPONSE_TIME: Duration = Duration::from_millis(300);
 /// The head start of a voter over the next one, beside a round trip. It avoids split votes.
 const STAGGER: Duration = Duration::from_millis(150);
-/// A quorum that answers heartbeats counts as silent once it has acknowledged no append for this time.
-const PROGRESS_TIMEOUT: Duration = Duration::from_secs(10);
+
 /// The greatest factor by which failed elections lengthen the timeout, which slow syncs need.
 const BACKOFF_MAX: u32 = 8;
 
@@ -35,14 +32,17 @@ pub(super) enum Urgency {
 
 pub(super) struct Detector {
     timing: Arc<Timing>,
-    /// The real time of the last tick; `None` during quiescence. All other instants are readings of [`Self::now`].
-    ticked_at: Option<Instant>,
-    stalled: Duration,
+    /// It does not tick during quiescence. All instants are its readings.
+    clock: Clock,
+    woken_at: Instant,
     term: u64,
     /// When this node entered the term, unless it started in it.
     entered_at: Option<Instant>,
     /// The number of terms since the last one with a leader.
     elections: u32,
+    /// When this node last began to collect pre-votes, and when it last yielded to another candidate.
+    asked_at: Option<Instant>,
+    yielded_at: Option<Instant>,
     /// The start of this node's election, until its vote is synced.
     campaigned_at: Option<Instant>,
     /// The duration of that sync, while there is no leader. A head start must outlast it.
@@ -62,11 +62,13 @@ impl Detector {
         let now = Instant::now();
         Self {
             timing,
-            ticked_at: None,
-            stalled: Duration::ZERO,
+            clock: Clock::default(),
+            woken_at: now,
             term,
             entered_at: None,
             elections: 0,
+            asked_at: None,
+            yielded_at: None,
             campaigned_at: None,
             vote_time: Duration::ZERO,
             heard: None,
@@ -82,36 +84,59 @@ impl Detector {
         }
     }
 
-    /// The time by which the next tick is overdue.
-    fn stall(&self, now: Instant) -> Duration {
-        self.ticked_at
-            .map_or(Duration::ZERO, |at| now - (at + TICK * 2))
-    }
-
     fn now(&self) -> Instant {
-        let now = Instant::now();
-        now - self.stalled - self.stall(now)
+        self.clock.now()
     }
 
-    /// Records that this node runs. The first tick after quiescence restarts all timers.
-    pub fn tick(&mut self, leader: Option<NodeId>) {
-        let now = Instant::now();
-        self.stalled += self.stall(now);
-        if self.ticked_at.replace(now).is_none() {
-            // The leader's node may have been silent for a while. It still gets the time to respond.
-            let silence = leader
-                .and_then(|leader| self.timing.silence_of(leader))
-                .unwrap_or_default();
-            let elapsed = silence
-                .min(self.election_timeout())
-                .saturating_sub(self.response_time());
-            self.timer_from = self.now().checked_sub(elapsed).unwrap_or(self.timer_from);
-            self.assume_quorum();
+    /// Records that this node runs. The first tick after quiescence restarts all timers, and counts the time for which
+    /// the nodes of the leader or of its quorum have been silent.
+    pub fn tick(&mut self, node: NodeId, leader: Option<NodeId>, voter_sets: &[BTreeSet<NodeId>]) {
+        let was_awake = self.clock.is_ticking();
+        self.clock.tick();
+        if was_awake {
+            return;
+        }
+        self.assume_quorum();
+        let (now, timeout) = (self.now(), self.election_timeout());
+        let heard_at = |peer, margin| {
+            let silence = self.timing.silence_of(peer).unwrap_or_default();
+            now.checked_sub(silence.saturating_add(margin).min(timeout))
+                .unwrap_or(now)
+        };
+        (self.woken_at, self.timer_from) = (
+            now,
+            leader.map_or(now, |leader| heard_at(leader, Duration::ZERO)),
+        );
+        if leader == Some(node) {
+            // The first responses correct a pessimistic guess, while an optimistic one would delay a failover.
+            let voters = voter_sets
+                .iter()
+                .flatten()
+                .map(|voter| (*voter, heard_at(*voter, RESPONSE_TIME)));
+            self.quorum_at = quorum_time(&voters.collect(), voter_sets).unwrap_or(now);
         }
     }
 
     pub fn quiesce(&mut self) {
-        self.ticked_at = None;
+        self.clock.stop_ticking();
+    }
+
+    /// Whether quiescence can explain that a leader is not heard: its node responds, and this one has not had the time
+    /// to wake it.
+    pub fn may_be_quiesced(&self, leader: NodeId) -> bool {
+        let is_waking =
+            !self.clock.is_ticking() || self.now() - self.woken_at < self.response_time() + TICK;
+        is_waking
+            && self
+                .timing
+                .silence_of(leader)
+                .is_some_and(|silence| self.is_recent(silence))
+    }
+
+    /// Whether a voter still trusts a leader after this silence. That ends before the election timeout, so that the first
+    /// candidate finds voters.
+    fn is_recent(&self, silence: Duration) -> bool {
+        silence < self.election_timeout() * 3 / 4
     }
 
     /// Records the term of this node's vote, and whether that vote is for itself.
@@ -129,6 +154,27 @@ impl Detector {
                 Urgency::Normal
             });
         }
+    }
+
+    /// Records that this node begins to collect pre-votes.
+    pub fn record_pre_vote(&mut self) {
+        self.asked_at = Some(self.now());
+    }
+
+    /// Whether the responses to its pre-vote may be on their way.
+    pub fn awaits_pre_votes(&self) -> bool {
+        self.is_within(self.asked_at, self.response_time())
+    }
+
+    /// Leaves another candidate the time for its election. One that keeps asking gets only half of the time.
+    pub fn yield_to_candidate(&mut self) {
+        if !self.is_within(self.yielded_at, self.response_time() * 2) {
+            self.yielded_at = Some(self.now());
+        }
+    }
+
+    fn is_within(&self, event: Option<Instant>, time: Duration) -> bool {
+        event.is_some_and(|at| self.now() - at < time)
     }
 
     /// Records that this node starts an election.
@@ -165,11 +211,10 @@ impl Detector {
         is_current
     }
 
-    /// The leader, if it had a quorum lately. It expires before the election timeout, so that the first candidate finds
-    /// voters.
+    /// The leader, if it had a quorum lately.
     pub fn live_leader(&self) -> Option<NodeId> {
         let (heartbeat, at) = self.heard?;
-        (self.now() - at < self.election_timeout() * 3 / 4).then_some(heartbeat.leader)
+        self.is_recent(self.now() - at).then_some(heartbeat.leader)
     }
 
     /// Whether the last heartbeat has reported the loss of the quorum.
@@ -186,13 +231,13 @@ impl Detector {
 
     /// Whether the winner of this term may not have been heard yet.
     pub fn is_election_running(&self) -> bool {
-        self.entered_at
-            .is_some_and(|at| self.now() - at < self.response_time())
+        self.is_within(self.entered_at, self.response_time())
     }
 
     /// Whether a voter campaigns, if `rank` others have precedence.
     pub fn is_election_due(&self, rank: u32) -> bool {
         let timeout = match self.urgency {
+            _ if self.is_within(self.yielded_at, self.response_time()) => return false,
             Urgency::Normal => self.election_timeout(),
             Urgency::Soon => self.response_time(),
             Urgency::Now => return true,
@@ -226,6 +271,12 @@ impl Detector {
         self.acks.clear();
     }
 
+    /// Makes this node count as a leader that has long lacked its quorum, until the next progress.
+    pub fn record_stuck_log(&mut self) {
+        let age = self.timing.scale(PROGRESS_TIMEOUT) * 2;
+        self.progress_at = self.now().checked_sub(age).unwrap_or(self.progress_at);
+    }
+
     /// Records that a quorum has acknowledged an append, which may be empty.
     pub fn record_progress(&mut self) {
         self.progress_at = self.now();
@@ -243,15 +294,8 @@ impl Detector {
         self.acks.extend([(leader, now), (follower, now)]);
         self.acks
             .retain(|node, _| voter_sets.iter().any(|voters| voters.contains(node)));
-        for &since in self.acks.values() {
-            let nodes = self
-                .acks
-                .iter()
-                .filter(|(_, at)| **at >= since)
-                .map(|(node, _)| *node);
-            if since > self.quorum_at && is_quorum(&nodes.collect(), voter_sets) {
-                self.quorum_at = since;
-            }
+        if let Some(at) = quorum_time(&self.acks, voter_sets) {
+            self.quorum_at = self.quorum_at.max(at);
         }
     }
 
@@ -268,4 +312,19 @@ impl Detector {
     fn progress_deadline(&self) -> Instant {
         self.progress_at + self.timing.scale(PROGRESS_TIMEOUT)
     }
+}
+
+/// The latest time since which all nodes of some quorum were heard.
+fn quorum_time(
+    heard: &BTreeMap<NodeId, Instant>,
+    voter_sets: &[BTreeSet<NodeId>],
+) -> Option<Instant> {
+    let has_quorum = |since: &Instant| {
+        let nodes = heard
+            .iter()
+            .filter(|(_, at)| *at >= since)
+            .map(|(node, _)| *node);
+        is_quorum(&nodes.collect(), voter_sets)
+    };
+    heard.values().copied().filter(has_quorum).max()
 }

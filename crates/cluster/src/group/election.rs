@@ -81,6 +81,7 @@ impl Leadership {
         server.state != ServerState::Leader
             && voters.any(|voter| voter == server.id)
             && self.may_campaign()
+            && !self.watchdog.is_stuck()
     }
 
     /// Whether this node is on its way to an election.
@@ -103,6 +104,7 @@ impl Leadership {
     }
 
     async fn campaign(self: Arc<Self>) {
+        lock(&self.detector).record_pre_vote();
         // The timeout discards old pre-votes.
         let has_won = self
             .timing
@@ -152,13 +154,17 @@ impl Leadership {
         let Some(own_last) = self.settled_log().await else {
             return false;
         };
-        let (is_leader, is_behind) = (
-            self.keeps_leading(&self.server()),
-            entry_at(last) < own_last,
-        );
+        let server = self.server();
+        let other_leader = server
+            .current_leader
+            .filter(|leader| ![candidate, server.id].contains(leader));
+        let (is_leader, is_behind) = (self.keeps_leading(&server), entry_at(last) < own_last);
         let mut detector = lock(&self.detector);
         let has_leader = if is_leader {
             self.activity.touch() || detector.quorum_silence() < detector.election_timeout()
+        } else if other_leader.is_some_and(|leader| detector.may_be_quiesced(leader)) {
+            self.activity.touch(); // This node then wakes the leader.
+            true
         } else {
             detector
                 .live_leader()
@@ -172,6 +178,13 @@ impl Leadership {
             detector.urge(Urgency::Soon);
             self.activity.touch();
         }
-        !is_behind && entry_at(last) >= self.floor
+        // Of two equal candidates whose requests cross, the lower id goes on. Otherwise they would split the vote.
+        let has_precedence =
+            server.id < candidate && entry_at(last) == own_last && detector.awaits_pre_votes();
+        let is_granted = !is_behind && !has_precedence && entry_at(last) >= self.floor;
+        if is_granted {
+            detector.yield_to_candidate();
+        }
+        is_granted
     }
 }

@@ -45,11 +45,13 @@ impl LeaderChanges {
 /// The reason that a leader is lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Loss {
-    #[error("its heartbeats do not arrive within the election timeout of {0:?}")]
+    #[error("its heartbeats do not arrive within the election timeout of {0:.1?}")]
     Silent(Duration),
-    #[error("no quorum responds to it within the election timeout of {0:?}")]
+    #[error("its node refuses connections")]
+    Refused,
+    #[error("no quorum responds to it within the election timeout of {0:.1?}")]
     NoQuorum(Duration),
-    #[error("a quorum answers its heartbeats, but no appends: see the disks")]
+    #[error("it or its quorum does not sync the log: see the disks")]
     NoProgress,
     #[error("it transfers its leadership")]
     Transfer,

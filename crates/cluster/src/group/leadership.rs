@@ -22,7 +22,7 @@ use tokio::time::Instant;
 use super::detector::Detector;
 use super::rounds::{ROUND_MAX, Rounds};
 use crate::lock;
-use crate::raft::{Activity, Network, Pacing, Payload, Raft, ReplicaHandle, Types};
+use crate::raft::{Activity, Network, Pacing, Payload, Raft, ReplicaHandle, SyncWatchdog, Types};
 use crate::timing::Timing;
 
 /// Pending writes fail as undecided after this time without a quorum, on a fast network.
@@ -50,6 +50,7 @@ pub(super) struct Leadership {
     pub activity: Arc<Activity>,
     pub may_quiesce: bool,
     pub network: Network,
+    pub watchdog: Arc<SyncWatchdog>,
     pub timing: Arc<Timing>,
     pub detector: Mutex<Detector>,
     /// The last term whose leadership this node has transferred.

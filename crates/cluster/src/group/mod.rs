@@ -166,6 +166,7 @@ impl Group {
             activity,
             may_quiesce,
             network,
+            watchdog: Arc::clone(&context.writer.watchdog),
             timing: Arc::clone(&context.timing),
             detector: detector.into(),
             transferred_term: 0.into(),

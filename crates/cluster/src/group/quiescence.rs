@@ -2,7 +2,7 @@
 //! until a request wakes it. It keeps its leader, and replaces a dead one on demand.
 //!
 //! Nodes quiesce independently. All activity of a follower also reaches the leader, which has the longer idle timeout.
-//! A follower that misses heartbeats nevertheless wakes its leader before it campaigns.
+//! A follower that misses heartbeats nevertheless wakes its leader before it campaigns, or grants a pre-vote.
 
 use std::time::Duration;
 

@@ -37,13 +37,18 @@ impl Leadership {
             let latest = data.borrow_watched().last_quorum_acked;
             {
                 let mut detector = lock(&self.detector);
-                detector.tick(server.current_leader);
+                let voter_sets = server.membership_config.membership().get_joint_config();
+                detector.tick(server.id, server.current_leader, voter_sets);
                 detector.observe_term(voted.term, voted.voted_for == server.id);
                 if is_sole_voter || is_leader && elected.is_none() {
                     detector.assume_quorum();
                 }
                 if std::mem::replace(&mut acknowledged, latest) != latest && latest.is_some() {
                     detector.record_progress();
+                }
+                // The followers would commit without this node, until its memtable is full.
+                if !is_sole_voter && self.watchdog.is_stuck() {
+                    detector.record_stuck_log();
                 }
             }
             elected = is_leader.then(|| elected.unwrap_or_else(Instant::now));
@@ -72,14 +77,19 @@ impl Leadership {
         let (is_leader, detector) = (server.state == ServerState::Leader, lock(&self.detector));
         let timeout = detector.election_timeout();
         let loss = if !is_leader {
-            let loss = if detector.leader_lacks_quorum() {
-                Loss::NoQuorum
+            let silence = server
+                .current_leader
+                .and_then(|leader| self.timing.silence_of(leader));
+            let loss = if silence == Some(Duration::MAX) {
+                Loss::Refused
+            } else if detector.leader_lacks_quorum() {
+                Loss::NoQuorum(timeout)
             } else {
-                Loss::Silent
+                Loss::Silent(timeout)
             };
             // A learner does not wake its leader, whose silence may be quiescence.
             let expects_heartbeats = server.state != ServerState::Learner || !self.may_quiesce;
-            (expects_heartbeats && detector.is_election_due(0)).then(|| loss(timeout))
+            (expects_heartbeats && detector.is_election_due(0)).then_some(loss)
         } else if !self.keeps_leading(server) {
             Some(Loss::Transfer)
         } else if detector.lacks_progress() {

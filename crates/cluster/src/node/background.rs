@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use tokio::task::JoinSet;
-use tokio::time::{sleep, timeout};
+use tokio::time::{sleep, sleep_until, timeout};
 
 use super::services::Services;
 use crate::change_signal::IDLE_INTERVAL;
@@ -63,6 +63,7 @@ impl Services {
         });
         let mut tasks = lock(&self.tasks);
         tasks.spawn(Arc::clone(&self.reads).run());
+        tasks.spawn(Arc::clone(self).tick_detectors());
         tasks.spawn(Arc::clone(self).watch_admin());
         tasks.spawn(Arc::clone(&self.reconciler).run());
         tasks.spawn(Arc::clone(self).run_peer_tasks());
@@ -114,6 +115,16 @@ impl Services {
             result = result.and(self.node.storage.maintain_replica(&running.database));
         }
         Ok(result?)
+    }
+
+    /// Drives the detection of silent peers, and of a stuck log.
+    async fn tick_detectors(self: Arc<Self>) {
+        let timing = &self.node.timing;
+        loop {
+            timing.tick();
+            self.groups.watchdog().tick(timing);
+            sleep_until(timing.next_tick()).await;
+        }
     }
 
     /// Signals each entry of `_admin` as a change. New leaders, members and placements all have one.

@@ -242,14 +242,15 @@ impl Node {
         !self.services.groups.failed().is_empty()
     }
 
-    /// Polls all nodes, and returns the status of the cluster.
+    /// Polls all nodes, and returns the status of the cluster. If all are healthy, it waits up to three seconds for
+    /// elections, such as the first one of a new database.
     ///
     /// # Errors
     ///
     /// [`Error::Stopped`].
     #[boxed]
     pub async fn status(&self) -> Result<Status> {
-        self.run(|services| async move { Ok(services.monitor.refresh_status().await) })
+        self.run(|services| async move { Ok(services.monitor.settled_status().await) })
             .await
     }
 

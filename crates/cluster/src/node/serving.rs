@@ -14,13 +14,18 @@ impl Node {
         let margin = services.node.timing.scale(ELECTION_TIMEOUT);
         if self.is_stopped() || services.leases.is_cut_off() {
             Health::CutOff
-        } else if services.peers.lacks_link_to_leader(margin) {
+        } else if self.has_stuck_log() || services.peers.lacks_link_to_leader(margin) {
             Health::Degraded
         } else if services.leases.is_isolated() {
             Health::Electing
         } else {
             Health::Ready
         }
+    }
+
+    /// Returns whether a sync of this node's log has been hanging for ten seconds. Other voters then lead its databases.
+    pub fn has_stuck_log(&self) -> bool {
+        self.services.groups.watchdog().is_stuck()
     }
 
     /// Checks that another write to `database` would not wait too long. The server does so for its clients. Embedded

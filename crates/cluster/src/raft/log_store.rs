@@ -15,8 +15,8 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 
 use super::{
-    LogId, Members, RaftEntry, ReplicaHandle, Types, Vote, encode_members, entry_id, log_id,
-    raft_entry, step,
+    LogId, Members, RaftEntry, ReplicaHandle, SyncWatchdog, Types, Vote, encode_members, entry_id,
+    log_id, raft_entry, step,
 };
 use crate::member::GroupMembers;
 use crate::mesh::{decode, encode};
@@ -32,7 +32,10 @@ type Flush = Box<dyn FnOnce() + Send>;
 
 /// Group commit for the Raft logs of a node: one sync covers all waiting appends, and callbacks run in order.
 #[derive(Clone)]
-pub(crate) struct LogSyncer(Arc<dyn Fn(Flush) + Send + Sync>);
+pub(crate) struct LogSyncer {
+    enqueue: Arc<dyn Fn(Flush) + Send + Sync>,
+    pub watchdog: Arc<SyncWatchdog>,
+}
 
 impl LogSyncer {
     /// Starts the sync thread, which ends with the last clone.
@@ -60,13 +63,19 @@ impl LogSyncer {
 
     /// `enqueue` must run the flushes sequentially.
     pub fn new(enqueue: impl Fn(Flush) + Send + Sync + 'static) -> Self {
-        Self(Arc::new(enqueue))
+        Self {
+            enqueue: Arc::new(enqueue),
+            watchdog: Arc::default(),
+        }
     }
 
     fn sync(&self, replica: Replica, flushed: FlushCallback) {
         let point = replica.entries().sync_point();
-        self.0(Box::new(move || {
+        let watchdog = Arc::clone(&self.watchdog);
+        watchdog.begin_sync();
+        (self.enqueue)(Box::new(move || {
             let synced = replica.entries().sync_up_to(point);
+            watchdog.end_sync();
             flushed(synced.map_err(io::Error::other));
         }));
     }

@@ -16,6 +16,7 @@ mod state_machine;
 mod tests;
 mod throttle;
 pub(crate) mod transport;
+mod watchdog;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -39,6 +40,7 @@ pub(crate) use self::probe::{Heartbeat, Probe};
 pub(crate) use self::snapshot::SnapshotTransfer;
 pub(crate) use self::state_machine::{LocalEffects, ReplicaHandle, StateMachine};
 pub(crate) use self::throttle::Throttle;
+pub(crate) use self::watchdog::{PROGRESS_TIMEOUT, SyncWatchdog};
 use crate::mesh::{decode, encode};
 #[cfg(test)]
 use crate::simulation::runtime::Runtime;

@@ -68,6 +68,15 @@ impl ReplicaHandle {
         work(&replica.unwrap_or_else(|| crate::tasks::block_in_place(|| sync::read(&self.replica))))
     }
 
+    /// Reads the applied state on a blocking thread, since the file of an idle database may have to be reopened.
+    async fn read<T: Send + 'static>(
+        &self,
+        read: fn(&Replica) -> Result<T, Error>,
+    ) -> io::Result<T> {
+        let handle = self.clone();
+        blocking(move || handle.with(read)).await
+    }
+
     /// Starts to receive a snapshot into a separate file.
     pub fn receive(
         &self,
@@ -150,7 +159,7 @@ impl RaftSnapshotBuilder<Types> for SnapshotBuilder {
 
     /// Only pins an MVCC snapshot. The rows are read when they are sent.
     async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
-        snapshot(self.0.get().snapshot().map_err(io::Error::other)?)
+        snapshot(self.0.read(Replica::snapshot).await?)
     }
 }
 
@@ -159,9 +168,10 @@ impl RaftStateMachine<Types> for StateMachine {
     type SnapshotBuilder = SnapshotBuilder;
 
     async fn applied_state(&mut self) -> io::Result<(Option<LogId>, StoredMembers)> {
-        let replica = self.handle.get();
-        let applied = replica.applied().map_err(io::Error::other)?;
-        let members = replica.members().map_err(io::Error::other)?;
+        let state = self
+            .handle
+            .read(|replica| Ok((replica.applied()?, replica.members()?)));
+        let (applied, members) = state.await?;
         Ok((log_id(applied), stored_members(members)?))
     }
 
@@ -204,8 +214,106 @@ impl RaftStateMachine<Types> for StateMachine {
     }
 
     async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot>> {
-        let copy = self.handle.get().snapshot().map_err(io::Error::other)?;
+        let copy = self.handle.read(Replica::snapshot).await?;
         let has_any = copy.state().last.index.as_u64() > 0;
         has_any.then(|| snapshot(copy)).transpose()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::mpsc;
+    use std::thread;
+    use std::time::Duration;
+
+    use bonsaidb_store::{Content, EntryId, Options, Step};
+    use bonsaidb_testkit::disk::{Faults, FaultyFolder};
+
+    use super::*;
+    use crate::tasks::THREAD_NAME;
+
+    fn machine(folder: &FaultyFolder) -> StateMachine {
+        let options = Options::default()
+            .memory_bytes(1 << 20)
+            .open_databases_max(1)
+            .manual_checkpoints();
+        let store = Store::open(Arc::new(folder.clone()), options).unwrap();
+        store.replicate("test", None).unwrap();
+        StateMachine {
+            handle: ReplicaHandle::open(&store, "test", |_| ()).unwrap(),
+            local_effects: Arc::new(|_, _| Ok(())),
+            interrupted: Arc::default(),
+        }
+    }
+
+    #[tokio::test]
+    async fn a_closed_file_is_reopened_outside_of_the_runtime() {
+        for operation in ["apply", "state", "build", "send"] {
+            let folder = FaultyFolder::new(0);
+            let mut machine = machine(&folder);
+            let (replica, id) = (
+                machine.handle.get(),
+                EntryId {
+                    term: 1,
+                    index: 1.into(),
+                },
+            );
+            replica
+                .entries()
+                .append([(id, Step::Known(Content::Empty))])
+                .unwrap();
+            replica.entries().sync().unwrap();
+            machine.handle.store.replicate("other", None).unwrap();
+            assert_eq!(folder.open_files("data.redb"), 1);
+            folder.set_faults(Faults {
+                error_at_call: Some(1),
+                ..Faults::default()
+            });
+            match operation {
+                "apply" => drop(machine.apply_up_to(log_id(id).unwrap()).await),
+                "state" => drop(machine.applied_state().await),
+                "build" => drop(machine.get_snapshot_builder().await.build_snapshot().await),
+                _ => drop(machine.get_current_snapshot().await),
+            }
+            let first_call = folder.failed_call().unwrap();
+            assert_ne!(
+                Some(&*first_call.thread),
+                thread::current().name(),
+                "{operation}"
+            );
+        }
+    }
+
+    #[test]
+    fn the_only_worker_runs_other_tasks_while_a_snapshot_is_installed() {
+        let runtime = tokio::runtime::Builder::new_multi_thread()
+            .worker_threads(1)
+            .thread_name(THREAD_NAME)
+            .build()
+            .unwrap();
+        let (source, folder) = (machine(&FaultyFolder::new(0)), FaultyFolder::new(0));
+        let mut machine = machine(&folder);
+        let handle = machine.handle.clone();
+        let copy = handle
+            .receive(source.handle.get().snapshot().unwrap().state())
+            .unwrap();
+        let held = folder.hold_syncs();
+        let install = runtime.spawn(async move {
+            machine
+                .install_snapshot(&Meta::default(), SnapshotData::Incoming(Box::new(copy)))
+                .await
+        });
+        while handle.replica.try_read().is_ok() {
+            assert!(!install.is_finished());
+            thread::sleep(Duration::from_millis(1));
+        }
+        let (sender, begun) = mpsc::channel();
+        for _ in 0..2 {
+            let (sender, handle) = (sender.clone(), handle.clone());
+            runtime.spawn(async move { sender.send(()).map(|()| handle.get()) });
+            begun.recv_timeout(Duration::from_secs(20)).unwrap();
+        }
+        drop(held);
+        runtime.block_on(install).unwrap().unwrap();
     }
 }

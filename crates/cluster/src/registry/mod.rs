@@ -18,6 +18,7 @@ use crate::epoch::{Fork, channel};
 use crate::lease_duration::LEASE_MIN;
 use crate::local_node::LocalNode;
 use crate::placement::AdminGroup;
+use crate::raft::SyncWatchdog;
 use crate::replica_files::ReplicaFiles;
 use crate::{Error, Goal, Result, group, lock};
 
@@ -127,7 +128,11 @@ impl GroupRegistry {
 
     /// Whether this node is eligible for replicas and leaderships.
     pub fn is_eligible(&self) -> bool {
-        self.holds_lease() && !self.node.is_stopping()
+        self.holds_lease() && !self.node.is_stopping() && !self.watchdog().is_stuck()
+    }
+
+    pub fn watchdog(&self) -> &SyncWatchdog {
+        &self.context.writer.watchdog
     }
 
     pub fn fork(&self, id: u64) -> Result<Fork> {

@@ -41,6 +41,12 @@ impl Cluster for Router {
         without_worker(self.acquire_lease(level)).await
     }
 
+    fn wake(&self, database: &str) {
+        if let Some(running) = self.groups.named(database) {
+            running.group.touch();
+        }
+    }
+
     async fn await_replica(
         &self,
         local: &LocalService,

@@ -4,7 +4,8 @@
 use std::cell::{Cell, RefCell};
 use std::hash::{BuildHasher, RandomState};
 use std::panic;
-use std::sync::Once;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Once};
 use std::thread;
 use std::time::Duration;
 
@@ -28,6 +29,11 @@ thread_local! {
     static RANDOM: RefCell<Option<Random>> = const { RefCell::new(None) };
     /// Tokio catches the panics of tasks, so a hook records them.
     static HAS_PANICKED: Cell<bool> = const { Cell::new(false) };
+}
+
+tokio::task_local! {
+    /// Whether the syncs of a machine's Raft logs hang, for the task that starts its node.
+    pub(super) static HOLDS_SYNCS: Arc<AtomicBool>;
 }
 
 /// Runs one history of Raft groups.
@@ -181,11 +187,15 @@ pub(crate) fn sync_time() -> Duration {
 /// Starts a task in place of the thread that syncs the Raft logs.
 pub(crate) fn log_syncer(sync_time: Duration) -> LogSyncer {
     let (sender, mut flushes) = mpsc::unbounded_channel();
+    let is_held = HOLDS_SYNCS.try_with(Arc::clone).unwrap_or_default();
     let syncer = LogSyncer::new(move |flush| _ = sender.send(flush));
     tokio::spawn(async move {
         let mut batch = Vec::new();
         while flushes.recv_many(&mut batch, usize::MAX).await > 0 {
             sleep(sync_time).await;
+            while is_held.load(Ordering::Relaxed) {
+                sleep(Duration::from_millis(50)).await;
+            }
             batch.drain(..).for_each(|flush| flush());
         }
     });

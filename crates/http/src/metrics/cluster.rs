@@ -66,7 +66,13 @@ pub(crate) fn text(node: &Node) -> String {
     per_node(LAG, &|node| status.lag(node));
     per_node(BYTES, &|node| Some(status.nodes.get(&node)?.load().bytes));
     per_node(LEADERS, &|node| {
-        Some(status.nodes.get(&node)?.load().leaders)
+        // A quiesced leader does not notice the loss of its quorum.
+        let node = status.nodes.get(&node)?;
+        let led = node
+            .replicas
+            .iter()
+            .filter(|(name, replica)| node.is_up && replica.is_leading && status.has_quorum(name));
+        Some(led.count() as u64)
     });
     text.into_text()
 }

@@ -26,6 +26,7 @@ pub(super) async fn ready(server: &ServerHandle) -> Response<HttpBody> {
     if let Some(node) = server.state.cluster.node() {
         let problem = match node.leader() {
             _ if node.has_failed_database() => Some("has a database that this node cannot open"),
+            _ if node.has_stuck_log() => Some("has a log that this node cannot sync"),
             None => Some("has no leader that this node reaches"),
             Some(_) => None,
         };

@@ -7,6 +7,7 @@ use bonsaidb_core::request::{AsyncService, Request, Response, Scope, WatchReques
 
 use super::authorize::AsyncAuthorize;
 use super::{LocalService, watch};
+use crate::DatabaseNonBlocking;
 
 /// The entry to the layers. It also serves long polls, so that they hold no thread and are authorized on each attempt.
 pub(crate) struct Stack<'a>(pub &'a LocalService);
@@ -20,7 +21,10 @@ impl Stack<'_> {
             Scope::Node => return Ok(()),
         };
         match self.0.cluster_for(scope) {
-            Some(cluster) if !cluster.has_lease() => cluster.await_lease_async(level).await,
+            Some(cluster) if !cluster.has_lease() => {
+                cluster.wake(self.0.name());
+                cluster.await_lease_async(level).await
+            }
             _ => Ok(()),
         }
     }

@@ -4,9 +4,11 @@
 use std::time::Duration;
 
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
+use bonsaidb_core::connection::AsyncStorageConnection;
+use bonsaidb_core::keyvalue::AsyncKeyValue;
 
 use super::scenarios::{SECOND, scenario};
-use super::workload::{Action, EVERYWHERE, PLACED};
+use super::workload::{Action, EVERYWHERE, Ledger, PLACED};
 use super::world::World;
 use crate::simulation::runtime::{chance, try_join, up_to_ms};
 use crate::{NodeStatus, Settings};
@@ -125,43 +127,6 @@ fn irregular_stalls_cause_no_election_and_fail_no_request() {
 }
 
 #[test]
-fn a_quiesced_database_takes_writes_soon_after_a_fault() {
-    scenario(|world, _: [usize; 3]| {
-        let times = ["kill", "pause", "isolate", "deaf", "mute"].map(|fault| {
-            world.run_for(3 * SECOND + up_to_ms(500));
-            let (old, begun) = (world.leader(EVERYWHERE).unwrap(), world.now());
-            let others = [(old + 1) % 3, (old + 2) % 3];
-            match fault {
-                "kill" => world.machines[old].kill(),
-                "pause" => world.machines[old].stall(3 * SECOND),
-                "isolate" => world.isolate(&[old]),
-                "deaf" => world
-                    .network()
-                    .cuts
-                    .extend(others.map(|other| (other, old))),
-                _ => world
-                    .network()
-                    .cuts
-                    .extend(others.map(|other| (old, other))),
-            }
-            world.run_for(up_to_ms(1_000));
-            world
-                .request(others[0], EVERYWHERE, Action::Append)
-                .unwrap();
-            let time = world.now().saturating_sub(begun);
-            world.converge();
-            time
-        });
-        // At worst, the database wakes only after the election of `_admin`. Each round trip takes up to 40 ms here.
-        assert!(
-            times.iter().all(|time| *time < SECOND * 11 / 4),
-            "{times:?}"
-        );
-        assert!(times.iter().sum::<Duration>() / 5 < 2 * SECOND, "{times:?}");
-    });
-}
-
-#[test]
 fn the_election_timeout_is_checked_and_holds_on_all_nodes() {
     scenario(|world, [leader, second, _]| {
         for (millis, is_valid) in [(6_000, true), (499, false), (60_001, false)] {
@@ -183,5 +148,84 @@ fn the_election_timeout_is_checked_and_holds_on_all_nodes() {
         world.write_and_read(&[second]);
         world.run_for(5 * SECOND);
         assert_eq!(world.leader(ADMIN_DATABASE_NAME), Some(leader));
+    });
+}
+
+#[test]
+fn an_idle_database_obeys_a_longer_election_timeout() {
+    scenario(|world, [leader, second, _]| {
+        let settings = Settings {
+            election_timeout: 10 * SECOND,
+            ..Settings::default()
+        };
+        world
+            .call(
+                leader,
+                |node, _| async move { node.configure(settings).await },
+            )
+            .unwrap();
+        world.place(&[second, leader, 3 - leader - second]);
+        world.run_for(30 * SECOND);
+        let changes = world.reported(|node| node.leader_changes);
+        world.isolate(&[second]);
+        for _ in 0..2 {
+            world.run_for(4 * SECOND);
+            let request = world.history.begin(PLACED, Action::Read);
+            world.send(leader, &request, <_>::default());
+        }
+        world.converge();
+        assert_eq!(world.reported(|node| node.leader_changes), changes);
+    });
+}
+
+#[test]
+fn a_voter_that_is_cut_off_from_a_quiesced_leader_does_not_depose_it() {
+    scenario(|world, [voter, leader, third]| {
+        world.place(&[leader, voter, third]);
+        let changes = world.reported(|node| node.leader_changes);
+        world.run_for(4 * SECOND);
+        world
+            .network()
+            .cuts
+            .extend([(voter, leader), (leader, voter)]);
+        for _ in 0..2 {
+            let _ = world.request(voter, PLACED, Action::Read);
+            world.run_for(5 * SECOND);
+        }
+        world.request(third, PLACED, Action::Append).unwrap();
+        assert_eq!(world.reported(|node| node.leader_changes), changes);
+    });
+}
+
+#[test]
+fn an_entry_that_takes_longer_than_every_timeout_is_replicated() {
+    scenario(|world, [leader, _, _]| {
+        let (changes, begun) = (world.reported(|node| node.leader_changes), world.now());
+        world.network().time_per_byte = Duration::from_micros(7);
+        let written = world.call(leader, |_, storage| async move {
+            let database = storage.database::<Ledger>(EVERYWHERE).await?;
+            database.set_binary_key("large", &vec![7; 2 << 20]).await
+        });
+        written.unwrap();
+        let time = world.now().saturating_sub(begun);
+        assert!((14..20).contains(&time.as_secs()), "{time:?}");
+        assert_eq!(world.reported(|node| node.leader_changes), changes);
+        world.network().time_per_byte = Duration::ZERO;
+    });
+}
+
+#[test]
+fn the_first_election_of_a_new_database_is_no_problem_of_the_cluster() {
+    scenario(|world, hosts: [usize; 3]| {
+        for host in hosts {
+            let status = world.call(host, |node, storage| async move {
+                storage
+                    .create_database::<Ledger>(&format!("new-{host}"), false)
+                    .await
+                    .unwrap();
+                node.status().await
+            });
+            assert_eq!(status.unwrap().problem(), None);
+        }
     });
 }

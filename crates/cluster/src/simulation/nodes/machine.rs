@@ -1,5 +1,6 @@
 //! One simulated machine: a failing disk that survives crashes, and the process that runs a node on it.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
@@ -14,7 +15,7 @@ use super::network::Network;
 use super::process::Process;
 use super::sockets::{HOST, address};
 use super::workload::{self, Ledger};
-use crate::simulation::runtime::{number, spawn_blocking, try_join};
+use crate::simulation::runtime::{HOLDS_SYNCS, number, spawn_blocking, try_join};
 use crate::{Error, Invitation, Node, NodeId, Result, Status, lock};
 
 /// The command that starts a process.
@@ -34,6 +35,7 @@ pub(super) struct Machine {
     pub is_retired: bool,
     /// Whether the disk has failed since the process started, which explains errors.
     pub had_disk_fault: bool,
+    holds_syncs: Arc<AtomicBool>,
     process: Option<Process>,
     starting: Option<JoinHandle<Result<Option<Node>>>>,
     storage: Arc<OnceLock<Storage>>,
@@ -49,6 +51,7 @@ impl Machine {
             id: None,
             is_retired: false,
             had_disk_fault: false,
+            holds_syncs: Arc::default(),
             process: None,
             starting: None,
             storage: Arc::default(),
@@ -69,6 +72,7 @@ impl Machine {
             Arc::clone(&self.storage),
             start,
         );
+        let started = HOLDS_SYNCS.scope(Arc::clone(&self.holds_syncs), started);
         self.starting =
             Some(process.spawn(HOST.scope((Arc::clone(&self.network), self.host), started)));
         (self.process, self.had_disk_fault) = (Some(process), false);
@@ -141,6 +145,11 @@ impl Machine {
         if let Some(process) = &mut self.process {
             process.stall += time;
         }
+    }
+
+    /// Lets the syncs of its Raft logs hang, or continue.
+    pub fn hold_syncs(&self, is_held: bool) {
+        self.holds_syncs.store(is_held, Ordering::Relaxed);
     }
 
     pub fn set_faults(&mut self, faults: Faults) {

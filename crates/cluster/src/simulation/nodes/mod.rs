@@ -15,6 +15,7 @@
 
 mod clients;
 mod convergence;
+mod failover;
 mod faults;
 mod history;
 mod liveness;

@@ -28,6 +28,8 @@ pub(super) struct Network {
     pub delay_ms_max: u64,
     /// The least delay of a segment.
     pub latency: Duration,
+    /// The inverse bandwidth of each connection.
+    pub time_per_byte: Duration,
     /// The percentage of segments that need a retransmission.
     pub loss_percent: usize,
     /// The machines without power, which do not even refuse connections.
@@ -105,6 +107,14 @@ impl Network {
             arrival += up_to_ms(RETRANSMISSION_MS_MAX);
         }
         let in_flight = &mut self.pipes[pipe].in_flight;
+        if let Segment::Data(bytes) = &segment
+            && !self.time_per_byte.is_zero()
+        {
+            arrival = in_flight
+                .back()
+                .map_or(arrival, |(last, _)| arrival.max(*last))
+                + self.time_per_byte * bytes.len().try_into().unwrap();
+        }
         if in_flight.is_empty() {
             self.arrivals.insert((arrival, pipe));
         }

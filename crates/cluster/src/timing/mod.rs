@@ -3,6 +3,9 @@
 //! A sample includes the time for which either node was not scheduled, so starvation counts like distance. A single
 //! stall and an outage do not count: they must not slow down the next failover. No safety property rests on this module.
 
+mod clock;
+mod silence;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::pin::pin;
@@ -12,6 +15,8 @@ use std::time::Duration;
 
 use tokio::time::{Instant, timeout};
 
+pub(crate) use self::clock::Clock;
+use self::silence::Responses;
 use crate::{NodeId, lock};
 
 /// The default election timeout on a fast network. A failover then takes less than two seconds.
@@ -27,12 +32,15 @@ const BUCKET: Duration = Duration::from_millis(500);
 const WINDOW: Duration = Duration::from_secs(15);
 /// The number of slowest buckets that are ignored.
 const OUTLIERS: usize = 2;
+/// The number of successive buckets that show a steady round trip.
+const STEADY: usize = 4;
 const LOCAL_ROUND_TRIP: Duration = Duration::from_micros(500);
 
 /// The source of all timeouts that wait for a peer.
 pub(crate) struct Timing {
     started: Instant,
     links: Mutex<BTreeMap<NodeId, Link>>,
+    responses: Mutex<Responses>,
     /// The configured election timeout.
     base_ms: AtomicU32,
     /// The greatest delay of any link.
@@ -60,6 +68,7 @@ impl Default for Timing {
         Self {
             started: Instant::now(),
             links: Mutex::default(),
+            responses: Mutex::default(),
             base_ms: millis(ELECTION_TIMEOUT).into(),
             delay_ms: 0.into(),
         }
@@ -75,6 +84,7 @@ impl Timing {
 
     /// Records the time that a peer took to answer a request that needs no disk.
     pub fn record(&self, node: NodeId, round_trip: Duration) {
+        lock(&self.responses).record(node);
         let mut links = lock(&self.links);
         let link = links.entry(node).or_default();
         let is_outage = round_trip > self.timeout_at_delay(link.delay);
@@ -103,18 +113,6 @@ impl Timing {
     /// The present round trip to a peer, without stalls.
     pub fn round_trip(&self, node: NodeId) -> Option<Duration> {
         lock(&self.links).get(&node)?.round_trip()
-    }
-
-    /// The approximate age of a peer's last sample, unless it has expired. Gossip takes two a second.
-    pub fn silence_of(&self, node: NodeId) -> Option<Duration> {
-        Some(
-            lock(&self.links)
-                .get(&node)?
-                .buckets
-                .back()?
-                .begun
-                .elapsed(),
-        )
     }
 
     /// Whether the network adds less to a commit than processors and disks do.
@@ -188,9 +186,31 @@ impl Link {
             .min()
     }
 
+    /// Drops the samples of a long, steady round trip once a short one has followed it. Stalls are irregular and tend
+    /// to return, so their samples stay.
+    fn forget_past_distance(&mut self) {
+        let Some((earlier, latest)) = self.buckets.make_contiguous().split_last_chunk::<STEADY>()
+        else {
+            return;
+        };
+        let past = earlier.windows(STEADY).find_map(|run| {
+            let least = run.iter().map(|bucket| bucket.least).min()?;
+            let band = least..least.saturating_add(least / 2);
+            let is_steady = run.iter().all(|bucket| band.contains(&bucket.most));
+            let is_over = latest.iter().all(|bucket| bucket.most < least / 4);
+            (is_steady && is_over).then_some(band)
+        });
+        if let Some(band) = past {
+            let similar = band.start / 2..band.end;
+            self.buckets
+                .retain(|bucket| !similar.contains(&bucket.most));
+        }
+    }
+
     fn update(&mut self) {
         self.buckets
             .retain(|bucket| bucket.begun.elapsed() < WINDOW);
+        self.forget_past_distance();
         let usual = self.buckets.iter().filter(|bucket| !bucket.is_outage);
         let mut peaks = usual.map(|bucket| bucket.most).collect::<Vec<_>>();
         peaks.sort_unstable();
@@ -237,6 +257,13 @@ mod tests {
         assert_eq!(timeout_ms(&[0, 900, 0, 900]).await, 1_200);
         assert_eq!(timeout_ms(&[0, 3_000].repeat(5)).await, 1_200);
         assert_eq!(timeout_ms(&[[400; 30], [0; 30]].concat()).await, 1_200);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_past_distance_is_forgotten_sooner_than_stalls() {
+        for (samples, expected) in [([400, 420, 390, 410], 1_200), ([400, 900, 300, 700], 2_800)] {
+            assert_eq!(timeout_ms(&[samples, [0; 4]].concat()).await, expected);
+        }
     }
 
     #[tokio::test(start_paused = true)]
