@@ -59,7 +59,7 @@ struct Bucket {
     begun: Instant,
     least: Duration,
     most: Duration,
-    /// Whether a sample has exceeded the election timeout.
+    /// Whether a sample, or the silence before it, has exceeded the election timeout.
     is_outage: bool,
 }
 
@@ -84,10 +84,11 @@ impl Timing {
 
     /// Records the time that a peer took to answer a request that needs no disk.
     pub fn record(&self, node: NodeId, round_trip: Duration) {
+        let ends_outage = self.is_silent(node);
         lock(&self.responses).record(node);
         let mut links = lock(&self.links);
         let link = links.entry(node).or_default();
-        let is_outage = round_trip > self.timeout_at_delay(link.delay);
+        let is_outage = ends_outage || round_trip > self.timeout_at_delay(link.delay);
         if let Some(bucket) = link
             .buckets
             .back_mut()
@@ -264,6 +265,19 @@ mod tests {
         for (samples, expected) in [([400, 420, 390, 410], 1_200), ([400, 900, 300, 700], 2_800)] {
             assert_eq!(timeout_ms(&[samples, [0; 4]].concat()).await, expected);
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn requests_that_wait_for_the_end_of_an_outage_are_no_stalls() {
+        let timing = Timing::default();
+        for (ticks, round_trip) in [(5, Duration::ZERO), (25, TICK * 6)].repeat(4) {
+            for _ in 0..ticks {
+                timing.tick();
+                sleep(TICK).await;
+            }
+            timing.record(1, round_trip);
+        }
+        assert_eq!(timing.election_timeout(), ELECTION_TIMEOUT);
     }
 
     #[tokio::test(start_paused = true)]
