@@ -120,7 +120,7 @@ impl PeerTable {
     }
 
     pub fn eligible(&self) -> Nodes {
-        self.up(|peer| peer.heartbeat.status.is_eligible)
+        self.up(|peer| peer.heartbeat.status.is_eligible && !peer.heartbeat.status.has_stuck_log)
     }
 
     /// The live peers with a matching replica.

@@ -60,9 +60,9 @@ pub struct NodeStatus {
     pub address: String,
     /// Whether it responds to heartbeats.
     pub is_up: bool,
-    /// Whether it is eligible for replicas and leaderships: it holds a lease, syncs its log, and is not stopping.
+    /// Whether it is eligible for replicas and leaderships: it holds a lease, and is not stopping.
     pub is_eligible: bool,
-    /// Whether a sync of its log has been hanging for ten seconds.
+    /// Whether a sync of its log has been hanging for ten seconds. It then gets no leaderships.
     pub has_stuck_log: bool,
     /// Whether it is being drained for removal.
     pub is_leaving: bool,

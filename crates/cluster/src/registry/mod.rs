@@ -128,7 +128,7 @@ impl GroupRegistry {
 
     /// Whether this node is eligible for replicas and leaderships.
     pub fn is_eligible(&self) -> bool {
-        self.holds_lease() && !self.node.is_stopping() && !self.watchdog().is_stuck()
+        self.holds_lease() && !self.node.is_stopping()
     }
 
     pub fn watchdog(&self) -> &SyncWatchdog {

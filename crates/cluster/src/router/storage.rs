@@ -43,7 +43,7 @@ impl Cluster for Router {
 
     fn wake(&self, database: &str) {
         if let Some(running) = self.groups.named(database) {
-            running.group.touch();
+            self.locator.wake(&running);
         }
     }
 
