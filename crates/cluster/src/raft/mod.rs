@@ -10,12 +10,14 @@ mod network;
 mod pacing;
 mod pipeline;
 mod probe;
+mod runtime;
 mod snapshot;
 mod state_machine;
 #[cfg(test)]
 mod tests;
 mod throttle;
 pub(crate) mod transport;
+mod watch;
 mod watchdog;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,8 +26,7 @@ use std::io;
 
 use bonsaidb_store::{Content, Entry, EntryId, LogIndex, Proposal, Step, WriteSet};
 use openraft::EntryPayload;
-#[cfg(not(test))]
-use openraft::TokioRuntime as Runtime;
+
 use openraft::vote::RaftLeaderId;
 use serde::{Deserialize, Serialize};
 
@@ -37,13 +38,12 @@ pub(crate) use self::network::{Network, serve};
 pub(crate) use self::pacing::Pacing;
 pub(crate) use self::pipeline::serve_appends;
 pub(crate) use self::probe::{Heartbeat, Probe};
+use self::runtime::Runtime;
 pub(crate) use self::snapshot::SnapshotTransfer;
 pub(crate) use self::state_machine::{LocalEffects, ReplicaHandle, StateMachine};
 pub(crate) use self::throttle::Throttle;
 pub(crate) use self::watchdog::{PROGRESS_TIMEOUT, SyncWatchdog};
 use crate::mesh::{decode, encode};
-#[cfg(test)]
-use crate::simulation::runtime::Runtime;
 use crate::tasks::spawn_blocking;
 use crate::{Member, NodeId};
 

@@ -29,4 +29,3 @@ mod pipelining;
 mod reads;
 pub(crate) mod runtime;
 mod tests;
-mod watch;

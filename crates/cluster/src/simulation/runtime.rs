@@ -14,14 +14,13 @@ use bonsaidb_testkit::disk::Random;
 use bonsaidb_testkit::seeds::seeds;
 use futures_util::FutureExt;
 use openraft::rt::deterministic_rng::DeterministicRng;
-use openraft::{AsyncRuntime, OptionalSend, TokioRuntime as Tokio};
+use openraft::{AsyncRuntime, TokioRuntime};
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::{JoinError, JoinHandle, yield_now};
 use tokio::time::{sleep, timeout};
 use tracing_subscriber::filter::Targets;
 use tracing_subscriber::prelude::*;
 
-use super::watch::OrderedWatch;
 use crate::raft::LogSyncer;
 
 thread_local! {
@@ -202,69 +201,11 @@ pub(crate) fn log_syncer(sync_time: Duration) -> LogSyncer {
     syncer
 }
 
-/// Tokio, with seeded election timeouts and an ordered watch channel.
-#[derive(Debug)]
-pub(crate) struct Runtime(Tokio);
+type Seeded = DeterministicRng<TokioRuntime>;
+pub(crate) type SeededRng = <Seeded as AsyncRuntime>::ThreadLocalRng;
 
-type Seeded = DeterministicRng<Tokio>;
-
-impl AsyncRuntime for Runtime {
-    type JoinError = JoinError;
-    type JoinHandle<T: OptionalSend + 'static> = JoinHandle<T>;
-    type Sleep = <Tokio as AsyncRuntime>::Sleep;
-    type Instant = <Tokio as AsyncRuntime>::Instant;
-    type TimeoutError = <Tokio as AsyncRuntime>::TimeoutError;
-    type Timeout<R, T: Future<Output = R> + OptionalSend> = <Tokio as AsyncRuntime>::Timeout<R, T>;
-    type ThreadLocalRng = <Seeded as AsyncRuntime>::ThreadLocalRng;
-    type Mpsc = <Tokio as AsyncRuntime>::Mpsc;
-    type Watch = OrderedWatch;
-    type Oneshot = <Tokio as AsyncRuntime>::Oneshot;
-    type Mutex<T: OptionalSend + 'static> = <Tokio as AsyncRuntime>::Mutex<T>;
-
-    fn spawn<T>(future: T) -> JoinHandle<T::Output>
-    where
-        T: Future + OptionalSend + 'static,
-        T::Output: OptionalSend + 'static,
-    {
-        Tokio::spawn(future)
-    }
-
-    fn sleep(duration: Duration) -> Self::Sleep {
-        Tokio::sleep(duration)
-    }
-
-    fn sleep_until(deadline: Self::Instant) -> Self::Sleep {
-        Tokio::sleep_until(deadline)
-    }
-
-    fn timeout<R, F: Future<Output = R> + OptionalSend>(
-        duration: Duration,
-        future: F,
-    ) -> Self::Timeout<R, F> {
-        Tokio::timeout(duration, future)
-    }
-
-    fn timeout_at<R, F: Future<Output = R> + OptionalSend>(
-        deadline: Self::Instant,
-        future: F,
-    ) -> Self::Timeout<R, F> {
-        Tokio::timeout_at(deadline, future)
-    }
-
-    fn is_panic(error: &JoinError) -> bool {
-        error.is_panic()
-    }
-
-    fn thread_rng() -> Self::ThreadLocalRng {
-        let seeded = Seeded::scope(number(), async { Seeded::thread_rng() });
-        seeded.now_or_never().expect("it waits for nothing")
-    }
-
-    fn new(threads: usize) -> Self {
-        Self(Tokio::new(threads))
-    }
-
-    fn block_on<F: Future<Output = T>, T>(&mut self, future: F) -> T {
-        self.0.block_on(future)
-    }
+/// The random numbers of openraft. Even its unused timers affect the order of tasks.
+pub(crate) fn seeded_rng() -> SeededRng {
+    let seeded = Seeded::scope(number(), async { Seeded::thread_rng() });
+    seeded.now_or_never().expect("it waits for nothing")
 }

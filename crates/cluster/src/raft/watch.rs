@@ -1,9 +1,10 @@
-//! A deterministic replacement for Tokio's watch channel, for the Raft simulation tests. It wakes receivers in a fixed
-//! order, whereas Tokio's order is random and cannot be seeded.
+//! The watch channel of openraft, which sends on about twenty for each commit. Tokio's has eight lists of waiters, locks
+//! them all to send, and picks among them at random. This one has one list, so it is cheaper and deterministic.
 
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::sync::{Arc, RwLock, RwLockReadGuard};
 
+use bonsaidb_store::sync;
 use openraft::rt::watch::{RecvError, SendError, Watch, WatchReceiver, WatchSender};
 use openraft::{OptionalSend, OptionalSync};
 use tokio::sync::Notify;
@@ -45,15 +46,15 @@ impl<T: OptionalSend + OptionalSync> WatchSender<OrderedWatch, T> for Sender<T> 
         if Arc::strong_count(&self.0) == self.0.senders.load(SeqCst) {
             return Err(SendError(value));
         }
-        self.send_if_modified(|handle| {
-            *handle = value;
+        self.send_if_modified(|current| {
+            *current = value;
             true
         });
         Ok(())
     }
 
     fn send_if_modified<F: FnOnce(&mut T) -> bool>(&self, modify: F) -> bool {
-        let mut value = self.0.value.write().unwrap();
+        let mut value = sync::write(&self.0.value);
         let is_modified = modify(&mut value);
         if is_modified {
             self.0.version.fetch_add(1, SeqCst);
@@ -63,7 +64,7 @@ impl<T: OptionalSend + OptionalSync> WatchSender<OrderedWatch, T> for Sender<T> 
     }
 
     fn borrow_watched(&self) -> RwLockReadGuard<'_, T> {
-        self.0.value.read().unwrap()
+        sync::read(&self.0.value)
     }
 
     fn subscribe(&self) -> Receiver<T> {
@@ -91,11 +92,11 @@ impl<T: OptionalSend + OptionalSync> WatchReceiver<OrderedWatch, T> for Receiver
     }
 
     fn borrow_watched(&self) -> RwLockReadGuard<'_, T> {
-        self.channel.value.read().unwrap()
+        sync::read(&self.channel.value)
     }
 
     fn borrow_and_update(&mut self) -> RwLockReadGuard<'_, T> {
-        let value = self.channel.value.read().unwrap();
+        let value = sync::read(&self.channel.value);
         self.seen = self.channel.version.load(SeqCst);
         value
     }
