@@ -38,9 +38,15 @@ pub fn call<T, E: Into<core::Error>>(
     }
 }
 
+/// Whether this thread is running user code.
+#[must_use]
+pub fn is_inside() -> bool {
+    IS_INSIDE.get()
+}
+
 /// Fails within user code, which must not wait for `view`.
 pub fn may_wait_for(view: &ViewName) -> Result<()> {
-    if !IS_INSIDE.get() {
+    if !is_inside() {
         return Ok(());
     }
     Err(Error::Core(core::Error::user_code(format!(

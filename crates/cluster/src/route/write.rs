@@ -21,7 +21,7 @@ use super::leader;
 use super::peers::{LeaderRequest, Peers, ReadOutput, ReplicaRead, WriteResult, unexpected_output};
 use super::read::Reader;
 use super::transaction::{Write, parts};
-use crate::worker::without_worker;
+use crate::worker::{keep_worker, without_worker};
 
 /// One routed write. The caller has acquired the lease.
 pub(crate) struct Writer<'a> {
@@ -90,6 +90,12 @@ impl Writer<'_> {
                 "the list of databases changes only by `create_database` and `delete_database`",
             ));
         }
+        // The workers limit scans, and the planning of a query is one.
+        let has_queries = documents
+            .operations
+            .iter()
+            .any(|one| one.command.count_queries() > 0);
+        let _kept = has_queries.then(keep_worker);
         without_worker(pin!(self.send(documents, keys, restored))).await
     }
 

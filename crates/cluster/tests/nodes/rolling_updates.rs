@@ -178,3 +178,47 @@ fn an_old_leader_is_named_when_it_cannot_index_a_new_version() {
     run(machines[0].node().promote(machines[1].node().id())).unwrap();
     wait(|| Second { number: 1 }.push_into(&new));
 }
+
+#[test]
+fn the_removal_of_a_nested_field_does_not_cover_another_of_its_name() {
+    #[derive(Clone, Debug, Default, Serialize, Deserialize, Collection)]
+    #[collection(name = "people")]
+    struct Current {
+        age: u8,
+        partner: Old,
+    }
+
+    #[derive(Clone, Debug, Default, Serialize, Deserialize, Collection)]
+    #[collection(name = "people")]
+    struct Earlier {
+        age: u8,
+        partner: New,
+    }
+
+    #[derive(Clone, Debug, Default, Serialize, Deserialize, Collection)]
+    #[collection(name = "people")]
+    struct Later {
+        age: u8,
+        partner: Old,
+        #[serde(default)]
+        phone: String,
+    }
+
+    let (mut machines, [leader, _]) = pair::<Current, Later>();
+    Earlier {
+        age: 0,
+        partner: guest(None),
+    }
+    .insert_into(&1, &leader)
+    .unwrap();
+    Later {
+        phone: "555".into(),
+        ..Later::default()
+    }
+    .insert_into(&2, &leader)
+    .unwrap();
+    patch(1, r#"{"age": 4}"#, &leader).unwrap();
+    machines[1].kill();
+    let refused = patch(2, r#"{"age": 4}"#, &leader).unwrap_err();
+    assert!(refused.to_string().contains("may know them"), "{refused}");
+}

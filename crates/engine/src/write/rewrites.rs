@@ -78,8 +78,7 @@ impl RewriteGuard {
         };
         let drops = self.0.get_or_insert_default();
         for path in &paths {
-            // Only the name, since a path can hold the keys of maps.
-            let field = path.rsplit('.').next().unwrap_or(path);
+            let field = without_keys(path);
             let row = format!("removed/{}/{field}", name.encoded()).into_bytes();
             if plan.get(collection.meta, &row)?.is_none() {
                 drops.needs_all = true;
@@ -126,6 +125,15 @@ impl RewriteGuard {
         drops.confirmed = take(&mut drops.seen);
         Ok(())
     }
+}
+
+/// Replaces the inner segments of a path by `*`, since they can be the keys of maps.
+fn without_keys(path: &str) -> String {
+    let mut segments: Vec<_> = path.split('.').collect();
+    if let [_, inner @ .., _] = &mut *segments {
+        inner.fill("*");
+    }
+    segments.join(".")
 }
 
 #[cold]

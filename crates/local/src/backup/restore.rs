@@ -106,7 +106,13 @@ fn restore_planned<T>(
             restore.write(restore.writer(Target::Nowhere), None, fill)?;
         }
         match step {
-            Step::Refuse => refused.push(&*selected.name),
+            Step::Refuse => {
+                // An interrupted restore may have fenced it just after its first write.
+                if let Some(former) = planner.recorded_layout(&selected.name) {
+                    super::restore_fence::remove(storage, &selected.name, former)?;
+                }
+                refused.push(&*selected.name);
+            }
             Step::Skip(_) => {}
             _ => {
                 let entry = Entry::pending(planner.recorded_layout(&selected.name));

@@ -120,9 +120,11 @@ impl bonsaidb_shard::Shards for LocalService {
     }
 
     /// An async caller has the blocking pool. Outside of a cluster, a thread takes longer to start than most requests.
+    /// Other threads would escape the deadlock check of user code.
     #[cfg(feature = "replication")]
     fn uses_threads(&self) -> bool {
         self.runtime.is_none()
+            && !bonsaidb_engine::user_code::is_inside()
             && self.cluster_for(Scope::Leader).is_some()
             && bonsaidb_store::environment::simulator().is_none()
     }

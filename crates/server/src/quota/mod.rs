@@ -187,7 +187,10 @@ impl Quotas {
 
     /// Reserves room for a request of this size to wait without a worker, if there is any.
     pub fn try_park(&self, bytes: usize) -> Option<SemaphorePermit<'_>> {
-        let places = u32::try_from(1 + bytes / PARKED_UNIT_BYTES).ok()?;
+        // One large request must not take the room of all others.
+        let places =
+            Some(1 + bytes / PARKED_UNIT_BYTES).filter(|places| *places <= PARKED_MAX / 4)?;
+        let places = u32::try_from(places).ok()?;
         self.pools.parked.try_acquire_many(places).ok()
     }
 
