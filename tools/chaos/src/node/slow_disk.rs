@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use std::{fs, io, thread};
 
 use bonsaidb_store::{Backing, DiskFolder, EntryKind, Folder, OpenMode};
@@ -28,11 +28,11 @@ impl SlowFolder {
     }
 }
 
+/// A change of the file also applies to a waiting sync.
 fn delay(control: &Path) {
-    if let Ok(text) = fs::read_to_string(control)
-        && let Ok(delay_ms) = text.parse()
-    {
-        thread::sleep(Duration::from_millis(delay_ms));
+let begun = Instant::now();
+while let Ok(text) = fs::read_to_string(control) && let Ok(delay_ms) = text.parse() && let Some(left) = Duration::from_millis(delay_ms).checked_sub(begun.elapsed()) {
+thread::sleep(left.min(Duration::from_millis(100)));
     }
 }
 

@@ -36,6 +36,8 @@ pub enum Fault {
     KillAll,
     /// Delay the syncs of some nodes
     SlowDisk,
+    /// Block all syncs of one node
+    HungDisk,
     /// Move all wall clocks by up to a day, then kill the leader
     Clock,
     /// Transfer the leadership to a follower
