@@ -57,4 +57,18 @@ mod tests {
         assert!((2..110_000).all(|number| is_late(1, number) == Some(false)));
         assert_eq!(is_late(0, 1), Some(true));
     }
+
+    #[test]
+    fn a_message_that_was_overtaken_through_another_node_is_late() {
+        let mut filter = MessageFilter::default();
+        let late = [(1, 7), (3, 8), (2, 7), (4, 8)].map(|(slot, origin)| {
+            let token = WriteToken {
+                client: [1; 16],
+                slot,
+                number: slot.into(),
+            };
+            filter.stamp(token, origin).unwrap().is_late
+        });
+        assert_eq!(late, [false, false, true, false]);
+    }
 }
