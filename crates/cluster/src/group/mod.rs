@@ -132,7 +132,8 @@ impl Group {
             handle: handle.clone(),
             writer: context.writer.clone(),
         };
-        let (pacing, activity) = (Arc::default(), Arc::default());
+        let pacing = Arc::new(raft::Pacing::new(Arc::clone(&context.rounds.spare)));
+        let activity = Arc::default();
         let snapshots = Arc::new(SnapshotTransfer::new(
             handle.clone(),
             Arc::clone(&context.throttle),

@@ -12,12 +12,18 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
 
 use crate::lock;
+use crate::raft::Spare;
 
 /// The time after its start at which a round delays no proposal any more.
 pub(super) const ROUND_MAX: Duration = Duration::from_millis(5);
+/// A round of this many groups enables the [`Spare`].
+const MANY_GROUPS: usize = 4;
 
 #[derive(Default)]
-pub(crate) struct Rounds(Mutex<Option<Arc<Round>>>);
+pub(crate) struct Rounds {
+    current: Mutex<Option<Arc<Round>>>,
+    pub(super) spare: Arc<Spare>,
+}
 
 struct Round {
     deadline: Instant,
@@ -38,14 +44,14 @@ impl Round {
 impl Rounds {
     /// Waits for the end of the running round, and joins the next.
     pub(super) async fn join(&self) -> Batch {
-        let current = lock(&self.0).clone();
+        let current = lock(&self.current).clone();
         if let Some(round) = current {
             let ended = round.ended.notified();
             if round.is_running() {
                 let _ = timeout_at(round.deadline, ended).await;
             }
         }
-        let mut current = lock(&self.0);
+        let mut current = lock(&self.current);
         current.take_if(|round| !round.is_running());
         let round = current.get_or_insert_with(|| {
             Arc::new(Round {
@@ -54,7 +60,9 @@ impl Rounds {
                 ended: Notify::new(),
             })
         });
-        round.batches.fetch_add(1, Ordering::AcqRel);
+        if round.batches.fetch_add(1, Ordering::AcqRel) + 1 == MANY_GROUPS {
+            self.spare.enable();
+        }
         Batch(Arc::clone(round))
     }
 }
@@ -94,5 +102,15 @@ mod tests {
             rounds.join().await;
         }
         assert_eq!(begun.elapsed(), ROUND_MAX);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_round_of_many_groups_enables_the_spare() {
+        for groups in [MANY_GROUPS - 1, MANY_GROUPS] {
+            let rounds = Rounds::default();
+            let _running = rounds.join().await;
+            futures_util::future::join_all((0..groups).map(|_| rounds.join())).await;
+            assert_eq!(rounds.spare.nominate(1).is_some(), groups == MANY_GROUPS);
+        }
     }
 }

@@ -12,6 +12,7 @@ mod pipeline;
 mod probe;
 mod runtime;
 mod snapshot;
+mod spare;
 mod state_machine;
 #[cfg(test)]
 mod tests;
@@ -40,6 +41,7 @@ pub(crate) use self::pipeline::serve_appends;
 pub(crate) use self::probe::{Heartbeat, Probe};
 use self::runtime::Runtime;
 pub(crate) use self::snapshot::SnapshotTransfer;
+pub(crate) use self::spare::Spare;
 pub(crate) use self::state_machine::{LocalEffects, ReplicaHandle, StateMachine};
 pub(crate) use self::throttle::Throttle;
 pub(crate) use self::watchdog::{PROGRESS_TIMEOUT, SyncWatchdog};

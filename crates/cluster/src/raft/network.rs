@@ -21,6 +21,7 @@ use tokio::time::timeout;
 
 use super::log_store::StoredVote;
 use super::message::{AppendResult, Request, VoteResult, id_at, position};
+use super::pacing::Follower;
 use super::pipeline::Session;
 use super::state_machine::SnapshotData;
 use super::transport::{MessageStream, Transport};
@@ -92,8 +93,9 @@ impl Peer {
             timing,
             ..
         } = &self.network;
+        let follower = Follower::new(self.node);
         // openraft's back-off after a failure delays the first request.
-        let (first, rest) = Box::pin(Arc::clone(pacing).pace(requests))
+        let (first, rest) = Box::pin(Arc::clone(pacing).pace(Arc::clone(&follower), requests))
             .into_future()
             .await;
         let Some(first) = first else {
@@ -107,15 +109,16 @@ impl Peer {
             Arc::clone(timing),
         );
         Ok(Box::pin(stream::try_unfold(
-            (session, matched),
-            move |(mut session, mut matched)| async move {
+            (session, matched, follower),
+            move |(mut session, mut matched, follower)| async move {
                 let ack = self.or_back_off(session.next_ack().await).await?;
                 if let Some(Ok(last)) = ack
                     && last != std::mem::replace(&mut matched, last)
                 {
+                    follower.acknowledge(last);
                     activity.touch(); // The follower expects heartbeats now.
                 }
-                Ok(ack.map(|ack| (ack, (session, matched))))
+                Ok(ack.map(|ack| (ack, (session, matched, follower))))
             },
         )))
     }

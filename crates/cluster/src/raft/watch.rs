@@ -1,4 +1,4 @@
-//! The watch channel of openraft, which sends on about twenty for each commit. Tokio's has eight lists of waiters, locks
+//! The watch channel of openraft, which sends on several for each commit. Tokio's has eight lists of waiters, locks
 //! them all to send, and picks among them at random. This one has one list, so it is cheaper and deterministic.
 
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
