@@ -183,7 +183,7 @@ fn an_old_leader_is_named_when_it_cannot_index_a_new_version() {
 fn the_removal_of_a_nested_field_does_not_cover_another_of_its_name() {
     #[derive(Clone, Debug, Default, Serialize, Deserialize, Collection)]
     #[collection(name = "people")]
-    struct Current {
+    struct Deployed {
         age: u8,
         partner: Old,
     }
@@ -204,7 +204,7 @@ fn the_removal_of_a_nested_field_does_not_cover_another_of_its_name() {
         phone: String,
     }
 
-    let (mut machines, [leader, _]) = pair::<Current, Later>();
+    let (mut machines, [leader, _]) = pair::<Deployed, Later>();
     Earlier {
         age: 0,
         partner: guest(None),
