@@ -30,9 +30,12 @@ impl SlowFolder {
 
 /// A change of the file also applies to a waiting sync.
 fn delay(control: &Path) {
-let begun = Instant::now();
-while let Ok(text) = fs::read_to_string(control) && let Ok(delay_ms) = text.parse() && let Some(left) = Duration::from_millis(delay_ms).checked_sub(begun.elapsed()) {
-thread::sleep(left.min(Duration::from_millis(100)));
+    let begun = Instant::now();
+    while let Ok(text) = fs::read_to_string(control)
+        && let Ok(delay_ms) = text.parse()
+        && let Some(left) = Duration::from_millis(delay_ms).checked_sub(begun.elapsed())
+    {
+        thread::sleep(left.min(Duration::from_millis(100)));
     }
 }
 

@@ -92,7 +92,7 @@ impl Nemesis<'_> {
             Fault::Kill => self.kill(minority, minority.contains(&leader)),
             Fault::KillAll => self.kill(&nodes, false),
             Fault::SlowDisk => self.slow_disks(&nodes),
-Fault::HungDisk => self.hang_disk(&nodes[..1]),
+            Fault::HungDisk => self.hang_disk(&nodes[..1]),
             Fault::Clock => self.move_clocks(leader),
             Fault::Promote => {
                 let id = self.cluster.id(followers[0])?;
@@ -206,13 +206,13 @@ Fault::HungDisk => self.hang_disk(&nodes[..1]),
     }
 
     /// Lasts longer than the timeout after which a node gives up its leaderships.
-fn hang_disk(&mut self, nodes: &[usize]) -> Result<()> {
-self.each("hang syncs on", nodes, |server| server.delay_syncs(60_000))?;
-self.hold(12_000..16_000);
-self.each("end the hang on", nodes, |server| server.delay_syncs(0))
-}
+    fn hang_disk(&mut self, nodes: &[usize]) -> Result<()> {
+        self.each("hang syncs on", nodes, |server| server.delay_syncs(60_000))?;
+        self.hold(12_000..16_000);
+        self.each("end the hang on", nodes, |server| server.delay_syncs(0))
+    }
 
-fn move_clocks(&mut self, leader: usize) -> Result<()> {
+    fn move_clocks(&mut self, leader: usize) -> Result<()> {
         let nodes = (0..self.cluster.servers.len()).collect::<Vec<_>>();
         for &node in &nodes {
             let limit = [10, 3600, 86_400][self.random.usize(..3)];
