@@ -108,6 +108,7 @@ fn restore_planned<T>(
         match step {
             Step::Refuse => {
                 // An interrupted restore may have fenced it just after its first write.
+                #[cfg(feature = "replication")]
                 if let Some(former) = planner.recorded_layout(&selected.name) {
                     super::restore_fence::remove(storage, &selected.name, former)?;
                 }
