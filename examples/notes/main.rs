@@ -3,6 +3,7 @@
 //! ```text
 //! notes add notes '{"text": "Water the tree", "color": "green"}'
 //! notes list notes
+//! notes search notes trees
 //! notes query notes/by-color --group
 //! notes serve
 //! notes help
@@ -16,6 +17,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Serialize, Deserialize, Collection)]
 #[collection(name = "notes")]
 #[index(color, reduce = count)]
+#[search(text, language = english)]
 struct Note {
     text: String,
     #[serde(default)]

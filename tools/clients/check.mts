@@ -57,6 +57,8 @@ do {
 } while (after && pages.length < 5);
 expect(pages, [ids.slice(0, 2), ids.slice(2, 4), ids.slice(4)]);
 expect((await list({ where: 'color == "red"' })).items.map((item) => item.doc), [red]);
+const hits = (await list({ search: "4", snippets: 5 })).items;
+expect(hits.map((hit) => hit.snippets?.map(({ text, matches }) => text.slice(matches[0].start, matches[0].end))), [["4"]]);
 
 // A reduced value can be any JSON, so the answer of a view has no type.
 const VIEW = "/db/{database}/views/{collection}/{view}";

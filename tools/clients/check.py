@@ -52,6 +52,8 @@ while pages[-1].after and len(pages) < 5:
     pages.append(body(200, list_notes(**notes, limit=2, desc=False, after=pages[-1].after)))
 expect([[item.id for item in page.items] for page in pages], [ids[:2], ids[2:4], ids[4:]])
 expect([item.doc for item in body(200, list_notes(**notes, where='color == "red"')).items], [red])
+[hit] = body(200, list_notes(**notes, search="4 no", as_you_type=True, snippets=5)).items
+expect([hit.score > 0, hit.snippets[0].text, hit.snippets[0].matches[0].start], [True, "Note 4", 0])
 
 query = call["get_db_database_views_collection_view"]
 expect([item.doc for item in body(200, query(**notes, view="by-color", key="red", docs=True)).items], [red])

@@ -8,10 +8,11 @@ use std::path::PathBuf;
 use std::{env, fs};
 
 /// The path of each page in the repository, and the name of its copy.
-const PAGES: [(&str, &str); 3] = [
+const PAGES: [(&str, &str); 4] = [
     ("README.md", "readme.md"),
     ("docs/README.md", "introduction.md"),
     ("docs/guide/first-steps.md", "first-steps.md"),
+    ("docs/guide/search.md", "search.md"),
 ];
 
 fn main() -> Result<(), Box<dyn Error>> {

@@ -41,17 +41,21 @@
 //! | `embedded` (default) | the module `local`: the database in your process, with the blocking API |
 //! | `local` | everything that this feature enables in BonsaiDb 0.5: `embedded`, `backup` and `compat` |
 //! | `compat` | the rest of 0.5's `core`: the async traits, the derives `Actionable` and `Dispatcher`, `EnumKey` and the deprecated key encodings |
-//! | `server` | the module `server`: QUIC and Unix sockets. Turns on `local`, `async`, `maintenance`, `shards` and both kinds of login |
-//! | `client` | the module `client`: the same traits over a network |
+//! | `server` | the module `server`: QUIC and Unix sockets. Turns on `local`, `access`, `async`, `maintenance`, `shards` and both kinds of login |
+//! | `client` | the module `client`: the same traits over a network. Turns on `access` |
 //! | `cluster` | `server::cluster`: replication, failover and placement. Turns on `server` |
 //! | `files` | the module `files`: large files in a database |
 //! | `cli` | with `server` and `client`, the module `cli` and the binary `bonsaidb` |
+//! | `app` | the module `app`: a program with routes, pages and background tasks of its own. Turns on `cli`, `client`, `files` and `http` |
 //! | `keystorage-s3` | `keystorage::s3`: vault keys and backups on S3 |
 //! | `async` | the async traits, and async handles of `local` and `files`, on Tokio |
 //! | `backup` | `Storage::backup` and `restore`: full backups |
 //! | `maintenance` | the module `maintenance`: incremental backups, point-in-time restore, recovery of damaged databases, inspection. Turns on `backup` |
 //! | `transfer` | the module `transfer`: import and export, without the command line |
 //! | `sqlite` | import and export of SQLite files, also in `cli`. Turns on `transfer`. It compiles SQLite, and is not part of `full` |
+//! | `search` | full-text search: `#[search(..)]`, and the builder in `core::search` |
+//! | `access` | the module `access`: rules for each document, memberships and validators |
+//! | `schemars` | the JSON Schemas of your types in the `OpenAPI` description and the console |
 //! | `shards` | sharded databases. Turns on `async` |
 //! | `compression` | LZ4 for stored values |
 //! | `encryption` | encryption at rest |
@@ -61,10 +65,11 @@
 //! | `uuid`, `jiff`, `time`, `chrono`, `rust_decimal` | the types of these crates as keys; `uuid` also generates ids |
 //! | `websockets` | WebSockets for `server` and `client` |
 //! | `http` | the module `http`: the JSON API, the console and metrics. Turns on `server` |
+//! | `smtp` | with `http`: mail to end users by SMTP |
 //! | `hyper` | with `server` and `websockets`: `upgrade_websocket` for your own HTTP server |
 //! | `acme`, `pem` | with `server`: certificates by ACME, and from PEM files |
 //! | `local-full`, `server-full`, `client-full` | that module with its options, without `cluster` |
-//! | `full` | everything but `keystorage-s3` and the keys of other crates |
+//! | `full` | everything but `keystorage-s3`, `sqlite` and the keys of other crates |
 //!
 //! # Where to read on
 //!
@@ -102,9 +107,13 @@ pub mod prelude;
 
 #[cfg(all(feature = "client", feature = "server"))]
 pub use any::{AnyDatabase, AnyServerConnection};
+#[cfg(feature = "app")]
+pub use bonsaidb_cli::app;
 #[cfg(feature = "client")]
 pub use bonsaidb_client as client;
 pub use bonsaidb_core as core;
+#[cfg(any(feature = "access", feature = "server"))]
+pub use bonsaidb_core::access;
 #[cfg(feature = "files")]
 pub use bonsaidb_files as files;
 #[cfg(feature = "http")]

@@ -6,6 +6,8 @@ pub use bonsaidb_core::field::{Condition, Fields};
 pub use bonsaidb_core::find::{Findable, UpdateFields};
 pub use bonsaidb_core::key::Key;
 pub use bonsaidb_core::schema::{Collection, Ref, Schema, SerializedCollection};
+#[cfg(feature = "search")]
+pub use bonsaidb_core::search::Searchable;
 pub use bonsaidb_core::transact::Transact;
 #[cfg(all(feature = "embedded", feature = "async"))]
 pub use bonsaidb_local::{AsyncDatabase, AsyncStorage};

@@ -45,7 +45,10 @@ pub struct TestNode {
     server: Option<Server>,
     address: String,
     folder: TempDir,
+    configure: Configure,
 }
+
+type Configure = fn(ServerConfiguration) -> ServerConfiguration;
 
 pub async fn wait_until(mut is_so: impl AsyncFnMut() -> bool) {
     for _ in 0..1_200 {
@@ -59,6 +62,10 @@ pub async fn wait_until(mut is_so: impl AsyncFnMut() -> bool) {
 
 impl TestNode {
     pub async fn new(host: Option<&Self>) -> Self {
+        Self::with(host, |configuration| configuration).await
+    }
+
+    pub async fn with(host: Option<&Self>, configure: Configure) -> Self {
         let free = || free_address().to_string();
         let folder = tempfile::tempdir().unwrap();
         if let Some(host) = host.map(Self::node) {
@@ -68,6 +75,16 @@ impl TestNode {
             node.unwrap().stop().await;
             storage.close().unwrap();
         }
+        let machine = Self::alone(folder, configure).await;
+        if host.is_none() {
+            machine.server().init_cluster(&free()).await.unwrap();
+        }
+        wait_until(async || machine.node().status().await.unwrap().problem().is_none()).await;
+        machine
+    }
+
+    /// Starts a server, and neither creates nor joins a cluster.
+    pub async fn alone(folder: TempDir, configure: Configure) -> Self {
         let address = TcpListener::bind("127.0.0.1:0")
             .unwrap()
             .local_addr()
@@ -77,12 +94,9 @@ impl TestNode {
             server: None,
             address,
             folder,
+            configure,
         };
         machine.start().await;
-        if host.is_none() {
-            machine.server().init_cluster(&free()).await.unwrap();
-        }
-        wait_until(async || machine.node().status().await.unwrap().problem().is_none()).await;
         machine
     }
 
@@ -96,7 +110,9 @@ impl TestNode {
             .and_then(Builder::with_schema::<crate::remote_transfer::Note>)
             .unwrap()
             .with_api::<Count, Count>();
-        let server = Server::open(configuration.unwrap()).await.unwrap();
+        let server = Server::open((self.configure)(configuration.unwrap()))
+            .await
+            .unwrap();
         server.create_database::<()>("test", true).await.unwrap();
         let (listener, address) = (server.clone(), self.address.clone());
         tokio::spawn(async move { listener.listen_for_tcp_on(address, listener.http()).await });

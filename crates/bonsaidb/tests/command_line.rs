@@ -97,6 +97,44 @@ fn users_are_managed_and_backed_up() {
 }
 
 #[test]
+fn a_folder_is_searched_without_its_types() {
+    use bonsaidb::core::schema::{Collection, SerializedCollection};
+    use bonsaidb::local::Database;
+    use bonsaidb::local::config::StorageConfiguration;
+
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "memos")]
+    #[search(text, language = english, within = team)]
+    struct Memo {
+        team: u8,
+        #[serde(rename = "Text")]
+        text: String,
+    }
+
+    let folder = tempfile::tempdir().unwrap();
+    let configuration = StorageConfiguration::new(folder.path().join("db.bonsaidb"));
+    let db = Database::open::<Memo>(configuration).unwrap();
+    for (team, text) in [(1, "Watered trees"), (2, "A tree"), (1, "A saw")] {
+        let text = text.to_owned();
+        Memo { team, text }.push_into(&db).unwrap();
+    }
+    drop(db);
+    let search = |rest: &[&str]| {
+        lines(
+            folder.path(),
+            &[&["search", "memos", "tree"], rest].concat(),
+            "",
+        )
+    };
+    assert_eq!(search(&["--count"]), ["2"]);
+    let found = search(&["--where", "team == 1", "--table"]);
+    assert!(
+        found.len() == 2 && found[1].ends_with(": Watered [trees]"),
+        "{found:?}"
+    );
+}
+
+#[test]
 fn schemas_are_listed() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();

@@ -183,7 +183,7 @@ fn the_error_reference_matches_the_messages() {
     networks(&mut page);
     rare_errors(&mut page);
     clusters(&mut page);
-    let all = (1..=47).collect::<BTreeSet<_>>();
+    let all = (1..=48).collect::<BTreeSet<_>>();
     assert_eq!(
         page.codes, all,
         "errors that are not on the page, or new ones"
@@ -662,6 +662,15 @@ fn rare_errors(page: &mut Page) {
                 database: "garden".to_owned(),
                 retry_after: std::time::Duration::from_millis(600),
             },
+        ),
+        (
+            "A validator refuses a document.",
+            Error::Refused(Box::new(bonsaidb::core::Refusal {
+                collection: Some(bonsaidb::core::schema::Qualified::private("plants")),
+                field: "name".to_owned(),
+                reason: "must not be empty".to_owned(),
+                operation: None,
+            })),
         ),
         (
             "The folder of a database was put there by hand.",

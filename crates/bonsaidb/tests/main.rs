@@ -22,6 +22,7 @@ mod interface_misuse;
 mod interface_working_directory;
 mod local_async;
 mod local_blocking;
+mod non_interference;
 mod process_exit;
 mod program_bank;
 mod program_blog;

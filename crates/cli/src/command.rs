@@ -9,12 +9,14 @@ use clap::Subcommand;
 
 use crate::backups::{self, BackupsCommand};
 use crate::data::DataCommand;
+use crate::end_users::EndUsersCommand;
 use crate::failure::{UNREACHABLE, failure};
 use crate::serve::ServeCommand;
 use crate::target::Target;
 
 /// A built-in command.
 #[derive(Subcommand, Debug)]
+#[allow(clippy::large_enum_variant)] // A process parses one.
 pub enum Command {
     /// Commands for documents, views, the key-value store and pub/sub
     #[command(flatten)]
@@ -31,6 +33,9 @@ pub enum Command {
     /// Create, list, verify and restore incremental backups
     #[command(subcommand)]
     Backups(BackupsCommand),
+    /// List, search and delete the users who have signed up
+    #[command(subcommand)]
+    EndUsers(EndUsersCommand),
     /// Commands for full backups, accounts and schemas
     #[command(flatten)]
     Storage(StorageCommand),
@@ -41,6 +46,7 @@ impl Command {
         match self {
             Self::Documents(command) => command.only_reads(),
             Self::Storage(command) => command.only_reads(),
+            Self::EndUsers(EndUsersCommand::List { .. }) => true,
             _ => false,
         }
     }
@@ -50,6 +56,7 @@ impl Command {
             (Self::Documents(command), _) => return command.execute(target).await,
             (Self::Storage(command), _) => return execute_storage_command(command, target).await,
             (Self::Backups(command), _) => return backups::execute(command, target).await,
+            (Self::EndUsers(command), _) => return command.execute(target).await,
             (Self::Serve(_), _) => "there is a server for this storage already",
             #[cfg(feature = "cluster")]
             (Self::Cluster(_), _) => {

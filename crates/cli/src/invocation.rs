@@ -12,8 +12,10 @@ use bonsaidb_core::boxed;
 use bonsaidb_core::connection::AsyncStorageConnection;
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_local::config::StorageConfiguration;
+use bonsaidb_local::vfs::{DiskFolder, Folder};
 use bonsaidb_server::{HOSTED, Server};
 
+use crate::backups::BackupsCommand;
 use crate::command::Command;
 use crate::failure::{USAGE, failure, unwrap_backend};
 use crate::output::Output;
@@ -86,6 +88,20 @@ impl Invocation {
         address.connect(&self.login).await.map(Some)
     }
 
+    /// Connects to the server that has the application's storage open, after opening it has failed with `error`.
+    ///
+    /// # Errors
+    ///
+    /// `error` if there is no such server, and those of [`connect`](Self::connect).
+    #[boxed]
+    pub async fn connect_after(&self, error: anyhow::Error) -> Result<AsyncClient> {
+        let Some(folder) = folder_in_use(&error) else {
+            return Err(error);
+        };
+        let address = Address::of_folder(folder).await.ok_or(error)?;
+        address.connect(&self.login).await
+    }
+
     /// Runs a command. If a server has the application's storage open, that server runs it.
     ///
     /// # Errors
@@ -102,7 +118,7 @@ impl Invocation {
             return run_on(Target::connect(address, &self.login).await?, command).await;
         }
         let error = match command {
-            Command::Documents(_) | Command::Storage(_) => {
+            Command::Documents(_) | Command::EndUsers(_) | Command::Storage(_) => {
                 match application.open_storage(command.only_reads()).await {
                     Ok(storage) => {
                         return run_on(Target::Local(self.login.apply(storage).await?), command)
@@ -133,22 +149,59 @@ impl Invocation {
                 }
             }
         };
-        let folder = error
-            .downcast_ref()
-            .and_then(bonsaidb_local::Error::folder_in_use);
-        let Some(folder) = folder else {
+        let Some(folder) = folder_in_use(&error) else {
             // A server does not open if its own database is lost or damaged, so the plain storage deletes that.
-            if matches!(&command, Command::Documents(command) if command.deletes(HOSTED)) {
+            let restores = matches!(
+                error.downcast_ref(),
+                Some(bonsaidb_core::Error::Storage { .. })
+            ) && replaces_lost_hosted(
+                &command,
+                application.storage_configuration().await?.path,
+            );
+            if restores
+                || matches!(&command, Command::Documents(command) if command.deletes(HOSTED))
+            {
                 let storage =
                     AsyncStorage::open(application.storage_configuration().await?).await?;
                 let storage = self.login.apply(storage).await?;
-                return Ok(storage.delete_database(HOSTED).await?);
+                storage.delete_database(HOSTED).await?;
+                if restores {
+                    storage.close().await?;
+                    run_on_server(application.open_server().await?, command).await?;
+                }
+                return Ok(());
             }
             return Err(error);
         };
         let address = Address::of_folder(folder).await.ok_or(error)?;
         run_on(Target::connect(address, &self.login).await?, command).await
     }
+}
+
+/// Whether the file of the server's own database is lost, and `command` replaces it from a backup.
+fn replaces_lost_hosted(command: &Command, folder: Option<PathBuf>) -> bool {
+    let Command::Backups(BackupsCommand::Restore {
+        only,
+        name: None,
+        replace: true,
+        ..
+    }) = command
+    else {
+        return false;
+    };
+    let is_lost = |folder: PathBuf| {
+        matches!(
+            DiskFolder::new(folder.join(HOSTED)).exists("data.redb"),
+            Ok(false)
+        )
+    };
+    only.as_ref().is_none_or(|only| only == HOSTED) && folder.is_some_and(is_lost)
+}
+
+fn folder_in_use(error: &anyhow::Error) -> Option<&Path> {
+    error
+        .downcast_ref()
+        .and_then(bonsaidb_local::Error::folder_in_use)
 }
 
 async fn run_on(target: Target, command: Command) -> Result<()> {

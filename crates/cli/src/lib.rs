@@ -6,11 +6,14 @@
 // Cargo cannot make a dependency conditional on three features of `bonsaidb`, so this crate is empty without these two.
 #![cfg(all(feature = "client", feature = "server"))]
 
+#[cfg(feature = "app")]
+pub mod app;
 mod backups;
 #[cfg(feature = "cluster")]
 mod cluster;
 mod command;
 mod data;
+mod end_users;
 mod failure;
 mod invocation;
 mod logins;

@@ -10,13 +10,16 @@ use serde_json::Value;
 #[derive(Debug)]
 pub(crate) struct Output {
     pub is_machine_readable: bool,
+    is_terminal: bool,
     failure: OnceLock<io::Error>,
 }
 
 impl Output {
     pub fn new(json: bool) -> Self {
+        let is_terminal = io::stdout().is_terminal();
         Self {
-            is_machine_readable: json || !io::stdout().is_terminal(),
+            is_machine_readable: json || !is_terminal,
+            is_terminal,
             failure: OnceLock::new(),
         }
     }
@@ -80,8 +83,33 @@ impl Output {
 
     fn write(&self, bytes: &[u8]) {
         let mut stdout = io::stdout().lock();
+        let escaped = self.is_terminal.then(|| escape_c1(bytes));
+        let bytes = escaped.as_deref().unwrap_or(bytes);
         if let Err(error) = stdout.write_all(bytes).and_then(|()| stdout.flush()) {
             let _ = self.failure.set(error); // Only the first error is reported.
         }
+    }
+}
+
+/// Escapes the C1 control characters in UTF-8. JSON allows them in strings, and terminals execute them.
+fn escape_c1(text: &[u8]) -> Vec<u8> {
+    let mut escaped = Vec::with_capacity(text.len());
+    for &byte in text {
+        if matches!((escaped.last(), byte), (Some(0xc2), 0x80..=0x9f)) {
+            escaped.pop();
+            escaped.extend(format!("\\u{byte:04x}").bytes());
+        } else {
+            escaped.push(byte);
+        }
+    }
+    escaped
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn only_c1_controls_are_escaped() {
+        let escaped = super::escape_c1("\u{9b}2J £ ě\n".as_bytes());
+        assert_eq!(escaped, "\\u009b2J £ ě\n".as_bytes());
     }
 }

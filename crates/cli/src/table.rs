@@ -193,10 +193,18 @@ fn shorten(text: &str, width: usize) -> String {
     format!("{}…", longest.unwrap_or_default())
 }
 
-/// Escapes control characters, line separators and the controls of bidirectional text.
+/// Shortens and escapes the text of a cell.
 fn escape(text: &str) -> String {
-    let (mut escaped, mut characters) = (String::new(), text.chars());
-    for character in characters.by_ref().take(CELL_CHARACTERS_MAX) {
+    match text.char_indices().nth(CELL_CHARACTERS_MAX) {
+        Some((end, _)) => escape_all(&text[..end]) + "…",
+        None => escape_all(text),
+    }
+}
+
+/// Escapes control characters, line separators and the controls of bidirectional text.
+pub(crate) fn escape_all(text: &str) -> String {
+    let mut escaped = String::new();
+    for character in text.chars() {
         if character.is_control()
             || matches!(character, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
         {
@@ -205,7 +213,6 @@ fn escape(text: &str) -> String {
             escaped.push(character);
         }
     }
-    escaped.extend(characters.next().map(|_| '…'));
     escaped
 }
 

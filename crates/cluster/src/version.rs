@@ -17,7 +17,7 @@ pub struct ProtocolVersions {
 
 impl ProtocolVersions {
     /// The versions of this build.
-    pub const SUPPORTED: Self = Self { min: 6, max: 6 };
+    pub const SUPPORTED: Self = Self { min: 7, max: 7 };
 
     /// Returns the highest version in both ranges.
     pub fn negotiate(self, other: Self) -> Option<u16> {

@@ -11,6 +11,8 @@ extern crate self as bonsaidb_core;
 
 #[cfg(feature = "async")]
 pub use async_trait;
+#[cfg(feature = "schemars")]
+pub use schemars;
 #[cfg(feature = "uuid")]
 pub use uuid;
 pub use {arc_bytes, ordered_varint, transmog};
@@ -20,6 +22,8 @@ pub use {num_traits, transmog_pot};
 #[doc(hidden)]
 #[path = "derive_lints.rs"]
 pub mod __derive_lints;
+#[cfg(feature = "access")]
+pub mod access;
 pub mod actionable;
 pub mod admin;
 mod any_error;
@@ -45,6 +49,9 @@ pub mod handle;
 pub mod hex;
 #[cfg(feature = "json")]
 pub mod json;
+#[cfg(feature = "schemars")]
+#[doc(hidden)]
+pub mod json_schema;
 pub mod key;
 pub mod keyvalue;
 pub mod limits;
@@ -63,6 +70,7 @@ mod record;
 mod reflect;
 pub mod request;
 pub mod schema;
+pub mod search;
 pub mod serialization;
 mod setters;
 mod statement;
@@ -76,7 +84,9 @@ pub use any_error::AnyError;
 pub use bonsaidb_macros::{Inject, boxed};
 #[doc(hidden)]
 pub use error::display;
-pub use error::{BrokenReference, Error, IncompleteView, NewerDocument, Result, StorageErrorKind};
+pub use error::{
+    BrokenReference, Error, IncompleteView, NewerDocument, Refusal, Result, StorageErrorKind,
+};
 
 /// True if this build can encrypt at rest: with the feature `encryption`.
 pub const ENCRYPTION_ENABLED: bool = cfg!(feature = "encryption");

@@ -18,3 +18,4 @@ mod key_value_numbers;
 mod key_value_operations;
 mod key_vectors;
 mod pot_without_types;
+mod validated_writes;

@@ -29,11 +29,14 @@ enum Source {
     Collection(CollectionName, Snapshot, List, bool),
     View(Arc<ViewIndex>, ViewSnapshot, Query, bool),
     Find(Box<(Prepared, Scanner)>),
+    /// A query that stands for a list of a collection, with or without contents.
+    #[cfg(feature = "access")]
+    List(Box<Self>, bool),
 }
 
 impl Cursor {
     /// Takes the snapshot. A view is first updated according to the access policy.
-    pub fn open(engine: &Arc<Engine>, selection: Selection) -> Result<Self> {
+    pub(crate) fn open(engine: &Arc<Engine>, selection: Selection) -> Result<Self> {
         Ok(Self(Some(match selection {
             Selection::Find { query, projection } => {
                 let prepared = engine.prepare(*query, None)?;
@@ -109,6 +112,15 @@ impl Cursor {
         (page.epoch, page.has_more) = (engine.transaction_log.epoch, capacity.is_full);
         filled.map(|()| Some(page))
     }
+
+    /// Gives the pages of a query the form of those of a list.
+    #[cfg(feature = "access")]
+    pub(crate) fn into_list(self, with_contents: bool) -> Self {
+        Self(
+            self.0
+                .map(|query| Source::List(Box::new(query), with_contents)),
+        )
+    }
 }
 
 impl Source {
@@ -124,6 +136,18 @@ impl Source {
             }
             Self::Collection(name, snapshot, list, false) => {
                 page.headers = documents(engine, snapshot, name)?.headers(list, capacity)?;
+            }
+            #[cfg(feature = "access")]
+            Self::List(query, with_contents) => {
+                query.fill(engine, page, capacity)?;
+                drop(std::mem::take(&mut page.sort_keys));
+                if !*with_contents {
+                    page.headers = std::mem::take(page)
+                        .into_documents()?
+                        .into_iter()
+                        .map(|row| row.header)
+                        .collect();
+                }
             }
             Self::Find(find) => *page = find.1.next_page(engine, &find.0, capacity)?,
             Self::View(view, snapshot, query, true) => {

@@ -213,7 +213,7 @@ pub enum Error {
     Elsewhere(String),
     /// Databases exist, but the admin database with their catalog is missing.
     #[error(
-        "{} is missing, which lists the databases of the storage, and there are databases: {}. Restore it from a backup, or rebuild the list with `Storage::recover`",
+        "{} is missing, which lists the databases of the storage, and there are databases: {}. Restore a backup into a new folder, or rebuild the list with `Storage::recover`",
         path.display(),
         databases.join(", ")
     )]

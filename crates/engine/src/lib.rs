@@ -1,7 +1,7 @@
 //! The database engine of BonsaiDb: the documents, indexes, key-value store and change feed of one database.
 //!
 //! [`Engine`] is an open database on top of `bonsaidb-store`, and [`Access`] runs operations on it. The engine is blocking. It knows
-//! no session, shard or node: callers authorize and route a request first.
+//! no permission, shard or node: callers authorize and route a request first. It applies access rules, which depend on documents.
 //!
 //! This crate is internal and has no stable API. Programs use `bonsaidb-local`, which re-exports its error and configuration types.
 
@@ -34,7 +34,16 @@ pub mod limits;
 pub mod live;
 mod options;
 pub mod progress;
+mod redact;
 mod replica;
+#[cfg(feature = "access")]
+pub mod rules;
+mod scope;
+#[cfg(feature = "search")]
+pub mod search;
+#[cfg(not(feature = "search"))]
+#[path = "search/disabled.rs"]
+mod search;
 pub mod sort;
 pub mod statistics;
 pub mod sync;
@@ -53,7 +62,7 @@ pub use compression::Compression;
 pub use context::Context;
 #[cfg(feature = "replication")]
 pub use database::follower::apply_remote_entry;
-pub use database::kinds::{drop_indexes, is_index_table, stored_indexes};
+pub use database::kinds::{drop_indexes, is_packed_table, stored_indexes};
 pub use database::{Engine, UnknownItem, described, recovery_marker, stored_schema, update_tables};
 use error::Result;
 #[cfg(feature = "encryption")]
@@ -65,5 +74,6 @@ pub use options::{
 
 pub use cursor::Cursor;
 pub use fold::Fold;
+pub use redact::redact;
 
 pub use watch::{Position, Watch};

@@ -13,6 +13,9 @@ pub const META_TABLE: &str = "meta";
 /// The name prefix of document tables.
 const DOCUMENTS_PREFIX: &str = "documents/";
 
+/// The name prefix of the tables of full-text indexes.
+pub const SEARCH_PREFIX: &str = "search/";
+
 /// The placeholder for a table that a read-only database or a new replica lacks.
 pub const ABSENT: TableId = TableId::new(u32::MAX);
 

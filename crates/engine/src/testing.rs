@@ -40,7 +40,7 @@ impl TestDatabase {
         Self::open_in::<S>(self.storage, |_| {})
     }
 
-    fn open_in<S: Schema>(storage: Store, configure: impl FnOnce(&mut EngineOptions)) -> Self {
+    pub fn open_in<S: Schema>(storage: Store, configure: impl FnOnce(&mut EngineOptions)) -> Self {
         let mut options = EngineOptions {
             id_filter: None,
             peer_types: Arc::default(),

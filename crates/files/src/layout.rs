@@ -2,10 +2,14 @@
 //! and `BonsaiFiles`, the type of the default store.
 
 use std::fmt::Debug;
+use std::time::Duration;
 
 use bonsaidb_core::schema::CollectionName;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+
+/// The idle time after which an unfinished upload may be deleted.
+pub(crate) const UPLOAD_LEASE: Duration = Duration::from_secs(600);
 
 /// The settings of a [`FileConfig`](crate::FileConfig) without its operations. Every `FileConfig` implements it.
 ///

@@ -40,14 +40,15 @@
 //! | read statistics | query the view `by-path` | reduce the view `by-file` |
 //!
 //! Permissions apply to all files of a database. A session that may append to one file can read and change every file,
-//! and one that may insert blocks can keep others from appending. For files that belong to single users, put a custom
-//! API in front, or use a database for each.
+//! and one that may insert blocks can keep others from appending. For files that belong to single users, use
+//! [`Attachments`].
 //!
 //! Blocks are not deduplicated.
 
 // The derive names this crate by its own name, also inside of it.
 extern crate self as bonsaidb_files;
 
+mod attachments;
 mod block;
 mod config;
 pub mod direct;
@@ -56,11 +57,15 @@ mod extent;
 mod layout;
 mod path;
 mod schema;
+#[cfg(feature = "async")]
+#[doc(hidden)]
+pub mod serving;
 mod statistics;
 mod truncate;
 
 pub use bonsaidb_macros::FileConfig;
 
+pub use self::attachments::{Attached, Attachment, Attachments, Upload};
 pub use self::config::{FileConfig, FilesSchema};
 pub use self::error::Error;
 pub use self::layout::BonsaiFiles;

@@ -4,6 +4,17 @@ import { parse } from "./json.js";
 /** The base URL of the API. */
 export const API = new URL("../api", location.href.split("#")[0]).href;
 
+export const VIEWER_KEY = "bonsaidb-view-as";
+/** The user as whom this tab reads databases, if that is not the one who logged in. */
+export const VIEWER = sessionStorage.getItem(VIEWER_KEY);
+
+/** The URL of a request target. */
+export function url(to) {
+  const whole = new URL(API + to);
+  if (VIEWER && to.startsWith("/db/")) whole.searchParams.set("as_user", VIEWER);
+  return whole.href;
+}
+
 /** An error response (RFC 9457). */
 class Problem extends Error {
   constructor(status, { detail, type = "", ...rest }) {
@@ -20,6 +31,7 @@ export function target(names, query = "") {
     query.set("name", names.at(-1));
     names = [...names.slice(0, -1), "-"];
   }
+  if (names.some((name) => /^\.\.?$/.test(name))) throw new Error("A browser cannot request a path with `.` or `..`.");
   const text = query.toString();
   return names.map((name) => `/${encodeURIComponent(name)}`).join("") + (text && `?${text}`);
 }
@@ -31,21 +43,27 @@ export function onLoginNeeded(callback) {
   logIn = callback;
 }
 
-/** Sends a request. Returns the response text, and the revision of a document. */
-export async function send(method, to, { body, headers, signal } = {}) {
+/** Sends a request. Returns the response if it is a success. */
+export async function request(method, to, { body, headers, signal } = {}) {
+  if (VIEWER && method !== "GET" && !to.startsWith("/login")) throw new Error(`Nothing can be changed while you view as ${VIEWER}.`);
   let response;
   try {
-    response = await fetch(API + to, { method, body, headers, signal });
+    response = await fetch(url(to), { method, body, headers, signal });
   } catch (error) {
     if (signal?.aborted) throw error;
     throw new Problem(0, { detail: "The server does not respond. Is it running?" });
   }
   if (response.status === 401 && !to.startsWith("/login") && (await logIn())) {
-    return send(method, to, { body, headers, signal });
+    return request(method, to, { body, headers, signal });
   }
-  const text = await response.text();
-  if (!response.ok) throw new Problem(response.status, asProblem(text));
-  return { text, revision: response.headers.get("etag")?.replace(/^W\/|"/g, "") };
+  if (!response.ok) throw new Problem(response.status, asProblem(await response.text()));
+  return response;
+}
+
+/** Sends a request. Returns the response text, and the revision of a document. */
+export async function send(method, to, options) {
+  const response = await request(method, to, options);
+  return { text: await response.text(), revision: response.headers.get("etag")?.replace(/^W\/|"/g, "") };
 }
 
 /** Parses an error body, which may not be JSON if it comes from a proxy. */
@@ -58,8 +76,8 @@ function asProblem(text) {
 }
 
 /** Sends a GET, and returns the parsed response. */
-export async function get(to, signal) {
-  return parse((await send("GET", to, { signal })).text);
+export async function get(to, signal, headers) {
+  return parse((await send("GET", to, { signal, headers })).text);
 }
 
 /** Sends a value, and returns the parsed response. */
@@ -77,7 +95,7 @@ export function follow(to, take, report = () => {}) {
   let stream;
   let last = "";
   const open = () => {
-    stream = new EventSource(API + (typeof to === "function" ? to(last) : to));
+    stream = new EventSource(url(typeof to === "function" ? to(last) : to));
     stream.onopen = () => report("live");
     stream.onerror = () => report(stream.readyState === EventSource.CLOSED ? "off" : "lost");
     stream.onmessage = (event) => {

@@ -1,11 +1,12 @@
 // The Data page: collections, a document list and the document editor.
+import { describe, inferShape, undescribed } from "./collections.js";
 import documentEditor from "./document.js";
 import { fill, h } from "./dom.js";
-import { neededFields } from "./fields.js";
+import { plainFiles } from "./files.js";
 import { long, short } from "./format.js";
 import documentList from "./list.js";
 import { address, replace } from "./router.js";
-import { count, describe, showLinks } from "./sidebar.js";
+import { showLinks } from "./sidebar.js";
 
 export default function dataPage() {
   const sidebar = h("nav", { class: "sidebar", "aria-label": "Collections" });
@@ -19,15 +20,14 @@ export default function dataPage() {
   const changed = () => {
     recount ??= setTimeout(async () => {
       const [counted, begun] = [description, performance.now()];
-      const { collections } = await count(counted.name);
+      const { collections } = await describe(counted.name, true);
       pause = 1000 + 20 * (performance.now() - begun);
       recount = undefined;
-      if (counted !== description || !collection) return;
-      const notes = sidebar.querySelectorAll(".note");
-      for (const [place, { documents }] of collections.entries()) {
+      if (counted !== description || !wanted) return;
+      for (const [place, { name, documents }] of collections.entries()) {
         description.collections[place].documents = documents;
-        notes[place].textContent = short(documents);
-        notes[place].title = long(documents);
+        const link = [...sidebar.querySelectorAll("a")].find((one) => one.title === name);
+        Object.assign(link.lastChild, { textContent: short(documents), title: long(documents) });
       }
       list.counted();
     }, pause);
@@ -45,14 +45,19 @@ export default function dataPage() {
   let wanted;
 
   const showCollections = () => {
-    const links = description.collections.map(({ name, documents }) => ({
+    const links = description.collections.map(({ name, documents, internal }) => ({
       name,
+      internal,
       href: address(["data", description.name, name]),
       note: short(documents),
       hint: long(documents),
       isCurrent: name === collection,
     }));
-    showLinks(sidebar, [{ title: "Collections", links }]);
+    showLinks(sidebar, [
+      { title: "Collections", links: links.filter(({ internal }) => !internal) },
+      { title: "Files", links: description.files ? [{ name: "All files", href: address(["data", description.name], "files"), isCurrent: !collection }] : [] },
+      { title: "Internal", links: links.filter(({ internal }) => internal) },
+    ]);
   };
 
   return {
@@ -66,25 +71,28 @@ export default function dataPage() {
         description = described;
         pause = 0;
       }
+      collection = name;
+      showCollections();
       if (!name) {
-        const [first] = description.collections;
-        if (first) replace(["data", database, first.name]);
+        list.leave();
+        editor.leave();
+        content.classList.remove("split");
+        // A collection with a search is most likely the main one.
+        const first = description.collections.find(({ search }) => search) ?? description.collections[0];
+        if (description.files && (query.has("files") || first.internal)) fill(content, plainFiles(database, query));
+        else if (first) replace(["data", database, first.name]);
         else fill(content, h("p", { class: "middle" }, "This database has no collections: its schema names none."));
         return;
       }
-      collection = name;
-      showCollections();
-      const about = description.collections.find((one) => one.name === name) ?? { name, id: "" };
+      const about = description.collections.find((one) => one.name === name) ?? { ...undescribed(database), name, id: "" };
+      await inferShape(about);
+      if (wanted !== route) return;
       if (!list.element.isConnected) fill(content, list.element, editor.element);
       const isOpen = id !== undefined || query.has("new");
       content.classList.toggle("split", isOpen);
       const place = { database, about, query, id };
       const listed = list.show(place);
-      // A new document begins with the fields of the others.
-      if (id === undefined) await listed;
-      if (wanted !== route) return;
-      const example = () => list.example() ?? neededFields(database, name);
-      if (isOpen) await editor.show(place, example);
+      if (isOpen) await editor.show(place);
       else editor.leave();
       await listed;
       if (about.documents === null) changed();

@@ -18,34 +18,45 @@ export function fill(element, ...children) {
 }
 
 function present(children) {
-  return children.flat(2).filter((child) => child !== undefined && child !== null && child !== false);
+  return children.flat(Infinity).filter((child) => child !== undefined && child !== null && child !== false);
 }
 
-/** A button that is disabled while its action runs. Errors go to `notify`. */
+let lastId = 0;
+
+export const uniqueId = () => `id-${++lastId}`;
+
+/** Runs an action, unless the element's previous one still runs. A `disabled` button would lose the focus. */
+async function exclusively(element, action, failed) {
+  if (element.classList.contains("working")) return;
+  element.classList.add("working");
+  try {
+    await action();
+  } catch (error) {
+    failed(error);
+  }
+  element.classList.remove("working");
+}
+
+/** A button. The errors of its action go to `notify`. */
 export function button(label, action, properties = {}) {
-  const element = h("button", { type: "button", ...properties }, label);
-  element.addEventListener("click", async () => {
-    element.disabled = true;
-    try {
-      await action(element);
-    } catch (error) {
-      notify(error.message, "problem");
-    }
-    element.disabled = false;
-  });
+  const click = () => exclusively(element, () => action(element), (error) => notify(error.message, "problem"));
+  const element = h("button", { type: "button", click, ...properties }, label);
   return element;
 }
 
-/** A button that needs confirmation, for irreversible actions. */
-export function dangerous(label, question, action) {
+/** A button that needs confirmation, for irreversible actions. `name` tells it from others with the same label. */
+export function dangerous(label, question, action, name) {
   const sure = () => {
-    const no = button("Cancel", () => confirmation.replaceWith(first));
+    const no = button("Cancel", () => {
+      confirmation.replaceWith(first);
+      first.focus();
+    });
     const yes = button(label, action, { class: "danger" });
     const confirmation = h("span", { class: "row sure", role: "group", "aria-label": question }, h("span", {}, question), yes, no);
     first.replaceWith(confirmation);
     no.focus();
   };
-  const first = h("button", { type: "button", class: "danger quiet", click: sure }, label);
+  const first = h("button", { type: "button", class: "danger quiet writes", "aria-label": name, click: sure }, label);
   return first;
 }
 
@@ -63,17 +74,10 @@ export function choice(label, properties, type = "checkbox") {
 export function form(properties, action, ...children) {
   const trouble = h("div", { role: "alert" });
   const element = h("form", properties, children, trouble);
-  element.addEventListener("submit", async (event) => {
+  element.addEventListener("submit", (event) => {
     event.preventDefault();
     fill(trouble);
-    const buttons = [...element.querySelectorAll("button")].filter((one) => !one.disabled);
-    for (const one of buttons) one.disabled = true;
-    try {
-      await action(new FormData(element), element);
-    } catch (error) {
-      fill(trouble, problem(error));
-    }
-    for (const one of buttons) one.disabled = false;
+    exclusively(element, () => action(new FormData(element), element), (error) => fill(trouble, problem(error)));
   });
   return element;
 }
@@ -87,7 +91,23 @@ export function table(label, heads, rows, properties = {}) {
 
 /** The heading of an editor, with a close link. */
 export const heading = (title, href, ...more) =>
-  h("div", { class: "row head" }, h("h2", { title }, title), more, h("a", { class: "close", href, "aria-label": "Close" }, "✕"));
+  h("div", { class: "row head" }, h("h2", { title, tabindex: -1 }, title), more, h("a", { class: "close", href, "aria-label": "Close" }, "✕"));
+
+/** Shows a modal dialog. `content` gets a function that closes it with a result. */
+export function dialog(title, content, kind) {
+  return new Promise((resolve) => {
+    const end = (value) => {
+      // Closing returns the focus to where it was.
+      element.close();
+      element.remove();
+      resolve(value);
+    };
+    const id = uniqueId();
+    const element = h("dialog", { class: kind, "aria-labelledby": id, close: () => end(false) }, h("h1", { id }, title), content(end));
+    document.body.append(element);
+    element.showModal();
+  });
+}
 
 /** Renders an error. */
 export function problem(error) {

@@ -1,14 +1,25 @@
-// Discovery of a collection's required fields from validation errors, for the template of a new document.
+// The template of a new document: from the schema, or discovered from validation errors.
 import { post, target } from "./api.js";
+import { blank } from "./shape.js";
 
 const TRIES = 50;
+/** Texts to try, in this order, for a field that parses its text. */
+const SAMPLES = ["", "00000000-0000-0000-0000-000000000000", new Date().toJSON().replace(/\.\d+/, ""), new Date().toJSON().slice(0, 10), "0"];
 const known = new Map();
+
+/** Returns a new document of a collection. */
+export async function template(about) {
+  if (about.schema) return blank(about.shape);
+  const needed = await neededFields(about.database, about.name);
+  // Stored documents also show the fields that have defaults.
+  return about.shape?.kind === "struct" ? { ...blank(about.shape), ...needed } : needed;
+}
 
 /**
  * Returns a document that the collection's type accepts, or a close one, by repeatedly fixing the server's validation
  * errors. Nothing is stored, since the second operation of each transaction is invalid.
  */
-export function neededFields(database, collection) {
+function neededFields(database, collection) {
   const key = target([database, collection]);
   if (!known.has(key)) known.set(key, discover(database, collection));
   return known.get(key);
@@ -32,7 +43,11 @@ function fixField(found, detail) {
   if (missing) return put(found, [...steps(missingIn), missing], "");
   const [, wrong, expected] = /^(?:(\S+): )?(?:invalid|unknown) .*expected (.*)/s.exec(detail) ?? [];
   const value = expected && valueOf(expected);
-  return value === undefined ? undefined : put(found, steps(wrong), value);
+  const fixed = value === undefined ? undefined : put(found, steps(wrong), value);
+  if (fixed !== undefined) return fixed;
+  const path = steps(/^(\S+): /.exec(detail)?.[1]);
+  const tried = SAMPLES.indexOf(path.reduce((parent, step) => parent?.[step], found));
+  return tried < 0 ? undefined : put(found, path, SAMPLES[tried + 1]);
 }
 
 const steps = (path = "") => path.split(/[.[\]]+/).filter(Boolean);

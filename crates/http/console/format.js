@@ -38,6 +38,11 @@ export function line(value, length = 200) {
   return text.length > length ? `${text.slice(0, length)}…` : text;
 }
 
+export const UUID = /^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/i;
+
+/** Shortens each UUID in a text to its end, since those of version 7 begin alike. */
+export const brief = (text) => text.replace(/\b[\da-f]{8}(?:-[\da-f]{4}){4}([\da-f]{8})\b/g, "…$1");
+
 /** The number of a revision. */
 export const revision = (text) => text?.split("-")[0] ?? "";
 

@@ -12,6 +12,21 @@ export function parse(text) {
   return JSON.parse(text.replace(TEXT_OR_NUMBER, (token) => (isRounded(token) ? `"${token}"` : token)));
 }
 
+export function isJson(text) {
+  try {
+    return JSON.parse(text) !== undefined;
+  } catch {
+    return false;
+  }
+}
+
+/** Returns the texts of an object's values by name, or of a list's by position. */
+export const split = (text) => new Map(read(text).items.map(({ name, value }, place) => [name ? JSON.parse(name) : place, text.slice(value.start, value.end)]));
+
+export const joinList = (parts) => `[${[...parts.values()]}]`;
+
+export const joinObject = (parts) => `{${[...parts].map(([name, text]) => `${JSON.stringify(name)}:${text}`)}}`;
+
 /** Pretty-prints JSON. Short values stay on one line. */
 export function indent(text) {
   return layOut(read(text), "");

@@ -31,7 +31,7 @@ export default function keysPage() {
         searchField("Begins with", "prefix", query.get("prefix"), "session:"),
         searchField("Namespace", "ns", query.get("ns"), "none"),
         h("button", {}, "Find")),
-      h("a", { class: "button primary", href: address(names(), [...others(), ["new", ""]]) }, "New"));
+      h("a", { class: "button primary writes", href: address(names(), [...others(), ["new", ""]]) }, "New"));
   }
 
   async function showList() {
@@ -87,7 +87,7 @@ export default function keysPage() {
         isNew && field("Key", h("input", { name: "key", required: true, spellcheck: "false", autocapitalize: "none", autofocus: true })),
         field("Value", value, "JSON. Other input is stored as a string."),
         field("Expires after", h("input", { name: "ttl", type: "number", min: 1, placeholder: "never", value: items[0]?.ttl }), "Time to live in seconds. Empty for no expiration"),
-        h("div", { class: "row" }, h("button", { class: "primary" }, "Save"),
+        h("div", { class: "row" }, h("button", { class: "primary writes" }, "Save"),
           isNumber && [button("− 1", add(-1), { "aria-label": "Subtract 1" }), button("+ 1", add(1), { "aria-label": "Add 1" })],
           !isNew && dangerous("Delete", "Delete this key?", remove))));
   }

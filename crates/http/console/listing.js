@@ -34,7 +34,7 @@ export const searchField = (label, name, value, placeholder, title) =>
 
 /** A field for a range of keys: `42`, `DE`, or `10..20`. `of` describes the key type. */
 export function rangeField(label, query, of) {
-  const example = of === "String" ? "a, or a..f" : of?.startsWith("(") ? "DE, or DE,1..DE,9" : "42, or 10..20";
+  const example = /uuid/i.test(of) && !of.startsWith("(") ? "UUID" : of === "String" ? "a, or a..f" : of?.startsWith("(") ? "DE, or DE,1..DE,9" : "42, or 10..20";
   return searchField(label, "range", rangeText(query), example, `A prefix, or a range from..to. Keys are ${of}.`);
 }
 

@@ -1,9 +1,9 @@
 // The Live page: the change feed and pub/sub messages.
 import { follow, post, target } from "./api.js";
+import { describe } from "./collections.js";
 import { choice, field, fill, form, h, notify } from "./dom.js";
 import { keyText } from "./format.js";
 import { address, go } from "./router.js";
-import { describe } from "./sidebar.js";
 
 const EVENTS_MAX = 500;
 const STATES = { live: "Listening. Events appear here.", lost: "Connecting…", off: "The connection has ended." };

@@ -1,6 +1,6 @@
 // Dialogs for login, password changes and first-run setup.
-import { get, onLoginNeeded, post, send } from "./api.js";
-import { button, field, fill, form, h, notify } from "./dom.js";
+import { get, onLoginNeeded, post, send, VIEWER_KEY } from "./api.js";
+import { button, dialog, field, fill, form, h, notify } from "./dom.js";
 
 let pendingLogin;
 
@@ -13,6 +13,7 @@ export async function showAccount() {
   const name = user ?? role;
   const leave = async () => {
     await send("DELETE", "/login");
+    sessionStorage.removeItem(VIEWER_KEY);
     location.reload();
   };
   const login = async () => (await logIn()) && location.reload();
@@ -31,8 +32,8 @@ onLoginNeeded(logIn);
 
 async function showLoginDialog() {
   const { first } = await whoAmI();
-  if (first) return dialog("No users yet", explainFirst());
-  return dialog("Log in", (done) =>
+  if (first) return loginDialog("No users yet", explainFirst());
+  return loginDialog("Log in", (done) =>
     form({}, async (values) => {
       await post("/login?cookie", { username: values.get("username"), password: values.get("password") });
       if (!(await whoAmI()).user) throw new Error("The password is right, but the browser did not keep the cookie. Open this page by HTTPS, and allow its cookies.");
@@ -45,24 +46,24 @@ async function showLoginDialog() {
 /** Creates the first administrator, with the secret from the link that `serve` prints. */
 export function makeFirst(secret) {
   const hint = "This account has all permissions, and can create other users.";
-  return dialog("The first administrator", (done) =>
+  return loginDialog("The first administrator", (done) =>
     form({}, async (values) => {
-      await post("/login/first", { secret, username: values.get("username"), password: values.get("password") });
+      await post("/login/first", { secret, username: values.get("username"), password: confirmed(values) });
       await showAccount();
       done(true);
-    }, h("p", {}, hint), name(), password("new-password"), h("button", { class: "primary" }, "Begin")),
+    }, h("p", {}, hint), name(), newPassword("Password"), h("button", { class: "primary" }, "Begin")),
   );
 }
 
 /** Shows the dialog for a password change, which ends the user's other sessions. */
 function changePassword(user) {
-  return dialog("Change the password", (done) =>
+  return loginDialog("Change the password", (done) =>
     form({}, async (values) => {
-      await post("/login/password?cookie", { password: values.get("password"), new: values.get("new") });
+      await post("/login/password?cookie", { password: values.get("present"), new: confirmed(values) });
       done(true);
       notify("The password is changed. Your other sessions were logged out.");
     }, h("input", { name: "username", autocomplete: "username", value: user, hidden: true }),
-    password("current-password", "Present password"), password("new-password", "New password", "new"),
+    password("current-password", "Present password", "present"), newPassword("New password"),
     h("div", { class: "row" }, h("button", { class: "primary" }, "Change"), button("Cancel", () => done(false)))),
   );
 }
@@ -77,20 +78,17 @@ const explainFirst = () => () =>
 const name = () =>
   field("Name", h("input", { name: "username", autocomplete: "username", autocapitalize: "none", spellcheck: "false", required: true, autofocus: true }));
 
-function password(autocomplete, label = "Password", name = "password") {
-  return field(label, h("input", { name, type: "password", autocomplete, required: true }));
+function password(autocomplete, label = "Password", name = "password", hint = undefined, required = true) {
+  return field(label, h("input", { name, type: "password", autocomplete, required }), hint);
 }
 
-/** Shows a modal dialog. `content` gets a function that closes it with a result. */
-function dialog(title, content) {
-  return new Promise((resolve) => {
-    const end = (value) => {
-      element.remove();
-      resolve(value);
-    };
-    const heading = h("h1", { id: "dialog" }, title);
-    const element = h("dialog", { class: "login", "aria-labelledby": "dialog", close: () => end(false) }, h("img", { src: "icon.svg", alt: "", width: 48, height: 48 }), heading, content(end));
-    document.body.append(element);
-    element.showModal();
-  });
+/** The two fields for a new password. With `ifEmpty`, which says what that means, they may stay empty. */
+export const newPassword = (label, ifEmpty) => [password("new-password", label, "password", ifEmpty, !ifEmpty), password("new-password", "Repeat the password", "repeated", undefined, !ifEmpty)];
+
+/** Returns the password of those fields, or throws if they differ. */
+export function confirmed(values) {
+  if (values.get("password") !== values.get("repeated")) throw new Error("The two passwords differ.");
+  return values.get("password");
 }
+
+const loginDialog = (title, content) => dialog(title, content, "login");

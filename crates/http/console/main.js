@@ -1,6 +1,6 @@
 // The entry point of the console: login, navigation and page dispatch.
 import accessPage from "./access.js";
-import { get } from "./api.js";
+import { get, VIEWER } from "./api.js";
 import dataPage from "./data.js";
 import { button, fill, h, notify, problem } from "./dom.js";
 import keysPage from "./kv.js";
@@ -9,6 +9,7 @@ import { logIn, makeFirst, showAccount, whoAmI } from "./login.js";
 import operationsPage from "./operations.js";
 import referencePage from "./reference.js";
 import { address, go, replace, route } from "./router.js";
+import { showViewer } from "./viewer.js";
 import viewsPage from "./views.js";
 
 /** A page is a function that returns `{element, show(route), leave()}`. For a database page, the first route parameter is the database. */
@@ -22,6 +23,9 @@ const PAGES = {
   api: { title: "API", make: referencePage },
 };
 
+// The other pages would show what the operator may see.
+if (VIEWER) for (const [name, { ofDatabase }] of Object.entries(PAGES)) if (!ofDatabase) delete PAGES[name];
+
 const main = document.querySelector("#main");
 const select = document.querySelector("#database select");
 const SECRET = /^#first=(.+)/;
@@ -32,7 +36,8 @@ let current;
 async function navigate() {
   if (SECRET.test(location.hash)) return begin();
   const { names, query } = route();
-  const name = Object.hasOwn(PAGES, names[0]) ? names[0] : "data";
+  const [name] = names;
+  if (!Object.hasOwn(PAGES, name)) return replace(["data"]);
   const { title, make, ofDatabase } = PAGES[name];
   if (ofDatabase && !names[1] && database) return replace([name, database]);
   if (ofDatabase) database = names[1];
@@ -81,6 +86,7 @@ async function listDatabases() {
     if (error.status === 401) throw error;
     return []; // A user who may not list databases can still name one in the URL.
   });
+  databases.sort((a, b) => a.name.startsWith("_") - b.name.startsWith("_"));
   fill(select, databases.map(({ name }) => h("option", {}, name)));
   if (!databases.some(({ name }) => name === database)) database = databases.find(({ name }) => !name.startsWith("_"))?.name;
 }
@@ -115,4 +121,5 @@ window.addEventListener("hashchange", navigate);
 window.addEventListener("databases", () => listDatabases().then(navigate));
 document.querySelector("#skip").addEventListener("click", () => main.focus());
 window.addEventListener("unhandledrejection", (event) => notify(event.reason.message, "problem"));
+showViewer();
 begin();

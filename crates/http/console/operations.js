@@ -5,6 +5,7 @@ import { bytes, count, duration, line, long, time } from "./format.js";
 import { address } from "./router.js";
 
 const REFRESH_MS = 5000;
+const ADMIN = "_admin";
 
 export default function operationsPage() {
   const [facts, tasks, databases, slowest] = ["facts", "panel", "panel", "panel"].map((name) => h("section", { class: name }));
@@ -35,19 +36,21 @@ export default function operationsPage() {
       const size = sizes.find((one) => one.name === name) ?? {};
       const link = h("a", { href: address(["data", name]) }, name);
       return h("tr", {}, h("th", { scope: "row" }, link), h("td", {}, schema), h("td", { class: "number" }, bytes(size.bytes ?? size.file_bytes)),
-        h("td", { class: "end" }, button("Compact", () => begin({ name: "compact", database: name }), { class: "quiet" }), dangerous("Delete", `Delete ${name} and all its data?`, remove(name))));
+        h("td", { class: "end" }, button("Compact", () => begin({ name: "compact", database: name }), { class: "quiet" }), name !== ADMIN && dangerous("Delete", `Delete ${name} and all its data?`, remove(name), `Delete ${name}`)));
     };
     const create = async (values) => {
       await post("/db", Object.fromEntries(values));
       notify("Created.");
       changed();
     };
-    const schemas = [...new Set(all.map(({ schema }) => schema))];
+    all.sort((a, b) => (a.name === ADMIN) - (b.name === ADMIN));
+    const schemas = [...new Set(all.filter(({ name }) => name !== ADMIN).map(({ schema }) => schema))];
     fill(databases, h("h2", {}, "Databases"),
       table("Databases", ["name", "schema", "size", ""], all.map(row)),
       form({ class: "row" }, create,
         field("New database", h("input", { name: "name", required: true, autocapitalize: "none", spellcheck: "false" })),
-        field("Schema", h("select", { name: "schema" }, schemas.map((schema) => h("option", {}, schema)))),
+        field("Schema", h("input", { name: "schema", required: true, list: "schemas", value: schemas[0], placeholder: "private.notes" })),
+        h("datalist", { id: "schemas" }, schemas.map((value) => h("option", { value }))),
         h("button", {}, "Create")));
   }
 

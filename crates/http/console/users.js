@@ -1,28 +1,30 @@
-// The editors for users and roles.
+// The editors for staff accounts and roles.
 import { get, post, target } from "./api.js";
-import { choice, field, h } from "./dom.js";
-import { named } from "./named.js";
+import { choice, h } from "./dom.js";
+import { confirmed, newPassword } from "./login.js";
+import { named, nameSearch } from "./named.js";
+import { viewAsButton } from "./viewer.js";
 
 export async function users(place) {
   const [all, groups, roles] = await Promise.all([get("/users"), get("/groups"), get("/roles")]);
   return named(place, {
     section: "users",
     kind: "user",
-    about: "Users have the permissions of their groups and roles.",
-    all,
+    about: "They have the permissions of their groups and roles.",
+    search: nameSearch("users", place.query, "Name"),
+    all: all.filter(({ name }) => name.toLowerCase().includes(place.query.get("search")?.toLowerCase() ?? "")),
     heads: ["groups", "roles", "logs in by"],
     cells: (user) => [user.groups.join(", "), user.roles.join(", "), user.password ? "password" : "token only"],
     blank: { groups: [], roles: [] },
     fields: (user) => [
-      field(user.password ? "New password" : "Password",
-        h("input", { name: "password", type: "password", autocomplete: "new-password" }),
-        user.password ? "Leave empty to keep the current password" : "Not needed for programs, which log in by tokens"),
+      user.name && viewAsButton(user.name),
+      user.password ? newPassword("New password", "Leave empty to keep the current password") : newPassword("Password", "Not needed for programs, which log in by tokens"),
       choices("Groups", "groups", groups, user.groups),
       choices("Roles", "roles", roles, user.roles),
     ],
     store(name, values, isNew) {
       const fields = { groups: values.getAll("groups"), roles: values.getAll("roles") };
-      if (values.get("password")) fields.password = values.get("password");
+      if (confirmed(values)) fields.password = values.get("password");
       return isNew ? post("/users", { ...fields, name }) : post(target(["users", name]), fields, "PATCH");
     },
   });

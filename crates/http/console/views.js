@@ -1,15 +1,22 @@
 // The Views page: mappings, reductions and grouped reductions.
 import { get, target } from "./api.js";
+import { describe } from "./collections.js";
+import { columnsOf } from "./columns.js";
 import { choice, fill, form, h, table } from "./dom.js";
-import { count, keyText, line, long, short } from "./format.js";
+import { brief, count, keyText, line, long, short } from "./format.js";
+import { documentLink } from "./links.js";
 import { listing, liveSwitch, paging, cursorOf, rangeField, rangeParameters, rangeText } from "./listing.js";
 import { address, go, replace } from "./router.js";
 import { cell, documentTable } from "./rows.js";
-import { describe, showLinks } from "./sidebar.js";
+import { showLinks } from "./sidebar.js";
 
 const MODES = { "": "Mappings", docs: "Documents", group: "By key", reduce: "All in one" };
 /** The row limit of each mode. Groups are not paginated. */
 const LIMITS = { "": 100, docs: 100, group: 1000 };
+
+const keyLabel = (key) => (Array.isArray(key) ? key.map(keyLabel).join(" · ") : line(brief(keyText(key)), 60));
+/** The indexes that the database adds by itself come last. */
+const implicitLast = (a, b) => a.name.startsWith("_") - b.name.startsWith("_");
 
 export default function viewsPage() {
   const sidebar = h("nav", { class: "sidebar", "aria-label": "Views" });
@@ -28,10 +35,12 @@ export default function viewsPage() {
     const { names, query, mode } = place;
     const find = (values) => {
       const parts = rangeParameters(values.get("range"));
+      if (values.has("desc")) parts.push(["desc", ""]);
       go(names, values.get("mode") ? [...parts, [values.get("mode"), ""]] : parts);
     };
+    const change = (event) => event.target.form.requestSubmit();
     const modes = Object.entries(MODES).map(([value, label]) =>
-      choice(label, { name: "mode", value, checked: value === mode, change: (event) => event.target.form.requestSubmit() }, "radio"));
+      choice(label, { name: "mode", value, checked: value === mode, change }, "radio"));
     // The version of an index is derived from its definition.
     const isNumbered = version < 1e9;
     fill(head,
@@ -40,12 +49,13 @@ export default function viewsPage() {
       behind > 0 && h("span", { class: "tag warning", title: "It catches up when it is queried" }, `${long(behind)} behind`),
       behind === 0 && h("span", { class: "tag" }, "up to date"));
     fill(list.bar,
-      form({ class: "row", role: "search" }, find, rangeField("Key", query, key), h("fieldset", { class: "modes" }, h("legend", { class: "unseen" }, "Show"), modes), h("button", {}, "Find")),
+      form({ class: "row", role: "search" }, find, rangeField("Key", query, key), h("fieldset", { class: "modes" }, h("legend", { class: "unseen" }, "Show"), modes),
+        choice("Descending", { name: "desc", checked: query.has("desc"), change }), h("button", {}, "Find")),
       live.element);
   }
 
   function take(response) {
-    const { names, query, mode } = place;
+    const { names, query, mode, about } = place;
     if (mode === "reduce") {
       const range = rangeText(query);
       return list.showMessage(h("p", { class: "total" }, typeof response === "number" ? long(response) : line(response, 2000)), h("p", { class: "faint" }, range ? `of the keys ${range}` : "of all keys"));
@@ -59,10 +69,10 @@ export default function viewsPage() {
     const pagination = paging({ names, query: query.toString(), length: items.length, after: cursorOf(response.next), what: "mapping" });
     const hrefOf = (id) => address(["data", names[1], names[2], keyText(id)]);
     if (mode === "docs") {
-      documentTable(list.rows, items, { hrefOf });
+      documentTable(list.rows, items, { about, columns: columnsOf(about, items), hrefOf });
       return list.show(list.rows, pagination);
     }
-    const mapping = ({ key, value, id }) => h("tr", {}, cell(keyText(key)), cell(value), h("td", {}, h("a", { href: hrefOf(id) }, keyText(id))));
+    const mapping = ({ key, value, id }) => h("tr", {}, h("td", { class: "key", title: keyText(key) }, keyLabel(key)), cell(value), h("td", {}, documentLink(about, id)));
     list.show(table("Mappings", ["key", "value", "document"], items.map(mapping)), pagination);
   }
 
@@ -73,7 +83,7 @@ export default function viewsPage() {
     const group = ({ key, value }) => {
       const bar = h("span", { class: "bar-of-chart" });
       bar.style.inlineSize = `${(100 * Math.abs(value)) / most}%`;
-      const name = h("a", { href: address(place.names, [["key", keyText(key)]]) }, keyText(key) || "(empty)");
+      const name = h("a", { href: address(place.names, [["key", keyText(key)]]) }, keyLabel(key) || "(empty)");
       return h("tr", {}, h("th", { scope: "row" }, name), typeof value === "number" ? [h("td", { class: "number" }, long(value)), h("td", {}, bar)] : cell(value));
     };
     return table("Groups", ["key", numbers.length ? h("th", { scope: "col", colspan: 2 }, "value") : "value"], items.map(group));
@@ -111,14 +121,16 @@ export default function viewsPage() {
         note: view.behind > 0 && `${short(view.behind)} behind`,
         isCurrent: of === collection && view.name === name,
       });
-      const groups = collections.filter(({ views }) => views.length).map((one) => ({ title: one.name, links: one.views.map(link(one.name)) }));
+      const groups = collections.filter(({ views }) => views.length).map((one) => ({ title: one.name, links: one.views.toSorted(implicitLast).map(link(one.name)) }));
+      groups.sort((a, b) => implicitLast(a.links[0], b.links[0]));
       showLinks(sidebar, groups);
       const [first] = groups;
       if (!first) return fill(content, h("div", { class: "middle" }, h("h2", {}, "No views"), h("p", {}, "The program declares them, such as with #[index(color)] on a collection.")));
       if (!name) return replace(["views", database, first.title, first.links[0].name]);
       fill(content, list.element);
-      place = { names: ["views", database, collection, name], query, mode: Object.keys(MODES).find((mode) => mode && query.has(mode)) ?? "" };
-      showHead(collections.find((one) => one.name === collection)?.views.find((one) => one.name === name) ?? {});
+      const about = collections.find((one) => one.name === collection);
+      place = { about, names: ["views", database, collection, name], query, mode: Object.keys(MODES).find((mode) => mode && query.has(mode)) ?? "" };
+      showHead(about?.views.find((one) => one.name === name) ?? {});
       await load();
     },
     leave() {

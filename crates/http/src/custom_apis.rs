@@ -22,6 +22,11 @@ pub(crate) fn find_api(server: &ServerHandle, text: &str) -> Result<ApiName, Err
 
 #[async_trait]
 impl Apis for Caller<'_> {
+    #[cfg(feature = "schemars")]
+    fn server(&self) -> Option<&ServerHandle> {
+        Some(self.server)
+    }
+
     async fn call(&self, name: &str, request: Vec<u8>) -> Result<Vec<u8>> {
         let call = ApiCall {
             client: Arc::clone(self.client),

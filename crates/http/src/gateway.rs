@@ -40,9 +40,14 @@
 //!
 #![doc = include_str!("routes/routes.md")]
 
-use bonsaidb_core::connection::HasSession;
-use bonsaidb_core::permissions::bonsai::{BonsaiAction, ServerAction, bonsaidb_resource_name};
-use bonsaidb_core::{Result, boxed};
+use bonsaidb_core::connection::{
+    AsyncStorageConnection, HasSchema, HasSession, Identity, IdentityReference, Session,
+};
+use bonsaidb_core::permissions::Statement;
+use bonsaidb_core::permissions::bonsai::{
+    BonsaiAction, SCAN_BUDGET, ServerAction, bonsaidb_resource_name,
+};
+use bonsaidb_core::{Error, Result, boxed};
 use bonsaidb_local::AsyncStorage;
 
 use crate::handlers::events;
@@ -53,10 +58,12 @@ pub use crate::message::{
 pub use crate::problem::Problem;
 use crate::query::Query;
 use crate::request_context::RequestContext;
-pub use crate::request_context::{Access, Apis, LoggedIn, Logins, ServerStatus};
+pub use crate::request_context::{
+    Access, Apis, BodyPart, BodySource, LoggedIn, Logins, ServerStatus,
+};
 pub use crate::routes::{ROUTES, Route, methods};
 pub use crate::tasks::Tasks;
-use crate::{live, routes};
+use crate::{live, restriction, routes};
 
 /// The size limit of a request target, and of all headers together.
 const HEAD_BYTES_MAX: usize = 64 << 10;
@@ -122,6 +129,43 @@ pub(crate) fn written_database(method: Method, target: &str) -> Option<String> {
         .filter(|_| matches!(part, "docs" | "kv" | "transaction"))
 }
 
+/// Returns whether the body of a request is a file, which a server should stream.
+pub(crate) fn is_upload(method: Method, target: &str) -> bool {
+    let path = target.split('?').next().unwrap_or_default();
+    method == Method::Put && routes::find(method, path).is_ok_and(|(route, _)| route.spec.is_file)
+}
+
+/// Returns the handle for the parameter `as_user`.
+async fn assume_user(storage: &AsyncStorage, name: &str) -> Result<AsyncStorage, Problem> {
+    // A live query is evaluated with its original target, and the assumed session.
+    if matches!(storage.session().and_then(Session::identity), Some(Identity::User { username, .. }) if username == name)
+    {
+        return Ok(storage.clone());
+    }
+    match storage
+        .assume_identity(IdentityReference::user(name)?)
+        .await
+    {
+        Err(Error::InvalidCredentials) => Err(Error::UserNotFound.into()),
+        Err(denied @ Error::PermissionDenied(_)) => Err(Problem {
+            detail: "`as_user` needs `Server.AssumeIdentity`: on `bonsaidb.end_users` for all end users, or on `bonsaidb.user.ID` for one account".to_owned(),
+            ..denied.into()
+        }),
+        assumed => Ok(assumed?),
+    }
+}
+
+/// Returns an operator's handle for the write of a command that has opened the folder. Validators then run, as they do when
+/// a server executes the command.
+#[boxed]
+async fn command_operator(storage: &AsyncStorage, request: &Request) -> Option<AsyncStorage> {
+    let unlimited = Statement::allow_all_for_any_resource().with(SCAN_BUDGET, u64::MAX);
+    let operator = storage.with_effective_permissions(unlimited.into())?;
+    let name = written_database(request.method, &request.target)?;
+    let database = storage.database_by_name(&name).await.ok()?;
+    database.schematic().is_governed().then_some(operator)
+}
+
 fn authorized_route(
     storage: &AsyncStorage,
     method: Method,
@@ -143,6 +187,11 @@ fn authorized_route(
     Ok((route, params))
 }
 
+/// Whether a target is that of a login or a sign-up, which have small bodies and limiters of their own.
+pub(crate) fn is_login(target: &str) -> bool {
+    target.starts_with("/login") || target.starts_with("/sign-up")
+}
+
 /// The limits are the same on every transport.
 fn check_sizes(route: &Route, request: &Request) -> Result<(), Problem> {
     let headers = request
@@ -156,7 +205,7 @@ fn check_sizes(route: &Route, request: &Request) -> Result<(), Problem> {
             "the headers are limited to 64 KiB",
         ));
     }
-    let limit = if route.path.starts_with("/login") {
+    let limit = if is_login(route.path) {
         HEAD_BYTES_MAX
     } else {
         BODY_BYTES_MAX
@@ -214,6 +263,22 @@ async fn handle(
             ));
         }
         (None, _) => {}
+    }
+    let (assumed, operator);
+    let storage = match query.take("as_user") {
+        Some(name) => {
+            assumed = assume_user(storage, &name).await?;
+            authorized_route(&assumed, request.method, &request.target)?;
+            &assumed
+        }
+        None if access.is_local => {
+            operator = command_operator(storage, request).await;
+            operator.as_ref().unwrap_or(storage)
+        }
+        None => storage,
+    };
+    if route.needs.covers_all_scopes() {
+        restriction::require_operator(storage).await?;
     }
     let context = RequestContext {
         storage,

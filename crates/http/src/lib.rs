@@ -4,8 +4,11 @@
 
 mod block_in_place;
 mod custom_apis;
+mod end_users;
 pub mod gateway;
 mod handlers;
+#[cfg(feature = "schemars")]
+mod json_schemas;
 mod live;
 mod lookup;
 mod message;
@@ -14,6 +17,7 @@ mod problem;
 mod query;
 mod readiness;
 mod request_context;
+mod restriction;
 mod routes;
 mod server_sent;
 mod service;
@@ -22,9 +26,12 @@ mod state;
 mod tasks;
 mod tickets;
 
+#[cfg(feature = "smtp")]
+pub use end_users::Smtp;
+pub use end_users::{EndUsersExt, Mail, MailError, MailPurpose, Mailer, SignUp, SignUpStep};
 #[cfg(feature = "cluster")]
 #[doc(hidden)]
 pub use service::StartupHttp;
 #[doc(hidden)]
 pub use service::parse_origin;
-pub use service::{Http, HttpBody, HttpExt, TrustedProxies};
+pub use service::{Http, HttpBody, HttpExt, TrustedProxies, Unrestricted, User, Visitor};

@@ -18,11 +18,14 @@ const WARNING_BYTES_MAX: usize = 2_000;
 pub const EVENT_STREAM: &str = "text/event-stream";
 
 /// The characters to percent-encode: all but the unreserved ones of RFC 3986.
-const ENCODED: &AsciiSet = &NON_ALPHANUMERIC
+pub const ENCODED: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'-')
     .remove(b'_')
     .remove(b'.')
     .remove(b'~');
+
+/// The request header that marks an evaluation of a live query.
+pub const LIVE: &str = "bonsaidb-live";
 
 /// An HTTP method.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -44,7 +47,7 @@ pub struct Request {
     pub target: String,
     /// The headers.
     pub headers: Vec<(String, String)>,
-    /// The body, which is JSON.
+    /// The body: JSON, or the contents of a file.
     pub body: Vec<u8>,
 }
 
@@ -98,6 +101,12 @@ impl Request {
         found.map(|(_, value)| &**value)
     }
 
+    /// Whether `If-None-Match` lists this tag. A proxy that compresses makes tags weak.
+    pub(crate) fn has_cached(&self, etag: &str) -> bool {
+        let mut tags = self.header("if-none-match").unwrap_or_default().split(',');
+        tags.any(|tag| tag.trim().trim_start_matches("W/") == etag)
+    }
+
     /// Whether the body is NDJSON.
     pub(crate) fn is_ndjson(&self) -> bool {
         self.header("content-type")
@@ -133,7 +142,7 @@ pub struct Response {
     pub status: u16,
     /// The headers.
     pub headers: Vec<(String, String)>,
-    /// The body, which is JSON.
+    /// The body: JSON, or the contents of a file.
     pub body: Body,
 }
 

@@ -1,7 +1,8 @@
 //! HTTP error responses: the mapping of database errors to status codes and JSON problem details (RFC 9457).
 
-use bonsaidb_core::Error;
 use bonsaidb_core::filter::ParseError;
+use bonsaidb_core::schema::InsertError;
+use bonsaidb_core::{Error, Refusal};
 use bonsaidb_local as local;
 use bonsaidb_transfer as transfer;
 use serde::{Deserialize, Serialize};
@@ -23,16 +24,19 @@ pub struct Problem {
     pub detail: String,
     /// The document's current revision, after a conflict.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub revision: Option<String>,
+    pub revision: Option<Box<str>>,
     /// The 1-based number of the offending line in an NDJSON body.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub line: Option<usize>,
+    pub line: Option<u32>,
     /// The query parameter at fault, such as `where`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub parameter: Option<Box<str>>,
     /// The 1-based position of a syntax error in that parameter, in characters.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub column: Option<u16>,
+    /// The field that a validator has refused.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub field: Option<Box<str>>,
     /// The error value of a custom API.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<Box<serde_json::Value>>,
@@ -52,6 +56,7 @@ impl Problem {
             line: None,
             parameter: None,
             column: None,
+            field: None,
             error: None,
             retry_after: None,
         }
@@ -95,7 +100,7 @@ impl Problem {
         }
     }
 
-    pub(crate) fn at_line(self, line: impl TryInto<usize>) -> Self {
+    pub(crate) fn at_line(self, line: impl TryInto<u32>) -> Self {
         let line = line.try_into().ok();
         Self { line, ..self }
     }
@@ -105,12 +110,18 @@ impl From<Error> for Problem {
     fn from(error: Error) -> Self {
         let (status, kind) = classify(&error);
         let revision = match &error {
-            Error::DocumentConflict(_, header) => Some(header.revision.to_string()),
+            Error::DocumentConflict(_, header) => Some(header.revision.to_string().into()),
             _ => None,
         };
         let detail = match &error {
             // Omit the prefix that names JSON.
             Error::InvalidJson(message) => message.clone(),
+            // A page shows it to its user, who knows no collections.
+            Error::Refused(refusal) => Refusal {
+                collection: None,
+                ..(**refusal).clone()
+            }
+            .to_string(),
             error => error.to_string(),
         };
         let retry_after = match &error {
@@ -119,11 +130,24 @@ impl From<Error> for Problem {
             }
             _ => None,
         };
+        let field = match &error {
+            Error::Refused(refusal) if !refusal.field.is_empty() => {
+                Some(refusal.field.as_str().into())
+            }
+            _ => None,
+        };
         Self {
             revision,
+            field,
             retry_after,
             ..Self::new(status, kind, detail)
         }
+    }
+}
+
+impl<T> From<InsertError<T>> for Problem {
+    fn from(failed: InsertError<T>) -> Self {
+        failed.error.into()
     }
 }
 
@@ -206,6 +230,7 @@ const fn classify(error: &Error) -> (u16, &'static str) {
         Error::NaturalIdMismatch { .. } => (422, "natural-id-mismatch"),
         Error::InvalidDocument { .. } => (422, "invalid-document"),
         Error::InvalidJson(_) => (422, "invalid-body"),
+        Error::Refused(_) => (422, "refused"),
         Error::TooManyLogins => (429, "too-many-failures"),
         Error::Internal(_) => (500, "internal"),
         Error::Other { .. } => (500, "other"),

@@ -2,6 +2,8 @@
 //! caller's permissions.
 
 use std::fmt::Debug;
+use std::net::IpAddr;
+use std::sync::Arc;
 
 use async_trait::async_trait;
 use bonsaidb_core::connection::SensitiveString;
@@ -10,6 +12,7 @@ use bonsaidb_local::{AsyncDatabase, AsyncStorage};
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
+use crate::end_users::EndUsers;
 use crate::live::Live;
 use crate::message::Request;
 use crate::problem::Result;
@@ -54,12 +57,16 @@ impl RequestContext<'_> {
 pub struct Access<'a> {
     /// Databases that are reported as not found.
     pub hidden: &'a [&'a str],
-    /// Whether the client is on this machine, and so may name backup folders.
+    /// Whether the client is on this machine, and so may name backup folders. Its writes are validated even without a session.
     pub is_local: bool,
+    /// The body of a file upload, instead of that in the request.
+    pub body: Option<&'a dyn BodySource>,
     /// The server's custom APIs.
     pub apis: Option<&'a dyn Apis>,
     /// HTTP login and logout.
     pub logins: Option<&'a dyn Logins>,
+    /// The server's end users, if it has sign-up.
+    pub end_users: Option<&'a Arc<EndUsers>>,
     /// The server's live queries.
     pub live: Option<&'a Live>,
     /// The server's part of `/status`.
@@ -67,6 +74,30 @@ pub struct Access<'a> {
     /// The server's background tasks.
     pub tasks: Option<&'a Tasks>,
 }
+
+/// The most bytes of a [`BodyPart`].
+pub const PART_BYTES: usize = 1 << 20;
+
+/// A request body that is read on demand.
+#[async_trait]
+pub trait BodySource: Debug + Sync {
+    /// Returns the next part, or `None` after the last.
+    ///
+    /// # Errors
+    ///
+    /// The body is truncated or too slow, or the session has ended.
+    async fn next<'a>(&'a self) -> Result<Option<BodyPart<'a>>>;
+}
+
+/// Up to a mebibyte of a request body.
+pub struct BodyPart<'a> {
+    /// The bytes.
+    pub bytes: Vec<u8>,
+    /// The share of the client's quota that it holds.
+    pub permits: Box<dyn Send + Sync + 'a>,
+}
+
+bonsaidb_core::debug_fields!(self => BodyPart<'_> { bytes: self.bytes.len() });
 
 /// Custom APIs, called with JSON.
 #[async_trait]
@@ -77,6 +108,13 @@ pub trait Apis: Debug + Sync {
     ///
     /// The handler's error, 404 for an unknown API, or 422 for an invalid request.
     async fn call(&self, name: &str, request: Vec<u8>) -> Result<Vec<u8>>;
+
+    /// Returns the server whose APIs these are.
+    #[cfg(feature = "schemars")]
+    #[doc(hidden)]
+    fn server(&self) -> Option<&bonsaidb_server::internal::ServerHandle> {
+        None
+    }
 }
 
 /// A source of server statistics for `/status`.
@@ -98,6 +136,27 @@ pub trait Logins: Debug + Sync {
     ///
     /// 401 if the name or the password is wrong.
     async fn log_in(&self, username: &str, password: SensitiveString) -> Result<LoggedIn>;
+
+    /// Verifies a password, and returns the id of its user.
+    ///
+    /// # Errors
+    ///
+    /// 401 if the name or the password is wrong.
+    async fn identify(&self, username: &str, password: SensitiveString) -> Result<u64>;
+
+    /// Creates a session for a user whose password this request has just set.
+    ///
+    /// # Errors
+    ///
+    /// Storage errors.
+    async fn log_in_as(&self, username: &str, id: u64) -> Result<LoggedIn>;
+
+    /// Returns the client's address, if it is known.
+    ///
+    /// # Errors
+    ///
+    /// 403 if the connection must not carry passwords.
+    fn confidential_address(&self) -> Result<Option<IpAddr>>;
 
     /// Returns whether a secret for creating the first administrator is outstanding.
     async fn is_setup_pending(&self) -> bool;

@@ -4,10 +4,8 @@ use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use bonsaidb_core::Result;
-use bonsaidb_core::admin::User;
 use bonsaidb_core::connection::{AsyncStorageConnection, SensitiveString};
-use bonsaidb_core::schema::SerializedCollection;
-use bonsaidb_local::AsyncStorage;
+use bonsaidb_local::{AsyncStorage, staff_async};
 use bonsaidb_server::internal::{fingerprint, lock};
 
 use crate::tickets::random_secret;
@@ -19,9 +17,9 @@ const LIFETIME: Duration = Duration::from_secs(30 * 60);
 pub(crate) struct Setup(Mutex<Option<(u128, Instant)>>);
 
 impl Setup {
-    /// Issues the secret, or returns `None` if there are users.
+    /// Issues the secret, or returns `None` if there are staff accounts.
     pub async fn begin(&self, storage: &AsyncStorage) -> Result<Option<String>> {
-        if has_users(storage).await? {
+        if has_operators(storage).await? {
             return Ok(None);
         }
         let secret = random_secret()?;
@@ -32,13 +30,13 @@ impl Setup {
 
     pub async fn is_pending(&self, storage: &AsyncStorage) -> bool {
         // A user may have been created in another way.
-        if self.expected().is_some() && has_users(storage).await.unwrap_or(true) {
+        if self.expected().is_some() && has_operators(storage).await.unwrap_or(true) {
             *lock(&self.0) = None;
         }
         self.expected().is_some()
     }
 
-    /// Creates the first administrator, and returns its id. Returns `None` if the secret is invalid, or there are users.
+    /// Creates the first administrator, and returns its id. Returns `None` if the secret is invalid, or there are staff accounts.
     pub async fn complete(
         &self,
         storage: &AsyncStorage,
@@ -61,7 +59,7 @@ impl Setup {
     }
 }
 
-async fn has_users(storage: &AsyncStorage) -> Result<bool> {
+async fn has_operators(storage: &AsyncStorage) -> Result<bool> {
     let admin = storage.admin().await;
-    Ok(User::all_async(&admin).limit(1).count().await? > 0)
+    Ok(!staff_async(&admin, 1).await?.is_empty())
 }

@@ -2,7 +2,7 @@
 //! requests that the command line tunnels through the binary RPC protocol.
 
 use std::any::Any;
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Mutex, OnceLock, Weak};
 
 use async_trait::async_trait;
 use bonsaidb_core::{Error, Result};
@@ -13,6 +13,7 @@ use bonsaidb_server::internal::{
 use bonsaidb_wire::HttpResponse;
 use bonsaidb_wire::{decode, decode_prefix};
 
+use crate::end_users::EndUsers;
 use crate::gateway::{Access, Body, Live, Method, Problem, Response, Tasks, authorize, respond};
 use crate::metrics::Labels;
 use crate::setup::Setup;
@@ -27,6 +28,7 @@ pub(crate) struct HttpState {
     pub tasks: Tasks,
     pub tickets: Tickets,
     pub setup: Setup,
+    pub end_users: OnceLock<Arc<EndUsers>>,
     pub labels: Mutex<Labels>,
 }
 
@@ -38,6 +40,7 @@ impl HttpState {
             tasks: Tasks::default(),
             tickets: Tickets::default(),
             setup: Setup::default(),
+            end_users: OnceLock::new(),
             labels: Mutex::default(),
         };
         let gateway = server.gateway.get_or_init(|| Arc::<Self>::new_cyclic(new));
@@ -54,6 +57,7 @@ impl HttpState {
             live: Some(&self.live),
             tasks: Some(&self.tasks),
             status: Some(server),
+            end_users: self.end_users.get(),
             ..Access::default()
         }
     }

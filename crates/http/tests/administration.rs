@@ -245,7 +245,12 @@ async fn a_permission_check_lists_its_grants() {
     );
     let actions = fixture.get("/actions").await;
     let names = actions.as_array().unwrap();
-    for name in ["Server", "Database.Document", "Database.Document.Get"] {
+    for name in [
+        "Server",
+        "Database.Document",
+        "Database.Document.Get",
+        "Access.Bypass",
+    ] {
         assert!(names.contains(&json!(name)), "{name}");
     }
 }
@@ -276,4 +281,15 @@ async fn an_oversized_password_is_a_client_error() {
     let fields = json!({"name": "ben", "password": "p".repeat(4_097)});
     let (status, problem) = send(&fixture.storage, Method::Post, "/users", fields).await;
     assert_eq!(status, 422, "{problem}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_admin_database_cannot_be_deleted() {
+    let fixture = Fixture::with_ada().await;
+    for (name, expected) in [("_admin", 400), ("_ADMIN", 404)] {
+        let target = format!("/db/{name}?confirm={name}");
+        let (status, _, detail) = fixture.fails(Method::Delete, &target, Value::Null).await;
+        assert_eq!(status, expected, "{detail}");
+    }
+    assert_eq!(fixture.get("/users").await[0]["name"], "ada");
 }

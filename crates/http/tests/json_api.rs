@@ -36,10 +36,12 @@ struct Page;
 struct Home;
 
 const ACCESS: Access<'_> = Access {
+    body: None,
     hidden: &["hidden"],
     is_local: false,
     apis: None,
     logins: None,
+    end_users: None,
     live: None,
     status: None,
     tasks: None,

@@ -8,6 +8,8 @@ mod metrics;
 mod monitoring;
 mod permissions;
 mod queries;
+#[cfg(feature = "schemars")]
+mod schemas;
 mod service;
 mod stream_fixture;
 mod tasks;

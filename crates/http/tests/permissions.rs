@@ -22,10 +22,16 @@ const PUBLIC: &[&str] = &[
     "/actions",
     "/call/{api}",
     "/login",
+    "/login/delete",
+    "/login/email",
     "/login/first",
+    "/login/forgot",
     "/login/password",
+    "/login/reset",
     "/login/ticket",
+    "/login/verify",
     "/openapi.json",
+    "/sign-up",
 ];
 
 #[tokio::test(flavor = "multi_thread")]

@@ -21,6 +21,7 @@ use tokio::time::timeout;
 #[derive(Debug, Serialize, Deserialize, Collection)]
 #[collection(name = "orders")]
 #[index(status, reduce = sum(total))]
+#[search(status)]
 struct Order {
     status: String,
     total: u32,

@@ -42,6 +42,11 @@ pub fn encrypts_backups(storage: &Storage) -> Result<bool> {
     Ok(false)
 }
 
+/// Returns a handle without the session.
+pub fn unrestricted(storage: &Storage) -> Storage {
+    storage.unrestricted()
+}
+
 pub fn has_database(storage: &Storage, name: &str) -> Result<bool> {
     let databases = storage.unrestricted().list_databases()?;
     Ok(databases.iter().any(|database| database.name == name))

@@ -110,18 +110,20 @@ pub use offload::{CpuMeter, run_blocking, with_cpu_meter};
 #[doc(hidden)] // for servers
 pub use service::{Commit, Inline};
 
-#[cfg(feature = "async")]
 #[doc(hidden)]
-pub use auth::references::delete_with_references_async;
+pub use auth::staff::{END_USER_IDS, end_users_resource_name, list_end_users_action};
 #[doc(hidden)]
 pub use auth::{Proof, references::delete_with_references};
+#[cfg(feature = "async")]
+#[doc(hidden)]
+pub use auth::{references::delete_with_references_async, staff::staff_async};
 pub use storage::{Storage, StorageNonBlocking};
 pub use storage_id::StorageId;
 pub use unreadable::UnreadableDocument;
 pub use verify::Problem;
 
 use bonsaidb_engine::{
-    changeset, description, documents, jobs, kv, sort, sync, transactions, user_code, views,
+    changeset, description, documents, jobs, kv, sort, sync, transactions, user_code,
 };
 use bonsaidb_store::varint;
 

@@ -13,8 +13,8 @@ use bonsaidb_store::Snapshot;
 use serde_json::Value;
 
 use crate::description::Description;
-use crate::views::stored_views;
 use crate::{Database, DatabaseNonBlocking, Error, Result, Storage};
+use bonsaidb_engine::stored_indexes;
 
 /// A document that a view leaves out, because it is damaged, or cannot be read as the type of its collection.
 #[derive(Clone, Debug, PartialEq)]
@@ -47,20 +47,21 @@ pub fn unreadable_documents(
     snapshots: &[Snapshot],
 ) -> Result<Vec<UnreadableDocument>> {
     let mut documents = Vec::new();
+    storage.check_operator(database)?;
     for snapshot in snapshots {
-        for view in stored_views(snapshot)? {
+        for view in stored_indexes(snapshot)? {
             let skipped = view.skipped(snapshot)?;
             if skipped.is_empty() {
                 continue;
             }
-            let collection = &view.name.collection;
+            let collection = &view.name().collection;
             let list = DatabaseAction::Document(DocumentAction::List);
             Needs::action(list, Resource::Collection(collection))
                 .check(storage.session(), database)?;
             let key = Description::of_collection(snapshot, collection)?.map(|stored| stored.key);
             let skipped = skipped.into_iter();
             documents.extend(skipped.map(|(header, reason)| UnreadableDocument {
-                view: view.name.clone(),
+                view: view.name().clone(),
                 id: json::from_id(key.as_ref(), &header.id),
                 header,
                 reason,

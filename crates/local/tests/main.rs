@@ -3,9 +3,13 @@
 // These run in a build without features as well.
 mod limited_sessions;
 mod model;
+#[cfg(not(feature = "search"))]
+mod without_search;
 #[cfg(not(feature = "shards"))]
 mod without_shards;
 
+#[cfg(feature = "full")]
+mod access_rules;
 #[cfg(feature = "full")]
 mod accounts;
 #[cfg(feature = "full")]
@@ -86,6 +90,10 @@ mod records;
 mod reduce;
 #[cfg(feature = "full")]
 mod rereduce_check;
+#[cfg(feature = "full")]
+mod search_index;
+#[cfg(feature = "full")]
+mod search_queries;
 #[cfg(feature = "full")]
 mod shards;
 #[cfg(feature = "full")]

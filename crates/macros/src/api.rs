@@ -27,6 +27,19 @@ pub fn expand(input: &DeriveInput) -> Result<TokenStream> {
     let response = given(&arguments.response, parse_quote!(()));
     let error = given(&arguments.error, parse_quote!(#core::api::Infallible));
 
+    let schemas = cfg!(feature = "schemars").then(|| {
+        quote! {
+                    fn json_schemas() -> [::core::option::Option<#core::api::Describe>; 3] {
+                        #[allow(unused_imports)]
+                        use #core::json_schema::{OfType as _, Unknown as _};
+                        [
+                            (&#core::schema::json::Probe::<Self>::new()).schema(),
+                            (&#core::schema::json::Probe::<#response>::new()).schema(),
+                            (&#core::schema::json::Probe::<#error>::new()).schema(),
+                        ]
+                    }
+        }
+    });
     let header = impl_header(input, &quote!(#core::api::Api));
     Ok(quote! {
         #header {
@@ -36,6 +49,8 @@ pub fn expand(input: &DeriveInput) -> Result<TokenStream> {
             fn name() -> #core::api::ApiName {
                 #name
             }
+
+            #schemas
         }
     })
 }
@@ -57,6 +72,7 @@ mod tests {
                 fn name() -> x::api::ApiName {
                     <x::api::ApiName as x::schema::Qualified>::new("b", "a")
                 }
+                OMITTED
             }"#,
         );
     }
@@ -73,6 +89,7 @@ mod tests {
                 fn name() -> x::api::ApiName {
                     <x::api::ApiName as x::schema::Qualified>::private("a")
                 }
+                OMITTED
             }"#,
         );
     }

@@ -42,6 +42,8 @@ pub struct ServerConfiguration<B: Backend = NoBackend> {
     /// The ACME settings.
     #[cfg(feature = "acme")]
     pub acme: AcmeConfiguration,
+    #[cfg(feature = "schemars")]
+    pub(crate) api_schemas: crate::handle::ApiSchemas,
     pub(crate) handlers: Handlers<B>,
     #[cfg(feature = "cluster")]
     pub(crate) selector: crate::cluster::Selector,
@@ -66,6 +68,8 @@ impl<B: Backend> ServerConfiguration<B> {
             default_permissions: DefaultPermissions::Permissions(Permissions::default()),
             #[cfg(feature = "acme")]
             acme: AcmeConfiguration::default(),
+            #[cfg(feature = "schemars")]
+            api_schemas: crate::handle::ApiSchemas::new(),
             handlers: Handlers::default(),
             #[cfg(feature = "cluster")]
             selector: None,
@@ -109,6 +113,9 @@ impl<B: Backend> ServerConfiguration<B> {
     pub fn register_custom_api<Dispatcher: Handler<Request, B> + 'static, Request: Api>(
         &mut self,
     ) -> Result<()> {
+        #[cfg(feature = "schemars")]
+        self.api_schemas
+            .insert(Request::name(), Request::json_schemas());
         self.handlers
             .insert(Request::name(), dispatch::<Dispatcher, Request, B>);
         Ok(())

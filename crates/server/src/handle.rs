@@ -42,8 +42,16 @@ pub(crate) trait Hooks: Send + Sync {
 
     fn api_names(&self) -> &[ApiName];
 
+    #[cfg(feature = "schemars")]
+    fn api_schemas(&self) -> &ApiSchemas;
+
     async fn call_api(&self, server: ServerHandle, call: ApiCall) -> Result<Bytes, Fault>;
 }
+
+/// The JSON Schemas of the request, the response and the error of each custom API.
+#[cfg(feature = "schemars")]
+pub(crate) type ApiSchemas =
+    std::collections::BTreeMap<ApiName, [Option<bonsaidb_core::api::Describe>; 3]>;
 
 pub(crate) type HookError = Box<dyn std::error::Error + Send + Sync>;
 
@@ -186,6 +194,12 @@ impl ServerHandle {
     /// Returns the names of the custom APIs.
     pub fn api_names(&self) -> &[ApiName] {
         self.hooks.api_names()
+    }
+
+    /// Returns the JSON Schemas of the custom APIs.
+    #[cfg(feature = "schemars")]
+    pub fn api_schemas(&self) -> &ApiSchemas {
+        self.hooks.api_schemas()
     }
 
     /// Runs the handler of a custom API to completion, even if the returned future is dropped.

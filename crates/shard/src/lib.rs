@@ -10,6 +10,7 @@ mod combine;
 mod find;
 mod merge;
 mod reduce;
+mod search;
 mod service;
 mod shards;
 

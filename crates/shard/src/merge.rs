@@ -11,9 +11,10 @@ use bonsaidb_core::document::{DocumentId, Header, OwnedDocument, Revision};
 use bonsaidb_core::find::Query;
 use bonsaidb_core::request::PAGE_BYTES;
 use bonsaidb_core::schema::view::map::Serialized;
+use bonsaidb_core::search::{HitDetails, SearchResults};
 use bonsaidb_engine::limits::PageCapacity;
 
-use crate::Shards;
+use crate::{Shards, search};
 
 /// The pages of a selection over all shards.
 pub(crate) struct Merge {
@@ -26,6 +27,8 @@ pub(crate) struct Merge {
     skip: u64,
     /// For a query by filter, the unreadable documents that the shards have skipped since the last page.
     skipped: Option<Vec<DamagedDocument>>,
+    /// For a search, the part of its results that all pages have.
+    search: Option<Box<SearchResults>>,
     page_bytes: usize,
     /// The epoch of the first shard, which represents the database.
     epoch: Option<u64>,
@@ -46,7 +49,7 @@ enum Row {
     /// A mapping with its document and size. Only the first mapping of a document is charged for it.
     Mapping(Serialized, Option<(Arc<Document>, usize)>),
     /// A row of a query by filter, with its sort key.
-    Found(Vec<u8>, OwnedDocument),
+    Found(Vec<u8>, OwnedDocument, Option<HitDetails>),
     /// The sort key at which a shard has paused. The merged result is complete up to here.
     Pause(Vec<u8>),
 }
@@ -55,9 +58,12 @@ impl Merge {
     /// Takes a snapshot of each shard.
     pub async fn begin(
         shards: &dyn Shards,
-        selection: Selection,
+        mut selection: Selection,
         page_bytes: usize,
     ) -> Result<Self> {
+        if let Selection::Find { query, .. } = &mut selection {
+            search::add_context(shards, query).await?;
+        }
         let scans = shards.all().map(|number| {
             let part = match &selection {
                 Selection::Find { query, projection } => {
@@ -86,6 +92,7 @@ impl Merge {
             remaining: limit.unwrap_or(u64::MAX),
             skip: skip.unwrap_or(0),
             skipped: skip.map(|_| Vec::new()),
+            search: None,
             page_bytes,
             epoch: None,
         })
@@ -102,7 +109,7 @@ impl Merge {
                 self.epoch.get_or_insert(page.epoch);
                 input.has_more = page.has_more;
                 input.rows = match &mut self.skipped {
-                    Some(skipped) => found_rows_of(page, skipped),
+                    Some(skipped) => found_rows_of(page, skipped, &mut self.search),
                     None => rows_of(page),
                 };
             }
@@ -156,7 +163,7 @@ impl AsyncPages for Merge {
         } else {
             self.remaining = 0;
         }
-        let mut page = page_of(rows);
+        let mut page = page_of(rows, self.search.clone());
         page.damaged
             .extend(self.skipped.iter_mut().flat_map(mem::take));
         Ok(Some(Page {
@@ -172,7 +179,7 @@ impl Row {
     fn position(&self) -> (&[u8], &[u8]) {
         match self {
             Self::Header(header) => (&[], &header.id),
-            Self::Found(key, _) => (key, &[]),
+            Self::Found(key, ..) => (key, &[]),
             Self::Pause(key) => (key, &[0]),
             Self::Document(document) => (&[], id_of(document)),
             Self::Mapping(mapping, _) => (&mapping.key, &mapping.source.id),
@@ -183,7 +190,9 @@ impl Row {
         let (key, id) = self.position();
         let rest = match self {
             Self::Header(_) | Self::Pause(_) => 0,
-            Self::Found(_, document) => document.contents.len(),
+            Self::Found(_, document, hit) => {
+                document.contents.len() + hit.as_ref().map_or(0, HitDetails::bytes)
+            }
             Self::Document(document) => bytes_of(document),
             Self::Mapping(mapping, document) => {
                 mapping.value.len() + document.as_ref().map_or(0, |(_, bytes)| *bytes)
@@ -205,13 +214,22 @@ pub(crate) fn for_shard(query: &Query, number: u16) -> Query {
     part
 }
 
-fn found_rows_of(page: Page, skipped: &mut Vec<DamagedDocument>) -> VecDeque<Row> {
+fn found_rows_of(
+    page: Page,
+    skipped: &mut Vec<DamagedDocument>,
+    results: &mut Option<Box<SearchResults>>,
+) -> VecDeque<Row> {
     skipped.extend(page.damaged);
+    let mut hits = Vec::new().into_iter();
+    if let Some(mut part) = page.search {
+        hits = mem::take(&mut part.hits).into_iter();
+        search::combine(results, part);
+    }
     let rows = page
         .sort_keys
         .iter()
         .zip(page.documents)
-        .map(|(key, document)| Row::Found(key.to_vec(), document));
+        .map(|(key, document)| Row::Found(key.to_vec(), document, hits.next()));
     rows.chain(page.paused_at.map(|key| Row::Pause(key.into_vec())))
         .collect()
 }
@@ -236,13 +254,17 @@ fn rows_of(page: Page) -> VecDeque<Row> {
     rows.collect()
 }
 
-fn page_of(rows: Vec<Row>) -> Page {
+fn page_of(rows: Vec<Row>, search: Option<Box<SearchResults>>) -> Page {
     let (mut page, mut documents, mut sources) = (Page::default(), Vec::new(), BTreeMap::new());
+    page.search = search;
     for row in rows {
         match row {
             Row::Header(header) => page.headers.push(header),
             Row::Document(document) => documents.push(document),
-            Row::Found(key, document) => {
+            Row::Found(key, document, hit) => {
+                if let Some(search) = &mut page.search {
+                    search.hits.extend(hit);
+                }
                 page.sort_keys.push(&key);
                 page.documents.push(document);
             }

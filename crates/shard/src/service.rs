@@ -17,7 +17,7 @@ use bonsaidb_engine::user_code;
 
 use crate::merge::Merge;
 use crate::reduce::Reduction;
-use crate::{Shards, find};
+use crate::{Shards, find, search};
 
 /// A sharded database as a service.
 pub struct Sharded<'a>(pub &'a dyn Shards);
@@ -65,6 +65,9 @@ impl AsyncService for Sharded<'_> {
                 Ok(find::explain(shards, &query, aggregation.as_ref())
                     .await?
                     .into())
+            }
+            Request::PinSearch(query, pin) => {
+                Ok(search::pin_all(shards, &query, pin).await?.into())
             }
             Request::ReduceGrouped(query) => {
                 Ok(Reduction { shards, query }.groups(None).await?.into())

@@ -17,6 +17,7 @@ use bonsaidb_core::document::{DocumentId, OwnedDocument};
 use bonsaidb_core::find::{Aggregate, Explanation, Group, Projection, Query};
 use bonsaidb_core::request::{AsyncService, Request, Response, block_on};
 use bonsaidb_core::schema::{Collection, Schema, Schematic, View};
+use bonsaidb_core::search::{SearchQuery, SearchStatistics};
 use bonsaidb_core::transaction::WriteToken;
 
 use crate::combine::Partial;
@@ -87,6 +88,7 @@ impl AsyncService for Remote {
             Request::Explain(..) => Explanation::default().into(),
             Request::ReduceGrouped(_) => Vec::<Partial>::new().into(),
             Request::IdCounter(_) => Response::Id(None),
+            Request::PinSearch(..) => SearchStatistics::default().into(),
             _ => Response::Number(0),
         })
     }
@@ -152,6 +154,18 @@ fn a_read_takes_one_round_trip_within_the_limit_of_concurrency() {
         round_trips(33, 64, Request::ReduceGrouped(view())),
         [16, 16, 1]
     );
+}
+
+#[test]
+fn only_the_first_page_of_a_search_takes_two_round_trips() {
+    let mut query = Query::new(Database::collection_name());
+    query.search = Some(Box::new(SearchQuery::new("word")));
+    let rows = |query: &Query| Request::Select(query.clone().select(Projection::Documents));
+    assert_eq!(round_trips(8, 8, rows(&query)), [8, 8]);
+    let count = Request::Aggregate(Box::new(query.clone()), Aggregate::Count.into());
+    assert_eq!(round_trips(8, 8, count), [8]);
+    query.after = query.token(&[], &Page::default());
+    assert_eq!(round_trips(8, 8, rows(&query)), [8]);
 }
 
 /// One shard responds while the opening of another one parks the thread of a blocking caller.

@@ -13,7 +13,7 @@ use crate::maintenance::{compact, import, rekey, space, verify};
 use crate::mvcc::Snapshot;
 use crate::registry::Registry;
 use crate::rows::DuplicateKey;
-use crate::txn::{Plan, Quorum, WriteKind};
+use crate::txn::{LeasePolicy, Plan, Quorum, WriteKind};
 
 /// A handle on one database of a [`Store`](crate::Store). Cloning it is cheap, and clones are
 /// handles on the same database.
@@ -171,7 +171,8 @@ impl Database {
         &self,
         mut plan: impl FnMut(&mut Plan<'_>) -> Result<T, E>,
     ) -> Result<Pending<(T, Option<LogIndex>), E>> {
-        self.inner.submit(WriteKind::Transaction, true, &mut plan)
+        self.inner
+            .submit(WriteKind::Transaction, LeasePolicy::Growing, &mut plan)
     }
 
     /// Like [`submit`](Self::submit). Without `may_block`, it takes no lease, and waits for no lease, checkpoint or election.
@@ -184,8 +185,22 @@ impl Database {
         may_block: bool,
         mut plan: impl FnMut(&mut Plan<'_>) -> Result<T, E>,
     ) -> Result<Pending<(T, Option<LogIndex>), E>> {
+        let policy = LeasePolicy::blocking_if(may_block);
+        self.inner.submit(WriteKind::Transaction, policy, &mut plan)
+    }
+
+    /// Like [`submit`](Self::submit), but no attempt delays other transactions by more than 50 ms. A slower plan may conflict forever,
+    /// so it must limit its own attempts.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`submit`](Self::submit).
+    pub fn submit_with_short_leases<T, E: From<Error>>(
+        &self,
+        mut plan: impl FnMut(&mut Plan<'_>) -> Result<T, E>,
+    ) -> Result<Pending<(T, Option<LogIndex>), E>> {
         self.inner
-            .submit(WriteKind::Transaction, may_block, &mut plan)
+            .submit(WriteKind::Transaction, LeasePolicy::Short, &mut plan)
     }
 
     /// Runs `plan` on the state that a transaction would see now, and discards its writes. It waits for no commit, so the result is

@@ -99,7 +99,7 @@ pub use self::lock::Lock;
 pub use self::maintenance::import::Import;
 pub use self::maintenance::verify::{Problem, Verification};
 pub use self::memory::{MemoryBudget, Reservation, Usage};
-pub use self::mvcc::{Entries, Read, Snapshot};
+pub use self::mvcc::{Entries, Probe, Read, Snapshot};
 pub use self::options::Options;
 pub use self::platform::is_portable_name;
 #[cfg(feature = "replication")]

@@ -17,6 +17,7 @@ mod many_databases;
 mod model;
 mod opening;
 mod power_loss;
+mod probes;
 mod read_only;
 mod redb_files;
 mod replicas;

@@ -182,6 +182,7 @@ mod tests {
                 database: text(),
                 retry_after: std::time::Duration::from_millis(250),
             },
+            Error::refused(text(), text()),
         ]
     }
 

@@ -6,11 +6,15 @@ use std::time::Duration;
 use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::connection::ViewQuery;
 use bonsaidb_core::connection::{
-    AccessPolicy, Position, Range, Selection, SerializedQueryKey, Sort,
+    AccessPolicy, Page, Position, Range, Selection, SerializedQueryKey, Sort,
 };
 use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::find::{Projection, Query};
 use bonsaidb_core::request::{Request, Response};
 use bonsaidb_core::schema::{CollectionName, Name, Qualified, ViewName};
+use bonsaidb_core::search::{
+    HitDetails, SearchContext, SearchQuery, SearchResults, SearchStatistics, Snippet,
+};
 use bonsaidb_wire::{Connection, Control, Envelope, Fault, Limits, Side, WriteNumber, encode};
 
 fn hex(bytes: &[u8]) -> String {
@@ -25,7 +29,7 @@ fn hello_bytes_are_stable() {
         let mut sent = Vec::new();
         connection.transmit(&mut sent);
         let identity = ["07"; 16].join(" ");
-        let version = "62 6f 6e 73 61 69 64 62 2e 32";
+        let version = "62 6f 6e 73 61 69 64 62 2e 33";
         let expected =
             format!("26 00 00 00 00 00 00 00 {version} {identity} {limit} 00 04 00 00 00 00 10 00");
         assert_eq!(hex(&sent), expected);
@@ -93,6 +97,52 @@ fn selection_bytes_are_stable() {
         "07 01 {notes} 06 62 79 2d 74 61 67 01 00 01 61 01 01 61 04 00 00 01 02 01 00 00 00 00 01"
     );
     assert_eq!(read(mappings), expected);
+}
+
+#[test]
+fn search_bytes_are_stable() {
+    let mut search = SearchQuery::new("ab");
+    (search.snippet_words, search.is_paged) = (12, true);
+    let mut query = Query::new(CollectionName::private("notes"));
+    query.search = Some(Box::new(search));
+    let bytes = "07 70 72 69 76 61 74 65 05 6e 6f 74 65 73 00 00 00 00 00 00 00 00 00 00 01 02 61 62 00 0c 01 00";
+    let select = Request::Select(query.clone().select(Projection::Headers));
+    assert_eq!(hex(&encode(&select).unwrap()), format!("07 02 {bytes} 01"));
+    let pin = Request::PinSearch(Box::new(query), 9);
+    assert_eq!(hex(&encode(&pin).unwrap()), format!("19 {bytes} 09"));
+
+    let statistics = SearchStatistics {
+        documents: 5,
+        words: 6,
+        frequencies: vec![4],
+    };
+    let response = Response::from(statistics.clone());
+    assert_eq!(hex(&encode(&response).unwrap()), "17 05 06 01 04");
+    let snippet = Snippet {
+        field: "t".to_owned(),
+        text: "ab".to_owned(),
+        matches: vec![0..1, 1..2],
+        element: 3,
+        offset: 4,
+        is_cut_before: true,
+        is_cut_after: false,
+    };
+    let results = SearchResults {
+        hits: vec![HitDetails {
+            score: 1.5,
+            snippets: vec![snippet],
+        }],
+        is_truncated: false,
+        is_snapshot_lost: true,
+        context: SearchContext { pin: 9, statistics },
+    };
+    let page = Page {
+        search: Some(Box::new(results)),
+        ..Page::default()
+    };
+    let expected = "07 00 00 00 00 00 00 00 00 01 01 00 00 c0 3f \
+        01 01 74 02 61 62 02 00 01 01 02 03 04 01 00 00 01 09 05 06 01 04";
+    assert_eq!(hex(&encode(&Response::Page(page)).unwrap()), expected);
 }
 
 #[test]

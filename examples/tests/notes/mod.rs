@@ -3,6 +3,7 @@
 mod accounts;
 mod databases;
 mod documents;
+mod search;
 mod transfer;
 mod usage;
 

@@ -43,7 +43,9 @@ macro_rules! chapters {
 }
 
 chapters! {
+    Access "access.md"
     Backups "../operations/backups.md"
+    Applications "applications.md"
     Browser "browser.md"
     Clients "clients.md"
     Concepts "concepts.md"
@@ -66,6 +68,7 @@ chapters! {
     Messages "pubsub-and-changes.md"
     Migrations "migrations.md"
     Operations "../operations/running.md"
+    EndUsers "end-users.md"
     Permissions "permissions.md"
     QueryPlans "query-plans.md"
     Queries "queries.md"
@@ -110,6 +113,10 @@ struct Introduction;
 #[doc = include_str!(concat!(env!("OUT_DIR"), "/first-steps.md"))]
 struct FirstSteps;
 
+#[cfg(doctest)]
+#[doc = include_str!(concat!(env!("OUT_DIR"), "/search.md"))]
+struct Search;
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -121,7 +128,8 @@ mod tests {
             let path = entry.unwrap().path();
             if path.extension().is_some_and(|extension| extension == "md") {
                 let name = path.file_name().unwrap().to_str().unwrap();
-                let is_tested = name == "first-steps.md" || CHAPTERS.contains(&name);
+                let is_tested =
+                    matches!(name, "first-steps.md" | "search.md") || CHAPTERS.contains(&name);
                 assert!(is_tested, "{name} is missing in `chapters!`");
             }
         }

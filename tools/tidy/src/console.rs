@@ -9,8 +9,8 @@ use crate::Finding;
 use crate::workspace::Workspace;
 
 const FOLDER: &str = "crates/http/console";
-const BYTES_MAX: usize = 150_000;
-const COMPRESSED_BYTES_MAX: usize = 40_000;
+const BYTES_MAX: usize = 220_000;
+const COMPRESSED_BYTES_MAX: usize = 66_000;
 
 /// The forbidden patterns, each with its reason.
 const FORBIDDEN: [(&str, &str); 8] = [

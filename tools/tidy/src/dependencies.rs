@@ -9,11 +9,12 @@ use crate::Finding;
 use crate::workspace::Package;
 
 /// (package, rank, forbidden dependencies of a lower rank)
-const RANKS: [(&str, u8, &[&str]); 27] = [
+const RANKS: [(&str, u8, &[&str]); 29] = [
     ("bonsaidb-macros", 0, &[]),
     ("bonsaidb-pot", 0, &[]),
     ("bonsaidb-store", 0, &[]),
     ("bonsaidb-core", 1, &["bonsaidb-store"]),
+    ("bonsaidb-search", 1, &[]),
     ("bonsaidb-engine", 2, &[]),
     ("bonsaidb-shard", 3, &["bonsaidb-store"]),
     ("bonsaidb-local", 4, &[]),
@@ -44,6 +45,7 @@ const RANKS: [(&str, u8, &[&str]); 27] = [
     ("bonsaidb-browser", PEERS, &["bonsaidb-store"]),
     ("bonsaidb-bench", TOOLS, &["bonsaidb-store"]),
     ("bonsaidb-bench-peers", PEERS, &["bonsaidb-store"]),
+    ("bonsaidb-bench-search", TOOLS, &["bonsaidb-store"]),
     ("bonsaidb-fuzz", TOOLS, &[]),
 ];
 

@@ -4,13 +4,16 @@
 use std::path::PathBuf;
 
 use bonsaidb_cli::Command as Builtin;
-use bonsaidb_cli::internal::{Application, Invocation, ServeCommand, read_certificate};
+use bonsaidb_cli::internal::{
+    Application, Invocation, ServeCommand, read_certificate, unwrap_backend,
+};
 use bonsaidb_client::fabruic::Certificate;
 use bonsaidb_client::url::Url;
 use bonsaidb_core::async_trait::async_trait;
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_local::config::StorageConfiguration;
-use bonsaidb_server::{Server, cli};
+use bonsaidb_server::Error::Database;
+use bonsaidb_server::{Backend, BackendError, Server, cli};
 use clap::{ArgMatches, CommandFactory, Error, FromArgMatches, Parser, Subcommand};
 
 use super::CommandLine;
@@ -88,18 +91,41 @@ impl<Cli: CommandLine> Command<Cli> {
             }
             Self::Server(cli::Command::Storage(command)) => Builtin::Storage(command),
             Self::External(command) => {
-                let connection = if let Some(client) = invocation.connect().await? {
-                    AnyServerConnection::Networked(client)
-                } else {
-                    let server = cli.open_server().await?;
-                    // The command may start listeners of its own.
-                    bonsaidb_cli::internal::HttpExt::enable_json_api(&server);
-                    AnyServerConnection::Local(invocation.login.apply(server).await?)
-                };
+                let connection = connect(&invocation, &mut cli).await?;
                 return cli.execute(command, connection).await;
             }
         };
         invocation.run(command, &mut Erased(cli)).await
+    }
+}
+
+/// Returns the connection for a command of the program: to the named server, its own storage, or the server that has that open.
+async fn connect<Cli: CommandLine>(
+    invocation: &Invocation,
+    cli: &mut Cli,
+) -> anyhow::Result<AnyServerConnection<Cli::Backend>> {
+    if let Some(client) = invocation.connect().await? {
+        return Ok(AnyServerConnection::Networked(client));
+    }
+    Ok(
+        match cli.open_server().await.map_err(cause::<Cli::Backend>) {
+            Ok(server) => {
+                // The command may start listeners of its own.
+                bonsaidb_cli::internal::HttpExt::enable_json_api(&server);
+                AnyServerConnection::Local(invocation.login.apply(server).await?)
+            }
+            Err(error) => AnyServerConnection::Networked(invocation.connect_after(error).await?),
+        },
+    )
+}
+
+/// Unwraps the error of a program's own `open_server`, so that a storage in use is recognized.
+fn cause<B: Backend>(error: anyhow::Error) -> anyhow::Error {
+    match error.downcast_ref::<BackendError<B::Error>>() {
+        Some(BackendError::Server(Database(cause))) if cause.folder_in_use().is_some() => error
+            .downcast()
+            .map_or_else(|error| error, unwrap_backend::<B::Error>),
+        _ => error,
     }
 }
 
@@ -108,11 +134,19 @@ struct Erased<Cli>(Cli);
 #[async_trait]
 impl<Cli: CommandLine> Application for Erased<Cli> {
     async fn open_server(&mut self) -> anyhow::Result<Server> {
-        Ok(self.0.open_server().await?.erased())
+        Ok(self
+            .0
+            .open_server()
+            .await
+            .map_err(cause::<Cli::Backend>)?
+            .erased())
     }
 
     async fn open_storage(&mut self, only_reads: bool) -> anyhow::Result<AsyncStorage> {
-        self.0.open_storage(only_reads).await
+        self.0
+            .open_storage(only_reads)
+            .await
+            .map_err(cause::<Cli::Backend>)
     }
 
     async fn storage_configuration(&mut self) -> anyhow::Result<StorageConfiguration> {

@@ -49,6 +49,7 @@ mod arguments;
 
 use std::ffi::OsString;
 use std::fmt::Debug;
+use std::time::Duration;
 
 use anyhow::Context;
 use bonsaidb_cli::internal::unwrap_backend;
@@ -57,6 +58,7 @@ pub use bonsaidb_cli::{
 };
 use bonsaidb_core::async_trait::async_trait;
 use bonsaidb_local::AsyncStorage;
+use bonsaidb_server::internal::admits_clients;
 use bonsaidb_server::{Backend, CustomServer, NoBackend, ServerConfiguration};
 use clap::{Parser, Subcommand};
 
@@ -88,7 +90,13 @@ pub trait CommandLine: Sized + Send + Sync {
 
     /// Opens the server. A program may start services of its own here.
     async fn open_server(&mut self) -> anyhow::Result<CustomServer<Self::Backend>> {
-        let configuration = self.configuration().await?;
+        let mut configuration = self.configuration().await?;
+        // A running server will not release its lock, and executes the command instead.
+        if let Some(folder) = &configuration.storage.path
+            && admits_clients(folder).await
+        {
+            configuration.storage.lock_wait = Duration::ZERO;
+        }
         CustomServer::open(configuration)
             .await
             .map_err(unwrap_backend)
@@ -102,7 +110,7 @@ pub trait CommandLine: Sized + Send + Sync {
     /// Returns the configuration of the server.
     async fn configuration(&mut self) -> anyhow::Result<ServerConfiguration<Self::Backend>>;
 
-    /// Runs a command of the program.
+    /// Runs a command of the program. While a server has the storage open, `connection` is a client of that server.
     async fn execute(
         &mut self,
         command: Self::Subcommand,

@@ -2,6 +2,7 @@
 
 mod change;
 mod export;
+mod hit;
 mod import;
 mod input;
 mod kv;
@@ -27,7 +28,7 @@ use self::kv::KvCommand;
 pub(crate) use self::overview::database;
 use self::overview::{info, ping, verify};
 use self::print::{cannot_watch, lines};
-use self::query::{List, Query};
+use self::query::{List, Query, Search};
 use self::reindex::reindex;
 use self::selection::DocumentRef;
 use crate::failure::{ApiError, NOT_FOUND, USAGE, failure};
@@ -83,6 +84,8 @@ enum Action {
     /// List, filter, sort, count and group the documents of a collection
     #[command(visible_alias = "find")]
     List(List),
+    /// Search the text of a collection, and print the best matches first
+    Search(Search),
     /// Query a view
     Query(Query),
     /// Add a document
@@ -212,6 +215,7 @@ impl DataCommand {
                 Action::Info
                     | Action::Get { .. }
                     | Action::List(_)
+                    | Action::Search(_)
                     | Action::Query(_)
                     | Action::Export(_)
                     | Action::Verify
@@ -278,6 +282,7 @@ impl DataCommand {
                 Ok(())
             }
             Action::List(list) => list.execute(target, &database, output).await,
+            Action::Search(search) => search.execute(target, &database, output).await,
             Action::Query(query) => query.execute(target, &database, output).await,
             Action::Add {
                 collection,

@@ -12,6 +12,9 @@ use crate::failure::{ApiError, DAMAGED, FORBIDDEN, NOT_FOUND, failure};
 use crate::output::Output;
 use crate::target::{Target, get, items};
 
+/// The name of a collection's full-text index.
+pub(super) const SEARCH_INDEX: &str = "_search";
+
 /// Returns the database names, except for the admin database.
 fn names(databases: &Value) -> impl Iterator<Item = &str> {
     let databases = items(databases);
@@ -120,21 +123,29 @@ pub(super) async fn info(target: &Target, selected: Option<String>, output: &Out
             ));
             for view in items(&collection["views"]) {
                 let text = |name: &str| view[name].as_str().unwrap_or_default().to_owned();
-                let lag = match view["behind"].as_u64() {
-                    None | Some(0) => String::new(),
-                    Some(lag) => format!(", {lag} documents behind"),
-                };
-                let size = view["bytes"]
-                    .as_u64()
-                    .map_or_else(String::new, |bytes| format!(", {}", HumanBytes(bytes)));
-                output.line(&format!(
-                    "    {:<22} {} view by {}{size}{lag}",
-                    text("name"),
-                    text("policy"),
-                    text("key")
-                ));
+                let kind = format!("{} view by {}", text("policy"), text("key"));
+                output.line(&index_line(&text("name"), &kind, view));
+            }
+            if let Some(search) = collection.get("search") {
+                let fields = items(&search["fields"]).filter_map(|field| field["name"].as_str());
+                let kind = format!(
+                    "full-text index of ({})",
+                    fields.collect::<Vec<_>>().join(", ")
+                );
+                output.line(&index_line(SEARCH_INDEX, &kind, search));
             }
         }
     }
     Ok(())
+}
+
+fn index_line(name: &str, kind: &str, index: &Value) -> String {
+    let lag = match index["behind"].as_u64() {
+        None | Some(0) => String::new(),
+        Some(lag) => format!(", {lag} documents behind"),
+    };
+    let size = index["bytes"]
+        .as_u64()
+        .map_or_else(String::new, |bytes| format!(", {}", HumanBytes(bytes)));
+    format!("    {name:<22} {kind}{size}{lag}")
 }

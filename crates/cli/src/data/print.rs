@@ -6,6 +6,7 @@ use bonsaidb_http::gateway::{Body, NDJSON, Request};
 use clap::Args;
 use indicatif::HumanCount;
 
+use super::hit::Hit;
 use crate::failure::failure;
 use crate::output::Output;
 use crate::table::Table;
@@ -13,10 +14,11 @@ use crate::target::{Target, collect_body, get};
 
 /// The number of rows that a terminal shows without `--limit` or `--table`.
 const PREVIEW_ROWS: u64 = 100;
+const PREVIEW_HITS: u64 = 10;
 /// The number of rows that are aligned together. A longer result is several tables.
 const TABLE_ROWS: usize = 1_000;
 
-// The output options of `list` and `query`. A doc comment here would replace their help.
+// The output options of `list`, `search` and `query`. A doc comment here would replace their help.
 #[derive(Args, Clone, Copy, Debug)]
 pub(super) struct Presentation {
     /// Print all results as a table, even in a pipe
@@ -25,6 +27,9 @@ pub(super) struct Presentation {
     /// Print them again when they change
     #[arg(long)]
     watch: bool,
+    /// Whether rows are shown by their snippets.
+    #[arg(skip)]
+    pub shows_hits: bool,
 }
 
 /// The form of a result.
@@ -37,6 +42,11 @@ pub(super) enum Shape {
 }
 
 impl Presentation {
+    /// Returns whether rows are printed as text rather than JSON.
+    pub const fn is_text(self, output: &Output) -> bool {
+        self.table || !output.is_machine_readable
+    }
+
     /// Prints the result of a query of `collection`. Afterwards, it fails if a document was unreadable, unless it is watching.
     pub async fn show(
         self,
@@ -48,14 +58,20 @@ impl Presentation {
         output: &Output,
     ) -> Result<()> {
         let mut request = request.with_header("accept", NDJSON);
-        let is_table = shape != Shape::Value && (self.table || !output.is_machine_readable);
-        let is_preview = is_table && !self.table && shape == Shape::Rows;
-        if is_preview {
-            request = request.with_query("limit", &(PREVIEW_ROWS + 1).to_string());
+        let is_table = shape != Shape::Value && self.is_text(output);
+        let rows = if self.shows_hits {
+            PREVIEW_HITS
+        } else {
+            PREVIEW_ROWS
+        };
+        let preview = (is_table && !self.table && shape == Shape::Rows).then_some(rows);
+        if preview.is_some() {
+            request = request.with_query("limit", &(rows + 1).to_string());
         }
         let printer = || Printer {
             table: is_table.then(Table::default),
-            is_preview,
+            preview,
+            shows_hits: self.shows_hits,
             unreadable: (!skip_unreadable && !self.watch && shape != Shape::Value).then_some(0),
             ..Printer::json(output)
         };
@@ -106,7 +122,9 @@ struct Printer<'a> {
     /// The rows that are not printed yet, or `None` for JSON.
     table: Option<Table>,
     rows: u64,
-    is_preview: bool,
+    /// The number of rows to print, unless it is all.
+    preview: Option<u64>,
+    shows_hits: bool,
     /// The number of unreadable documents, if they are an error.
     unreadable: Option<usize>,
 }
@@ -117,7 +135,8 @@ impl<'a> Printer<'a> {
             output,
             table: None,
             rows: 0,
-            is_preview: false,
+            preview: None,
+            shows_hits: false,
             unreadable: None,
         }
     }
@@ -129,7 +148,8 @@ impl<'a> Printer<'a> {
         match self.rows {
             _ if self.table.is_none() || self.output.is_closed() => {}
             _ if self.is_cut() => eprintln!(
-                "(the first {PREVIEW_ROWS} rows: `--limit` shows more, and `--table` all)"
+                "(the first {} rows: `--limit` shows more, and `--table` all)",
+                self.preview.unwrap_or_default()
             ),
             1 => eprintln!("(1 row)"),
             rows => eprintln!("({} rows)", HumanCount(rows)),
@@ -142,8 +162,8 @@ impl<'a> Printer<'a> {
         Ok(())
     }
 
-    const fn is_cut(&self) -> bool {
-        self.is_preview && self.rows > PREVIEW_ROWS
+    fn is_cut(&self) -> bool {
+        self.preview.is_some_and(|rows| self.rows > rows)
     }
 
     async fn read(&mut self, body: Body) -> Result<()> {
@@ -187,10 +207,18 @@ impl<'a> Printer<'a> {
                 Some(b'[') => Json::parse(line)?
                     .children()
                     .for_each(|row| self.push_row(row)),
+                Some(_) if self.shows_hits => self.push_hit(&serde_json::from_slice(line)?),
                 Some(_) => self.push_row(Json::parse(line)?),
             }
         }
         Ok(())
+    }
+
+    fn push_hit(&mut self, hit: &Hit) {
+        self.rows += 1;
+        if !self.is_cut() {
+            self.output.line(&hit.render(console::colors_enabled()));
+        }
     }
 
     fn push_row(&mut self, row: Json<'_>) {

@@ -1,13 +1,16 @@
-//! The `list` and `query` commands: queries of a collection, and range scans of a view.
+//! The `list`, `search` and `query` commands: queries of a collection, and range scans of a view.
 
 use anyhow::Result;
-use bonsaidb_http::gateway::NDJSON;
+use bonsaidb_http::gateway::{NDJSON, Request};
 use clap::Args;
 
 use super::print::{Presentation, Shape};
 use super::selection::{Range, ViewPath, with_flags, with_values};
 use crate::output::Output;
 use crate::target::{Target, get};
+
+/// The default number of words in a printed snippet.
+const SNIPPET_WORDS: u16 = 16;
 
 #[allow(clippy::struct_excessive_bools)] // command-line flags
 #[derive(Args, Clone, Debug)]
@@ -57,6 +60,18 @@ pub(super) struct List {
 
 impl List {
     pub async fn execute(self, target: &Target, database: &str, output: &Output) -> Result<()> {
+        let request = get(["db", database, "docs", &self.collection]);
+        self.send(request, target, database, output).await
+    }
+
+    /// Adds the options to a request, and prints its result.
+    async fn send(
+        self,
+        request: Request,
+        target: &Target,
+        database: &str,
+        output: &Output,
+    ) -> Result<()> {
         let shape = match (&self.group, &self.reduce) {
             (None, None) if self.count => Shape::Value,
             (None, None) => self.range.shape(),
@@ -76,9 +91,7 @@ impl List {
             ("require_index", self.require_index),
             ("skip_unreadable", self.skip_unreadable),
         ];
-        let request = self
-            .range
-            .add_to_query(get(["db", database, "docs", &self.collection]));
+        let request = self.range.add_to_query(request);
         let request = with_flags(with_values(request, values), flags);
         if self.explain && !output.is_machine_readable {
             // Without this header, it would be the plan of one page.
@@ -91,6 +104,39 @@ impl List {
         self.presentation
             .show(target, source, request, shape, self.skip_unreadable, output)
             .await
+    }
+}
+
+#[derive(Args, Clone, Debug)]
+pub(super) struct Search {
+    #[command(flatten)]
+    list: List,
+    /// The words, such as 'crash* "saving a report" -title:draft'
+    #[arg(allow_hyphen_values = true)]
+    text: String,
+    /// Treat the last word as a prefix
+    #[arg(long)]
+    as_you_type: bool,
+    /// The length of snippets: by default 16 words, and none in JSON
+    #[arg(long, value_name = "WORDS", conflicts_with_all = ["count", "reduce", "group"])]
+    snippets: Option<u16>,
+}
+
+impl Search {
+    pub async fn execute(self, target: &Target, database: &str, output: &Output) -> Result<()> {
+        let mut list = self.list;
+        let has_documents = !list.count && [&list.fields, &list.reduce, &list.group] == [&None; 3];
+        let shows_hits =
+            has_documents && self.snippets != Some(0) && list.presentation.is_text(output);
+        list.presentation.shows_hits = shows_hits;
+        let words = self.snippets.or(shows_hits.then_some(SNIPPET_WORDS));
+        let values = [
+            ("search", Some(self.text)),
+            ("snippets", words.map(|words| words.to_string())),
+        ];
+        let request = with_values(get(["db", database, "docs", &list.collection]), values);
+        let request = with_flags(request, [("as_you_type", self.as_you_type)]);
+        list.send(request, target, database, output).await
     }
 }
 

@@ -9,12 +9,13 @@ use indicatif::{HumanBytes, HumanCount};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
+use super::overview::SEARCH_INDEX;
 use crate::output::Output;
 use crate::target::{Target, collect_body, get, items};
 
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
-/// The names of a collection and of one of its views, and the description of that view.
+/// The names of a collection and of one of its indexes, and the description of that index.
 type Index = (String, String, Value);
 
 async fn indexes(target: &Target, database: &str) -> Result<Vec<Index>> {
@@ -26,14 +27,24 @@ async fn indexes(target: &Target, database: &str) -> Result<Vec<Index>> {
     for collection in items(&described["collections"]) {
         let views = items(&collection["views"]);
         indexes.extend(views.map(|view| (name(collection), name(view), view.clone())));
+        if let Some(search) = collection.get("search") {
+            indexes.push((name(collection), SEARCH_INDEX.to_owned(), search.clone()));
+        }
     }
     Ok(indexes)
 }
 
 /// Waits until an index and its stored reductions are up to date.
-async fn update(target: &Target, path: [&str; 5]) -> Result<()> {
+async fn update(target: &Target, database: &str, collection: &str, index: &str) -> Result<()> {
+    let request = match index {
+        SEARCH_INDEX => get(["db", database, "docs", collection]).with_query("search", "reindex"),
+        view => get(["db", database, "views", collection, view]),
+    };
     let response = loop {
-        match target.request(get(path).with_query("limit", "1")).await {
+        match target
+            .request(request.clone().with_query("limit", "1"))
+            .await
+        {
             // The build continues on the server.
             Err(error)
                 if matches!(
@@ -44,8 +55,10 @@ async fn update(target: &Target, path: [&str; 5]) -> Result<()> {
         }
     };
     collect_body(response.body).await?;
-    // It is refused for a view without a reduce function.
-    let _ = target.request(get(path).with_query("reduce", "true")).await;
+    if index != SEARCH_INDEX {
+        // It is refused for a view without a reduce function.
+        let _ = target.request(request.with_query("reduce", "true")).await;
+    }
     Ok(())
 }
 
@@ -55,10 +68,7 @@ pub(super) async fn reindex(target: &Target, database: &str, output: &Output) ->
     for (index, (collection, view, _)) in indexes(target, database).await?.into_iter().enumerate() {
         let statistic = |indexes: Vec<Index>, name: &str| indexes.get(index)?.2[name].as_u64();
         let begun = Instant::now();
-        let mut update = pin!(update(
-            target,
-            ["db", database, "views", &collection, &view]
-        ));
+        let mut update = pin!(update(target, database, &collection, &view));
         let outcome = loop {
             if let Ok(outcome) = timeout(PROGRESS_INTERVAL, &mut update).await {
                 break outcome;

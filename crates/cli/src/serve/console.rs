@@ -40,17 +40,10 @@ impl Console {
         let folder = server.as_blocking().store().folder();
         // The link of an earlier start does not work any more.
         let _ = folder.remove(LINK_FILE);
-        let host = match (self, serve.domain()) {
-            (Console::Off, _) => return Ok(()),
-            (Console::At(address), _) => origin(address),
-            (Console::On, Some(domain)) => match serve.https().map(|address| address.port()) {
-                None | Some(443) => format!("https://{domain}"),
-                Some(port) => format!("https://{domain}:{port}"),
-            },
-            (Console::On, None) => match serve.http_port {
-                Some(address) => origin(address),
-                None => format!("http://localhost:{}", default_port(server)),
-            },
+        let host = match self {
+            Console::Off => return Ok(()),
+            Console::At(address) => origin(address),
+            Console::On => public_origin(serve, server),
         };
 
         let Some(secret) = server.http().begin_setup().await? else {
@@ -71,6 +64,18 @@ impl Console {
             );
         }
         Ok(())
+    }
+}
+
+/// Returns the URL of the server's main listener.
+pub(super) fn public_origin(serve: &Serve, server: &Server) -> String {
+    match (serve.domain(), serve.http_port) {
+        (Some(domain), _) => match serve.https().map(|address| address.port()) {
+            None | Some(443) => format!("https://{domain}"),
+            Some(port) => format!("https://{domain}:{port}"),
+        },
+        (None, Some(address)) => origin(address),
+        (None, None) => format!("http://localhost:{}", default_port(server)),
     }
 }
 

@@ -2,6 +2,8 @@
 
 mod backups;
 mod console;
+#[cfg(feature = "smtp")]
+mod mail;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -16,11 +18,43 @@ use bonsaidb_server::{cluster::Cluster, internal::StartupEndpoint};
 use clap::{ArgMatches, Args, FromArgMatches};
 
 use self::backups::Backups;
-use self::console::Console;
+use self::console::{Console, public_origin};
 
 /// The server's `serve` command, with this crate's options as its extension.
 #[derive(Debug)]
 pub struct ServeCommand(pub Serve);
+
+/// The parts that an application adds to `serve`.
+#[async_trait]
+pub(crate) trait Additions: Send + Sync {
+    /// Runs before the options of `serve` are applied.
+    async fn prepare(&self, server: &Server) -> Result<(), Error>;
+    /// Adds them to the service of the HTTP and HTTPS listeners.
+    fn extend(&self, server: &Server, http: Http) -> Result<Http, Error>;
+    fn has_pages(&self) -> bool;
+    fn tasks(&self, server: &Server) -> Task;
+}
+
+impl std::fmt::Debug for dyn Additions {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("..")
+    }
+}
+
+impl ServeCommand {
+    pub(crate) fn parse(
+        matches: &ArgMatches,
+        additions: Option<Arc<dyn Additions>>,
+    ) -> Result<Self, clap::Error> {
+        let mut serve = Serve::from_arg_matches(matches)?;
+        let options = Options::from_arg_matches(matches)?;
+        serve.extension = Some(Arc::new(Options {
+            additions,
+            ..options
+        }));
+        Ok(Self(serve))
+    }
+}
 
 impl Args for ServeCommand {
     fn augment_args(command: clap::Command) -> clap::Command {
@@ -34,9 +68,7 @@ impl Args for ServeCommand {
 
 impl FromArgMatches for ServeCommand {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
-        let mut serve = Serve::from_arg_matches(matches)?;
-        serve.extension = Some(Arc::new(Options::from_arg_matches(matches)?));
-        Ok(Self(serve))
+        Self::parse(matches, None)
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
@@ -46,6 +78,8 @@ impl FromArgMatches for ServeCommand {
 
 #[derive(Args, Debug)]
 struct Options {
+    #[arg(skip)]
+    additions: Option<Arc<dyn Additions>>,
     /// The admin console, at /admin/: `on`, `off`, or an address of its own; `on` unless there is a domain
     #[arg(long, env = "BONSAIDB_CONSOLE", value_name = "on|off|HOST:PORT")]
     console: Option<Console>,
@@ -68,6 +102,9 @@ struct Options {
     #[cfg(feature = "cluster")]
     #[arg(long, env = "BONSAIDB_ALLOW_INVITATIONS")]
     allow_invitations: bool,
+    #[cfg(feature = "smtp")]
+    #[command(flatten)]
+    mail: mail::MailOptions,
     /// The backup schedule.
     #[command(flatten)]
     backups: Backups,
@@ -85,6 +122,12 @@ impl Extension for Options {
             let allowed = &server.state().cluster.allows_invitations;
             allowed.store(true, std::sync::atomic::Ordering::Relaxed);
         }
+        if let Some(additions) = &self.additions {
+            additions.prepare(server).await?;
+        }
+        #[cfg(feature = "smtp")]
+        self.mail.apply(serve, server)?;
+        server.http().check_mailer()?;
         let origins = self.allow_origin.iter();
         let mut http = origins.fold(server.http(), Http::allow_origin);
         if let Some(proxies) = &self.behind_proxy {
@@ -96,13 +139,21 @@ impl Extension for Options {
             http = http.for_domain();
             console = self.console.unwrap_or(Console::Off);
         }
+        let mut service = http.clone();
+        let mut tasks: Task = Box::pin(async { Ok(()) });
+        if let Some(additions) = &self.additions {
+            (service, tasks) = (additions.extend(server, service)?, additions.tasks(server));
+            if additions.has_pages() {
+                eprintln!("The application is at {}/", public_origin(serve, server));
+            }
+        }
         let announce = || console.announce(serve, server);
         server.state().retry_until_available(announce).await?;
 
         let (service, console_address) = match console {
-            Console::On => (http.clone().with_console(), None),
-            Console::Off => (http.clone(), None),
-            Console::At(address) => (http.clone(), Some(address)),
+            Console::On => (service.with_console(), None),
+            Console::Off => (service, None),
+            Console::At(address) => (service, Some(address)),
         };
         let (server, metrics, backups) = (server.clone(), self.metrics, self.backups.clone());
         let task = async move {
@@ -110,6 +161,7 @@ impl Extension for Options {
                 listen(&server, "the console", console_address, http.with_console()),
                 listen(&server, "metrics", metrics, server.http().for_metrics()),
                 backups.run(&server),
+                tasks,
             )
             .map(drop)
         };

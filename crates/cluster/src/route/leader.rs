@@ -150,7 +150,11 @@ async fn commit_write(
     let is_quick = keys <= INLINE_KEYS_MAX && replica.is_quick_to_plan(&write.documents.operations);
     let (planned, refused) = (Arc::clone(write), Arc::clone(write));
     let committed = replica.commit(is_quick, move |access| {
-        access.engine.writer.submit(planned.borrowed(access.wait))
+        let (writer, write) = (&access.engine.writer, planned.borrowed(access.wait));
+        planned.actor.as_ref().map_or_else(
+            || writer.submit(write),
+            |actor| writer.submit_as(actor, write),
+        )
     });
     let is_read = is_confirmation(&write.documents.operations);
     let refusal = match committed.await.map_err(retryable) {
@@ -189,6 +193,7 @@ impl Write {
             token: Some(&self.token),
             restored: self.restored.as_ref(),
             wait,
+            actor: None,
         }
     }
 }

@@ -96,6 +96,8 @@ pub(crate) struct ForwardedRead {
     pub context: RequestContext,
     /// Whether the response has the size limit of a session.
     pub is_limited: bool,
+    /// Set if access rules apply.
+    pub actor: Option<bonsaidb_engine::rules::Actor>,
 }
 
 /// A [`ReplicaRead`] between nodes.

@@ -56,6 +56,7 @@ impl<'a> Reader<'a> {
                 read: self.body_of(&read),
                 context: self.context,
                 is_limited: self.local.session().is_some(),
+                actor: self.local.actor_for_peer(),
             };
             // The workers bound the memory of the responses that arrive.
             let kept = keep_worker();

@@ -8,6 +8,7 @@ use bonsaidb_core::keyvalue::KeyTransaction;
 use bonsaidb_core::request::Request;
 use bonsaidb_core::transaction::{Transaction, WriteToken};
 use bonsaidb_core::{Error, Result};
+use bonsaidb_engine::rules::Actor;
 use bonsaidb_engine::write::Restored;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
@@ -19,6 +20,8 @@ pub(crate) struct Write {
     pub keys: Option<KeyTransaction>,
     /// Set if the write is part of a restore.
     pub restored: Option<Restored>,
+    /// Set if access rules or validators apply.
+    pub actor: Option<Actor>,
     /// The client's encoding of the request whose [`parts`] are `documents` and `keys`.
     pub encoded: Option<ArcBytes<'static>>,
 }
@@ -51,13 +54,13 @@ impl Serialize for Write {
             .encoded
             .as_ref()
             .map_or(Body::Built((&self.documents, &self.keys)), Body::Relayed);
-        (self.token, &self.restored, body).serialize(to)
+        (self.token, &self.restored, &self.actor, body).serialize(to)
     }
 }
 
 impl<'a> Deserialize<'a> for Write {
     fn deserialize<D: Deserializer<'a>>(from: D) -> std::result::Result<Self, D::Error> {
-        let (token, restored, body) = Deserialize::deserialize(from)?;
+        let (token, restored, actor, body) = Deserialize::deserialize(from)?;
         let (documents, keys) = match body {
             Body::Relayed(request) => bonsaidb_wire::decode(request)
                 .and_then(parts)
@@ -69,6 +72,7 @@ impl<'a> Deserialize<'a> for Write {
             documents,
             keys,
             restored,
+            actor,
             encoded: None,
         })
     }

@@ -56,6 +56,7 @@ impl Writer<'_> {
             | Request::Aggregate(..)
             | Request::Include(..)
             | Request::Explain(..)
+            | Request::PinSearch(..)
             | Request::Reduce(_)
             | Request::ReduceGrouped(_)
             | Request::ReduceByFirstFields(..)
@@ -118,6 +119,7 @@ impl Writer<'_> {
             documents,
             keys,
             restored,
+            actor: self.local.actor_for_peer(),
             encoded,
         });
         let is_retry = context.is_retry && context.token.is_some();

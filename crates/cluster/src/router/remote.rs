@@ -99,7 +99,13 @@ impl Router {
             let limited = storage.with_effective_permissions(Permissions::allow_all());
             storage = limited.unwrap_or(storage);
         }
+        if let Some(actor) = &read.actor {
+            storage = storage.for_actor(actor.clone());
+        }
         let local = &LocalService::open(storage, database).await?;
+        if let Some(actor) = &read.actor {
+            actor.check_program(local.schematic(), &[])?;
+        }
         self.acquire_lease(read.context.level).await?;
         let reader = Reader {
             peers: self,

@@ -14,5 +14,7 @@ mod point_reads;
 mod restores;
 mod rolling_updates;
 mod routing;
+mod search_index;
+mod search_pages;
 mod shards;
 mod versions;

@@ -49,11 +49,21 @@ pub(crate) async fn merged_permissions_async<C: AsyncConnection>(
     ids.sort_unstable();
     ids.dedup();
     let groups = PermissionGroup::get_multiple_async(&ids, admin).await?;
-    let permissions = groups
-        .into_iter()
-        .map(|group| Permissions::from(group.contents.statements))
-        .collect::<Vec<_>>();
-    Ok(Permissions::merged(permissions.iter().chain([inherited])))
+    Ok(permissions_of(&groups, inherited))
+}
+
+/// Returns the permissions of a login with these groups.
+#[doc(hidden)]
+pub fn permissions_of(
+    groups: &[CollectionDocument<PermissionGroup>],
+    inherited: &Permissions,
+) -> Permissions {
+    let granted = groups.iter().flat_map(|group| &group.contents.statements);
+    let mut statements = granted.cloned().collect::<Vec<_>>();
+    statements.append(&mut inherited.clone().into());
+    #[cfg(feature = "access")]
+    crate::access::remove_bypassed(&mut statements);
+    statements.into()
 }
 
 impl NamedCollection for PermissionGroup {

@@ -169,6 +169,18 @@ pub trait Collection: Send + Sync {
         None
     }
 
+    /// Returns the JSON Schema of the contents. The derive supplies it if there is one.
+    #[cfg(feature = "schemars")]
+    #[doc(hidden)]
+    fn contents_schema() -> Option<crate::api::Describe> {
+        None
+    }
+
+    /// Whether the derive declares a validator, which can change the contents of a write.
+    #[cfg(feature = "access")]
+    #[doc(hidden)]
+    const HAS_VALIDATOR: bool = false;
+
     /// Returns the function that decodes contents. The derive supplies it where there is a natural id, or no reflection.
     #[doc(hidden)]
     fn decoder() -> Option<Decode> {

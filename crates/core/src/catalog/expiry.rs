@@ -14,7 +14,7 @@ use crate::names::{CollectionName, Name, ViewName};
 use crate::record::{BorrowedDocument, OwnedDocument};
 
 /// The name of the index. It alone tells a tool without the program's types that a collection expires.
-const INDEX_NAME: &str = "_expiry";
+pub(super) const INDEX_NAME: &str = "_expiry";
 
 /// A field type that `#[expires]` accepts: a point in time, or an `Option` of one.
 #[diagnostic::on_unimplemented(
@@ -172,14 +172,6 @@ impl Schematic {
     pub fn expiry_index(&self, collection: &CollectionName) -> Option<&dyn Serialized> {
         self.view_by_name(&index_name(collection.clone())).ok()
     }
-}
-
-/// Fails for a view of the program that has the name of the expiry index: it would delete documents.
-pub(super) fn check_not_reserved(view: &ViewName) -> Result<()> {
-    if view.name == Name::new(INDEX_NAME) {
-        return Err(crate::Error::ViewAlreadyRegistered(view.clone()));
-    }
-    Ok(())
 }
 
 #[cfg(all(test, feature = "jiff", feature = "time", feature = "chrono"))]

@@ -1,5 +1,6 @@
 //! The schema catalog: definitions of collections and views, independent of any connection.
 
+mod attachments;
 mod collection;
 mod conflicts;
 pub(crate) mod declared_index;
@@ -7,7 +8,7 @@ mod erased_view;
 mod evaluation;
 mod expiry;
 mod foreign_key;
-mod implicit_index;
+pub(crate) mod implicit_index;
 pub mod index;
 mod json_codec;
 mod mapped_documents;
@@ -15,8 +16,11 @@ pub mod reductions;
 mod reference;
 #[doc(hidden)]
 pub mod reference_field;
+#[cfg(feature = "access")]
+pub(crate) mod rules;
 mod schema;
 mod schematic;
+pub(crate) mod search;
 mod summary;
 pub(crate) mod unknown_fields;
 mod update_policy;
@@ -25,6 +29,7 @@ pub mod versions;
 mod view;
 mod view_error;
 
+pub use attachments::AttachmentDefinition;
 pub use collection::{Collection, Decode, DefaultSerialization};
 pub use erased_view::Serialized;
 pub use expiry::ExpiryTime;

@@ -138,7 +138,7 @@ macro_rules! lists {
 
 lists!(Vec, VecDeque, BTreeSet, HashSet with S);
 
-fn encode<K: KeyEncoding>(key: &K) -> Result<Vec<u8>> {
+pub(crate) fn encode<K: KeyEncoding>(key: &K) -> Result<Vec<u8>> {
     Ok(key
         .as_ord_bytes()
         .map_err(Error::key_serialization)?

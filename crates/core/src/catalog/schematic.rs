@@ -4,8 +4,10 @@ use std::any::TypeId;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, HashSet};
 
+use crate::catalog::attachments::AttachmentDefinition;
 use crate::catalog::evaluation::source;
 use crate::catalog::foreign_key::ForeignKey;
+use crate::catalog::search::SearchDefinition;
 use crate::catalog::unknown_fields::{self, FindUnknownFields};
 use crate::catalog::upgrade::BeginUpgrade;
 use crate::catalog::{Collection, Decode, JsonDocuments, Schema, Serialized, View};
@@ -26,8 +28,12 @@ pub struct Schematic {
     /// Each collection's views in definition order. The collection may not be defined yet, since one
     /// may define views of another.
     views_by_collection: BTreeMap<CollectionName, Vec<ViewName>>,
+    attachments: Vec<AttachmentDefinition>,
     upgrades: Vec<BeginUpgrade>,
     foreign_keys: Vec<ForeignKey>,
+    searches: Vec<(CollectionName, SearchDefinition)>,
+    #[cfg(feature = "access")]
+    pub(crate) policies: BTreeMap<CollectionName, super::rules::Policy>,
 }
 
 #[derive(Clone)]
@@ -40,6 +46,8 @@ struct CollectionDefinition {
     next_id: NextId,
     generates_ids: bool,
     json: Option<JsonDocuments>,
+    #[cfg(feature = "schemars")]
+    json_schema: Option<crate::api::Describe>,
     source: std::sync::Arc<Source>,
     decode: Option<Decode>,
     decode_id: fn(&DocumentId) -> Result<()>,
@@ -58,6 +66,8 @@ struct CollectionFunctions {
     encryption_key: fn() -> Option<KeyId>,
     next_id: NextId,
     json: fn() -> Option<JsonDocuments>,
+    #[cfg(feature = "schemars")]
+    json_schema: fn() -> Option<crate::api::Describe>,
     reflection: fn() -> Option<&'static crate::reflect::Reflection>,
     decode: fn() -> Option<Decode>,
     decode_id: fn(&DocumentId) -> Result<()>,
@@ -85,7 +95,7 @@ impl Schematic {
     /// # Errors
     ///
     /// [`Error::CollectionAlreadyDefined`], [`Error::ViewAlreadyRegistered`], [`Error::InvalidRequest`] for a field with
-    /// `#[references]` whose target is missing, or that restricts an expiry.
+    /// `#[references]` whose target is missing, or that restricts an expiry, and for inconsistent access rules.
     pub fn from_schema<S: Schema + ?Sized>() -> Result<Self> {
         Self::build(S::schema_name(), S::define_collections)
     }
@@ -94,6 +104,10 @@ impl Schematic {
         let mut schematic = Self::empty(name);
         define(&mut schematic)?;
         schematic.check_foreign_keys()?;
+        #[cfg(feature = "access")]
+        schematic.check_rules()?;
+        #[cfg(feature = "access")]
+        schematic.protect_attachments();
         Ok(schematic)
     }
 
@@ -120,6 +134,8 @@ impl Schematic {
                 },
                 generates_ids: false,
                 json: None,
+                #[cfg(feature = "schemars")]
+                json_schema: None,
                 decode: None,
                 decode_id: |_| Ok(()),
                 has_natural_id: false,
@@ -135,7 +151,7 @@ impl Schematic {
         schematic
     }
 
-    /// Returns the same collections, without views, expiry and foreign keys.
+    /// Returns the same collections, without views, search, expiry and foreign keys.
     #[doc(hidden)]
     #[must_use]
     pub fn without_views(&self) -> Self {
@@ -143,6 +159,8 @@ impl Schematic {
             collection_types: self.collection_types.clone(),
             collections: self.collections.clone(),
             upgrades: self.upgrades.clone(),
+            #[cfg(feature = "access")]
+            policies: self.policies.clone(),
             ..Self::empty(self.name.clone())
         }
     }
@@ -162,6 +180,19 @@ impl Schematic {
                 Self::described(self.name.clone(), vec![collection], Vec::new()).collections,
             );
         }
+    }
+
+    /// Declares that two collections hold the attachments of a third.
+    #[doc(hidden)]
+    #[inline] // The default build does not use it.
+    pub fn define_attachments(&mut self, definition: AttachmentDefinition) {
+        self.attachments.push(definition);
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn attachments(&self) -> &[AttachmentDefinition] {
+        &self.attachments
     }
 
     /// Adds an upgrade for the backups of BonsaiDb 0.5.
@@ -194,6 +225,8 @@ impl Schematic {
                     encryption_key: C::encryption_key,
                     next_id: next_id_of::<C>,
                     json: C::json_documents,
+                    #[cfg(feature = "schemars")]
+                    json_schema: C::contents_schema,
                     reflection: C::reflection,
                     decode: C::decoder,
                     decode_id: decode_id::<C::PrimaryKey>,
@@ -223,6 +256,8 @@ impl Schematic {
             next_id: of.next_id,
             generates_ids,
             json,
+            #[cfg(feature = "schemars")]
+            json_schema: (of.json_schema)(),
             decode: (of.decode)(),
             decode_id: of.decode_id,
             has_natural_id: (of.has_natural_id)(),
@@ -239,13 +274,16 @@ impl Schematic {
     /// Adds the erased form of the view with the type `type_id`.
     pub(crate) fn add_view(&mut self, type_id: TypeId, view: Box<dyn Serialized>) -> Result<()> {
         let name = view.view_name();
-        super::expiry::check_not_reserved(&name)?;
+        // The engine knows its own indexes by their names.
+        if [super::expiry::INDEX_NAME, super::search::INDEX_NAME].contains(&name.name.as_ref()) {
+            return Err(Error::ViewAlreadyRegistered(name));
+        }
         self.add_untyped_view(view)?;
         self.view_types.insert(type_id, name);
         Ok(())
     }
 
-    pub(super) fn add_untyped_view(&mut self, view: Box<dyn Serialized>) -> Result<()> {
+    pub(crate) fn add_untyped_view(&mut self, view: Box<dyn Serialized>) -> Result<()> {
         let name = view.view_name();
         if self.views.contains_key(&name) {
             return Err(Error::ViewAlreadyRegistered(name));
@@ -264,6 +302,35 @@ impl Schematic {
         &self.foreign_keys
     }
 
+    /// Returns the definition of a collection's [full-text index](crate::search), if it has one.
+    pub fn search_definition(&self, collection: &CollectionName) -> Option<&SearchDefinition> {
+        let found = self.searches.iter().find(|(name, _)| name == collection);
+        found.map(|(_, definition)| definition)
+    }
+
+    /// Adds the full-text index of a collection that has none, without checking it.
+    #[doc(hidden)]
+    #[inline] // The default build does not use it.
+    pub fn add_search_definition(
+        &mut self,
+        collection: CollectionName,
+        definition: SearchDefinition,
+    ) {
+        self.searches.push((collection, definition));
+    }
+
+    /// Returns whether any collection has access rules, memberships or validators.
+    #[doc(hidden)]
+    #[inline]
+    #[cfg_attr(not(feature = "access"), allow(clippy::missing_const_for_fn))]
+    pub fn is_governed(&self) -> bool {
+        #[cfg(feature = "access")]
+        if !self.policies.is_empty() {
+            return true;
+        }
+        false
+    }
+
     fn insert_view(&mut self, view: Box<dyn Serialized>) {
         let name = view.view_name();
         let of_collection = self.views_by_collection.entry(name.collection.clone());
@@ -279,8 +346,12 @@ impl Schematic {
             view_types: BTreeMap::new(),
             views: BTreeMap::new(),
             views_by_collection: BTreeMap::new(),
+            attachments: Vec::new(),
             upgrades: Vec::new(),
             foreign_keys: Vec::new(),
+            searches: Vec::new(),
+            #[cfg(feature = "access")]
+            policies: BTreeMap::new(),
         }
     }
 
@@ -325,9 +396,46 @@ impl Schematic {
         Ok(Evaluator::new(definition.source.clone()))
     }
 
+    /// Returns the key of one field of a rule, at less cost than an evaluator.
+    #[doc(hidden)]
+    #[cfg(feature = "access")]
+    pub fn field_key(
+        &self,
+        collection: &CollectionName,
+        column: &crate::evaluate::Column,
+        contents: &[u8],
+    ) -> Result<Vec<u8>> {
+        self.collections
+            .get(collection)
+            .map_or(Err(Error::CollectionNotFound), |one| {
+                one.source.field_key(column, contents)
+            })
+    }
+
     /// Returns a collection's JSON codec, if it has one.
     pub fn json_documents(&self, collection: &CollectionName) -> Option<JsonDocuments> {
         self.collections.get(collection)?.json
+    }
+
+    /// Returns the JSON Schema of a collection's contents, if their type has one.
+    #[cfg(feature = "schemars")]
+    #[doc(hidden)]
+    pub fn json_schema(&self, collection: &CollectionName) -> Option<crate::api::Describe> {
+        self.collections.get(collection)?.json_schema
+    }
+
+    /// Returns contents as the collection's type writes them. Without a type, they stay as they are.
+    #[cfg(feature = "access")]
+    #[doc(hidden)]
+    pub fn reencode(&self, collection: &CollectionName, contents: &[u8]) -> Result<Vec<u8>> {
+        let definition = self
+            .collections
+            .get(collection)
+            .ok_or(Error::CollectionNotFound)?;
+        match definition.source.format() {
+            Some(format) => (format.serialize)(&*(format.deserialize)(contents)?),
+            None => Ok(contents.to_vec()),
+        }
     }
 
     /// Returns the function that finds the natural id in contents, if the collection has one.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::catalog::search::SearchDefinition;
 use crate::catalog::{Schematic, ViewUpdatePolicy};
 use crate::key::KeyDescription;
 use crate::names::{CollectionName, SchemaName, ViewName};
@@ -38,6 +39,7 @@ impl From<&Schematic> for SchemaSummary {
                     .views_in_collection(name)
                     .map(|view| (view.view_name(), ViewSummary::from(view)))
                     .collect(),
+                search: schematic.search_definition(name).cloned(),
             };
             Some((name.clone(), summary))
         });
@@ -56,6 +58,8 @@ pub struct CollectionSummary {
     /// The primary key of its documents.
     pub primary_key: KeyDescription,
     views: BTreeMap<ViewName, ViewSummary>,
+    /// The definition of its full-text index.
+    pub search: Option<SearchDefinition>,
 }
 
 impl CollectionSummary {

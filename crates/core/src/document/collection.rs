@@ -119,6 +119,10 @@ impl<C: SerializedCollection> CollectionDocument<C> {
         let mut document = OwnedDocument { header, contents };
         connection.update::<C, _>(&mut document).await?;
         self.header = CollectionHeader::try_from(document.header)?;
+        #[cfg(feature = "access")]
+        if C::HAS_VALIDATOR {
+            super::read_back::documents_async(std::slice::from_mut(self), connection).await;
+        }
         Ok(())
     }
 

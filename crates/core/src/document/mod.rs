@@ -1,6 +1,8 @@
 //! The public document types, serialized and deserialized. A document consists of an id, a revision and contents.
 
 mod collection;
+#[cfg(feature = "access")]
+pub(crate) mod read_back;
 mod traits;
 
 pub use crate::mapping::Emit;

@@ -6,6 +6,7 @@ pub mod display;
 mod incomplete_view;
 mod insert;
 mod newer_document;
+mod refusal;
 
 use std::fmt::Display;
 use std::time::Duration;
@@ -16,6 +17,7 @@ pub use self::broken_reference::BrokenReference;
 pub use self::incomplete_view::IncompleteView;
 pub use self::insert::InsertError;
 pub use self::newer_document::NewerDocument;
+pub use self::refusal::Refusal;
 use crate::actionable::PermissionDenied;
 use crate::key::NextValueError;
 use crate::key::time::TimeError;
@@ -241,8 +243,8 @@ pub enum Error {
     /// A write would replace a document that a newer program wrote, and lose a part of it.
     #[error("{0}: update the program (in a cluster, on every node) to change it")]
     NewerDocument(Box<NewerDocument>),
-    /// A cluster node has refused a write, since too many wait for its database. Nothing was written. A client retries
-    /// by itself, and returns this error when its timeout leaves no time for that.
+    /// Too many writes wait for a database of a cluster, or a write under access rules or validators keeps conflicting with others.
+    /// Nothing was written. A client retries by itself, and returns this error when its timeout leaves no time for that.
     #[error("database `{database}` is overloaded, and nothing was written: try again in {} ms", retry_after.as_millis())]
     Overloaded {
         /// The database that was written to.
@@ -250,6 +252,9 @@ pub enum Error {
         /// The time to wait before a retry.
         retry_after: Duration,
     },
+    /// A validator of the application has refused a write. Nothing was written.
+    #[error("{0}")]
+    Refused(Box<Refusal>),
 }
 
 /// The class of an [`Error::Storage`].
@@ -293,6 +298,16 @@ impl Error {
         internal => Internal,
     }
 
+    /// Returns [`Error::Refused`], as in `Error::refused("title", "must not be empty")`. The field may be empty.
+    pub fn refused(field: impl Display, reason: impl Display) -> Self {
+        Self::Refused(Box::new(Refusal {
+            collection: None,
+            field: field.to_string(),
+            reason: reason.to_string(),
+            operation: None,
+        }))
+    }
+
     /// Returns [`Error::Storage`] of the kind [`Damaged`](StorageErrorKind::Damaged).
     pub fn damaged(message: impl Display) -> Self {
         Self::Storage {
@@ -313,7 +328,8 @@ impl Error {
     }
 
     /// Contents or a view's value could not be serialized or deserialized.
-    pub(crate) fn serialization(error: impl Display) -> Self {
+    #[doc(hidden)]
+    pub fn serialization(error: impl Display) -> Self {
         Self::other("serialization", error)
     }
 
@@ -384,6 +400,7 @@ impl Error {
             Self::TransactionConflict { .. } => 45,
             Self::NewerDocument(..) => 46,
             Self::Overloaded { .. } => 47,
+            Self::Refused(..) => 48,
         }
     }
 

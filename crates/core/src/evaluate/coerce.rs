@@ -156,7 +156,7 @@ impl Column {
         (*value == Value::None && (somes < self.options || !self.is_key())).then_some(somes)
     }
 
-    fn key_of(&self, found: Lookup<'_>) -> Result<Vec<u8>> {
+    pub(super) fn key_of(&self, found: Lookup<'_>) -> Result<Vec<u8>> {
         let mut key = Vec::new();
         self.append_key(found, &mut key).map(|()| key)
     }

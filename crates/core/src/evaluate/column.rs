@@ -265,6 +265,21 @@ impl Column {
         Ok(())
     }
 
+    /// Returns the key in one decoded value of about `bytes`, which is `skipped` steps below its document.
+    pub(super) fn key_in(&self, value: &dyn Any, skipped: usize, bytes: usize) -> Result<Vec<u8>> {
+        let (mut budget, mut computed) = (Budget::default(), Computed::default());
+        budget.begin_row(bytes);
+        match (
+            self.find(value, skipped, &mut computed, &mut budget)?,
+            self.leaf.key(),
+        ) {
+            (Lookup::Some(value), Some(codec)) if self.options == 0 => {
+                (codec.encode)(value).map(Into::into)
+            }
+            (found, _) => self.key_of(found),
+        }
+    }
+
     pub(super) fn append_null(&self, somes: usize, key: &mut Vec<u8>) {
         let start = key.len();
         key.resize(start + somes, SOME);

@@ -62,6 +62,16 @@ impl Source {
         Ok(Box::new(value.map_err(Error::serialization)?))
     }
 
+    /// Decodes contents, and returns the key of a field whose type is a key.
+    #[cfg(feature = "access")]
+    pub fn field_key(&self, column: &Column, contents: &[u8]) -> Result<Vec<u8>> {
+        column.key_in(
+            &*self.decode(contents, &mut Variants::new())?,
+            0,
+            contents.len(),
+        )
+    }
+
     pub(super) fn decode_id(&self, id: &[u8]) -> Result<Boxed> {
         match self.id().and_then(Type::key) {
             Some(key) => (key.decode)(id),
@@ -187,7 +197,7 @@ impl Evaluator {
     }
 
     /// Returns whether the type of the documents is known. Otherwise, expressions see their stored values.
-    #[cfg(feature = "json")]
+    #[cfg(any(feature = "json", feature = "search"))]
     pub fn has_type(&self) -> bool {
         self.source.contents().is_some()
     }

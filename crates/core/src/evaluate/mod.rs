@@ -43,6 +43,7 @@ mod named_fields;
 mod predicate;
 mod ranges;
 mod row;
+mod salvage;
 mod step;
 mod stored;
 mod trace;

@@ -42,7 +42,7 @@ mod include;
 mod live;
 mod modify;
 mod non_atomic;
-mod select;
+pub(crate) mod select;
 
 pub use self::aggregate::Grouped;
 pub use self::builder::{Find, Findable};
@@ -64,6 +64,6 @@ pub use self::{
 
 pub use crate::query::include::{BoundIncludes, Include, Included, IncludedField};
 pub use crate::statement::{
-    Aggregate, Aggregation, Explanation, Group, Partial, Projection, Query, SortKeys, SortMethod,
-    values,
+    Aggregate, Aggregation, Explanation, Group, Partial, Projection, Query, Scopes, SortKeys,
+    SortMethod, values,
 };

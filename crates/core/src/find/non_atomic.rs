@@ -68,6 +68,7 @@ pub async fn modify_in_batches_async(
     mut query: Query,
     mutation: Mutation,
 ) -> Result<u64> {
+    query.refuse_search()?;
     // No update moves a document in the order of ids, so that scan can resume after each scan budget of a session.
     query.pauses_at_budget =
         query.order.is_empty() && query.skip == 0 && query.scan_budget.is_none();
@@ -81,7 +82,7 @@ pub async fn modify_in_batches_async(
             .limit
             .map(|limit| limit.saturating_sub(page.documents.len() as u64));
         if let Some(key) = &page.paused_at {
-            let after = query.token(key, page.epoch);
+            let after = query.token(key, &page);
             (query.pauses_at_budget, query.after) = (after != query.after, after);
             pages = connection
                 .read_in_pages(query.clone().select(Projection::Headers))

@@ -111,7 +111,7 @@ impl<Cn: AsyncLowLevelConnection, T> AsyncSelect<'_, Cn, T> {
 }
 
 /// The reading of one page. It asks for one more row, to learn whether another page follows.
-pub(super) struct Pager {
+pub(crate) struct Pager {
     size: usize,
     source: Source,
 }
@@ -140,20 +140,24 @@ impl Pager {
     pub fn finish(self, page: &mut Page) -> Option<String> {
         page.documents.get(self.size)?;
         page.documents.truncate(self.size);
+        if let Some(search) = &mut page.search {
+            search.hits.truncate(self.size);
+        }
+        let key = page.sort_keys.get(self.size - 1)?;
         Some(
             self.source
-                .write_row(page.sort_keys.get(self.size - 1)?, page.epoch),
+                .write_row(key, page.search_context(), page.epoch),
         )
     }
 }
 
-pub(super) fn only_first(mut query: Query) -> Query {
+pub(crate) fn only_first(mut query: Query) -> Query {
     query.limit = Some(query.limit.unwrap_or(1).min(1));
     query
 }
 
 #[twin(optional)]
-async fn read_async(
+pub(crate) async fn read_async(
     connection: &impl AsyncLowLevelConnection,
     query: Query,
     projection: Projection,

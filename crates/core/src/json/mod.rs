@@ -16,10 +16,13 @@ mod node;
 mod patch;
 mod read;
 mod slot;
+mod spans;
 mod unknown_fields;
 
 #[cfg(test)]
 mod tests;
+#[cfg(test)]
+mod work_tests;
 mod write;
 
 use std::fmt::Display;
@@ -30,8 +33,9 @@ use serde::de::DeserializeOwned;
 pub use self::node::Json;
 use self::node::Node;
 use self::patch::Absent;
-use self::read::{Mode, Reading};
+use self::read::{Mode, Reading, format_path};
 pub(crate) use self::slot::{Slot, Writable};
+use self::spans::Spans;
 use self::write::Writer;
 use crate::{Error, Result};
 
@@ -42,7 +46,7 @@ const LOSSY_FORM: &str = "a field cannot hold its `$number` or `$some`: to store
 pub struct Read<T> {
     /// The value.
     pub value: T,
-    /// The paths of the fields that its type does not have, such as `address.zip`.
+    /// The paths of the fields that its type does not have, such as `address.zip`. Of very many nested ones, it has the first.
     pub ignored: Vec<String>,
 }
 
@@ -84,7 +88,9 @@ pub(crate) fn write_erased(
     // Within an untagged enum or a flattened struct, serde does not read the key `"1"` as a number, nor a list as bytes.
     let ambiguous = writer.ambiguous;
     let mut comes_back = |json| {
-        let read = Json::parse(json).and_then(|json| read_in(json, None, scratch));
+        let read = Json::parse(json).and_then(|json| {
+            read_in(json.with(&Spans::new(json.as_str())), None, scratch).map(drop)
+        });
         read.is_ok() && rewrite(scratch).is_some_and(|again| again.ambiguous == ambiguous)
     };
     if ambiguous > 0 && !comes_back(&json[start..]) {
@@ -124,9 +130,16 @@ pub(crate) fn read_erased(
     Parsed(json, outermost): Parsed<'_>,
     slot: &mut dyn Slot,
 ) -> Result<Vec<String>> {
+    let spans = Spans::new(json.as_str());
+    let (json, mut outermost) = (json.with(&spans), outermost);
+    if let Some(Node::Object(entries)) = &mut outermost {
+        for (_, value) in entries {
+            *value = value.with(&spans);
+        }
+    }
     let reading = read_in(json, outermost, slot)?;
     reading.find_dropped(json, slot)?;
-    Ok(reading.ignored(|_| true))
+    Ok(reading.ignored())
 }
 
 /// Reads a value that has no forms, such as the body of a request.
@@ -135,8 +148,10 @@ pub(crate) fn read_erased(
 ///
 /// The errors of [`read()`].
 pub fn parse<T: DeserializeOwned>(json: &[u8]) -> Result<T> {
+    let json = Json::parse(json)?;
+    let spans = Spans::new(json.as_str());
     let reading = Reading::new(Mode::Literal);
-    T::deserialize(reading.root(Json::parse(json)?)).map_err(|error| reading.explain(&error))
+    T::deserialize(reading.root(json.with(&spans))).map_err(|error| reading.explain(&error))
 }
 
 /// Returns `value` after a JSON merge patch (RFC 7396): `null` removes a field, and fields that the patch omits are
@@ -154,20 +169,25 @@ pub fn patch<T: Serialize + DeserializeOwned>(value: &T, patch: &[u8]) -> Result
 pub(crate) fn patch_erased(value: &dyn Writable, patch: &[u8], slot: &mut dyn Slot) -> Result<()> {
     let (patch, mut before, mut literal) = (Json::parse(patch)?, Vec::new(), Vec::new());
     write_erased(value, slot, &mut before)?;
-    let apply = |patch, absent, slot: &mut dyn Slot| {
-        let mut after = Vec::new();
-        patch::merge(Some(Json::parse(&before)?), patch, absent, &mut after).map_err(invalid)?;
-        let (after, reading) = (Json::parse(&after)?, Reading::new(Mode::Patched));
+    let before = Json::parse(&before)?;
+    let before_spans = Spans::new(before.as_str());
+    let apply = |patch: Json<'_>, absent, slot: &mut dyn Slot| {
+        let patch_spans = Spans::new(patch.as_str());
+        let (patch, mut after) = (patch.with(&patch_spans), Vec::new());
+        patch::merge(Some(before.with(&before_spans)), patch, absent, &mut after)
+            .map_err(invalid)?;
+        let after = Json::parse(&after)?;
+        let after_spans = Spans::new(after.as_str());
+        let (after, reading) = (after.with(&after_spans), Reading::new(Mode::Patched));
         slot.read(&reading, after)?;
         reading.find_dropped(after, slot)?;
-        let unknown = reading.ignored(|steps| patch::names(patch, steps));
-        let holds = holds_forms(slot, &reading);
-        Ok::<_, Error>((unknown.into_iter().next(), holds))
+        let unknown = patch::first_named(patch, &reading.ignored.borrow(), 0).map(format_path);
+        Ok::<_, Error>((unknown, holds_forms(slot, &reading)))
     };
     let mut applied = apply(patch, Absent::Unchanged, slot);
     if !matches!(applied, Ok((.., true))) {
         // The patch alone is taken literally: the forms of the document stay forms.
-        patch::escape(patch, &mut literal).map_err(invalid)?;
+        patch::escape(patch.with(&Spans::new(patch.as_str())), &mut literal).map_err(invalid)?;
         applied = apply(Json::parse(&literal)?, Absent::Unchanged, slot).or(applied);
     }
     let (mut unknown, true) = applied? else {

@@ -11,11 +11,14 @@ use serde::ser::Error as _;
 use serde::{Serialize, Serializer};
 use serde_json::{Deserializer, Error, from_str};
 
+use super::spans::Spans;
 use crate::hex;
 use crate::serialization::Value;
 
 /// The maximum nesting, which bounds stack use: the 256 levels of a stored document, and an envelope.
-const DEPTH_MAX: usize = 260;
+pub(super) const DEPTH_MAX: usize = 260;
+/// The levels that are scanned without [`Spans`], so that most documents never build them.
+const SCANNED_LEVELS: u16 = 3;
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
 /// Returns whether an object whose only field has this name needs the form `$map`.
@@ -27,7 +30,11 @@ fn is_form_name(name: &str) -> bool {
 #[derive(Clone, Copy, Debug)]
 pub struct Json<'a> {
     text: &'a str,
-    depth: usize,
+    depth: u16,
+    /// The index of the enclosing text. Each recursive traversal sets it first, which keeps its work linear.
+    spans: Option<&'a Spans<'a>>,
+    /// Whether it is `null` or the form `$some`. It is known below a `$some`, so that a chain of them is walked once.
+    is_like_none: Option<bool>,
 }
 
 /// The outermost level of a value.
@@ -70,20 +77,34 @@ impl<'a> Json<'a> {
             ))
         })?;
         let text = text.trim_ascii();
-        Ok(Self { text, depth: 0 })
+        Ok(Self::new(text, 0))
+    }
+
+    const fn new(text: &'a str, depth: u16) -> Self {
+        Self {
+            text,
+            depth,
+            spans: None,
+            is_like_none: None,
+        }
+    }
+
+    /// Attaches the index of a text that contains this value, unless it has one.
+    pub(super) fn with(self, spans: &'a Spans<'a>) -> Self {
+        Self {
+            spans: self.spans.or(Some(spans)),
+            ..self
+        }
     }
 
     /// Returns an object that is known to be valid, and its outermost level. `marks` are the offsets of that level's braces, colons and commas.
     pub(super) fn split(text: &'a str, marks: &[usize]) -> (Self, Node<'a>) {
-        let part = |from: usize, to| Self {
-            text: text.get(from + 1..to).unwrap_or_default(),
-            depth: 1,
-        };
+        let part = |from: usize, to| Self::new(text.get(from + 1..to).unwrap_or_default(), 1);
         let entries = marks
             .windows(3)
             .step_by(2)
             .map(|at| (part(at[0], at[1]), part(at[1], at[2])));
-        (Self { text, depth: 0 }, Node::Object(entries.collect()))
+        (Self::new(text, 0), Node::Object(entries.collect()))
     }
 
     /// Returns the text.
@@ -104,23 +125,28 @@ impl<'a> Json<'a> {
 
     /// Iterates over the elements of an array, or the alternating keys and values of an object. A scalar has none.
     pub fn children(self) -> impl Iterator<Item = Self> {
-        let (mut rest, depth) = (self.text, self.depth + 1);
+        let (mut rest, depth) = (self.text, self.depth.saturating_add(1));
+        let spans = self.spans.filter(|_| depth > SCANNED_LEVELS);
         iter::from_fn(move || {
             rest = rest
                 .trim_ascii_start()
                 .strip_prefix(['[', '{', ',', ':'])?
                 .trim_ascii_start();
-            let text = rest.get(..value_length(rest)?)?;
+            let length = spans.and_then(|spans| spans.length(rest));
+            let text = rest.get(..length.or_else(|| value_length(rest))?)?;
             rest = &rest[text.len()..];
-            Some(Self { text, depth })
+            Some(Self {
+                spans: self.spans,
+                ..Self::new(text, depth)
+            })
         })
     }
 
     /// Returns the bytes of the form `$bytes`, or `None` for another value.
     #[must_use]
     pub fn bytes(self) -> Option<Vec<u8>> {
-        match self.node() {
-            Ok(Node::Bytes(bytes)) => Some(bytes),
+        match self.literal().ok()?.form() {
+            Some(Node::Bytes(bytes)) => Some(bytes),
             _ => None,
         }
     }
@@ -128,7 +154,7 @@ impl<'a> Json<'a> {
     /// Returns whether this is an integer of more than 64 bits that an `f64` would round.
     #[must_use]
     pub fn is_wide_integer(self) -> bool {
-        let Ok(Node::Number(text)) = self.node() else {
+        let Ok(Node::Number(text)) = self.literal().map(|node| node.form().unwrap_or(node)) else {
             return false;
         };
         matches!(Number::parse(&text), Ok(Number::U128(_) | Number::I128(_)))
@@ -140,12 +166,16 @@ impl<'a> Json<'a> {
     ///
     /// [`Error::InvalidJson`](crate::Error::InvalidJson) for a number that is out of range, or too deep a nesting.
     pub fn to_value(self) -> Result<Value, crate::Error> {
-        let entry = |(key, value): (Self, Self)| Ok((key.to_value()?, value.to_value()?));
+        self.with(&Spans::new(self.text)).value()
+    }
+
+    fn value(self) -> Result<Value, crate::Error> {
+        let entry = |(key, value): (Self, Self)| Ok((key.value()?, value.value()?));
         Ok(match self.node().map_err(super::invalid)? {
             Node::Array(items) => Value::List(
                 items
                     .into_iter()
-                    .map(Self::to_value)
+                    .map(Self::value)
                     .collect::<Result<_, _>>()?,
             ),
             Node::Object(entries) => Value::Map(
@@ -179,7 +209,7 @@ impl<'a> Json<'a> {
     /// Parses the outermost level, and treats forms as plain objects.
     pub(super) fn literal(self) -> Result<Node<'a>, Error> {
         Ok(match self.text.as_bytes().first() {
-            Some(b'[' | b'{') if self.depth >= DEPTH_MAX => {
+            Some(b'[' | b'{') if usize::from(self.depth) >= DEPTH_MAX => {
                 return Err(serde::de::Error::custom("the value is nested too deep"));
             }
             Some(b'[') => Node::Array(self.children().collect()),
@@ -200,20 +230,56 @@ impl<'a> Json<'a> {
 
     /// Parses the outermost level, with its form.
     pub(crate) fn node(self) -> Result<Node<'a>, Error> {
-        let node = self.literal()?;
-        Ok(node.form().unwrap_or(node))
+        self.interpret().map(|(node, _)| node)
+    }
+
+    /// Like [`node`](Self::node). Also returns whether it is a form.
+    pub(super) fn interpret(self) -> Result<(Node<'a>, bool), Error> {
+        let mut node = self.literal()?;
+        if let Some(value) = node.below_some() {
+            value.is_like_none = self.is_like_none.or_else(|| Some(value.ends_in_null()));
+            if value.is_like_none == Some(true) {
+                return Ok((Node::Some(*value), true));
+            }
+        }
+        Ok(node.form().map_or((node, false), |form| (form, true)))
+    }
+
+    /// Returns whether this is `null` within any number of `$some`.
+    fn ends_in_null(mut self) -> bool {
+        while self.text.starts_with('{')
+            && let Ok(mut node) = self.literal()
+            && let Some(value) = node.below_some()
+        {
+            self = *value;
+        }
+        self.text == "null"
     }
 }
 
 /// Returns the length of the value at the start of `text`, or `None` at a closing bracket.
 fn value_length(text: &str) -> Option<usize> {
     let mut values = Deserializer::from_str(text).into_iter::<IgnoredAny>();
-    values.next()?.ok().map(|_| values.byte_offset())
+    values.next()?.ok()?;
+    #[cfg(test)]
+    super::work_tests::SCANNED_BYTES.with(|bytes| bytes.update(|sum| sum + values.byte_offset()));
+    Some(values.byte_offset())
 }
 
 impl<'a> Node<'a> {
-    /// Returns the value of this form, if it is a form and the value needs one.
-    pub fn form(&self) -> Option<Self> {
+    /// Returns the value of an object whose only field is `$some`.
+    fn below_some(&mut self) -> Option<&mut Json<'a>> {
+        match self {
+            Self::Object(entries) => match &mut entries[..] {
+                [(name, value)] if name.name()? == "$some" => Some(value),
+                _ => None,
+            },
+            _ => None,
+        }
+    }
+
+    /// Returns the value of this form, if it is a form other than `$some` and the value needs one.
+    fn form(&self) -> Option<Self> {
         let Self::Object(entries) = self else {
             return None;
         };
@@ -222,10 +288,6 @@ impl<'a> Node<'a> {
         };
         match &*name.name()? {
             "$bytes" => hex::decode(&value.name()?).map(Self::Bytes),
-            "$some" => {
-                let is_like_none = matches!(value.node(), Ok(Self::Null | Self::Some(_)));
-                is_like_none.then_some(Self::Some(value))
-            }
             "$number" => {
                 let text = value.name()?;
                 let is_wide = text.parse::<u128>().is_ok_and(|n| n > u64::MAX.into())
@@ -287,7 +349,8 @@ impl Number {
 
 impl Serialize for Json<'_> {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        match self.node().map_err(S::Error::custom)? {
+        let spans = Spans::new(self.text);
+        match self.with(&spans).node().map_err(S::Error::custom)? {
             Node::Null => to.serialize_unit(),
             Node::Bool(value) => to.serialize_bool(value),
             Node::Number(text) => match Number::parse(&text).map_err(S::Error::custom)? {

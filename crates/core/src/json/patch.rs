@@ -93,12 +93,29 @@ pub(super) fn identity(key: Json<'_>) -> Cow<'_, str> {
     })
 }
 
-/// Returns whether the value at the end of `steps` comes from the patch.
-pub(super) fn names(patch: Json<'_>, steps: &[Step<'_>]) -> bool {
-    match (steps, patch.node()) {
-        ([Step::Key(key), rest @ ..], Ok(Node::Object(changes))) => changes
-            .into_iter()
-            .any(|(other, change)| identity(other) == identity(*key) && names(change, rest)),
-        _ => true,
-    }
+/// Returns the first path whose value comes from the patch. All have the same first `depth` steps, which lead to `patch`.
+pub(super) fn first_named<'p, 'de>(
+    patch: Json<'_>,
+    paths: &'p [Vec<Step<'de>>],
+    depth: usize,
+) -> Option<&'p [Step<'de>]> {
+    let first = paths.first()?;
+    let Ok(Node::Object(changes)) = patch.node() else {
+        return Some(first);
+    };
+    let changes = changes
+        .into_iter()
+        .map(|(key, change)| (identity(key), change))
+        .collect::<HashMap<_, _>>();
+    let key = |path: &[Step<'de>]| match path.get(depth) {
+        Some(Step::Key(key)) => Some(*key),
+        _ => None,
+    };
+    let address = |path: &[Step<'de>]| key(path).map(|key| key.as_str().as_ptr());
+    paths
+        .chunk_by(|one, next| address(one) == address(next))
+        .find_map(|run| match key(&run[0]) {
+            Some(key) => first_named(*changes.get(&*identity(key))?, run, depth + 1),
+            None => Some(&run[0]),
+        })
 }

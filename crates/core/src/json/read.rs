@@ -16,6 +16,12 @@ use super::write::VERBATIM;
 
 type Result<T, E = Error> = std::result::Result<T, E>;
 
+/// The limits on the paths of ignored fields, each of which repeats its parents: the total length of the nested paths that are
+/// reported, and the number of paths after which deep ones are no longer recorded.
+const NESTED_BYTES_MAX: usize = 16 << 10;
+const DEEP_PATHS_MAX: usize = 16;
+const SHALLOW_STEPS_MAX: usize = 8;
+
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum Mode {
     /// Forms are plain objects.
@@ -78,11 +84,19 @@ impl<'de> Reading<'de> {
         }
     }
 
-    /// Returns the paths of those ignored fields that `filter` allows.
-    pub fn ignored(&self, filter: impl Fn(&[Step<'de>]) -> bool) -> Vec<String> {
-        let ignored = self.ignored.borrow();
-        let ignored = ignored.iter().filter(|path| filter(path));
-        ignored.map(|path| format_path(path)).collect()
+    /// Returns the paths of the ignored fields: all of the outermost level, and the first of the others.
+    pub fn ignored(&self) -> Vec<String> {
+        let (mut paths, mut nested_bytes) = (Vec::new(), 0);
+        for path in &*self.ignored.borrow() {
+            if path.len() <= 1 {
+                paths.push(format_path(path));
+            } else if nested_bytes < NESTED_BYTES_MAX {
+                let text = format_path(path);
+                nested_bytes += text.len();
+                paths.push(text);
+            }
+        }
+        paths
     }
 }
 
@@ -111,9 +125,10 @@ pub(crate) struct Reader<'r, 'de> {
 
 impl<'r, 'de> Reader<'r, 'de> {
     fn peek(self) -> Result<(Node<'de>, bool)> {
-        let node = self.json.literal()?;
-        let form = matches!(self.reading.mode, Mode::Forms | Mode::Patched).then(|| node.form());
-        Ok(form.flatten().map_or((node, false), |form| (form, true)))
+        match self.reading.mode {
+            Mode::Literal => Ok((self.json.literal()?, false)),
+            Mode::Forms | Mode::Patched => self.json.interpret(),
+        }
     }
 
     fn node(self) -> Result<Node<'de>> {
@@ -231,8 +246,10 @@ impl<'r, 'de> Reader<'r, 'de> {
 
     /// Records that the type ignores this value.
     fn ignore(self) {
-        let path = self.reading.path.borrow().clone();
-        self.reading.ignored.borrow_mut().push(path);
+        let mut ignored = self.reading.ignored.borrow_mut();
+        if self.depth <= SHALLOW_STEPS_MAX || ignored.len() < DEEP_PATHS_MAX {
+            ignored.push(self.reading.path.borrow().clone());
+        }
     }
 
     #[inline(never)]

@@ -10,6 +10,7 @@ use super::patch::identity;
 use super::read::{Reading, Step, format_path};
 use super::rewrite;
 use super::slot::Slot;
+use super::spans::Spans;
 use crate::Result;
 
 /// The maximum number of fields probed per value. Each probe deserializes the whole value.
@@ -35,14 +36,14 @@ impl<'de> Reading<'de> {
             path: Vec::new(),
             found: Vec::new(),
         };
-        missing.compare(input, written)?;
+        missing.compare(input, written.with(&Spans::new(written.as_str())))?;
         for (path, field) in missing.found {
             let (text, field) = (input.as_str(), field.as_str());
             let start = field.as_ptr().addr() - text.as_ptr().addr();
             let probe = [&text[..start], GARBAGE, &text[start + field.len()..]].concat();
-            let mut scratch = value.scratch();
+            let (mut scratch, spans) = (value.scratch(), Spans::new(&probe));
             let read = Json::parse(probe.as_bytes())
-                .and_then(|probe| scratch.read(&Reading::new(self.mode), probe));
+                .and_then(|probe| scratch.read(&Reading::new(self.mode), probe.with(&spans)));
             let again = read.ok().and_then(|()| rewrite(&*scratch));
             // Lengths are compared, since sets and maps are written in any order.
             if again.is_some_and(|again| again.json.len() == output.json.len()) {

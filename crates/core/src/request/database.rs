@@ -83,6 +83,8 @@ pub enum Request {
     Include(Box<Query>, Vec<Include>),
     /// Reads the greatest id that a collection with sequential ids ever had: `Id`.
     IdCounter(CollectionName),
+    /// Pins the snapshot of a search under this id, as the first phase of a search of several shards: `SearchStatistics`.
+    PinSearch(Box<Query>, u64),
 }
 
 /// The part of a database that [`Request::Compact`] names.
@@ -130,7 +132,9 @@ impl Request {
                 Needs::Documents(DocumentAction::Get, collection, ids)
             }
             Self::Select(selection) => selection.needs(),
-            Self::Aggregate(query, _) | Self::Explain(query, _) => query.needs(),
+            Self::Aggregate(query, _) | Self::Explain(query, _) | Self::PinSearch(query, _) => {
+                query.needs()
+            }
             Self::Count(collection, _) => Needs::action(
                 Document(DocumentAction::Count),
                 Resource::Collection(collection),
@@ -210,6 +214,7 @@ impl Request {
             Self::Aggregate(..) => ("aggregate", Read, Replica),
             Self::Include(..) => ("include", Read, Replica),
             Self::Explain(..) => ("explain", Read, Replica),
+            Self::PinSearch(..) => ("pin_search", Read, Replica),
             Self::Count(..) => ("count", Read, Replica),
             Self::Reduce(_) => ("reduce", Read, Replica),
             Self::ReduceGrouped(_) | Self::ReduceByFirstFields(..) => {
@@ -233,6 +238,7 @@ impl Request {
         if let Self::Select(Selection::Find { query, .. })
         | Self::Aggregate(query, _)
         | Self::Include(query, _)
+        | Self::PinSearch(query, _)
         | Self::Explain(query, _) = self
         {
             return vec![query];

@@ -11,7 +11,7 @@ use crate::mapping::MappedSerializedValue;
 use crate::query::include::Included;
 use crate::query::{Page, TransactionsAfter};
 use crate::record::{DocumentId, OwnedDocument};
-use crate::statement::{Explanation, Group};
+use crate::statement::{Explanation, Group, SearchStatistics};
 use crate::transaction::{Executed, OperationResult};
 use crate::{Error, Result};
 
@@ -93,6 +93,8 @@ responses! {
     Included(Box<Included>),
     /// A document id, if there is one.
     Id(Option<DocumentId>),
+    /// The statistics of a search.
+    SearchStatistics(SearchStatistics),
 }
 
 #[cold]

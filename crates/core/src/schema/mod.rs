@@ -22,12 +22,14 @@ pub use self::{
 };
 #[doc(hidden)]
 pub use crate::catalog::reference_field;
+#[doc(hidden)]
+pub use crate::catalog::{
+    AttachmentDefinition, DescribedCollection, NextId, unknown_fields::FindUnknownFields, upgrade,
+};
 pub use crate::catalog::{
     Collection, CollectionSummary, DefaultSerialization, Schema, SchemaSummary, Schematic, View,
     ViewSummary, index, reductions, versions,
 };
-#[doc(hidden)]
-pub use crate::catalog::{DescribedCollection, NextId, unknown_fields::FindUnknownFields, upgrade};
 pub use crate::catalog::{ExpiryTime, Ref, reference_field::Reference};
 pub use crate::error::InsertError;
 pub use crate::mapping::{Map, MappedValue};

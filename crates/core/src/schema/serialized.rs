@@ -12,6 +12,8 @@ use transmog::{Format, OwnedDeserializer};
 #[cfg(feature = "async")]
 use crate::connection::AsyncConnection;
 use crate::connection::{self, Connection, RangeRef};
+#[cfg(feature = "access")]
+use crate::document::read_back;
 use crate::document::{CollectionDocument, Document, DocumentId, OwnedDocuments};
 use crate::key::{IntoPrefixRange, KeyEncoding};
 use crate::schema::contents::serialize_for;
@@ -252,6 +254,10 @@ pub trait SerializedCollection: Collection {
         Self::Contents: 'async_trait,
     {
         match connection.collection::<Self>().push(&contents).await {
+            #[cfg(feature = "access")]
+            Ok(header) if Self::HAS_VALIDATOR => {
+                Ok(read_back::one_async(CollectionDocument { header, contents }, connection).await)
+            }
             Ok(header) => Ok(CollectionDocument { header, contents }),
             Err(error) => Err(InsertError { contents, error }),
         }
@@ -277,7 +283,7 @@ pub trait SerializedCollection: Collection {
     {
         let (transaction, contents) = push_all_transaction::<Self>(contents)?;
         let results = connection.apply_transaction(transaction).await?;
-        pushed_documents(results, contents)
+        pushed_documents_async(results, contents, connection).await
     }
 
     /// Stores all `contents` in at most one transaction for each shard, and returns the documents in the same order. It takes
@@ -319,12 +325,13 @@ pub trait SerializedCollection: Collection {
                 error,
             });
         }
-        pushed_documents(results.into_iter().flatten().collect(), contents).map_err(|error| {
-            InsertError {
+        let results = results.into_iter().flatten().collect();
+        pushed_documents_async(results, contents, connection)
+            .await
+            .map_err(|error| InsertError {
                 contents: Vec::new(),
                 error,
-            }
-        })
+            })
     }
 
     /// Stores this value under its natural id, or the next free one.
@@ -374,6 +381,10 @@ pub trait SerializedCollection: Collection {
         Self::Contents: 'async_trait,
     {
         match connection.collection::<Self>().insert(id, &contents).await {
+            #[cfg(feature = "access")]
+            Ok(header) if Self::HAS_VALIDATOR => {
+                Ok(read_back::one_async(CollectionDocument { header, contents }, connection).await)
+            }
             Ok(header) => Ok(CollectionDocument { header, contents }),
             Err(error) => Err(InsertError { contents, error }),
         }
@@ -436,6 +447,10 @@ pub trait SerializedCollection: Collection {
             Err(error) => Err(error),
         };
         match header {
+            #[cfg(feature = "access")]
+            Ok(header) if Self::HAS_VALIDATOR => {
+                Ok(read_back::one_async(CollectionDocument { header, contents }, connection).await)
+            }
             Ok(header) => Ok(CollectionDocument { header, contents }),
             Err(error) => Err(InsertError { contents, error }),
         }
@@ -528,9 +543,12 @@ fn push_all_transaction<C: SerializedCollection>(
 }
 
 /// Joins the results of a transaction of inserts with the inserted contents.
-fn pushed_documents<C: SerializedCollection>(
+#[twin(optional)]
+#[cfg_attr(not(feature = "access"), allow(unused_variables, clippy::unused_async))]
+async fn pushed_documents_async<C: SerializedCollection>(
     results: Vec<OperationResult>,
     contents: Vec<C::Contents>,
+    connection: &impl AsyncConnection,
 ) -> Result<Vec<CollectionDocument<C>>> {
     let mut documents = Vec::with_capacity(contents.len());
     for (result, contents) in results.into_iter().zip(contents) {
@@ -538,6 +556,10 @@ fn pushed_documents<C: SerializedCollection>(
             let header = header.try_into()?;
             documents.push(CollectionDocument { header, contents });
         }
+    }
+    #[cfg(feature = "access")]
+    if C::HAS_VALIDATOR {
+        read_back::documents_async(&mut documents, connection).await;
     }
     Ok(documents)
 }

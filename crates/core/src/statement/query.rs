@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::filter::{Filter, Order, Path, limits};
+use crate::filter::{Filter, Literal, Order, Path, Test, limits};
 use crate::names::CollectionName;
 use crate::serialization::Value;
 use crate::{Error, Result};
@@ -32,6 +32,30 @@ pub struct Query {
     pub scan_budget: Option<u64>,
     /// Whether a read in result order [pauses](crate::connection::Page::paused_at) at the budget, instead of failing.
     pub pauses_at_budget: bool,
+    /// The [full-text search](crate::search) that the documents must match. Without sort keys, the best score comes first.
+    pub search: Option<Box<super::SearchQuery>>,
+    /// The scopes that access rules confine the query to. The engine that runs it sets them.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub scopes: Option<Box<Scopes>>,
+}
+
+/// The values that the scope of a visible document can have.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Scopes {
+    pub path: Path,
+    /// Sorted and distinct.
+    pub keys: Vec<Vec<u8>>,
+}
+
+impl Scopes {
+    /// Returns the condition that a document is in one of the scopes.
+    #[inline] // The default build does not use it.
+    pub fn filter(&self) -> Filter {
+        let keys = self.keys.iter().map(|key| Literal::Key(key.clone().into()));
+        Filter::Field(self.path.clone(), Test::In(keys.collect()))
+    }
 }
 
 impl Query {
@@ -48,6 +72,8 @@ impl Query {
             skip_unreadable: false,
             scan_budget: None,
             pauses_at_budget: false,
+            search: None,
+            scopes: None,
         }
     }
 
@@ -64,6 +90,19 @@ impl Query {
     /// Lowers the scan budget to `rows`, unless it is lower.
     pub fn restrict_budget(&mut self, rows: u64) {
         self.scan_budget = Some(self.scan_budget.map_or(rows, |own| own.min(rows)));
+    }
+
+    /// Fails if the query is a search, which a write cannot validate.
+    #[doc(hidden)]
+    #[inline]
+    pub fn refuse_search(&self) -> Result<()> {
+        match self.search {
+            None => Ok(()),
+            Some(_) => Err(Error::unsupported(format_args!(
+                "a search of `{}` cannot be part of a transaction, an update or a deletion: search first, and then use the ids of the hits",
+                self.collection
+            ))),
+        }
     }
 
     /// Whether a token, `skip` or `limit` leaves out documents that match the filter.

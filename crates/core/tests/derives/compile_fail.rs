@@ -1,7 +1,7 @@
 //! The runner of the compile-fail tests in `tests/ui`, which pin the diagnostics of the derive macros.
 //!
-//! The expected output depends on the compiler version. After a change, run this and review the diff:
-//! `TRYBUILD=overwrite cargo test -p bonsaidb-core derives::compile_fail -- --ignored`
+//! The expected output depends on the compiler version and the features. After a change, run this and review the diff:
+//! `TRYBUILD=overwrite cargo test --workspace --test core-tests derives::compile_fail -- --ignored`
 
 use std::process::Command;
 

@@ -27,6 +27,7 @@ mod hostile {
     )]
     #[collection(name = "a", authority = "b", views = [super::without_primitives::View])]
     #[collection(encryption_key = ::std::option::Option::None, encryption_optional)]
+    #[search(id ^ 2, language = english, within = id)]
     pub struct Collection {
         #[natural_id]
         pub id: ::std::string::String,

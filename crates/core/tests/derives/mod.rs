@@ -1,5 +1,6 @@
 //! Integration tests of the derive macros.
 
+mod access;
 mod actions;
 mod collections;
 mod compile_fail;
@@ -7,5 +8,6 @@ mod dispatchers;
 mod hygiene;
 mod keys;
 mod renamed;
+mod search;
 mod versions;
 mod views;

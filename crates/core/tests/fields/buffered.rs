@@ -205,7 +205,7 @@ fn a_misspelt_field_in_the_constant_of_an_update_is_refused() {
 
 /// Regression: they matched nothing.
 #[test]
-fn aliases_of_lists_maps_and_structs_are_refused() {
+fn aliases_of_lists_maps_tuples_and_structs_are_refused() {
     #[derive(Default, Serialize, Deserialize)]
     struct Size {
         width: u8,
@@ -219,6 +219,8 @@ fn aliases_of_lists_maps_and_structs_are_refused() {
         counts: std::collections::BTreeMap<String, u8>,
         #[serde(alias = "extent")]
         size: Size,
+        #[serde(alias = "spot")]
+        place: (u8, String),
     }
     #[derive(Default, Serialize, Deserialize, Collection)]
     #[collection(name = "parcels")]
@@ -232,6 +234,7 @@ fn aliases_of_lists_maps_and_structs_are_refused() {
             ("details.labels.contains('a')", "alias of `tags`"),
             ("details.sums.a == 1", "alias of `counts`"),
             ("details.extent.width == 0", "alias of `size`"),
+            ("details.spot[0] != 0", "alias of `place`"),
         ],
     );
 }

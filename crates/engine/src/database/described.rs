@@ -34,7 +34,15 @@ pub fn schematic(name: SchemaName, snapshot: &Snapshot) -> Result<Schematic> {
             name: stored.name,
         }) as Box<dyn view::Serialized>
     });
-    Ok(Schematic::described(name, collections, views.collect()))
+    #[cfg_attr(not(feature = "search"), allow(unused_mut))]
+    let mut schematic = Schematic::described(name, collections, views.collect());
+    #[cfg(feature = "search")]
+    for (collection, _) in stored_collections(snapshot) {
+        if let Some(definition) = crate::search::stored_definition(snapshot, &collection) {
+            schematic.add_search_definition(collection, definition);
+        }
+    }
+    Ok(schematic)
 }
 
 /// Reads the description of a collection.

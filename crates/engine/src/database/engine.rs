@@ -64,6 +64,9 @@ impl Engine {
         options: EngineOptions,
         outdated: Option<&Self>,
     ) -> Result<Self> {
+        if !cfg!(feature = "access") && schematic.is_governed() {
+            return Err(core::Error::unsupported(format!("database `{name}` has access rules or validators: enable the feature `access` of `bonsaidb-local`")).into());
+        }
         recovery_marker::check_absent(name, &store.snapshot()?)?;
         description::check_key_types(name, &store.snapshot()?, &schematic)?;
         let unknown_schema = match outdated {
@@ -175,6 +178,10 @@ impl Engine {
             let engine = lock(&current).upgrade();
             if let Some(engine) = engine {
                 engine.indexes.release_before(u64::MAX);
+                engine
+                    .indexes
+                    .iter()
+                    .for_each(|index| index.release_memory());
                 engine.key_value.release();
                 on_idle();
             }
@@ -215,6 +222,12 @@ impl Engine {
 
     /// Plans a query by filter, and takes its snapshot.
     pub fn prepare(&self, query: Query, aggregation: Option<Aggregation>) -> Result<Prepared> {
+        if query.search.is_some() {
+            #[cfg(feature = "search")]
+            return Prepared::search(&self.context, &self.indexes, query, aggregation);
+            #[cfg(not(feature = "search"))]
+            return Err(crate::find::search_disabled(&query));
+        }
         Prepared::new(&self.context, &self.views, query, aggregation)
     }
 

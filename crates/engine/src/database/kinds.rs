@@ -6,18 +6,20 @@ use bonsaidb_store::{Plan, Scope, Snapshot};
 
 use crate::Result;
 use crate::index::{IndexKind, StoredIndex, TableUpdate};
+use crate::search::FullText;
 use crate::views::MapReduce;
 
 /// All kinds of index in this build. A new kind needs only a line here.
 pub(super) const KINDS: &[&dyn IndexKind] = &[
     &MapReduce,
+    &FullText,
     #[cfg(test)]
     &super::tests::Words,
 ];
 
-/// Returns whether a table holds index entries.
-pub fn is_index_table(name: &str) -> bool {
-    KINDS.iter().any(|kind| kind.owns_table(name))
+/// Returns whether a table holds index entries that the store should prefix-compress.
+pub fn is_packed_table(name: &str) -> bool {
+    KINDS.iter().any(|kind| kind.packs_table(name))
 }
 
 /// Lists the indexes in a snapshot.

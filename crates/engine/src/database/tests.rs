@@ -20,7 +20,7 @@ use crate::statistics::{BEHIND_MAX, ViewCounters, ViewStatistics};
 use crate::sync::lock;
 use crate::tables::{scan, table_name};
 use crate::testing::TestDatabase;
-use crate::{Error, drop_indexes, is_index_table, stored_indexes};
+use crate::{Error, drop_indexes, is_packed_table, stored_indexes};
 
 /// The only collection that has a word index.
 #[derive(Debug, Serialize, Deserialize, Collection)]
@@ -106,7 +106,7 @@ impl WordIndex {
 }
 
 impl IndexKind for Words {
-    fn owns_table(&self, name: &str) -> bool {
+    fn packs_table(&self, name: &str) -> bool {
         name == TABLE
     }
 
@@ -320,5 +320,5 @@ fn tools_measure_and_verify_the_index_without_the_schema() {
         .unwrap();
     assert_eq!(problems, ["`oak` has no document"]);
     assert!(index.bytes(&snapshot).unwrap() > 0);
-    assert!(is_index_table(TABLE));
+    assert!(is_packed_table(TABLE));
 }

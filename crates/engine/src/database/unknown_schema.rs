@@ -4,6 +4,7 @@ use std::fmt::{self, Display};
 
 use bonsaidb_core::schema::view::ViewUpdatePolicy::Unique;
 use bonsaidb_core::schema::{CollectionName, Schematic, ViewName};
+use bonsaidb_core::search::SearchDefinition;
 use bonsaidb_store::Snapshot;
 
 use super::kinds::stored_indexes;
@@ -67,7 +68,10 @@ pub(super) fn find(
         }
     }
     for index in stored_indexes(snapshot)? {
-        if schematic.view_by_name(index.name()).is_err() {
+        let (name, collection) = (index.name(), &index.name().collection);
+        let is_search = schematic.search_definition(collection).is_some()
+            && *name == SearchDefinition::index_name(collection);
+        if !is_search && schematic.view_by_name(name).is_err() {
             items.push(UnknownItem::Index(index.name().clone()));
         }
     }

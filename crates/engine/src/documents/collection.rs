@@ -95,7 +95,7 @@ pub struct Collection {
     pub(crate) ids: IdAllocator,
     pub(crate) downgrade_guard: Option<DowngradeGuard>,
     /// Whether new ids are independent of earlier ones, and so need no reservation or high-water mark.
-    pub(super) generates_ids: bool,
+    pub(crate) generates_ids: bool,
     /// Finds the natural id in contents, if the collection has one.
     natural_id: Option<Decode>,
     /// The result of the [scan of the natural ids](super::natural_ids), if one was needed.

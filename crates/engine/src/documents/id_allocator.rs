@@ -116,6 +116,12 @@ impl IdAllocator {
         user_code::call("finding the next id of a document", || (self.next_id)(id))
     }
 
+    /// Whether `id`, or a greater one, has been reserved since opening.
+    #[cfg(feature = "access")]
+    pub fn has_reached(&self, id: &DocumentId) -> bool {
+        self.last.lock().as_ref() >= Some(id)
+    }
+
     /// Records the id of a new document that this allocator did not assign.
     pub fn record_unreserved(&self, id: &DocumentId) {
         let mut greatest = self.unreserved.lock();

@@ -73,6 +73,8 @@ pub(super) struct AccessPath {
     pub leading: Vec<Vec<Vec<u8>>>,
     /// The ranges of the next column.
     pub next: Option<Vec<KeyRange>>,
+    /// The ranges of ids within each run, if all columns are leading. They replace the primary index in a query with scopes.
+    pub ids: Option<Vec<KeyRange>>,
     /// The conditions on later slots, which each entry must pass.
     pub tests: Vec<(usize, Vec<KeyRange>)>,
     /// The conjuncts that all entries in the ranges satisfy.
@@ -99,7 +101,7 @@ pub(super) struct RunOrder {
 }
 
 impl AccessPath {
-    /// Returns `None` if the index may lack matching documents.
+    /// Returns `None` if the index may lack matching documents, or does not begin with the scope of the query.
     pub fn new(bound: &BoundQuery, all: &[&Predicate], index: &IndexInfo<'_>) -> Option<Self> {
         let mut path = Self {
             index: index.number,
@@ -107,6 +109,7 @@ impl AccessPath {
             is_unique: index.is_unique,
             leading: Vec::new(),
             next: None,
+            ids: None,
             tests: Vec::new(),
             bounded: 0,
             covered: 0,
@@ -125,7 +128,9 @@ impl AccessPath {
         let columns = &index.definition.columns;
         for (slot, column) in columns.iter().enumerate() {
             let is_each = column.entries == Entries::EachElement;
-            let test = best_test(all, &|test| {
+            let is_scope = slot == 0 && bound.is_scoped();
+            let usable = if is_scope { all.get(..1)? } else { all };
+            let test = best_test(usable, &|test| {
                 test.is_each() == is_each
                     && match index.number {
                         Some(_) => has_field(column, test.path()),
@@ -133,7 +138,7 @@ impl AccessPath {
                     }
             });
             match (column.entries, test) {
-                (Entries::One, None) => {}
+                (Entries::One, None) if !is_scope => {}
                 (_, None) => return None,
                 (Entries::IfSome, Some((_, ranges))) if may_match_none(column, ranges) => {
                     return None;
@@ -145,8 +150,7 @@ impl AccessPath {
         if let Some((conjunct, ranges)) = best_test(all, &is_on_id)
             && path.bounded & conjunct == 0
         {
-            path.tests.push((columns.len(), ranges.to_vec()));
-            path.covered |= conjunct;
+            path.restrict_ids(bound, conjunct, ranges);
         }
         path.covered |= path.bounded;
         path.order = path.run_order(bound);
@@ -156,10 +160,7 @@ impl AccessPath {
     /// Adds the condition on a column, to the key ranges if possible.
     fn restrict(&mut self, slot: usize, conjunct: Conjuncts, ranges: &[KeyRange]) {
         let (runs, count) = (self.runs(), ranges.len());
-        let bytes = self
-            .bytes
-            .saturating_mul(count)
-            .saturating_add(bytes_of(ranges).saturating_mul(runs));
+        let bytes = self.bytes_with(ranges);
         if slot != self.leading.len()
             || (slot > 0 && bytes > REPEATED_BYTES_MAX)
             || (runs > 1 && count > 1 && runs.saturating_mul(count) > RANGES_MAX)
@@ -176,6 +177,28 @@ impl AccessPath {
         } else {
             self.next = Some(ranges.to_vec());
         }
+    }
+
+    fn restrict_ids(&mut self, bound: &BoundQuery, conjunct: Conjuncts, ranges: &[KeyRange]) {
+        let (slot, bytes) = (self.definition.columns.len(), self.bytes_with(ranges));
+        if bound.is_scoped()
+            && !self.is_unique
+            && slot == self.leading.len()
+            && bytes <= REPEATED_BYTES_MAX
+        {
+            (self.ids, self.bytes) = (Some(ranges.to_vec()), bytes);
+            self.bounded |= conjunct;
+        } else {
+            self.tests.push((slot, ranges.to_vec()));
+            self.covered |= conjunct;
+        }
+    }
+
+    /// Returns the memory of all ranges if each run had these.
+    fn bytes_with(&self, ranges: &[KeyRange]) -> usize {
+        self.bytes
+            .saturating_mul(ranges.len())
+            .saturating_add(bytes_of(ranges).saturating_mul(self.runs()))
     }
 
     fn run_order(&self, bound: &BoundQuery) -> RunOrder {
@@ -234,7 +257,10 @@ impl AccessPath {
     /// Returns the rows of a run, ascending.
     pub fn ranges(&self, prefix: &[&[u8]]) -> Vec<EntryRange> {
         let Some(next) = &self.next else {
-            return self.range_of(prefix).into_iter().collect();
+            return match (self.range_of(prefix), &self.ids) {
+                (Some(key), Some(ids)) => ids.iter().map(|ids| key.with_ids(ids)).collect(),
+                (key, _) => key.into_iter().collect(),
+            };
         };
         let rows = |(start, end): &KeyRange| {
             self.range(
@@ -280,14 +306,15 @@ impl AccessPath {
     /// Returns a guess of how much the ranges exclude, as the exponent of a factor of 4. It is 0 for all documents.
     pub fn narrowness(&self) -> usize {
         2 * self.leading.len()
-            + usize::from(self.next.is_some())
+            + usize::from(self.next.is_some() || self.ids.is_some())
             + usize::from(self.definition.condition.is_some())
     }
 
     /// Whether each range holds at most one entry.
     pub fn is_lookup(&self) -> bool {
         match self.index {
-            Some(_) => self.is_unique && self.leading.len() == self.definition.columns.len(),
+            Some(_) if self.is_unique => self.leading.len() == self.definition.columns.len(),
+            Some(_) => self.ids.as_deref().is_some_and(are_points),
             None => self.next.as_deref().is_some_and(are_points),
         }
     }

@@ -35,6 +35,14 @@ pub(super) struct Groups<'a> {
 /// Aggregates the matching documents.
 pub(super) fn aggregate(execution: &Execution<'_>) -> Result<(Vec<Group>, Counters)> {
     let (aggregation, limit) = (execution.aggregation()?, execution.bound.query.limit);
+    #[cfg(feature = "search")]
+    if let Some(search) = &execution.sources.search
+        && let Some((count, counters)) = search.count(execution)?
+    {
+        let mut groups = Groups::new(execution)?;
+        groups.list[0].results.fill(Partial::Count(count));
+        return Ok((groups.finish(), counters));
+    }
     let (keys, values) = inputs(aggregation);
     let wanted = Wanted {
         keys: &keys,

@@ -3,7 +3,7 @@
 use std::slice;
 
 use bonsaidb_core::evaluate::{Column, Evaluator, Predicate};
-use bonsaidb_core::filter::{DisplayPath, Path, Segment};
+use bonsaidb_core::filter::{DisplayPath, Filter, Path, Segment};
 use bonsaidb_core::find::{Aggregate, Aggregation, Query};
 use bonsaidb_core::limits::QUERY_COLUMNS_MAX;
 use bonsaidb_core::{Error, Result};
@@ -36,8 +36,15 @@ impl BoundQuery {
         epoch: u64,
         natural_ids_match: &dyn Fn() -> bool,
     ) -> Result<Self> {
+        let predicate = match &query.scopes {
+            None => evaluator.predicate(&query.filter)?,
+            Some(scopes) => {
+                query.filter.check()?;
+                evaluator.predicate(&Filter::And(vec![scopes.filter(), query.filter.clone()]))?
+            }
+        };
         let mut bound = Self {
-            predicate: evaluator.predicate(&query.filter)?,
+            predicate,
             aggregation: aggregation
                 .map(|one| BoundAggregation::new(&evaluator, one))
                 .transpose()?,
@@ -53,9 +60,7 @@ impl BoundQuery {
         });
         let order = bound.bind_order()?;
         if let Some(key) = bound.query.position(epoch)? {
-            let malformed =
-                || Error::invalid_request("the page token is malformed: begin with the first page");
-            bound.after = Some(order.parse(key).ok_or_else(malformed)?);
+            bound.after = Some(order.parse(key).ok_or_else(malformed_token)?);
         }
         if bound.needs_order() {
             bound.order = order;
@@ -89,6 +94,11 @@ impl BoundQuery {
         }
     }
 
+    /// Whether the rows are sorted by their scores in a search.
+    pub fn is_ranked(&self) -> bool {
+        self.query.search.is_some() && self.query.order.is_empty() && self.needs_order()
+    }
+
     /// Whether the result is only the number of rows.
     pub fn is_count(&self) -> bool {
         self.aggregation
@@ -98,6 +108,15 @@ impl BoundQuery {
 
     pub fn is_id(&self, path: &[Segment]) -> bool {
         path == [Segment::Id] || self.natural_id.as_deref() == Some(path)
+    }
+
+    pub const fn is_scoped(&self) -> bool {
+        self.query.scopes.is_some()
+    }
+
+    /// Returns the condition on the scope, which is the first conjunct. Binding has intersected it with the filter's own.
+    pub fn scope(&self) -> Option<&Predicate> {
+        self.conjuncts().first().filter(|_| self.is_scoped())
     }
 
     /// Returns the conditions that must all hold.
@@ -144,6 +163,10 @@ impl BoundAggregation {
     fn is_count(&self) -> bool {
         self.group_by.is_empty() && self.aggregates.iter().all(|(_, column)| column.is_none())
     }
+}
+
+pub(super) fn malformed_token() -> Error {
+    Error::invalid_request("the page token is malformed: begin with the first page")
 }
 
 pub(super) fn columns(evaluator: &Evaluator, paths: &[Path]) -> Result<Vec<Column>> {

@@ -3,6 +3,7 @@
 //! 1. Ranges are counted only if several plans may be the best.
 //! 2. A *cold* index, which is not built or is far behind, is never counted. Its size is guessed, and it is built if it is chosen.
 //! 3. An index that cannot be brought up to date is dropped from the choice. The primary index always remains.
+//! 4. With scopes, only indexes that begin with the scope remain, and none counts as cold: that would depend on other scopes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -17,8 +18,10 @@ use bonsaidb_store::{Snapshot, TableId};
 use super::access_path::{AccessPath, IndexInfo};
 use super::bind::BoundQuery;
 use super::plan::{Plan, candidates};
+use super::scope::ScopeTest;
 use super::suggest::suggestion;
 use crate::context::Context;
+use crate::documents::Collection;
 use crate::tables::ABSENT;
 use crate::views::{EntryRange, ViewIndex, ViewSnapshot};
 use crate::{Error, Result, user_code};
@@ -40,6 +43,9 @@ pub(super) struct Sources {
     pub tables: Vec<Table>,
     /// The documents whose entries may be wrong or missing. The query evaluates them directly.
     pub unindexed: BTreeSet<DocumentId>,
+    /// The search, whose plan has no access paths.
+    #[cfg(feature = "search")]
+    pub search: Option<Box<super::search::Search>>,
 }
 
 pub(super) struct Table {
@@ -61,7 +67,7 @@ impl<E: Into<Error>> From<E> for Failure {
 struct Chooser<'a> {
     context: &'a Arc<Context>,
     bound: &'a BoundQuery,
-    documents: TableId,
+    collection: &'a Collection,
     views: Vec<&'a Arc<ViewIndex>>,
     indexes: Vec<IndexInfo<'a>>,
 }
@@ -76,6 +82,11 @@ pub(super) fn choose(
         let mut plans = candidates(bound, &chooser.indexes);
         plans.retain(|plan| !(bound.query.require_index && plan.is_scan(bound)));
         if plans.is_empty() {
+            // A replica lacks the tables of a new scope's index until its leader creates them.
+            let mut own = views
+                .values()
+                .filter(|view| bound.is_scoped() && view.name.collection == bound.query.collection);
+            own.try_for_each(|view| view.tables().map(drop))?;
             return Err(unusable.unwrap_or_else(|| scan_refused(context, bound)));
         }
         match chooser
@@ -119,11 +130,10 @@ impl<'a> Chooser<'a> {
             });
             views.push(view);
         }
-        let documents = context.collection(collection)?.documents;
         Ok(Self {
             context,
             bound,
-            documents,
+            collection: context.collection(collection)?,
             views,
             indexes,
         })
@@ -165,7 +175,7 @@ impl<'a> Chooser<'a> {
 
     fn is_warm(&self, plan: &Plan) -> bool {
         let mut numbers = plan.paths.iter().filter_map(|path| path.index);
-        numbers.all(|number| self.views[number].is_warm(self.context))
+        self.bound.is_scoped() || numbers.all(|number| self.views[number].is_warm(self.context))
     }
 
     /// Returns the number of entries in the ranges of a plan, if it has ranges and counting them is cheap.
@@ -180,7 +190,7 @@ impl<'a> Chooser<'a> {
         let Some(number) = path.index else {
             return Ok(count_up_to(
                 &self.context.store.snapshot()?,
-                self.documents,
+                self.collection.documents,
                 path,
                 COUNTED_IDS_MAX,
             )?);
@@ -188,8 +198,17 @@ impl<'a> Chooser<'a> {
         let view = self.views[number];
         let count = || {
             let index = view.caught_up(self.context)?.index;
-            match count_up_to(&index, view.entries_at(&index)?, path, FEW_ROWS)? {
+            let limit = if path.ids.is_some() {
+                COUNTED_IDS_MAX
+            } else {
+                FEW_ROWS
+            };
+            match count_up_to(&index, view.entries_at(&index)?, path, limit)? {
                 Some(count) => Ok(count),
+                None if path.ids.is_some() => {
+                    let runs = (0..path.runs()).filter_map(|run| path.range_of(&path.prefix(run)));
+                    view.count(self.context, &runs.collect::<Vec<_>>())
+                }
                 None => view.count(self.context, &path.all_ranges().collect::<Vec<_>>()),
             }
         };
@@ -200,6 +219,10 @@ impl<'a> Chooser<'a> {
 
     /// Returns the number of documents. It prefers an index that has just been counted.
     fn total(&self, plans: &[Plan]) -> Result<u64, Failure> {
+        if self.bound.is_scoped() {
+            // All its plans have been counted.
+            return Ok(ASSUMED_ROWS);
+        }
         let used = plans
             .iter()
             .flat_map(|plan| &plan.paths)
@@ -239,15 +262,25 @@ impl<'a> Chooser<'a> {
             &now
         };
         let (mut tables, mut unindexed) = (Vec::new(), BTreeSet::new());
+        let scope = ScopeTest {
+            bound: self.bound,
+            collection: self.collection,
+            snapshot: &snapshot.documents,
+        };
         for (number, _) in &opened {
-            let listed = self.views[*number].list_unindexed(self.context, snapshot, &mut unindexed);
+            let listed = self.views[*number].list_unindexed(
+                self.context,
+                snapshot,
+                &|id| scope.admits_id(id),
+                &mut unindexed,
+            );
             listed.map_err(|error| Failure(Some(*number), error))?;
         }
         for path in &plan.paths {
             let view = path.index.map(|number| Arc::clone(self.views[number]));
             let (id, snapshot) = match &view {
                 Some(view) => (view.entries_at(&snapshot.index)?, snapshot.index.clone()),
-                None => (self.documents, snapshot.documents.clone()),
+                None => (self.collection.documents, snapshot.documents.clone()),
             };
             tables.push(Table { view, snapshot, id });
         }
@@ -255,6 +288,8 @@ impl<'a> Chooser<'a> {
             documents: snapshot.documents.clone(),
             tables,
             unindexed,
+            #[cfg(feature = "search")]
+            search: None,
         })
     }
 }
@@ -315,6 +350,15 @@ fn scan_refused(context: &Context, bound: &BoundQuery) -> Error {
     let collection = &bound.query.collection;
     core::Error::invalid_request(format!(
         "the query requires an index, but would scan all of `{collection}`: {remedy}"
+    ))
+    .into()
+}
+
+#[cfg(not(feature = "search"))]
+pub(crate) fn search_disabled(query: &core::find::Query) -> Error {
+    core::Error::unsupported(format!(
+        "`{}` cannot be searched: build the program that has the database with the feature `search`",
+        query.collection
     ))
     .into()
 }

@@ -156,9 +156,12 @@ impl Run {
             .retain_mut(|range| range.begin_with(&ties, is_backward));
         if ordering.is_eq() && path.order.is_total && !path.is_unique {
             let entry = EntryRange::of_row(&[&ties.start[..], &after.id].concat());
-            if path.order.reverses_ties {
-                self.split_off_ties(&ties, is_backward);
+            if !path.order.reverses_ties {
+                return self
+                    .ranges
+                    .retain_mut(|range| range.begin_after(&entry, is_backward));
             }
+            self.split_off_ties(&ties, is_backward);
             if let Some(first) = self.ranges.front_mut() {
                 first.begin_after(&entry, is_backward != self.is_in_ties);
             }
@@ -191,6 +194,7 @@ impl Run {
             return Ok(0);
         };
         if let Some(view) = &table.view
+            && execution.plan.paths[self.path].is_unique
             && execution.plan.paths[self.path].is_lookup()
         {
             let Some(value) = table.snapshot.get(table.id, &range.start)? else {

@@ -21,6 +21,10 @@ impl Prepared {
     /// Executes the query, and returns its plan and its counters.
     pub fn explain(&self, context: &Arc<Context>) -> Result<Explanation> {
         let (plan, bound, mut explanation) = (&self.plan, &self.bound, Explanation::default());
+        #[cfg(feature = "search")]
+        if let Some(search) = &self.sources.search {
+            search.describe(&mut explanation);
+        }
         for (path, table) in plan.paths.iter().zip(&self.sources.tables) {
             explanation.steps.push(describe(path, table));
             if let Some(view) = &table.view
@@ -47,7 +51,8 @@ impl Prepared {
             && bound.aggregation.is_none()
             && plan.bounded.count_ones() as usize == bound.conjuncts().len()
             && (plan.strategy == Strategy::Merge || bound.order.fields.is_empty());
-        if !is_direct && !plan.is_lookup() && plan.reduce.is_none() {
+        if bound.query.search.is_none() && !is_direct && !plan.is_lookup() && plan.reduce.is_none()
+        {
             explanation.suggestion = suggestion(bound, &context.schematic);
         }
         Ok(explanation)
@@ -69,7 +74,9 @@ impl Prepared {
 
     fn describe_rest(&self, method: SortMethod, steps: &mut Vec<String>) {
         let (plan, bound) = (&self.plan, &self.bound);
-        let order = if bound.order.fields.is_empty() {
+        let order = if bound.is_ranked() {
+            "score".to_owned()
+        } else if bound.order.fields.is_empty() {
             "id".to_owned()
         } else {
             list(bound.query.order.iter().map(ToString::to_string))
@@ -88,6 +95,7 @@ impl Prepared {
             plan.strategy,
             plan.paths.iter().map(AccessPath::runs).sum::<usize>(),
         ) {
+            _ if bound.query.search.is_some() => {}
             (_, 0) => steps.push("read nothing: the filter cannot match".to_owned()),
             (Strategy::Merge | Strategy::Incremental(_), runs @ 2..) => {
                 steps.push(format!("merge {runs} ranges by {order}"));
@@ -102,6 +110,9 @@ impl Prepared {
             steps.push(format!("test {} on each document", tested.join(", ")));
         }
         match plan.strategy {
+            _ if bound.query.search.is_some() => {
+                steps.extend((method != SortMethod::None).then(|| sort("hits")));
+            }
             Strategy::SortDocuments => steps.push(sort("documents")),
             Strategy::Incremental(_) => {
                 steps.push(sort("documents") + ", until the index has no better one");

@@ -11,7 +11,8 @@ use super::parallel::{RangeQueue, consume};
 use super::plan::Strategy;
 use super::prepared::Execution;
 use super::records::Records;
-use super::rows::{Extracted, RowReader, Stored, Wanted};
+use super::rows::{Extracted, RowReader, SCORE_BYTES, Stored, Wanted};
+use super::scope::ScopeTest;
 use super::sorter::{Sorted, Sorter};
 use crate::sync::lock;
 use crate::tables::{ABSENT, continue_if};
@@ -19,7 +20,7 @@ use crate::views::EntryRange;
 use crate::{Error, Result};
 
 /// The most documents in one batched read.
-const FETCHED_MAX: usize = 64;
+pub(super) const FETCHED_MAX: usize = 64;
 
 /// A callback for the id and the parts of a match. If it breaks, the next visit begins with the next match.
 pub(super) type Visitor<'a> = dyn FnMut(&[u8], &mut Extracted) -> Result<ControlFlow<()>> + 'a;
@@ -81,7 +82,24 @@ impl Matches {
     pub fn open(execution: &Execution<'_>, wanted: Wanted<'_>) -> Result<Self> {
         let (plan, query) = (execution.plan, &execution.bound.query);
         let mut reader = RowReader::new(execution);
-        let source = if plan.primary().is_some() && !execution.has_unindexed() {
+        // A document whose parts are unreadable must not count towards `skip` or the limit.
+        let checked = if query.skip_unreadable {
+            wanted
+        } else {
+            Wanted::default()
+        };
+        #[cfg(feature = "search")]
+        if let Some(search) = &execution.sources.search {
+            let hits = search.sort(execution, &mut reader, checked)?;
+            let mut matches = Self::new(execution, reader, Source::Sorted(hits));
+            matches.skip(execution, checked)?;
+            return Ok(matches);
+        }
+        // The two sources spend the budget differently, so other scopes must not decide between them.
+        let source = if plan.primary().is_some()
+            && !execution.has_unindexed()
+            && !execution.bound.is_scoped()
+        {
             Source::Table(Run::new(execution, 0, 0).ranges)
         } else {
             Source::Index(IndexScan::new(
@@ -93,12 +111,6 @@ impl Matches {
         if query.limit == Some(0) {
             return Ok(matches);
         }
-        // A document whose parts are unreadable must not count towards `skip` or the limit.
-        let checked = if query.skip_unreadable {
-            wanted
-        } else {
-            Wanted::default()
-        };
         match plan.strategy {
             Strategy::Merge | Strategy::Concatenate => {}
             Strategy::SortEntries => matches.sort_entries(execution)?,
@@ -108,12 +120,16 @@ impl Matches {
                 matches.sort(execution, checked, 0)?;
             }
         }
-        let mut skip = query.skip;
-        matches.visit(execution, checked, skip, &mut |_, _| {
+        matches.skip(execution, checked)?;
+        Ok(matches)
+    }
+
+    fn skip(&mut self, execution: &Execution<'_>, checked: Wanted<'_>) -> Result<()> {
+        let mut skip = execution.bound.query.skip;
+        self.visit(execution, checked, skip, &mut |_, _| {
             skip -= 1;
             Ok(continue_if(skip > 0))
-        })?;
-        Ok(matches)
+        })
     }
 
     fn new(execution: &Execution<'_>, reader: RowReader, source: Source) -> Self {
@@ -170,8 +186,17 @@ impl Matches {
                 ..Wanted::default()
             },
         );
+        let scope = ScopeTest {
+            bound: execution.bound,
+            collection: execution.collection,
+            snapshot: &execution.sources.documents,
+        };
         fetch(execution, &ids, &mut |position, stored| {
-            if reader.read(execution, ids[position], stored, &wanted)? {
+            let is_visible = match stored {
+                Ok(stored) => scope.admits(ids[position], stored)?,
+                Err(_) => scope.admits_id(ids[position])?,
+            };
+            if is_visible && reader.read(execution, ids[position], stored, &wanted)? {
                 let mut key = order
                     .prefix(&reader.extracted.sort_key, execution.plan.entry_fields)
                     .to_vec();
@@ -346,8 +371,13 @@ impl Matches {
         wanted.sort_key &= !copies_key;
         let needs_documents = wanted.needs_document() || reader.may_reject(execution);
         let (count, mut last) = (batch.len().min(demand.candidates()), None);
+        let is_search = cfg!(feature = "search") && execution.bound.query.search.is_some();
+        let score_bytes = if is_search { SCORE_BYTES } else { 0 };
         let mut visit = |position: usize, stored: Option<Result<Stored<'_>, store::Error>>| {
-            let (key, id) = batch.at(position);
+            let (key, mut id) = batch.at(position);
+            if is_search && let Some((rest, score)) = id.split_last_chunk() {
+                (id, reader.extracted.score) = (rest, *score);
+            }
             let is_match = stored.map_or(Ok(true), |stored| {
                 reader.read(execution, id, stored, &wanted)
             })?;
@@ -368,7 +398,7 @@ impl Matches {
             let ids = batch
                 .iter()
                 .take(count)
-                .map(|(_, id)| id)
+                .map(|(_, id)| &id[..id.len().saturating_sub(score_bytes)])
                 .collect::<Vec<_>>();
             fetch(execution, &ids, &mut |position, stored| {
                 visit(position, Some(stored))
@@ -389,7 +419,11 @@ type Fetched<'a> =
     dyn FnMut(usize, Result<Stored<'_>, store::Error>) -> Result<ControlFlow<()>> + 'a;
 
 /// Calls `each` with the position and the document of those `ids` that have one, until it breaks.
-fn fetch(execution: &Execution<'_>, ids: &[&[u8]], each: &mut Fetched<'_>) -> Result<()> {
+pub(super) fn fetch(
+    execution: &Execution<'_>,
+    ids: &[&[u8]],
+    each: &mut Fetched<'_>,
+) -> Result<()> {
     let (snapshot, table) = (&execution.sources.documents, execution.collection.documents);
     let mut each =
         |position: usize, stored: Result<Stored<'_>, store::Error>| match each(position, stored) {

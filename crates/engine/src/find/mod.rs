@@ -9,6 +9,9 @@
 //! 2. [`access_path`], [`plan`] and [`suggest`] are pure functions. Only [`choose`] writes, when an index catches up.
 //! 3. Every document passes [`rows::RowReader::read`], unless its index entry decides alone.
 //! 4. Between two pages a query holds no lock and no thread.
+//! 5. A full-text search has one plan, in which the search index takes the place of the index entries.
+//! 6. A query with scopes reads only ranges that begin with one of them, and other documents only if [`scope`] admits them.
+//!    Neither its plan nor its counters depend on other scopes.
 
 mod access_path;
 mod aggregate;
@@ -25,10 +28,15 @@ mod records;
 mod reduce;
 mod rows;
 mod scanner;
+mod scope;
+#[cfg(feature = "search")]
+mod search;
 mod sorter;
 mod suggest;
 
 pub use choose::Views;
+#[cfg(not(feature = "search"))]
+pub(crate) use choose::search_disabled;
 pub use prepared::{Overlay, Prepared};
 pub(crate) use rows::{STEP_ROWS_MIN, STEPS_PER_ROW};
 pub use scanner::Scanner;

@@ -6,7 +6,7 @@ use super::access_path::{AccessPath, Conjuncts, IndexInfo, REPEATED_BYTES_MAX, b
 use super::bind::{BoundQuery, conjuncts};
 use super::reduce::ReducePlan;
 
-/// The most runs that are merged. The entries of more are sorted.
+/// The most runs that are merged, apart from one for each scope. The entries of more are sorted.
 const MERGED_RUNS_MAX: usize = 256;
 /// The most branches of disjunctions that the planner examines for one query.
 const BRANCHES_MAX: usize = 1_024;
@@ -49,7 +49,7 @@ pub(super) enum Strategy {
     Concatenate,
 }
 
-/// Returns the useful plans. The first reads the primary index.
+/// Returns the useful plans. Without scopes, the first reads the primary index.
 pub(super) fn candidates(bound: &BoundQuery, indexes: &[IndexInfo<'_>]) -> Vec<Plan> {
     let mut planner = Planner {
         bound,
@@ -151,7 +151,13 @@ impl Plan {
         let presorted = orders()
             .map(|order| order.presorted)
             .fold(fields, usize::min);
-        let can_merge = paths.iter().map(AccessPath::runs).sum::<usize>() <= MERGED_RUNS_MAX;
+        let scopes = bound
+            .query
+            .scopes
+            .as_ref()
+            .map_or(0, |scopes| scopes.keys.len());
+        let can_merge =
+            paths.iter().map(AccessPath::runs).sum::<usize>() <= MERGED_RUNS_MAX + scopes;
         let strategy = match &paths[..] {
             [only] if !bound.needs_order() && !only.has_duplicates() => Strategy::Concatenate,
             _ if can_merge && orders().all(|order| order.is_total) => Strategy::Merge,

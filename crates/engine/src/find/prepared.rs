@@ -6,13 +6,16 @@ use std::sync::Arc;
 use bonsaidb_core::connection::Page;
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
 use bonsaidb_core::find::{Aggregation, Group, Projection, Query};
+use bonsaidb_core::search::HitDetails;
 use bonsaidb_store::Snapshot;
 
 use super::aggregate::aggregate;
 use super::bind::{BoundAggregation, BoundQuery};
 use super::choose::{Sources, Views, choose};
 use super::plan::Plan;
+use super::rows::Stored;
 use super::scanner::Scanner;
+use super::scope::ScopeTest;
 use crate::context::Context;
 use crate::documents::{Collection, natural_ids};
 use crate::limits::Budget;
@@ -23,6 +26,8 @@ use crate::{Error, Result, user_code};
 pub type Overlay = BTreeMap<DocumentId, Option<OwnedDocument>>;
 
 pub(super) static NO_OVERLAY: Overlay = Overlay::new();
+
+type Planner<'a> = dyn Fn(&BoundQuery) -> Result<(Plan, Sources)> + 'a;
 
 /// A query that is ready to run, any number of times.
 pub struct Prepared {
@@ -45,12 +50,24 @@ pub(super) struct Execution<'a> {
 }
 
 impl Prepared {
-    /// Binds and plans a query, waits until its indexes are current, and takes the snapshot.
+    /// Binds and plans a query, waits until its indexes are current, and takes the snapshot. It refuses a search.
     pub fn new(
         context: &Arc<Context>,
         views: &Views,
         query: Query,
         aggregation: Option<Aggregation>,
+    ) -> Result<Self> {
+        query.refuse_search()?;
+        Self::planned(context, query, aggregation, &|bound| {
+            choose(context, views, bound)
+        })
+    }
+
+    pub(super) fn planned(
+        context: &Context,
+        query: Query,
+        aggregation: Option<Aggregation>,
+        planner: &Planner<'_>,
     ) -> Result<Self> {
         let collection = context.collection(&query.collection)?;
         let all_match =
@@ -65,8 +82,8 @@ impl Prepared {
                 &|| all_match().unwrap_or(false),
             )
         })?;
-        let (plan, sources) = choose(context, views, &bound)?;
-        let expired = Expired::find(collection, &sources.documents)?;
+        let (plan, sources) = planner(&bound)?;
+        let expired = find_expired(&bound, collection, &sources.documents)?;
         Ok(Self {
             bound,
             plan,
@@ -78,8 +95,18 @@ impl Prepared {
 
     /// Reads the clock again, and returns whether documents of the snapshot may have expired.
     pub fn refresh_expiry(&mut self, collection: &Collection) -> Result<bool> {
-        self.expired = Expired::find(collection, &self.sources.documents)?;
+        self.expired = find_expired(&self.bound, collection, &self.sources.documents)?;
         Ok(self.expired.is_some())
+    }
+
+    /// Whether a document is within the scopes of the query.
+    pub fn admits(&self, collection: &Collection, document: &OwnedDocument) -> Result<bool> {
+        let scope = ScopeTest {
+            bound: &self.bound,
+            collection,
+            snapshot: self.snapshot(),
+        };
+        scope.admits(&document.header.id, Stored::Overlay(document))
     }
 
     /// Returns the snapshot of the documents.
@@ -108,6 +135,7 @@ impl Prepared {
                 .zip(page.sort_keys.iter())
                 .map(|(row, key)| size_of_val(row) + row.contents.len() + key.len());
             budget.spend(sizes.sum())?;
+            budget.spend(page.hits().iter().map(HitDetails::bytes).sum())?;
             pages.push(page);
             Ok(())
         })?;
@@ -151,6 +179,20 @@ impl Prepared {
             overlay,
             expired: self.expired.as_ref(),
         })
+    }
+}
+
+/// A query with scopes always tests for expiry. Otherwise the expired documents of others would change its counters.
+#[inline]
+fn find_expired(
+    bound: &BoundQuery,
+    collection: &Collection,
+    snapshot: &Snapshot,
+) -> Result<Option<Expired>> {
+    if bound.is_scoped() {
+        Expired::now(collection, snapshot)
+    } else {
+        Expired::find(collection, snapshot)
     }
 }
 

@@ -44,7 +44,8 @@ impl ReducePlan {
     pub fn new(bound: &BoundQuery, path: &AccessPath) -> Option<Self> {
         let aggregation = bound.aggregation.as_ref()?;
         let is_exact = uncovered(bound, path.bounded).next().is_none() && !path.has_duplicates();
-        (is_exact && path.index.is_some() && !bound.query.is_partial()).then_some(())?;
+        (is_exact && path.index.is_some() && path.ids.is_none() && !bound.query.is_partial())
+            .then_some(())?;
         let group_slots = aggregation
             .group_by
             .iter()
@@ -111,7 +112,8 @@ impl Prepared {
             return Ok(None);
         };
         let path = &self.plan.paths[0];
-        match view.read_tree(context, false, &|tree| {
+        // With scopes, the documents that the index has skipped are those of others.
+        match view.read_tree(context, self.bound.is_scoped(), &|tree| {
             Reducer { plan, path, tree }.run(execution)
         }) {
             Err(error) if !matches!(error, Error::Core(core::Error::LimitExceeded(_))) => {

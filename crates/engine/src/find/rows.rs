@@ -23,6 +23,8 @@ pub const STEPS_PER_ROW: u64 = 256;
 pub const STEP_ROWS_MIN: u64 = 100_000;
 /// The size of the fields of one document beyond which no further one is extracted.
 const EXTRACTED_BYTES_MAX: usize = 64 << 20;
+/// The size of a score. It follows the id in the records of a search.
+pub(super) const SCORE_BYTES: usize = size_of::<f32>();
 /// The most skipped documents that a page lists.
 const LISTED_MAX: usize = 1_000;
 
@@ -57,6 +59,8 @@ pub(super) struct Extracted {
     pub keys: Vec<Vec<u8>>,
     pub values: Vec<Value>,
     pub document: Option<OwnedDocument>,
+    /// The bytes of its score, if the query is a search.
+    pub score: [u8; SCORE_BYTES],
 }
 
 /// A document to evaluate.
@@ -104,10 +108,16 @@ impl Counters {
     }
 
     #[cold]
-    fn over_budget(&mut self, execution: &Execution<'_>, excess: &str) -> Error {
+    pub fn over_budget(&mut self, execution: &Execution<'_>, excess: &str) -> Error {
         self.is_over_budget = true;
         let query = &execution.bound.query;
         let (collection, budget) = (&query.collection, query.scan_budget.unwrap_or_default());
+        if query.search.is_some() {
+            return core::Error::limit_exceeded(format!(
+                "the search of `{collection}` {excess} than its scan budget of {budget} allows: add words, lengthen prefixes, ask for fewer hits, or raise the budget"
+            ))
+            .into();
+        }
         let remedy = match suggestion(execution.bound, &execution.context.schematic) {
             Some(line) => format!("add `{line}`"),
             None => "read it in pages".to_owned(),

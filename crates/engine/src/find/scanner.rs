@@ -13,6 +13,8 @@ use super::bind::{BoundAggregation, columns};
 use super::matches::Matches;
 use super::prepared::{Execution, NO_OVERLAY, Prepared};
 use super::rows::{Counters, Wanted};
+#[cfg(feature = "search")]
+use super::search::Details;
 use crate::context::Context;
 use crate::documents::packed::REVISION_BYTES;
 use crate::limits::PageCapacity;
@@ -23,6 +25,8 @@ use crate::{Error, Result, user_code};
 pub struct Scanner {
     matches: Matches,
     output: Output,
+    #[cfg(feature = "search")]
+    details: Option<Box<Details>>,
     /// The rest of the limit.
     remaining: u64,
 }
@@ -74,6 +78,8 @@ impl Scanner {
         })?;
         Ok(Self {
             matches: Matches::open(execution, output.wanted())?,
+            #[cfg(feature = "search")]
+            details: Details::new(execution, output.wanted().values),
             output,
             remaining: execution.bound.query.limit.unwrap_or(u64::MAX),
         })
@@ -91,12 +97,21 @@ impl Scanner {
             ..Page::default()
         };
         let wanted = self.output.wanted();
+        #[cfg(feature = "search")]
+        let (wanted, mut hits) = match self.details.as_deref_mut() {
+            Some(Details { values, hits }) => (Wanted { values, ..wanted }, Some(hits)),
+            None => (wanted, None),
+        };
         let visited =
             self.matches
                 .visit(execution, wanted, self.remaining, &mut |id, row| {
                     let Some(mut document) = row.document.take() else {
                         return Err(Error::InternalCommunication);
                     };
+                    #[cfg(feature = "search")]
+                    if let Some(hits) = &mut hits {
+                        capacity.bytes = capacity.bytes.saturating_sub(hits.push(row));
+                    }
                     let computed = match &self.output {
                         Output::Documents | Output::Headers => None,
                         Output::Fields(_) => Some(bonsaidb_pot::to_vec(&row.values)),
@@ -124,6 +139,12 @@ impl Scanner {
             _ => visited?,
         }
         page.damaged = mem::take(&mut reader.skipped);
+        #[cfg(feature = "search")]
+        if let Some((hits, search)) = hits.zip(execution.sources.search.as_ref()) {
+            let may_continue = self.remaining == 0 || capacity.is_full || page.paused_at.is_some();
+            let results = search.results(execution.context, hits.take(), may_continue);
+            page.search = Some(Box::new(results));
+        }
         Ok(page)
     }
 }

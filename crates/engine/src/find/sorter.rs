@@ -85,6 +85,14 @@ impl<'a> Sorter<'a> {
         Ok(())
     }
 
+    /// Sets the cutoff as soon as there are enough records, for a source whose best ones come first.
+    #[cfg(feature = "search")]
+    pub fn cut_off_early(&mut self) {
+        if self.cutoff.is_none() && self.records.len() == self.limit {
+            self.keep_best();
+        }
+    }
+
     /// Adds the records of another sort.
     pub fn absorb(&mut self, other: Self) -> Result<()> {
         let mut other = other.finish()?;

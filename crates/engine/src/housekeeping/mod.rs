@@ -234,6 +234,9 @@ impl Housekeeper {
     pub fn compact(&self) -> Result<()> {
         self.remove_garbage()?;
         let (context, listener) = (&self.context, &self.context.options.compaction);
+        for index in self.indexes.iter() {
+            context.warn_if_failed("compacting an index", index.compact(context));
+        }
         listener.track(&context.name, |progress| {
             let mut proceed =
                 |rows| continue_if(context.check_open().is_ok() && progress(rows).is_continue());

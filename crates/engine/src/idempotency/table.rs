@@ -37,6 +37,9 @@ pub const IDEMPOTENCY_TABLE: &str = "outcomes";
 const CONDITION_FAILED: &[u8] =
     b"Pot\x01\x14\0\xcaOther\xa2\xccorigin\xe9key-value\xcaerror\xf9\x01a condition does not hold";
 
+/// The byte before the hashes of rewritten documents. No value in Pot begins with it.
+const HASHES: u8 = 0;
+
 /// A transaction with an idempotency token.
 pub(crate) struct IdempotentWrite<'t> {
     table: TableId,
@@ -47,6 +50,8 @@ pub(crate) struct IdempotentWrite<'t> {
     checksum: u32,
     /// The overflow length of the slot's previous outcome.
     previous_overflow: usize,
+    /// Whether the stored contents may differ from those of the operations, as after a validator.
+    pub is_rewritten: bool,
 }
 
 impl<'t> IdempotentWrite<'t> {
@@ -64,6 +69,7 @@ impl<'t> IdempotentWrite<'t> {
             keys,
             checksum: checksum(operations, keys),
             previous_overflow: 0,
+            is_rewritten: false,
         }
     }
 
@@ -96,7 +102,16 @@ impl<'t> IdempotentWrite<'t> {
             return Err(Error::Core(serialization::from_slice(&outcome)?));
         }
         let mut rest = &outcome[..];
-        let documents = decode(self.operations, &mut rest).ok_or_else(damaged)?;
+        let mut documents = decode(self.operations, &mut rest).ok_or_else(damaged)?;
+        if let [HASHES, hashes @ ..] = rest {
+            rest = hashes;
+            for result in &mut documents {
+                if let OperationResult::DocumentUpdated { header, .. } = result {
+                    let (hash, after) = rest.split_first_chunk().ok_or_else(damaged)?;
+                    (header.revision.sha256, rest) = (*hash, after);
+                }
+            }
+        }
         let keys = match self.keys {
             Some(_) => serialization::from_slice(rest)?,
             None => Vec::new(),
@@ -112,6 +127,14 @@ impl<'t> IdempotentWrite<'t> {
         outputs: &[Output],
     ) -> Result<()> {
         let mut outcome = encode(self.operations, results)?;
+        if self.is_rewritten {
+            outcome.push(HASHES);
+            for result in results {
+                if let OperationResult::DocumentUpdated { header, .. } = result {
+                    outcome.extend(header.revision.sha256);
+                }
+            }
+        }
         if self.keys.is_some() {
             outcome.extend(serialization::to_vec(&outputs)?);
         }

@@ -253,6 +253,15 @@ pub enum Changed {
 }
 
 impl Changed {
+    /// Reads one document.
+    #[cfg(feature = "search")]
+    pub fn read(snapshot: &Snapshot, collection: &Collection, id: &[u8]) -> Result<Self> {
+        match snapshot.get(collection.documents, id).transpose() {
+            Some(value) => read(snapshot, collection, id.try_into()?, value),
+            None => Ok(Self::Deleted(id.try_into()?)),
+        }
+    }
+
     /// Returns the document id.
     pub const fn id(&self) -> &DocumentId {
         match self {

@@ -12,11 +12,13 @@
 pub mod batch;
 pub mod multi_get;
 mod progress;
+pub(crate) mod single_flight;
 
 use std::any::Any;
 use std::sync::Arc;
 
 pub use batch::{Batch, Changed};
+use bonsaidb_core::document::Header;
 use bonsaidb_core::schema::{CollectionName, Schematic, ViewName};
 use bonsaidb_store::{Plan, Scope, Snapshot};
 pub use progress::IndexProgress;
@@ -34,8 +36,10 @@ pub type TableUpdate = Box<dyn Fn(&mut Plan<'_>, Scope) -> Result<()>>;
 
 /// A kind of index, such as map/reduce views.
 pub trait IndexKind: Sync {
-    /// Returns whether a table holds index entries of this kind.
-    fn owns_table(&self, name: &str) -> bool;
+    /// Returns whether a table holds short rows of this kind, which the store should prefix-compress.
+    fn packs_table(&self, _name: &str) -> bool {
+        false
+    }
 
     /// Returns whether an index of this kind reads the change log of `collection`. A log without readers is not written.
     fn follows_changes(&self, schematic: &Schematic, collection: &CollectionName) -> bool;
@@ -102,6 +106,11 @@ pub trait Index: Any + Send + Sync {
         Ok(())
     }
 
+    /// Rewrites the index in its smallest form. The engine calls this before a compaction.
+    fn compact(&self, _context: &Context) -> Result<()> {
+        Ok(())
+    }
+
     /// Counts transactions that another leader has written.
     fn count_remote_writes(&self, _count: u64) {}
 
@@ -112,6 +121,9 @@ pub trait Index: Any + Send + Sync {
 
     /// Releases the snapshots that were pinned before this [change count](Context::change_count).
     fn release_before(&self, _change_count: u64) {}
+
+    /// Frees what it can derive again. The file of the database is about to close.
+    fn release_memory(&self) {}
 
     /// Releases all pinned snapshots, and pins no more.
     fn close(&self) {}
@@ -127,6 +139,11 @@ pub trait StoredIndex {
 
     /// Counts the documents and changes that are not indexed yet, up to `limit`.
     fn documents_behind(&self, snapshot: &Snapshot, limit: u64) -> Result<u64>;
+
+    /// Returns the documents that could not be indexed and have not changed since, each with the reason.
+    fn skipped(&self, _snapshot: &Snapshot) -> Result<Vec<(Header, String)>> {
+        Ok(Vec::new())
+    }
 
     /// Compares the index with its documents, and appends a sentence for each problem. `progress` receives numbers of rows read.
     fn verify(

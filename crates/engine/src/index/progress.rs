@@ -80,3 +80,9 @@ impl IndexProgress {
         }
     }
 }
+
+impl AsMut<Self> for IndexProgress {
+    fn as_mut(&mut self) -> &mut Self {
+        self
+    }
+}

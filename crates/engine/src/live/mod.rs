@@ -17,6 +17,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::{Duration, Instant};
 
+use bonsaidb_core::filter::Filter;
 use bonsaidb_core::request::WatchRequest;
 
 use self::subscriptions::Subscriptions;
@@ -63,12 +64,19 @@ impl Dispatcher {
     }
 
     /// Tests the commits so far, and returns the version of a filter's subscription, which it creates if there is none.
-    pub(crate) fn poll(self: &Arc<Self>, context: &Context, request: &WatchRequest) -> Result<u64> {
+    /// Its end wakes those who wait under the key `waiter`. `scope` is the part of the filter that access rules have added.
+    pub(crate) fn poll(
+        self: &Arc<Self>,
+        context: &Context,
+        request: &WatchRequest,
+        waiter: FilterHash,
+        scope: &Filter,
+    ) -> Result<u64> {
         context.check_open()?;
         context.store.snapshot_if_open()?;
         context.collection(&request.collection)?;
         let version = self.dispatch(context, |all| {
-            all.subscribe(context, request, &self.waiters)
+            all.subscribe(context, request, (waiter, scope), &self.waiters)
         })?;
         self.schedule_expiry();
         Ok(version)

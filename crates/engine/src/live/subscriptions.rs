@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use bonsaidb_core as core;
 use bonsaidb_core::document::OwnedDocument;
 use bonsaidb_core::evaluate::{Contents, Evaluator, Predicate};
+use bonsaidb_core::filter::Filter;
 use bonsaidb_core::request::WatchRequest;
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::transaction::DocumentChanges;
@@ -15,6 +16,7 @@ use super::predicate_index::{Entry, PredicateIndex};
 use super::{FilterHash, Waiters};
 use crate::context::Context;
 use crate::documents::Documents;
+use crate::scope::is_in_scope;
 use crate::{Result, user_code};
 
 /// The estimated memory that the subscriptions of one owner may take, and those of all owners.
@@ -30,7 +32,7 @@ type Owner = Option<u64>;
 #[derive(Default)]
 pub(super) struct Subscriptions {
     by_version: BTreeMap<u64, Subscription>,
-    versions: BTreeMap<(Owner, FilterHash), u64>,
+    versions: BTreeMap<(Owner, FilterHash, FilterHash), u64>,
     collections: BTreeMap<CollectionName, (Evaluator, PredicateIndex)>,
     /// The memory of each owner.
     bytes: BTreeMap<u64, usize>,
@@ -41,11 +43,28 @@ pub(super) struct Subscriptions {
 struct Subscription {
     owner: Owner,
     filter: FilterHash,
+    /// The key of its waiters.
+    waiter: FilterHash,
     collection: CollectionName,
     predicate: Predicate,
+    /// The documents that the owner may read. No other one ends the subscription, even beyond its quota.
+    scope: Predicate,
     entry: Entry,
     /// Whether it was polled or waited for since the last [`Subscriptions::expire`].
     is_renewed: bool,
+}
+
+impl Subscription {
+    /// Whether a document may be in the owner's scopes.
+    fn may_see(&self, evaluator: &mut Evaluator, document: &OwnedDocument) -> bool {
+        is_in_scope(
+            evaluator,
+            &self.scope,
+            &document.header.id,
+            &document.contents,
+        )
+        .unwrap_or(true)
+    }
 }
 
 /// Estimates the memory of a subscription. Bound constants are much larger than serialized ones.
@@ -63,10 +82,11 @@ impl Subscriptions {
         &mut self,
         context: &Context,
         request: &WatchRequest,
+        (waiter, scope): (FilterHash, &Filter),
         waiters: &Waiters,
     ) -> Result<u64> {
         let (owner, filter) = (request.owner, FilterHash::of(request)?);
-        if let Some(version) = self.versions.get(&(owner, filter))
+        if let Some(version) = self.versions.get(&(owner, filter, waiter))
             && let Some(subscription) = self.by_version.get_mut(version)
         {
             subscription.is_renewed = true;
@@ -74,8 +94,8 @@ impl Subscriptions {
         }
         let collection = request.collection.clone();
         let evaluator = context.schematic.evaluator(&collection)?;
-        let predicate =
-            user_code::call("binding a filter", || evaluator.predicate(&request.filter))?;
+        let bind = |filter| user_code::call("binding a filter", || evaluator.predicate(filter));
+        let (predicate, scope) = (bind(&request.filter)?, bind(scope)?);
         if let Some(owner) = owner {
             self.reserve(owner, memory(filter), waiters)?;
         }
@@ -83,12 +103,14 @@ impl Subscriptions {
         let watched = self.collections.entry(collection.clone());
         let (_, index) = watched.or_insert((evaluator, PredicateIndex::default()));
         let entry = index.insert(&predicate, version);
-        self.versions.insert((owner, filter), version);
+        self.versions.insert((owner, filter, waiter), version);
         let subscription = Subscription {
             owner,
             filter,
+            waiter,
             collection,
             predicate,
+            scope,
             entry,
             is_renewed: true,
         };
@@ -99,7 +121,7 @@ impl Subscriptions {
     /// Removes the subscriptions that were not used since the last call.
     pub fn expire(&mut self, waiters: &Waiters) {
         self.remove_where(waiters, |one| {
-            let was_renewed = std::mem::replace(&mut one.is_renewed, waiters.contains(one.filter));
+            let was_renewed = std::mem::replace(&mut one.is_renewed, waiters.contains(one.waiter));
             !was_renewed && !one.is_renewed
         });
     }
@@ -156,9 +178,15 @@ impl Subscriptions {
                 continue;
             }
             for image in before.into_iter().chain(after) {
-                match user_code::call("testing a filter", || self.matching(name, &image)) {
-                    Ok(versions) => self.remove(versions, waiters),
-                    Err(_) => self.remove_where(waiters, |one| one.collection == *name),
+                if let Ok(versions) =
+                    user_code::call("testing a filter", || self.matching(name, &image))
+                {
+                    self.remove(versions, waiters);
+                } else {
+                    let mut evaluator = context.schematic.evaluator(name)?;
+                    self.remove_where(waiters, |one| {
+                        one.collection == *name && one.may_see(&mut evaluator, &image)
+                    });
                 }
             }
         }
@@ -175,7 +203,13 @@ impl Subscriptions {
             return Ok(Vec::new());
         };
         let mut row = evaluator.row(&document.header.id, Contents::Plain(&document.contents));
-        let mut versions = index.candidates(&mut row)?;
+        // All scopes come first, since a filter may use up the steps of the row.
+        let mut versions = Vec::new();
+        for version in index.candidates(&mut row)? {
+            if row.matches(&self.by_version[&version].scope)? {
+                versions.push(version);
+            }
+        }
         versions.retain(|version| {
             let candidate = &self.by_version[version];
             let (spent, before) = (self.steps.entry(candidate.owner).or_default(), row.steps());
@@ -195,7 +229,7 @@ impl Subscriptions {
         };
         if !fits(&self.bytes) {
             self.remove_where(waiters, |one| {
-                one.owner == Some(owner) && !waiters.contains(one.filter)
+                one.owner == Some(owner) && !waiters.contains(one.waiter)
             });
             if !fits(&self.bytes) {
                 let text = "there are too many different live queries on this database: end some, or shorten their filters";
@@ -219,7 +253,8 @@ impl Subscriptions {
             .into_iter()
             .filter_map(|version| self.by_version.remove(&version))
         {
-            self.versions.remove(&(removed.owner, removed.filter));
+            self.versions
+                .remove(&(removed.owner, removed.filter, removed.waiter));
             if let Some((_, index)) = self.collections.get_mut(&removed.collection) {
                 index.remove(&removed.entry);
                 if index.is_empty() {
@@ -232,7 +267,7 @@ impl Subscriptions {
             {
                 self.bytes.insert(owner, bytes - memory(removed.filter));
             }
-            waiters.wake(removed.filter);
+            waiters.wake(removed.waiter);
         }
     }
 }

@@ -31,6 +31,13 @@ impl FilterHash {
         })
     }
 
+    /// Derives a hash for one user.
+    #[cfg(feature = "access")]
+    pub(crate) fn of_user(mut self, user: u64) -> Self {
+        self.sha256 = Revision::new(&[&self.sha256[..], &user.to_be_bytes()].concat()).sha256;
+        self
+    }
+
     const fn waiters(self) -> RangeInclusive<(Self, u64)> {
         (self, 0)..=(self, u64::MAX)
     }

@@ -13,9 +13,9 @@ use bonsaidb_store::{Plan, Read};
 
 use crate::context::Context;
 use crate::index::multi_get;
+use crate::index::single_flight::FlightGuard;
 use crate::sync::Latch;
 use crate::views::mapping::{Emissions, map};
-use crate::views::single_flight::FlightGuard;
 use crate::views::unique_repair::check_repairs;
 use crate::views::write::EntryWriter;
 use crate::views::{ViewIndex, emitted};
@@ -143,7 +143,7 @@ pub fn build_eager_views<'a>(
     context: &Context,
     views: impl Iterator<Item = &'a Arc<ViewIndex>>,
     repairs: Option<&[Operation]>,
-) -> Result<Vec<FlightGuard<'a>>> {
+) -> Result<Vec<FlightGuard<'a, super::ViewSnapshot>>> {
     let mut views = views.filter(|view| !view.is_complete()).collect::<Vec<_>>();
     if views.is_empty() {
         return Ok(Vec::new());

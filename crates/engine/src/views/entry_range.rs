@@ -1,5 +1,8 @@
 //! Operations on ranges of rows, for scans that seek and resume.
 
+use std::ops::Bound::{Excluded, Included, Unbounded};
+
+use bonsaidb_core::evaluate::KeyRange;
 use bonsaidb_store::{Direction, Read, TableId};
 
 use super::entry::{EntryRange, after};
@@ -18,6 +21,24 @@ impl EntryRange {
         Self {
             start: row.to_vec(),
             end: Some([row, &[0]].concat()),
+        }
+    }
+
+    /// Narrows the entries of one key, which is not unique, to a range of ids. A reduce tree cannot take such bounds.
+    #[must_use]
+    pub fn with_ids(&self, (start, end): &KeyRange) -> Self {
+        let row = |id: &[u8], suffix: &[u8]| [&self.start[..], id, suffix].concat();
+        Self {
+            start: match start {
+                Included(id) => row(id, &[]),
+                Excluded(id) => row(id, &[0]),
+                Unbounded => self.start.clone(),
+            },
+            end: match end {
+                Included(id) => Some(row(id, &[0])),
+                Excluded(id) => Some(row(id, &[])),
+                Unbounded => self.end.clone(),
+            },
         }
     }
 

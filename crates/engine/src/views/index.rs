@@ -14,6 +14,7 @@ use bonsaidb_store::{self as store, Plan, Read, Snapshot, TableId};
 use crate::compression::Compression;
 use crate::context::Context;
 use crate::documents::Collection;
+use crate::index::single_flight::SingleFlight;
 use crate::statistics::ViewCounters;
 use crate::sync::Latch;
 use crate::tables::ABSENT;
@@ -23,8 +24,7 @@ use crate::views::entry::Layout;
 use crate::views::reduce::ReduceState;
 use crate::views::reduce_tree::DirtyLog;
 use crate::views::schedule::Schedule;
-use crate::views::single_flight::SingleFlight;
-use crate::views::snapshot::PinnedSnapshot;
+use crate::views::snapshot::{PinnedSnapshot, ViewSnapshot};
 use crate::views::table_setup::TableRole;
 use crate::views::unreadable::SkippedDocuments;
 use crate::{Error, Result};
@@ -63,7 +63,7 @@ pub struct ViewIndex {
     /// One more than the last log index at which the view was current, or 0.
     pub(super) current_before: AtomicU64,
     /// Serializes all writers of the reduce tree, and of entries outside of transactions.
-    pub(super) updates: SingleFlight,
+    pub(super) updates: SingleFlight<ViewSnapshot>,
     /// The last consistent snapshot of a lazy view.
     pub(super) pinned: PinnedSnapshot,
     pub(super) schedule: Schedule,
@@ -212,7 +212,7 @@ impl ViewIndex {
         })
     }
 
-    /// Returns the current tables. For a lazy view they are stable only within a [flight](super::single_flight).
+    /// Returns the current tables. For a lazy view they are stable only within a [flight](crate::index::single_flight).
     pub fn tables(&self) -> Result<Tables> {
         let first = self
             .tables

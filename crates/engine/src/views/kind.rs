@@ -20,7 +20,7 @@ use crate::views::{EAGER_VIEWS_TABLE, LAZY_VIEWS_TABLE, State, ViewIndex, stored
 pub struct MapReduce;
 
 impl IndexKind for MapReduce {
-    fn owns_table(&self, name: &str) -> bool {
+    fn packs_table(&self, name: &str) -> bool {
         table_setup::is_view_table(name)
     }
 

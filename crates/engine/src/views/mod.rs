@@ -29,7 +29,6 @@ mod references;
 mod rescan;
 mod revisions;
 mod schedule;
-mod single_flight;
 mod skipped;
 mod snapshot;
 mod state;

@@ -63,11 +63,12 @@ impl ViewIndex {
             .ok_or_else(|| self.damaged_entry())
     }
 
-    /// Adds the documents that the index has skipped, or has not caught up with. Fails if they are many.
+    /// Adds the visible documents that the index has skipped, and all that it has not caught up with. Fails if they are many.
     pub(crate) fn list_unindexed(
         &self,
         context: &Context,
         snapshot: &ViewSnapshot,
+        is_visible: &dyn Fn(&[u8]) -> Result<bool>,
         ids: &mut BTreeSet<DocumentId>,
     ) -> Result<()> {
         let (index, outdated) = (&snapshot.index, || Error::OutdatedView {
@@ -81,7 +82,13 @@ impl ViewIndex {
         };
         let skipped = self.tables_at(index)?.skipped;
         if skipped != ABSENT && !self.skipped.is_empty_at(index, skipped)? {
-            scan(index, skipped)?.visit_all(|id, _| add(id))?;
+            scan(index, skipped)?.visit_all(|id, _| {
+                if is_visible(id)? {
+                    add(id)
+                } else {
+                    Ok(continue_if(true))
+                }
+            })?;
         }
         if !snapshot.is_consistent && !self.policy.is_eager() {
             let state = self

@@ -48,7 +48,7 @@ pub(super) fn is_unchanged(
 
 impl StoredView {
     /// Returns the skipped documents and the reasons, in id order. Omits documents that have changed since.
-    pub fn skipped(&self, snapshot: &Snapshot) -> Result<Vec<(Header, String)>> {
+    pub(super) fn list_skipped(&self, snapshot: &Snapshot) -> Result<Vec<(Header, String)>> {
         let mut found = Vec::new();
         let skipped = TableRole::Skipped.name(&self.name, &self.state);
         let skipped = snapshot.find_table(&skipped, TableRole::Skipped.scope(&self.state));

@@ -104,6 +104,13 @@ impl StoredView {
 }
 
 impl StoredIndex for StoredView {
+    fn skipped(
+        &self,
+        snapshot: &Snapshot,
+    ) -> Result<Vec<(bonsaidb_core::document::Header, String)>> {
+        self.list_skipped(snapshot)
+    }
+
     fn name(&self) -> &ViewName {
         &self.name
     }

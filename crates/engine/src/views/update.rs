@@ -1,7 +1,7 @@
 //! The indexer of a map/reduce view. It runs the initial build, and brings a lazily updated view up to date with the
 //! changed documents.
 //!
-//! 1. Lazy entries and reduce trees are written only within a [flight](super::single_flight). Transactions also write
+//! 1. Lazy entries and reduce trees are written only within a [flight](crate::index::single_flight). Transactions also write
 //!    the entries of a built eager view.
 //! 2. A refresh yields a consistent snapshot that is not older than the queries it serves.
 //! 3. Closing the storage stops an update between batches. The next one resumes at the stored cursor.
@@ -15,13 +15,13 @@ use bonsaidb_store::{self as store, Plan, Snapshot};
 use crate::context::Context;
 use crate::documents::Collection;
 use crate::index::Batch;
+use crate::index::single_flight::FlightGuard;
 use crate::progress::{IndexingProgress, ProgressReporter};
 use crate::user_code;
 use crate::views::mapping::map_all;
 use crate::views::reduce::apply_dirty;
 use crate::views::reduce_tree::TreeMaintainer;
 use crate::views::rescan::is_rebuild_cheaper;
-use crate::views::single_flight::FlightGuard;
 use crate::views::write::EntryWriter;
 use crate::views::{State, ViewIndex, ViewSnapshot};
 use crate::{Error, Result};
@@ -320,7 +320,7 @@ impl ViewIndex {
     }
 
     /// Blocks builds of an eager view. Returns `None` if one is running.
-    pub fn pause_building(&self) -> Option<FlightGuard<'_>> {
+    pub fn pause_building(&self) -> Option<FlightGuard<'_, ViewSnapshot>> {
         self.updates.try_begin()
     }
 

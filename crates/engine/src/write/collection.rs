@@ -103,10 +103,7 @@ impl<'a> CollectionPlanner<'a> {
             Command::Insert { id, contents } => {
                 let id = match id {
                     Some(id) => id.clone(),
-                    None => {
-                        self.ids
-                            .next(plan, self.collection, self.context.store.is_replicated())?
-                    }
+                    None => self.next_id(plan)?,
                 };
                 match self.read_row(plan, &id)? {
                     Some(stored) => Err(self.conflict(id, &stored)?),
@@ -158,6 +155,21 @@ impl<'a> CollectionPlanner<'a> {
                 Err(Error::InternalCommunication)
             }
         }
+    }
+
+    /// Assigns the id of a new document.
+    #[inline]
+    pub fn next_id(&mut self, plan: &mut Plan<'_>) -> Result<DocumentId> {
+        self.ids
+            .next(plan, self.collection, self.context.store.is_replicated())
+    }
+
+    /// Returns the eager views that a write may read or change.
+    #[inline]
+    pub fn affected_views(&self) -> &'a [Arc<ViewIndex>] {
+        self.deferred.as_ref().map_or(self.eager.views, |deferred| {
+            &deferred.constraints.affected_views
+        })
     }
 
     #[cold]

@@ -96,6 +96,9 @@ pub(super) struct NewReference<'a> {
     pub link: &'a Link,
     pub id: DocumentId,
     pub target: DocumentId,
+    /// Whether a validator has written it, so that access rules do not apply.
+    #[cfg(feature = "access")]
+    pub is_trusted: bool,
 }
 
 /// The state of one collection's constraints in one attempt of a transaction.
@@ -160,6 +163,8 @@ impl<'a> Deferred<'a> {
                         link,
                         id: id.clone(),
                         target: target.try_into()?,
+                        #[cfg(feature = "access")]
+                        is_trusted: false,
                     });
                 }
             }

@@ -118,8 +118,10 @@ impl<'a, T> HeadQuery<'a, T> {
         work.spend_rows(self.context, ids.len() as u64)?;
         for id in ids {
             // The executor reports or skips a document that cannot be evaluated.
-            let mut may_match =
-                |document: &OwnedDocument| self.matcher.matches(document).unwrap_or(true);
+            let mut may_match = |document: &OwnedDocument| {
+                self.prepared.admits(collection, document).unwrap_or(true)
+                    && self.matcher.matches(document).unwrap_or(true)
+            };
             let new = read_live(plan, collection, &id)?.filter(&mut may_match);
             if new.is_some()
                 || before

@@ -58,7 +58,19 @@ impl<'a> TransactionPlanner<'a> {
         while self.free_unique_keys(plan)? {
             self.apply_referential_actions(plan)?;
         }
-        for NewReference { link, id, target } in new_references {
+        for new in new_references {
+            #[cfg(feature = "access")]
+            if let Some(checks) = self.checks.as_ref().filter(|_| !new.is_trusted)
+                && !checks.allows_reference(plan, new.link, &new.id, &new.target)?
+            {
+                return Err(core::Error::ReferenceNotFound(
+                    new.link.key.broken(new.id, new.target),
+                )
+                .into());
+            }
+            let NewReference {
+                link, id, target, ..
+            } = new;
             let collection = self.writer.context.collection(&link.key.target)?;
             plan.guard(collection.documents, &target);
             if !has_row(plan, collection.documents, &target)?

@@ -8,6 +8,8 @@ mod constraints;
 mod contents;
 mod eviction;
 mod expiry_fence;
+#[cfg(feature = "access")]
+mod governed;
 mod head_query;
 mod integrity;
 mod modify;
@@ -20,6 +22,7 @@ mod rewrites;
 #[cfg(test)]
 mod tests;
 mod transaction;
+mod visibility;
 mod work;
 
 use std::collections::BTreeMap;
@@ -64,6 +67,9 @@ pub struct Write<'a> {
     pub restored: Option<&'a Restored>,
     /// The waits that planning may incur.
     pub wait: WaitPolicy,
+    /// The session whose rules apply. [`Writer::submit_as`] sets it.
+    #[cfg(feature = "access")]
+    pub actor: Option<&'a crate::rules::Actor>,
 }
 
 /// The results of a [`Write`], or `None` if a key-value condition does not hold.
@@ -80,6 +86,9 @@ pub struct Writer {
     eager: BTreeMap<CollectionName, Vec<Arc<ViewIndex>>>,
     /// Only collections with expiry or foreign keys have an entry.
     constraints: BTreeMap<CollectionName, Constraints>,
+    /// The indexes of the membership collections.
+    #[cfg(feature = "access")]
+    memberships: Vec<crate::rules::MembershipView>,
     /// The timer that deletes expired documents.
     pub(crate) expiry_alarm: Arc<Alarm>,
 }
@@ -102,6 +111,14 @@ impl Writer {
             }
         }
         Self {
+            #[cfg(feature = "access")]
+            memberships: context
+                .schematic
+                .collections()
+                .filter_map(|name| {
+                    crate::rules::MembershipView::of(name, &context.schematic, views)
+                })
+                .collect(),
             expiry_alarm: Alarm::new(Arc::clone(&context.options.jobs)),
             context,
             key_value,
@@ -112,9 +129,30 @@ impl Writer {
         }
     }
 
-    /// Returns whether a write to a collection may run `map` functions or cascades.
+    /// Returns whether a write to a collection may run `map` functions, cascades, rules or validators.
     pub fn has_side_effects(&self, collection: &CollectionName) -> bool {
+        #[cfg(feature = "access")]
+        if let schematic = &self.context.schematic
+            && schematic.is_governed()
+            && (schematic.rules(collection).is_some() || schematic.validators(collection).is_some())
+        {
+            return true;
+        }
         self.eager.contains_key(collection) || self.constraints.contains_key(collection)
+    }
+
+    /// Returns whether access rules can be checked without building an index first.
+    #[inline]
+    #[cfg_attr(
+        not(feature = "access"),
+        allow(clippy::unused_self, clippy::missing_const_for_fn)
+    )]
+    pub fn are_rules_ready(&self) -> bool {
+        #[cfg(feature = "access")]
+        if !self.memberships.iter().all(|one| one.view.is_complete()) {
+            return false;
+        }
+        true
     }
 
     /// Returns the eager and unique views of a collection.
@@ -165,6 +203,13 @@ impl Writer {
         let Write { operations, kv, .. } = write;
         let mut writes = TransactionPlanner::new(self, write.restored);
         let mut steps = writes.prepare(operations)?;
+        #[cfg(feature = "access")]
+        if let Some(actor) = write.actor {
+            writes.act_as(actor);
+            if let Some(idempotent) = &mut idempotent {
+                idempotent.is_rewritten = true;
+            }
+        }
         if writes.validator.is_some() && write.is_read_only() {
             // A reader could otherwise scan under the planning lease.
             return Err(reads::misplaced_read());

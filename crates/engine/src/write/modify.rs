@@ -75,6 +75,7 @@ impl<'a> Modifier<'a> {
             }
             Target::Query(query) => {
                 check_collection(query, collection)?;
+                query.refuse_search()?;
                 let matcher = Matcher::new(context, collection, &query.filter)?;
                 if let Some(id) = only_id(&matcher.predicate).filter(|_| is_plain(query)) {
                     (Candidates::Ids(vec![id]), Some(matcher))
@@ -135,6 +136,8 @@ impl<'a> Modifier<'a> {
             || self.matcher.is_some()
             || self.updater.is_some()
             || context.transaction_log.history.is_some();
+        #[cfg(feature = "access")]
+        let needs_contents = needs_contents || writes.checks.is_some();
         let mut modified = Modified::default();
         writes.modified_bytes += ids.len() * DOCUMENT_BYTES;
         for id in ids {
@@ -147,6 +150,19 @@ impl<'a> Modifier<'a> {
             let mut document = needs_contents
                 .then(|| packed::document(plan, &collection.packing, &stored, id.clone()))
                 .transpose()?;
+            #[cfg(feature = "access")]
+            if let Some((checks, old)) = writes.checks.as_ref().zip(document.as_ref())
+                && !checks.rights.is_visible(plan, &collection.name, old)?
+            {
+                if is_single {
+                    return Err(core::Error::DocumentNotFound(
+                        collection.name.clone(),
+                        Box::new(id.clone()),
+                    )
+                    .into());
+                }
+                continue;
+            }
             writes.modified_bytes += document.as_ref().map_or(0, |old| old.contents.len());
             if let (Some(matcher), Some(document)) = (&mut self.matcher, &document) {
                 let matches = matcher.matches(document)?;
@@ -158,6 +174,10 @@ impl<'a> Modifier<'a> {
             let result = if let (Some(updater), Some(document)) = (&self.updater, &mut document) {
                 update(writes, plan, position, updater, &stored, document)?
             } else {
+                #[cfg(feature = "access")]
+                if let Some((checks, old)) = writes.checks.as_mut().zip(document.as_ref()) {
+                    checks.check_deletion(plan, &collection.name, old)?;
+                }
                 writes.collections[position as usize].delete(plan, id, &stored)?;
                 OperationResult::DocumentDeleted {
                     collection: collection.name.clone(),
@@ -165,6 +185,8 @@ impl<'a> Modifier<'a> {
                 }
             };
             writes.record_change(position, id, self.updater.is_none());
+            #[cfg(feature = "access")]
+            writes.plan_follow_ups(plan)?;
             if is_single && !returning {
                 return Ok(result);
             }
@@ -205,6 +227,16 @@ fn update(
         .into());
     }
 
+    #[cfg(feature = "access")]
+    let contents = match &mut writes.checks {
+        Some(checks) => checks.check_write(
+            plan,
+            &collection.name,
+            (id, &contents),
+            Some(&document.contents),
+        )?,
+        None => contents,
+    };
     check_natural_id(
         &collection.name,
         id,

@@ -17,6 +17,7 @@ use bonsaidb_core::transaction::{Command, Operation, OperationResult};
 use bonsaidb_store::{ALL_KEYS, Plan};
 
 use super::head_query::{HeadQuery, check_query_count, conflict, read_live};
+use super::visibility::Visibility;
 use super::work::Work;
 use super::{PendingWrite, Submitted, Write, Writer};
 use crate::documents::{Collection, Documents, IdAssigner};
@@ -34,6 +35,7 @@ const CHANGES_PER_QUERY: usize = 1_024;
 pub(super) struct Validator<'a> {
     writer: &'a Writer,
     parts: Vec<Part<'a>>,
+    pub visibility: Visibility<'a>,
     /// The start of the request, since the Unix epoch.
     began: Duration,
 }
@@ -61,6 +63,7 @@ impl<'a> Validator<'a> {
         Ok(Self {
             writer,
             parts,
+            visibility: Visibility::all(writer),
             began: alarm::now(),
         })
     }
@@ -96,7 +99,13 @@ impl<'a> Validator<'a> {
         let mut work = Work::default();
         for part in &mut self.parts {
             let changed = part.changes(self.writer, plan)?;
-            part.validate(self.writer, plan, changed.as_ref(), &mut work)?;
+            part.validate(
+                self.writer,
+                self.visibility,
+                plan,
+                changed.as_ref(),
+                &mut work,
+            )?;
             let table = part.collection.documents;
             for id in part.reads.documents.keys() {
                 plan.guard(table, id);
@@ -118,7 +127,13 @@ impl<'a> Validator<'a> {
             {
                 return Ok(false);
             }
-            part.validate(self.writer, plan, changed.as_ref(), &mut work)?;
+            part.validate(
+                self.writer,
+                self.visibility,
+                plan,
+                changed.as_ref(),
+                &mut work,
+            )?;
         }
         Ok(true)
     }
@@ -144,7 +159,7 @@ impl<'a> Validator<'a> {
                 if !self.try_validate(plan)? {
                     return Ok(None);
                 }
-                let mut result = read_by_id(writer, plan, collection, read)?;
+                let mut result = read_by_id(writer, self.visibility, plan, collection, read)?;
                 if let Some((query, output)) = &mut query {
                     let (digest, encoded) =
                         query.run(plan, &own, &mut Work::default(), |prepared, overlay| {
@@ -220,6 +235,7 @@ impl Part<'_> {
     fn validate(
         &mut self,
         writer: &Writer,
+        visibility: Visibility<'_>,
         plan: &mut Plan<'_>,
         changed: Option<&BTreeSet<DocumentId>>,
         work: &mut Work,
@@ -230,7 +246,7 @@ impl Part<'_> {
         let collection = self.collection;
         for (id, seen) in &self.reads.documents {
             if changed.is_none_or(|changed| changed.contains(id))
-                && revision(plan, collection, id)? != *seen
+                && revision(plan, visibility, collection, id)? != *seen
             {
                 return Err(conflict(&writer.context, collection));
             }
@@ -238,6 +254,7 @@ impl Part<'_> {
         let mut own = Overlay::new();
         for (query, (read, seen)) in self.queries.iter_mut().zip(&self.reads.queries) {
             own.extend(read.writes.iter().cloned());
+            visibility.check_scopes(plan, collection, &read.query)?;
             let digest = query.run(plan, &own, work, |prepared, overlay| {
                 execute(writer, prepared, &read.output, overlay, None)
             })?;
@@ -262,6 +279,11 @@ impl Writer {
         }
         check_query_count(write.operations)?;
         let validator = Validator::new(self, write.operations)?;
+        #[cfg(feature = "access")]
+        let validator = Validator {
+            visibility: Visibility::of(self, write.actor),
+            ..validator
+        };
         let pending = if let Command::Read(read) = &last.command {
             let result = validator.read(self.context.collection(&last.collection)?, read)?;
             PendingWrite::Done(Some(OperationResult::Read(Box::new(result))))
@@ -298,22 +320,25 @@ pub(super) fn misplaced_read() -> Error {
 /// Reads documents, or reserves ids.
 fn read_by_id(
     writer: &Writer,
+    visibility: Visibility<'_>,
     plan: &mut Plan<'_>,
     collection: &Collection,
     read: &Read,
 ) -> Result<ReadResult> {
-    let version = ReadVersion {
-        incarnation: writer.incarnation(),
-        sequence: plan.sequence().as_u64(),
-    };
-    let mut result = ReadResult {
-        version,
-        ..ReadResult::default()
-    };
+    let mut result = ReadResult::default();
+    if !visibility.is_restricted() {
+        result.version = ReadVersion {
+            incarnation: writer.incarnation(),
+            sequence: plan.sequence().as_u64(),
+        };
+    }
     match read {
         Read::Documents(ids) => {
             let mut budget = Budget::RESPONSE;
             for id in ids.iter().collect::<BTreeSet<_>>() {
+                if visibility.is_hidden(plan, collection, id)? {
+                    continue;
+                }
                 let document = read_live(plan, collection, id)?;
                 budget.spend(document.as_ref().map_or(0, |found| found.contents.len()))?;
                 result.documents.extend(document);
@@ -335,13 +360,18 @@ fn read_by_id(
                 )?);
             }
         }
-        Read::Query(_) => {}
+        Read::Query(read) => visibility.check_scopes(plan, collection, &read.query)?,
     }
     Ok(result)
 }
 
-fn revision(plan: &Plan<'_>, collection: &Collection, id: &DocumentId) -> Result<Option<Revision>> {
-    if Expired::is_expired(collection, plan, id)? {
+fn revision(
+    plan: &Plan<'_>,
+    visibility: Visibility<'_>,
+    collection: &Collection,
+    id: &DocumentId,
+) -> Result<Option<Revision>> {
+    if Expired::is_expired(collection, plan, id)? || visibility.is_hidden(plan, collection, id)? {
         return Ok(None);
     }
     let found = Documents {

@@ -47,6 +47,8 @@ fn with_write(test: impl FnOnce(&TestDatabase, Write<'_>)) {
         saturating: true,
     }));
     let write = Write {
+        #[cfg(feature = "access")]
+        actor: None,
         operations: &[Operation::push_serialized::<Item>(&Item).unwrap()],
         kv: Some(&kv),
         token: Some(&TOKEN),

@@ -31,7 +31,10 @@ pub(super) struct TransactionPlanner<'a> {
     pub implied_bytes: usize,
     /// The memory of the documents that modifications have selected.
     pub modified_bytes: usize,
-    /// The work of their filters and updates.
+    /// The size of the documents that were read only to see whether they are visible.
+    #[cfg(feature = "access")]
+    pub checked_bytes: usize,
+    /// The work of all filters and updates.
     pub work: Work,
     /// Set if the transaction commits a closure.
     pub validator: Option<Box<Validator<'a>>>,
@@ -43,14 +46,17 @@ pub(super) struct TransactionPlanner<'a> {
     pub changed: u64,
     /// Set if the transaction is part of a restore.
     pub restored: Option<&'a Restored>,
+    /// Set if access rules or validators apply.
+    #[cfg(feature = "access")]
+    pub checks: Option<Box<super::governed::Checks<'a>>>,
 }
 
 /// An operation with its collection resolved and its contents hashed.
 #[derive(Default)]
 pub(super) struct Step<'a> {
-    collection: u32,
+    pub collection: u32,
     /// The first revision of the contents, if the command has any.
-    revision: Option<Revision>,
+    pub revision: Option<Revision>,
     /// The natural id in the contents, if they have one.
     natural_id: Option<Box<DocumentId>>,
     modifier: Option<Box<Modifier<'a>>>,
@@ -70,6 +76,10 @@ impl<'a> TransactionPlanner<'a> {
             validator: None,
             has_modifications: false,
             rewrites: RewriteGuard::default(),
+            #[cfg(feature = "access")]
+            checks: None,
+            #[cfg(feature = "access")]
+            checked_bytes: 0,
             restored,
         }
     }
@@ -191,43 +201,67 @@ impl<'a> TransactionPlanner<'a> {
         let mut results = Vec::with_capacity(steps.len());
         for (step, operation) in steps.iter_mut().zip(operations) {
             if let Some(modifier) = &mut step.modifier {
-                results.push(modifier.plan(self, plan, step.collection)?);
+                let result = modifier.plan(self, plan, step.collection);
+                results.push(result.map_err(|error| locate(error, results.len()))?);
                 continue;
             }
             if let Command::Validate(_) = operation.command {
                 results.push(OperationResult::Success);
                 continue;
             }
-            let collection = &mut self.collections[step.collection as usize];
-            let result = collection.plan(plan, &operation.command, step.revision)?;
-            match &result {
-                OperationResult::Success
-                | OperationResult::Modified(_)
-                | OperationResult::Read(_) => {}
-                OperationResult::DocumentUpdated { header, .. } => {
-                    match check_natural_id(
-                        &operation.collection,
-                        &header.id,
-                        step.natural_id.as_deref(),
-                    ) {
-                        // A restore accepts documents that predate this check.
-                        Err(_) if self.restored.is_some() => {
-                            natural_ids::record_mismatch(plan, collection.collection);
-                        }
-                        checked => checked?,
-                    }
-                    self.record_change(step.collection, &header.id, false);
-                }
-                OperationResult::DocumentDeleted { id, .. } => {
-                    self.record_change(step.collection, id, true);
-                }
+            #[cfg(feature = "access")]
+            if self.checks.is_some()
+                && let Some(result) = self
+                    .plan_checked(plan, step, operation)
+                    .map_err(|error| locate(error, results.len()))?
+            {
+                results.push(result);
+                continue;
             }
+            let result = self.plan_command(
+                plan,
+                step.collection,
+                &operation.command,
+                step.revision,
+                step.natural_id.as_deref(),
+            )?;
             results.push(result);
         }
         if !self.writer.constraints.is_empty() {
             fence_reads(plan, &self.writer.context, operations)?;
         }
         Ok(results)
+    }
+
+    /// Plans a command on one document, given the first revision and the natural id of its contents.
+    #[inline]
+    pub fn plan_command(
+        &mut self,
+        plan: &mut Plan<'_>,
+        position: u32,
+        command: &Command,
+        revision: Option<Revision>,
+        natural_id: Option<&DocumentId>,
+    ) -> Result<OperationResult> {
+        let collection = &mut self.collections[position as usize];
+        let result = collection.plan(plan, command, revision)?;
+        match &result {
+            OperationResult::Success | OperationResult::Modified(_) | OperationResult::Read(_) => {}
+            OperationResult::DocumentUpdated { header, .. } => {
+                match check_natural_id(&collection.collection.name, &header.id, natural_id) {
+                    // A restore accepts documents that predate this check.
+                    Err(_) if self.restored.is_some() => {
+                        natural_ids::record_mismatch(plan, collection.collection);
+                    }
+                    checked => checked?,
+                }
+                self.record_change(position, &header.id, false);
+            }
+            OperationResult::DocumentDeleted { id, .. } => {
+                self.record_change(position, id, true);
+            }
+        }
+        Ok(result)
     }
 
     /// Submits the deletion of documents that are unchanged since `snapshot`, and returns their number.
@@ -257,20 +291,42 @@ impl<'a> TransactionPlanner<'a> {
         wait: WaitPolicy,
         mut plan_all: impl FnMut(&mut Self, &mut Plan<'_>) -> Result<T>,
     ) -> Result<Pending<T, Error>> {
-        let views = self.collections.iter().flat_map(|one| match &one.deferred {
-            Some(deferred) => &deferred.constraints.affected_views,
-            None => one.eager.views,
-        });
+        let views = self
+            .collections
+            .iter()
+            .flat_map(CollectionPlanner::affected_views);
         let _paused = build_eager_views(&self.writer.context, views, repairs)?;
         let may_lease = wait != WaitPolicy::Inline;
+        let store = &self.writer.context.store;
+        #[cfg(feature = "access")]
+        let (is_checked, mut attempts) = (self.checks.is_some(), 0);
+        #[cfg(not(feature = "access"))]
+        let is_checked = false;
         let pending = loop {
-            let pending = self.writer.context.store.try_submit(may_lease, |plan| {
+            let attempt = |plan: &mut Plan<'_>| {
                 self.begin();
                 for counters in self.restored.iter().flat_map(|restored| &restored.counters) {
                     counters.plan(plan, &self.writer.context)?;
                 }
-                plan_all(&mut self, plan)
-            })?;
+                #[cfg(feature = "access")]
+                if let Some(checks) = &mut self.checks {
+                    self.checked_bytes = 0;
+                    checks.count_attempt(&mut attempts)?;
+                    checks.begin(plan)?;
+                }
+                let planned = plan_all(&mut self, plan);
+                #[cfg(feature = "access")]
+                if let Some(checks) = &self.checks {
+                    return planned
+                        .map_err(|error| checks.rights.redact(plan, checks.hide_panic(error)));
+                }
+                planned
+            };
+            let pending = if is_checked && may_lease {
+                store.submit_with_short_leases(attempt)
+            } else {
+                store.try_submit(may_lease, attempt)
+            }?;
             if !self.rewrites.has_unconfirmed() {
                 break pending;
             }
@@ -344,6 +400,14 @@ impl<'a> TransactionPlanner<'a> {
         }
         Ok(())
     }
+}
+
+/// Names the operation in a refusal.
+fn locate(mut error: Error, index: usize) -> Error {
+    if let Error::Core(core::Error::Refused(refusal)) = &mut error {
+        refusal.operation = Some(index);
+    }
+    error
 }
 
 /// Fails if contents with this natural id are stored under another id.

@@ -3,16 +3,20 @@
 use std::collections::HashMap;
 
 use bonsaidb_core::Error;
+use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::connection::{
     AsyncConnection, AsyncLowLevelConnection, AsyncStorageConnection, HasSchema, Range,
 };
-use bonsaidb_core::schema::{SchemaName, ViewName, view};
+use bonsaidb_core::filter::{DisplayPath, Segment};
+use bonsaidb_core::schema::{CollectionName, SchemaName, Schematic, ViewName, view};
+use bonsaidb_core::search::SearchDefinition;
 use bonsaidb_local::{self as local, Storage};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{Problem, Query, RequestContext, Response, Result};
 use crate::lookup::{Collection, short_name};
+use crate::restriction::is_restricted;
 
 /// Lists the databases.
 pub async fn list(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
@@ -51,6 +55,11 @@ pub async fn create(context: RequestContext<'_>, _: &mut Query) -> Result<Respon
 
 /// Deletes a database.
 pub async fn delete(context: RequestContext<'_>, query: &mut Query) -> Result<Response> {
+    if context.param(0) == ADMIN_DATABASE_NAME {
+        return Err(Problem::invalid(
+            "`_admin` has the users and the list of databases, and cannot be deleted",
+        ));
+    }
     if query.take("confirm").as_deref() != Some(context.param(0)) {
         return Err(Problem::invalid(format!(
             "to delete this database, repeat its name: `?confirm={}`",
@@ -59,6 +68,22 @@ pub async fn delete(context: RequestContext<'_>, query: &mut Query) -> Result<Re
     }
     context.storage.delete_database(context.param(0)).await?;
     Ok(Response::no_content())
+}
+
+/// Adds the scope of a collection, and its part in storing files.
+fn describe_access(schematic: &Schematic, name: &CollectionName, described: &mut Value) {
+    if let Some(scope) = schematic.rules(name).and_then(|rules| rules.scope.as_ref()) {
+        described["scope"] = DisplayPath(scope.column.path()).to_string().into();
+    }
+    let attachments = || schematic.attachments().iter();
+    if attachments().any(|one| one.documents == *name) {
+        described["attachments"] = true.into();
+    }
+    if name.authority == "bonsaidb".into()
+        || attachments().any(|one| one.entries == *name || one.chunks == *name)
+    {
+        described["internal"] = true.into();
+    }
 }
 
 /// The file and index statistics of a database.
@@ -89,6 +114,20 @@ impl FileStatistics {
     }
 }
 
+/// Returns the reference fields of a collection, by their names in JSON, and their targets.
+fn foreign_keys(schematic: &Schematic, collection: &CollectionName) -> Vec<Value> {
+    let keys = schematic.foreign_keys().iter();
+    keys.filter(|key| key.index.collection == *collection)
+        .filter_map(|key| {
+            let index = schematic.view_by_name(&key.index).ok()?;
+            let [Segment::Name(field)] = &*index.index_definition()?.columns.first()?.path else {
+                return None;
+            };
+            Some(json!({ "field": field, "collection": short_name(&key.target) }))
+        })
+        .collect()
+}
+
 /// Describes the collections and views of a database. With `brief`, documents are not counted, which takes a while if there are many.
 pub async fn describe(context: RequestContext<'_>, query: &mut Query) -> Result<Response> {
     let database = context.database().await?;
@@ -100,12 +139,25 @@ pub async fn describe(context: RequestContext<'_>, query: &mut Query) -> Result<
     let views = names
         .iter()
         .flat_map(|name| schematic.views_in_collection(name));
-    let views = views.map(view::Serialized::view_name).collect::<Vec<_>>();
+    let searches = names
+        .iter()
+        .filter(|name| schematic.search_definition(name).is_some())
+        .map(|name| SearchDefinition::index_name(name));
+    let views = views
+        .map(view::Serialized::view_name)
+        .chain(searches)
+        .collect::<Vec<_>>();
     let (storage, database_name) = (context.storage.to_blocking(), context.param(0).to_owned());
-    let read = move || FileStatistics::read(&storage, &database_name, views);
+    // The statistics cover all scopes.
+    let may_inspect = !is_restricted(database.as_blocking());
+    let read = move || {
+        may_inspect
+            .then(|| FileStatistics::read(&storage, &database_name, views))
+            .transpose()
+    };
     let statistics = match local::run_blocking(read).await {
         Err(local::Error::Core(Error::PermissionDenied(_)) | local::Error::Elsewhere(_)) => None,
-        statistics => Some(statistics?),
+        statistics => statistics?,
     };
     for name in names {
         let collection = Collection::of(schematic, name);
@@ -117,28 +169,49 @@ pub async fn describe(context: RequestContext<'_>, query: &mut Query) -> Result<
                 count => documents = count?.into(),
             }
         }
+        let lag = |index: &ViewName| {
+            let lag = statistics.as_ref()?.lag.get(index).copied();
+            Some(lag.map_or_else(|| documents.clone(), Value::from))
+        };
+        let bytes = |index: &ViewName| statistics.as_ref()?.index_bytes.get(index);
         let views = schematic.views_in_collection(name).map(|view| {
-            let lag = statistics.as_ref().map(|statistics| {
-                let lag = statistics.lag.get(&view.view_name()).copied();
-                lag.map_or_else(|| documents.clone(), Value::from)
-            });
             json!({
                 "name": view.view_name().name.to_string(),
-                "behind": lag,
-                "bytes": statistics.as_ref().and_then(|statistics| statistics.index_bytes.get(&view.view_name())),
+                "behind": lag(&view.view_name()),
+                "bytes": bytes(&view.view_name()),
                 "key": view.key_layout().to_string(),
                 "policy": format!("{:?}", view.update_policy()).to_lowercase(),
                 "version": view.version(),
             })
         });
-        collections.push(json!({
+        let mut described = json!({
             "name": short_name(name),
             "id": collection.layout.to_string(),
             "documents": documents,
             "version": schematic.collection_version(name),
             "references": bonsaidb_transfer::referenced_collections(schematic, name),
+            "foreign_keys": foreign_keys(schematic, name),
             "views": views.collect::<Vec<_>>(),
-        }));
+        });
+        if let Some(search) = schematic.search_definition(name) {
+            let index = SearchDefinition::index_name(name);
+            let fields = search.fields.iter().map(|field| {
+                json!({ "name": field.name, "weight": f64::from(field.weight_percent) / 100.0 })
+            });
+            described["search"] = json!({
+                "fields": fields.collect::<Vec<_>>(),
+                "language": search.language,
+                "within": search.within.as_ref().map(|path| DisplayPath(path).to_string()),
+                "behind": lag(&index),
+                "bytes": bytes(&index),
+            });
+        }
+        #[cfg(feature = "schemars")]
+        if let Some(schema) = crate::json_schemas::of_collection(&database, name) {
+            described["schema"] = schema;
+        }
+        describe_access(schematic, name, &mut described);
+        collections.push(described);
     }
     let mut description = json!({
         "name": context.param(0),
@@ -146,6 +219,10 @@ pub async fn describe(context: RequestContext<'_>, query: &mut Query) -> Result<
         "bytes": statistics.as_ref().map(|statistics| statistics.bytes),
         "collections": collections,
     });
+    #[cfg(feature = "files")]
+    if bonsaidb_files::serving::has_files(schematic) {
+        description["files"] = true.into();
+    }
     if let shards @ 2.. = database.count_shards().await? {
         description["shards"] = shards.into();
     }

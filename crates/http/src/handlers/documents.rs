@@ -20,16 +20,7 @@ pub async fn get(context: RequestContext<'_>, _: &mut Query) -> Result<Response>
     let target = DocumentRef::of(&context).await?;
     let document = target.stored().await?;
     let revision = format!("\"{}\"", document.header.revision);
-    // A proxy that compresses makes the tag weak.
-    let etags = context
-        .request
-        .header("if-none-match")
-        .unwrap_or_default()
-        .split(',');
-    if etags
-        .map(|tag| tag.trim().trim_start_matches("W/"))
-        .any(|tag| tag == revision)
-    {
+    if context.request.has_cached(&revision) {
         return Ok(Response::not_modified().with_header("etag", revision));
     }
     let mut body = Vec::new();
@@ -118,14 +109,14 @@ fn expected_revision(request: &Request) -> Option<&str> {
 }
 
 /// The document that a path names, which may not exist.
-struct DocumentRef {
-    database: AsyncDatabase,
-    collection: Collection,
-    id: DocumentId,
+pub(super) struct DocumentRef {
+    pub database: AsyncDatabase,
+    pub collection: Collection,
+    pub id: DocumentId,
 }
 
 impl DocumentRef {
-    async fn of(context: &RequestContext<'_>) -> Result<Self> {
+    pub async fn of(context: &RequestContext<'_>) -> Result<Self> {
         let database = context.database().await?;
         let collection = Collection::find(&database, context.param(1))?;
         let id = collection.id(context.param(2))?;
@@ -182,7 +173,7 @@ impl DocumentRef {
                     "the document has changed: its revision is {revision}, and not {expected}"
                 );
                 Err(Problem {
-                    revision: Some(revision),
+                    revision: Some(revision.into()),
                     ..Problem::new(412, "document-conflict", detail)
                 })
             }

@@ -116,6 +116,7 @@ impl Pagination {
             request,
             read.iter().map(|item| &*item.json),
             after.as_deref(),
+            [],
         ))
     }
 }
@@ -132,11 +133,12 @@ pub fn take_limit(request: &Request, query: &mut Query) -> Result<Option<u32>> {
     }
 }
 
-/// Builds a page from the JSON of its items, and the token of the next page.
+/// Builds a page from the JSON of its items, the token of the next page, and the names of the flags that are set.
 pub fn page_response<'a>(
     request: &Request,
     items: impl Iterator<Item = &'a [u8]>,
     after: Option<&str>,
+    flags: impl IntoIterator<Item = &'a str>,
 ) -> Response {
     let mut body = br#"{"items":["#.to_vec();
     for item in items {
@@ -148,6 +150,9 @@ pub fn page_response<'a>(
     if let Some(after) = after {
         let next = serde_json::Value::from(next_link(&request.target, after));
         body.extend_from_slice(format!(r#","next":{next},"after":"{after}""#).as_bytes());
+    }
+    for flag in flags {
+        body.extend_from_slice(format!(r#","{flag}":true"#).as_bytes());
     }
     body.push(b'}');
     Response::new(200, body)
@@ -200,6 +205,11 @@ impl Pages {
             first,
             rest: Some(rest),
         })
+    }
+
+    /// Returns the first page, unless it has been taken.
+    pub const fn peek(&self) -> Option<&Page> {
+        self.first.as_ref()
     }
 
     pub async fn next_page(&mut self) -> Result<Option<Page>, Error> {

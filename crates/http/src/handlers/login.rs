@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::{LoggedIn, Logins, Problem, Query, RequestContext, Response, Result};
 
-fn logins<'a>(context: &RequestContext<'a>) -> Result<&'a dyn Logins> {
+pub(super) fn logins<'a>(context: &RequestContext<'a>) -> Result<&'a dyn Logins> {
     context.access.logins.ok_or_else(|| {
         let detail = "these logins are only available over HTTP";
         Problem::new(404, "no-such-path", detail)
@@ -17,7 +17,7 @@ fn logins<'a>(context: &RequestContext<'a>) -> Result<&'a dyn Logins> {
 
 fn identity(identity: Option<&Identity>) -> Value {
     match identity {
-        Some(Identity::User { username, .. }) => json!({ "user": username }),
+        Some(Identity::User { id, username }) => json!({ "user": username, "id": id }),
         Some(Identity::Role { name, .. }) => json!({ "role": name }),
         _ => json!({}),
     }
@@ -27,6 +27,13 @@ fn identity(identity: Option<&Identity>) -> Value {
 pub async fn whoami(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     let session = context.storage.session();
     let mut whoami = identity(session.and_then(|session| session.identity()));
+    if let Some((end_users, id)) = context.access.end_users.zip(whoami["id"].as_u64())
+        && let Some(record) = end_users.record(id).await?
+    {
+        whoami["end_user"] = json!(true);
+        whoami["email"] = json!(record.contents.email());
+        whoami["verified"] = json!(record.contents.verified_email.is_some());
+    }
     if let Some(logins) = context.access.logins
         && logins.is_setup_pending().await
     {
@@ -46,8 +53,14 @@ struct Credentials {
 pub async fn log_in(context: RequestContext<'_>, query: &mut Query) -> Result<Response> {
     let has_cookie = query.take_flag("cookie")?;
     let Credentials { username, password } = context.body()?;
-    let login = logins(&context)?.log_in(&username, password).await?;
-    credentials_response(login, has_cookie)
+    let login = logins(&context)?.log_in(&username, password.clone()).await;
+    if let (Err(Problem { status: 401, .. }), Some(end_users)) = (&login, context.access.end_users)
+        && let Ok(Some(_)) = end_users.find_unverified(&username, password).await
+    {
+        let detail = "verify your email address first, by the link that was sent to it";
+        return Err(Problem::new(403, "not-verified", detail));
+    }
+    credentials_response(login?, has_cookie)
 }
 
 /// Returns the credentials in the body, or in an `HttpOnly` cookie.

@@ -3,8 +3,11 @@
 pub mod calls;
 pub mod databases;
 pub mod documents;
+pub mod end_users;
 pub mod events;
 pub mod export;
+#[cfg(feature = "files")]
+pub mod files;
 pub mod find;
 pub mod groups;
 mod import;
@@ -16,6 +19,7 @@ pub mod modify;
 mod named;
 mod patch;
 pub mod permissions;
+pub mod sign_up;
 mod statement;
 pub mod status;
 pub mod tasks;

@@ -1,9 +1,13 @@
 //! The route for atomic multi-document transactions.
 
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::AsyncLowLevelConnection;
-use bonsaidb_core::document::Header;
+use bonsaidb_core::document::{DocumentId, Header};
 use bonsaidb_core::json::Json;
+use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::transaction::{
     Command, Modification, Operation, OperationResult, Target, Transaction,
 };
@@ -51,14 +55,22 @@ pub async fn apply(context: RequestContext<'_>, _: &mut Query) -> Result<Respons
     let steps = steps.map_err(Error::invalid_json)?;
     let (mut transaction, mut ignored) = (Transaction::new(), vec![Vec::new(); steps.len()]);
     let texts = Json::parse(&context.request.body)?.children();
+    let mut headers = BTreeMap::new();
     for (index, (step, json)) in steps.iter().zip(texts).enumerate() {
-        let operation = operation(&database, step, json, &mut ignored[index]).await;
-        transaction.push(operation.map_err(|problem| Problem {
-            detail: format!("change {}: {}", index + 1, problem.detail),
-            ..problem
-        })?);
+        let operation = operation(&database, step, json, &mut ignored[index], &mut headers).await;
+        transaction.push(operation.map_err(|problem| of_change(index, problem))?);
     }
-    let results = database.apply_transaction(transaction).await?;
+    let results = database
+        .apply_transaction(transaction)
+        .await
+        .map_err(|error| {
+            if let Error::Refused(refusal) = &error
+                && let Some(index) = refusal.operation
+            {
+                return of_change(index, error.into());
+            }
+            error.into()
+        })?;
     let results = results
         .iter()
         .zip(&ignored)
@@ -73,12 +85,20 @@ pub async fn apply(context: RequestContext<'_>, _: &mut Query) -> Result<Respons
     Ok(Response::json(200, &results)?)
 }
 
-/// Returns the operation of a step, and records the fields of its document that are `ignored`.
+fn of_change(index: usize, problem: Problem) -> Problem {
+    Problem {
+        detail: format!("change {}: {}", index + 1, problem.detail),
+        ..problem
+    }
+}
+
+/// Returns the operation of a step, and records the fields of its document that are `ignored`. With `headers`, each stored document is read once.
 async fn operation(
     database: &AsyncDatabase,
     step: &OperationJson,
     json: Json<'_>,
     ignored: &mut Vec<String>,
+    headers: &mut BTreeMap<(CollectionName, DocumentId), Header>,
 ) -> Result<Operation> {
     let commands = [
         ("insert", &step.insert),
@@ -138,9 +158,14 @@ async fn operation(
     if command == "overwrite" {
         return Ok(Operation::overwrite(name, id, document?.contents));
     }
-    let stored = database.get_from_collection(id.clone(), &name).await?;
-    let missing = || Error::DocumentNotFound(name.clone(), Box::new(id.clone()));
-    let header: Header = stored.ok_or_else(missing)?.header;
+    let header = match headers.entry((name.clone(), id.clone())) {
+        Entry::Occupied(known) => known.get().clone(),
+        Entry::Vacant(new) => {
+            let stored = database.get_from_collection(id.clone(), &name).await?;
+            let missing = || Error::DocumentNotFound(name.clone(), Box::new(id.clone()));
+            new.insert(stored.ok_or_else(missing)?.header).clone()
+        }
+    };
     if let Some(revision) = &step.rev
         && !matches_revision(header.revision, revision)
     {

@@ -3,18 +3,17 @@
 use bonsaidb_core::Error;
 use bonsaidb_core::admin::{PermissionGroup, Role, User};
 use bonsaidb_core::connection::{AsyncStorageConnection, SensitiveString};
-use bonsaidb_core::schema::SerializedCollection;
-use bonsaidb_local::{AsyncDatabase, AsyncStorage, Storage};
+use bonsaidb_local::{AsyncDatabase, AsyncStorage, END_USER_IDS, Storage, staff_async};
 use serde::Deserialize;
 use serde_json::json;
 
 use super::named::{self, Names};
 use super::{Problem, Query, RequestContext, Response, Result, non_null};
 
-/// Lists the users.
+/// Lists the staff accounts.
 pub async fn list(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     let admin = context.storage.admin().await;
-    let users = User::all_async(&admin).query().await?;
+    let users = staff_async(&admin, u32::MAX).await?;
     let ids = |of: fn(&User) -> &Vec<u64>| {
         let lists = users.iter().map(|user| of(&user.contents));
         lists.flatten().copied().collect::<Vec<_>>()
@@ -110,6 +109,9 @@ pub async fn change(context: RequestContext<'_>, _: &mut Query) -> Result<Respon
     let changes = UserUpdate::find(&admin, fields).await?;
     let mut user = named::find::<User>(&admin, context.param(0)).await?;
     if let Some(name) = new_name.filter(|name| *name != user.contents.username) {
+        if END_USER_IDS.contains(&user.header.id) {
+            return Err(Problem::invalid("an end user cannot be renamed"));
+        }
         user.contents.username.clone_from(&name);
         let renamed = user.update_async(&admin).await;
         renamed.map_err(|error| explain_duplicate(error, &name))?;

@@ -3,7 +3,7 @@
 //!
 //! 1. Each query has at most one group that new listeners can join.
 //! 2. A change after the start of an evaluation causes another evaluation.
-//! 3. The task ends when no listener is left or the storage closes. That ends the listeners' streams.
+//! 3. The task ends when no listener is left, the group is evicted, or the storage closes. That ends the listeners' streams.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -12,13 +12,16 @@ use std::time::Instant;
 
 use bonsaidb_core::Error;
 use bonsaidb_core::document::Revision;
+use bonsaidb_local::AsyncStorage;
+use bonsaidb_server::internal::lock;
 use data_encoding::HEXLOWER;
 use tokio::sync::watch;
 use tokio::time::sleep;
 
+use super::budget::{Reservation, too_many};
 use super::source::Source;
-use super::{INTERVAL, Live, OWNER_BYTES_MAX, OwnerQuota, QueryKey, too_many};
-use crate::message::{Body, Method, Request};
+use super::{INTERVAL, Live, QueryKey};
+use crate::message::{Body, LIVE, Method, Request};
 use crate::problem::{Problem, Result};
 use crate::server_sent::event;
 
@@ -62,7 +65,9 @@ pub struct Group {
     pub live: Live,
     pub key: QueryKey,
     pub source: Source,
-    pub quota: Arc<OwnerQuota>,
+    /// The handle that evaluates the query.
+    pub client: AsyncStorage,
+    pub reservation: Reservation,
     pub latest: Arc<watch::Sender<Latest>>,
 }
 
@@ -72,13 +77,14 @@ impl Group {
         // Subscribe before evaluating, so that no change is missed.
         while let Ok(watch) = self
             .source
-            .watch_changes(&live.storage, self.key.permissions.as_ref(), &live.feeds)
+            .watch_changes(&live.storage, &self.client, &live.feeds)
             .await
         {
             let mut changed = pin!(async { tokio::join!(self.refresh(), watch.changed()) });
             loop {
                 tokio::select! {
                     _ = &mut changed => break,
+                    () = self.reservation.evicted.notified() => return self.publish(Evaluation::new(Err(too_many()))),
                     () = self.latest.closed() => if self.live.remove_unused(&self) {
                         return;
                     },
@@ -100,18 +106,13 @@ impl Group {
     async fn evaluate(&self) -> Result<Vec<u8>> {
         let live = &self.live.0;
         let _permits = (
-            self.quota.permits.acquire().await,
+            self.reservation.permits.acquire().await,
             live.permits.acquire().await,
         );
         live.evaluations.fetch_add(1, Ordering::Relaxed);
-        let storage = match self.key.permissions.clone() {
-            None => Some(live.storage.clone()),
-            Some(permissions) => live.storage.with_effective_permissions(permissions),
-        };
-        let storage = storage.ok_or(Error::InvalidCredentials)?;
-        let mut request = Request::new(Method::Get, []);
+        let mut request = Request::new(Method::Get, []).with_header(LIVE, "");
         request.target = self.key.target.to_string();
-        let response = (live.respond)(storage, request).await;
+        let response = (live.respond)(self.client.clone(), request).await;
         let Body::Whole(body) = response.body else {
             return Err(Problem::invalid("a stream cannot be a live query"));
         };
@@ -123,18 +124,13 @@ impl Group {
     }
 
     fn publish(&self, mut result: Evaluation) {
+        let resized = lock(&self.live.0.budget).resize(&self.reservation, result.event.len());
+        if let Err(problem) = resized {
+            result = Evaluation::new(Err(problem));
+        }
         self.latest.send_if_modified(|latest| {
-            let former = latest.as_ref().map_or(0, |former| former.event.len());
-            let other_bytes = self.quota.bytes.load(Ordering::Relaxed) - former;
-            if other_bytes + result.event.len() > OWNER_BYTES_MAX && result.event.len() > former {
-                result = Evaluation::new(Err(too_many()));
-            }
             let is_new = latest.as_ref().is_none_or(|latest| latest.id != result.id);
             if is_new {
-                for bytes in [&self.live.0.bytes, &self.quota.bytes] {
-                    bytes.fetch_add(result.event.len(), Ordering::Relaxed);
-                    bytes.fetch_sub(former, Ordering::Relaxed);
-                }
                 *latest = Some(Arc::new(result));
             }
             is_new
@@ -146,9 +142,6 @@ impl Drop for Group {
     /// Also runs after a panic, so that no listener waits forever.
     fn drop(&mut self) {
         self.live.remove(self);
-        let latest = self.latest.borrow();
-        let bytes = latest.as_ref().map_or(0, |latest| latest.event.len());
-        self.live.0.bytes.fetch_sub(bytes, Ordering::Relaxed);
-        self.quota.bytes.fetch_sub(bytes, Ordering::Relaxed);
+        lock(&self.live.0.budget).release(&self.reservation);
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bonsaidb_core::Error;
-use bonsaidb_core::connection::{HasSession, Session};
+use bonsaidb_core::connection::HasSession;
 use bonsaidb_core::permissions::Permissions;
 use bonsaidb_local::AsyncStorage;
 use tokio::sync::watch;
@@ -16,6 +16,7 @@ use super::source::Source;
 use super::{Live, QueryKey};
 use crate::message::{BodyStream, Request, Response};
 use crate::problem::{Problem, Result};
+use crate::query::Query;
 use crate::server_sent::{COMMENT, HEARTBEAT_INTERVAL};
 
 const CHUNK_BYTES: usize = 64 << 10;
@@ -33,13 +34,16 @@ pub async fn listen(
     let source = source.ok_or_else(|| missing("this route does not support live queries"))?;
 
     let live = live.ok_or_else(|| missing("live queries need a server"))?;
+    let parameters = Query::parse(request.target.split_once('?').unwrap_or_default().1)?;
     let mut listener = Listener {
         live: live.clone(),
         storage: storage.clone(),
-        source: source.with_parameters(&request.target),
+        is_assumed: parameters.has_any(&["as_user"]),
+        source: source.with_parameters(parameters),
         key: QueryKey {
             target: request.target.as_str().into(),
             permissions: permissions(storage),
+            session: None,
         },
         latest: watch::channel(None).1,
         last_id: request.header("last-event-id").map(str::to_owned),
@@ -67,6 +71,8 @@ struct Listener {
     live: Live,
     /// The client's handle, whose permissions are checked before each event.
     storage: AsyncStorage,
+    /// Whether that handle comes from `as_user`.
+    is_assumed: bool,
     source: Source,
     key: QueryKey,
     latest: watch::Receiver<Latest>,
@@ -80,11 +86,11 @@ struct Listener {
 impl Listener {
     /// Joins the query's group, and waits for a result. Also returns whether its evaluation started after this call.
     async fn join(&mut self) -> Result<(Arc<Evaluation>, bool)> {
-        let (latest, is_new) = self.live.join(
-            &self.key,
-            &self.source,
-            self.storage.session().and_then(Session::identity),
-        )?;
+        let is_personal = self.is_assumed || self.source.restricts(&self.storage).await;
+        let session = self.storage.session().filter(|_| is_personal);
+        self.key.session =
+            session.and_then(|session| Some((session.identity()?.clone(), session.id)));
+        let (latest, is_new) = self.live.join(&self.key, &self.source, &self.storage)?;
         self.latest = latest;
         let closed = || Problem::new(503, "closed", "the storage is closed");
         let result = self.latest.wait_for(Option::is_some).await;

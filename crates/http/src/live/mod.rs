@@ -2,42 +2,41 @@
 //!
 //! Clients with the same target and permissions form a [group], which is evaluated once for all of them. A [listener]
 //! sends only the newest result when its client is ready, so a slow client queues nothing and blocks no other.
+//! Under access rules the result depends on the user, so a group has only the listeners of one session.
 
+mod budget;
 mod feeds;
 mod group;
 mod listener;
 mod source;
+mod subscriptions;
 
 use std::collections::HashMap;
 use std::pin::Pin;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use bonsaidb_core::connection::Identity;
+use bonsaidb_core::Error;
+use bonsaidb_core::connection::{HasSession, Identity, Session, SessionId};
 use bonsaidb_core::permissions::Permissions;
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_server::internal::lock;
 use tokio::sync::{Semaphore, watch};
 
+use self::budget::{Budget, Limits};
 use self::feeds::Feeds;
 use self::group::{Group, Latest};
 pub use self::listener::listen;
 use self::source::Source;
 pub use self::source::is_live;
 use crate::message::{Request, Response};
-use crate::problem::{Problem, Result};
+use crate::problem::Result;
 
 /// The minimum interval between evaluations of a group.
 const INTERVAL: Duration = Duration::from_millis(100);
-/// The maximum number of groups.
-const GROUPS_MAX: usize = 10_000;
-/// New groups are refused while results take more memory than this.
-const BYTES_MAX: usize = 256 << 20;
-/// The limits per identity on memory, concurrent evaluations and groups. All anonymous clients count as one identity.
-const OWNER_BYTES_MAX: usize = BYTES_MAX / 4;
+/// The maximum number of concurrent evaluations of one identity.
 const OWNER_EVALUATIONS_MAX: usize = EVALUATIONS_MAX / 8;
-const OWNER_GROUPS_MAX: usize = GROUPS_MAX / 2;
 /// The maximum number of concurrent evaluations, which leaves threads for other requests.
 const EVALUATIONS_MAX: usize = 32;
 
@@ -58,32 +57,13 @@ struct Registry {
     respond: Box<Responder>,
     spawn: Box<Spawner>,
     groups: Mutex<Groups>,
-    quotas: Mutex<HashMap<Owner, Weak<OwnerQuota>>>,
+    budget: Mutex<Budget>,
     feeds: Feeds,
-    /// The total size of the latest results.
-    bytes: AtomicUsize,
     permits: Semaphore,
     evaluations: AtomicU64,
 }
 
 type Groups = HashMap<QueryKey, Arc<watch::Sender<Latest>>>;
-
-/// The identity of a group's first listener, which is charged for it.
-type Owner = Option<Identity>;
-
-/// The resources of one owner's groups. Each group holds a reference.
-pub struct OwnerQuota {
-    bytes: AtomicUsize,
-    permits: Semaphore,
-}
-
-fn too_many() -> Problem {
-    Problem::new(
-        503,
-        "too-many-live-queries",
-        "there are too many different live queries: try again later",
-    )
-}
 
 /// The key of a group: a request target and the permissions for evaluating it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -91,6 +71,18 @@ struct QueryKey {
     target: Arc<str>,
     /// `None` means unrestricted.
     permissions: Option<Permissions>,
+    /// Set if the result depends on the identity. Each session has its own groups, since it is revoked by itself.
+    session: Option<(Identity, Option<SessionId>)>,
+}
+
+impl QueryKey {
+    /// Returns the owner's limits on groups and on bytes.
+    const fn limits(&self) -> Limits {
+        match self.session {
+            Some(_) => Limits::USER,
+            None => Limits::OWNER,
+        }
+    }
 }
 
 impl Live {
@@ -109,9 +101,8 @@ impl Live {
             respond: Box::new(respond),
             spawn: Box::new(spawn),
             groups: Mutex::default(),
-            quotas: Mutex::default(),
+            budget: Mutex::default(),
             feeds: Feeds::default(),
-            bytes: AtomicUsize::new(0),
             permits: Semaphore::new(EVALUATIONS_MAX),
             evaluations: AtomicU64::new(0),
         }))
@@ -132,8 +123,17 @@ impl Live {
         &self,
         key: &QueryKey,
         source: &Source,
-        owner: Option<&Identity>,
+        client: &AsyncStorage,
     ) -> Result<(watch::Receiver<Latest>, bool)> {
+        let owner = client.session().and_then(Session::identity);
+        let client = match (&key.permissions, &key.session) {
+            (Some(permissions), None) => self
+                .0
+                .storage
+                .with_effective_permissions(permissions.clone())
+                .ok_or(Error::InvalidCredentials)?,
+            _ => client.clone(),
+        };
         let mut groups = lock(&self.0.groups);
         if let Some(latest) = groups.get(key) {
             let listener = latest.subscribe();
@@ -146,13 +146,7 @@ impl Live {
                 return Ok((listener, false));
             }
         }
-        let quota = self.quota(owner.cloned());
-        if groups.len() >= GROUPS_MAX
-            || Arc::strong_count(&quota) > OWNER_GROUPS_MAX
-            || self.0.bytes.load(Ordering::Relaxed) > BYTES_MAX
-        {
-            return Err(too_many());
-        }
+        let reservation = lock(&self.0.budget).reserve(owner.cloned(), key.limits())?;
         let (latest, listener) = watch::channel(None);
         let latest = Arc::new(latest);
         groups.insert(key.clone(), Arc::clone(&latest));
@@ -161,27 +155,12 @@ impl Live {
             live: self.clone(),
             key: key.clone(),
             source: source.clone(),
-            quota,
+            client,
+            reservation,
             latest,
         };
         (self.0.spawn)(owner, Box::pin(group.run()));
         Ok((listener, true))
-    }
-
-    fn quota(&self, owner: Owner) -> Arc<OwnerQuota> {
-        let mut quotas = lock(&self.0.quotas);
-        if let Some(quota) = quotas.get(&owner).and_then(Weak::upgrade) {
-            return quota;
-        }
-        if quotas.len().is_power_of_two() {
-            quotas.retain(|_, quota| quota.strong_count() > 0);
-        }
-        let quota = Arc::new(OwnerQuota {
-            bytes: AtomicUsize::new(0),
-            permits: Semaphore::new(OWNER_EVALUATIONS_MAX),
-        });
-        quotas.insert(owner, Arc::downgrade(&quota));
-        quota
     }
 
     /// Removes a group without listeners. The lock keeps new ones from joining.

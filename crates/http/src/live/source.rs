@@ -1,15 +1,11 @@
 //! Dependency tracking for live queries: it derives from a query's URL the data that it reads, and waits until that
 //! changes.
 
-use std::time::Duration;
-
 use bonsaidb_core::Result;
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::circulate::flume;
 use bonsaidb_core::connection::{AsyncConnection, AsyncStorageConnection};
 use bonsaidb_core::document::DocumentId;
-use bonsaidb_core::find::FilterWatch;
-use bonsaidb_core::permissions::Permissions;
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::transaction::Executed;
 use bonsaidb_local::{AsyncDatabase, AsyncStorage};
@@ -17,25 +13,19 @@ use tokio::sync::broadcast;
 use tokio::time::sleep;
 
 use super::feeds::{Feeds, Page};
+use super::subscriptions::{Documents, POLL_INTERVAL, Subscriptions};
 use crate::lookup::Collection;
 use crate::query::Query;
-
-/// The polling interval for sources without change notifications.
-const POLL_INTERVAL: Duration = Duration::from_secs(1);
+use crate::restriction::is_restricted;
 
 /// The data on which a live query depends.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Source {
-    /// Documents of a database: all, those of a collection, or one.
-    Documents {
-        database: String,
-        collection: Option<String>,
-        id: Option<String>,
-        /// The parameter `where`.
-        filter: Option<String>,
-    },
+    Documents(Documents),
     /// The key-value store of a database.
-    KeyValue { database: String },
+    KeyValue {
+        database: String,
+    },
     /// Data without change notifications.
     Polled,
 }
@@ -44,19 +34,23 @@ impl Source {
     /// Returns the source of the route with this path pattern, or `None` if it cannot be live.
     pub fn of(pattern: &str, params: &[String]) -> Option<Self> {
         let name = |index: usize| params.get(index).cloned();
-        let documents = |database| Self::Documents {
-            database,
-            collection: name(1),
-            id: name(2).filter(|_| pattern.ends_with("{id}")),
-            filter: None,
+        let documents = |database| {
+            Self::Documents(Documents {
+                database,
+                collection: name(1),
+                id: name(2).filter(|_| pattern.contains("{id}")),
+                reads_attachments: pattern.ends_with("/files"),
+                ..Documents::default()
+            })
         };
         match pattern {
-            "/db" | "/users" | "/groups" | "/roles" | "/tokens" | "/can" => {
+            "/db" | "/users" | "/end-users" | "/groups" | "/roles" | "/tokens" | "/can" => {
                 Some(documents(ADMIN_DATABASE_NAME.to_owned()))
             }
             "/db/{database}"
             | "/db/{database}/docs/{collection}"
             | "/db/{database}/views/{collection}/{view}"
+            | "/db/{database}/docs/{collection}/{id}/files"
             | "/db/{database}/docs/{collection}/{id}" => name(0).map(documents),
             "/db/{database}/kv" | "/db/{database}/kv/{key}" => {
                 Some(Self::KeyValue { database: name(0)? })
@@ -66,21 +60,23 @@ impl Source {
         }
     }
 
-    /// Adapts the source to the documents that the parameters of `target` select.
-    pub fn with_parameters(mut self, target: &str) -> Self {
-        let (_, parameters) = target.split_once('?').unwrap_or_default();
-        if let (
-            Self::Documents {
-                collection, filter, ..
-            },
-            Ok(mut parameters),
-        ) = (&mut self, Query::parse(parameters))
-        {
-            *filter = parameters.take("where");
-            // Included documents may be in any collection.
-            collection.take_if(|_| parameters.has_any(&["include"]));
+    /// Adapts the source to the documents that the parameters select.
+    pub fn with_parameters(mut self, mut parameters: Query) -> Self {
+        if let Self::Documents(documents) = &mut self {
+            documents.filter = parameters.take("where");
+            documents.include = parameters.take("include");
         }
         self
+    }
+
+    /// Returns whether access rules apply to a client that reads this source.
+    pub async fn restricts(&self, client: &AsyncStorage) -> bool {
+        let Self::Documents(documents) = self else {
+            return false;
+        };
+        let database = client.database_by_name(&documents.database).await;
+        // In doubt it is restricted, which only prevents sharing.
+        database.map_or(true, |database| is_restricted(database.as_blocking()))
     }
 
     /// Starts watching for changes after the current state.
@@ -91,11 +87,11 @@ impl Source {
     pub async fn watch_changes(
         &self,
         storage: &AsyncStorage,
-        permissions: Option<&Permissions>,
+        client: &AsyncStorage,
         feeds: &Feeds,
     ) -> Result<ChangeWatch> {
         let name = match self {
-            Self::Documents { database, .. } | Self::KeyValue { database } => database,
+            Self::Documents(Documents { database, .. }) | Self::KeyValue { database } => database,
             Self::Polled => return Ok(ChangeWatch::Polled),
         };
         let Ok(database) = storage.database_by_name(name).await else {
@@ -105,34 +101,30 @@ impl Source {
             let exists = storage.database_by_name(name).await.is_ok();
             return Ok(if exists { ChangeWatch::Changed } else { list });
         };
-        let Self::Documents {
-            collection,
-            id,
-            filter,
-            ..
-        } = self
-        else {
+        let Self::Documents(source) = self else {
             return Ok(ChangeWatch::KeyValue(database.next_key_change()));
         };
-        // The evaluation reports an unknown collection, or an invalid filter.
-        let collection = collection.as_deref();
-        let collection = collection.and_then(|name| Collection::find(&database, name).ok());
-        if let (Some(collection), Some(Ok(filter))) =
-            (&collection, filter.as_deref().map(str::parse))
-        {
-            let mut watch = FilterWatch::new(collection.name.clone(), filter);
-            // With the client's permissions, the subscription is authorized and has a quota. If it is refused, every write counts.
-            let limited = permissions
-                .and_then(|permissions| database.with_effective_permissions(permissions.clone()));
-            let database = limited.unwrap_or_else(|| database.clone());
-            if watch.changed_async(&database, Duration::MAX).await.is_ok() {
-                return Ok(ChangeWatch::Matching(Box::new((database, watch))));
+        let Ok(client) = client.database_by_name(name).await else {
+            return Ok(ChangeWatch::Changed);
+        };
+        let is_scoped = source.reads_attachments || is_restricted(client.as_blocking());
+        if is_scoped || source.filter.is_some() {
+            let subscriptions = Subscriptions::new(source, &client, &database).await;
+            // For other clients every write counts, if a subscription is refused.
+            if is_scoped || !subscriptions.is_incomplete {
+                return Ok(ChangeWatch::Matching(subscriptions));
             }
         }
+        // Included documents may be in any collection. The evaluation reports an unknown one.
+        let collection = source
+            .collection
+            .as_ref()
+            .filter(|_| source.include.is_none());
+        let collection = collection.and_then(|name| Collection::find(&database, name).ok());
         if database.count_shards().await? > 1 {
             return Ok(ChangeWatch::Polled); // Shards have no common transaction log.
         }
-        let id = collection.as_ref().zip(id.as_ref());
+        let id = collection.as_ref().zip(source.id.as_ref());
         let id = id.and_then(|(collection, id)| collection.id(id).ok());
         let collection = collection.map(|found| found.name);
         ChangeWatch::after_now(&database, feeds, collection, id).await
@@ -156,7 +148,7 @@ pub enum ChangeWatch {
         id: Option<DocumentId>,
     },
     /// Documents that match a filter, before or after their change.
-    Matching(Box<(AsyncDatabase, FilterWatch)>),
+    Matching(Subscriptions),
     KeyValue(flume::Receiver<()>),
     Polled,
     /// The source has already changed.
@@ -185,10 +177,7 @@ impl ChangeWatch {
     pub async fn changed(self) {
         match self {
             Self::Changed => {}
-            Self::Matching(matching) => {
-                let (database, mut watch) = *matching;
-                while let Ok(false) = watch.changed_async(&database, Duration::MAX).await {}
-            }
+            Self::Matching(subscriptions) => subscriptions.changed().await,
             Self::Polled => sleep(POLL_INTERVAL).await,
             Self::KeyValue(change) => drop(change.recv_async().await),
             Self::Documents {
@@ -241,12 +230,12 @@ mod tests {
             Source::of(route.path, &params)
         };
         let documents = |database: &str, collection: Option<&str>, id: Option<&str>| {
-            Some(Source::Documents {
-                filter: None,
+            Some(Source::Documents(Documents {
                 database: database.to_owned(),
                 collection: collection.map(str::to_owned),
                 id: id.map(str::to_owned),
-            })
+                ..Documents::default()
+            }))
         };
         assert_eq!(source("/db"), documents("_admin", None, None));
         assert_eq!(source("/db/a"), documents("a", None, None));
@@ -270,6 +259,9 @@ mod tests {
         let known = [
             "/db/{database}/events",
             "/db/{database}/export",
+            "/db/{database}/docs/{collection}/{id}/files/{file}",
+            "/db/{database}/files",
+            "/db/{database}/files/{path}",
             "/problems",
             "/login",
             "/actions",

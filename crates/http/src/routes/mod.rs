@@ -1,22 +1,30 @@
 //! The routing table: a handler for each method and path.
 
+#[cfg(feature = "files")]
+mod file_spec;
 mod labels;
 mod needs;
 mod openapi;
 mod shape;
 mod spec;
+#[cfg(feature = "schemars")]
+mod typed_paths;
 
 use std::pin::Pin;
 
 use serde_json::Value;
 
+#[cfg(feature = "files")]
+use self::file_spec::{ATTACHMENTS, DOWNLOAD, FILE, FILES, FOLDER};
 pub use self::labels::RequestLabels;
 use self::needs::Needs;
 #[allow(clippy::wildcard_imports)] // the routing table uses them
 use self::spec::*;
+#[cfg(feature = "files")]
+use crate::handlers::files::{attachments, plain};
 use crate::handlers::{
-    calls, databases, documents, events, export, find, groups, kv, login, maintenance, modify,
-    permissions, status, tasks, tokens, transactions, users, views,
+    calls, databases, documents, end_users, events, export, find, groups, kv, login, maintenance,
+    modify, permissions, sign_up, status, tasks, tokens, transactions, users, views,
 };
 use crate::message::{Method, Request, Response};
 use crate::problem::{Problem, Result};
@@ -31,7 +39,7 @@ type Handler = for<'a> fn(RequestContext<'a>, &'a mut Query) -> ResponseFuture<'
 pub struct Route {
     /// The method.
     pub method: Method,
-    /// The path pattern. A name in braces matches one segment.
+    /// The path pattern. A name in braces matches one segment, and `{path}` all that remain.
     pub path: &'static str,
     /// The method and the pattern, such as `GET /db`.
     pub operation: &'static str,
@@ -56,6 +64,8 @@ pub const PATH_PARAMETERS: &[(&str, &str, &str)] = &[
         "The id: `42`, or `DE,2024` if it has several fields",
     ),
     ("view", "by-color", "The name of the view"),
+    ("file", "tree.png", "The name of the attachment"),
+    ("path", "tree.png", "The path of the file"),
     ("key", "greeting", "The key"),
     ("topic", "chat", "The topic"),
     ("api", "refund", "The name of the API"),
@@ -70,17 +80,19 @@ pub fn param_name(segment: &str) -> Option<&str> {
 }
 
 impl Route {
-    /// Returns the parameters: its own, and `name` if the last segment of its path is a name that proxies might change.
+    /// Returns the parameters: its own, `as_user`, and `name` if the last segment of its path is a name that proxies might change.
     pub(crate) fn parameters(&self) -> impl Iterator<Item = &'static Parameter> + Clone {
         let has_free_name = ["{id}", "{key}", "{topic}", "{user}", "{group}", "{role}"]
             .iter()
             .any(|name| self.path.ends_with(name));
+        let reads_database = self.method == Method::Get && self.path.starts_with("/db/");
         self.spec
             .query
             .iter()
             .copied()
             .flatten()
             .chain(has_free_name.then_some(&NAME))
+            .chain(reads_database.then_some(&AS_USER))
     }
 
     /// Returns the value of a path parameter, such as `{database}`.
@@ -138,9 +150,9 @@ impl Route {
 }
 
 macro_rules! routes {
-    ($($method:ident $path:literal $needs:ident $summary:literal => $function:path $({ $($field:ident: $value:expr),* })?;)*) => {
+    ($($(#[$feature:meta])? $method:ident $path:literal $needs:ident $summary:literal => $function:path $({ $($field:ident: $value:expr),* })?;)*) => {
         /// All routes.
-        pub const ROUTES: &[Route] = &[$(Route {
+        pub const ROUTES: &[Route] = &[$($(#[$feature])? Route {
             method: $method,
             path: $path,
             operation: concat!(stringify!($method), " ", $path),
@@ -160,7 +172,7 @@ const DELETE: Method = Method::Delete;
 
 routes! {
 GET "/login" PUBLIC "Get the caller's identity" => login::whoami {
-        response: r#"{"user?": "ada", "role?": "clerk", "first?": true}"#
+        response: r#"{"user?": "ada", "id?": 1, "end_user?": true, "email?": {"..": "ada@example.com"}, "verified?": true, "role?": "clerk", "first?": true}"#
     };
 POST "/login" PUBLIC "Log in" => login::log_in {
         query: &[COOKIE], body: r#"{"username": "ada", "password": "correct horse"}"#, response: LOGGED_IN, errors: &[429]
@@ -175,6 +187,25 @@ POST "/login/password" PUBLIC "Change the caller's password" => login::change_pa
 POST "/login/ticket" PUBLIC "Get a ticket for one request" => login::ticket {
         response: r#"{"ticket": "secret"}"#
     };
+POST "/sign-up" PUBLIC "Create an end user and its profile, and log in" => sign_up::sign_up {
+        query: &[COOKIE], body: r#"{"username": "ada", "password": "correct horse", "email?": "ada@example.com", "profile?": {"..": {}}}"#,
+        status: 201, response: r#"{"id": 1, "user": "ada", "token?": "secret", "must_verify?": true}"#, errors: &[404, 409, 429]
+    };
+POST "/login/email" PUBLIC "Send an end user a link that verifies an address" => sign_up::claim_email {
+        body: r#"{"username": "ada", "password": "correct horse", "email": "ada@example.com"}"#, errors: &[404, 409, 429]
+    };
+POST "/login/verify" PUBLIC "Verify an address, with the secret of a link" => sign_up::verify {
+        body: LINK_USE, errors: &[404, 409, 429]
+    };
+POST "/login/forgot" PUBLIC "Send an end user a link that resets the password" => sign_up::request_reset {
+        body: r#"{"email": "ada@example.com"}"#, errors: &[404, 429]
+    };
+POST "/login/reset" PUBLIC "Set a new password, with the secret of a link" => sign_up::reset {
+        body: LINK_USE, errors: &[404, 409, 429]
+    };
+POST "/login/delete" PUBLIC "Delete the caller's account, if it is an end user's" => sign_up::delete_account {
+        body: r#"{"password": "correct horse"}"#, errors: &[404, 429]
+    };
 GET "/db" LIST_DATABASES "List the databases" => databases::list {
         response: r#"[{"name": "notes", "schema": "private.notes"}]"#
     };
@@ -187,8 +218,8 @@ GET "/db/{database}" DESCRIBE "Describe a database: its collections and views" =
 DELETE "/db/{database}" DELETE_DATABASE "Delete a database" => databases::delete {
         query: &[CONFIRM]
     };
-GET "/db/{database}/docs/{collection}" LIST "List, count, group or explain the documents that match a filter" => find::find
-        { query: &[FILTER, PLAN, RANGE, PAGE, RESULT], response: DOCUMENTS, returns_ndjson: true, errors: &[410] };
+GET "/db/{database}/docs/{collection}" LIST "List, search, count, group or explain the documents that match a filter" => find::find
+        { query: &[FILTER, SEARCH, PLAN, RANGE, PAGE, RESULT], response: DOCUMENTS, returns_ndjson: true, errors: &[410] };
 POST "/db/{database}/docs/{collection}" ADD "Add a document, or one for each line" => documents::add {
         query: &[IMPORT], body: DOCUMENT, accepts_ndjson: true, status: 201, response: WRITTEN, returns_etag: true, errors: &[405, 409]
     };
@@ -208,6 +239,29 @@ PATCH "/db/{database}/docs/{collection}/{id}" UPDATE "Change fields of a documen
 DELETE "/db/{database}/docs/{collection}/{id}" DELETE "Delete a document" => documents::delete {
         headers: &[IF_MATCH], errors: &[409, 412]
     };
+#[cfg(feature = "files")]
+GET "/db/{database}/docs/{collection}/{id}/files" GET "List the attachments of a document" => attachments::list
+        { response: ATTACHMENTS };
+#[cfg(feature = "files")]
+GET "/db/{database}/docs/{collection}/{id}/files/{file}" GET "Download an attachment" => attachments::get
+        { headers: DOWNLOAD, is_file: true, errors: &[416] };
+#[cfg(feature = "files")]
+PUT "/db/{database}/docs/{collection}/{id}/files/{file}" UPDATE "Upload an attachment" => attachments::put
+        { is_file: true, response: FILE, errors: &[410, 413, 422] };
+#[cfg(feature = "files")]
+DELETE "/db/{database}/docs/{collection}/{id}/files/{file}" UPDATE "Delete an attachment" => attachments::delete
+        { errors: &[422] };
+#[cfg(feature = "files")]
+GET "/db/{database}/files" QUERY "List files" => plain::list
+        { query: &[FOLDER], response: FILES };
+#[cfg(feature = "files")]
+GET "/db/{database}/files/{path}" GET "Download a file" => plain::get
+        { headers: DOWNLOAD, is_file: true, errors: &[416] };
+#[cfg(feature = "files")]
+PUT "/db/{database}/files/{path}" ADD "Upload a file" => plain::put
+        { is_file: true, response: FILE };
+#[cfg(feature = "files")]
+DELETE "/db/{database}/files/{path}" DELETE "Delete a file" => plain::delete;
 GET "/db/{database}/views/{collection}/{view}" QUERY "Query a view" => views::query {
         query: &[RANGE, PAGE, VIEW_OPTIONS], response: MAPPINGS, returns_ndjson: true
     };
@@ -241,7 +295,7 @@ POST "/db/{database}/topics/{topic}" PUBLISH "Publish a message" => events::publ
 POST "/call/{api}" PUBLIC "Call a custom API" => calls::call {
         body: r#"{"..": {"order": 1}}"#, response: r#"{"..": true}"#
     };
-GET "/users" READ_ACCOUNTS "List users, with their groups and roles" => users::list {
+GET "/users" READ_ACCOUNTS "List staff accounts, with their groups and roles" => users::list {
         response: r#"[{"name": "ada", "groups": ["readers"], "roles": ["clerk"], "password": true}]"#
     };
 POST "/users" CREATE_USER "Create a user" => users::create {
@@ -251,6 +305,12 @@ PATCH "/users/{user}" CHANGE_USER "Change a user: each field replaces the curren
         body: r#"{"name?": "ada", "password?": "correct horse", "groups?": ["readers"], "roles?": ["clerk"]}"#, errors: &[409]
     };
 DELETE "/users/{user}" DELETE_USER "Delete a user" => users::delete;
+GET "/end-users" LIST_END_USERS "List or search end users" => end_users::list {
+        query: &[END_USER_SEARCH], response: END_USERS, errors: &[404]
+    };
+DELETE "/end-users/{user}" DELETE_USER "Delete an end user and its profile" => end_users::delete {
+        errors: &[409]
+    };
 GET "/groups" READ_ACCOUNTS "List groups, with their permission statements" => groups::list {
         response: r#"[{"name": "readers", "statements": [{"resources": [{"..": "bonsaidb.notes"}], "actions": {"|": ["all", ["Database.Document.Get"]]}, "configuration?": {"..": {}}}]}]"#
     };
@@ -286,9 +346,9 @@ POST "/tasks" MAINTAIN "Start a compaction, verification or backup in the backgr
     };
 DELETE "/tasks/{id}" MAINTAIN "Cancel a task, or remove a finished one" => tasks::cancel;
 GET "/openapi.json" PUBLIC "Get the `OpenAPI` 3.1 description" => openapi::describe {
-        response: r#"{"..": {}}"#
+        query: &[TYPES], response: r#"{"..": {}}"#, errors: &[404]
     };
-GET "/status" LIST_DATABASES "Get the server's status: databases, disk and slow requests" => status::show {
+GET "/status" MONITOR "Get the server's status: databases, disk and slow requests" => status::show {
         response: STATUS
     };
 GET "/problems" MAINTAIN "Verify all databases, and list the damage" => maintenance::verify {
@@ -314,7 +374,7 @@ pub fn find(method: Method, path: &str) -> Result<(&'static Route, Vec<String>)>
     }
     let methods = methods(path);
     if methods.is_empty() {
-        let detail = format!("there is nothing at `{path}`");
+        let detail = format!("the JSON API has nothing at `/api{path}`");
         return Err(Problem::new(404, "no-such-path", detail));
     }
     let detail = format!("`{path}` takes {methods}");
@@ -331,7 +391,12 @@ pub fn methods(path: &str) -> String {
 
 /// Returns the path parameters, if `path` matches `pattern`.
 fn match_path(pattern: &str, path: &str) -> Result<Option<Vec<String>>> {
-    let (mut expected, mut found) = (pattern.split('/'), path.split('/'));
+    let segments = if pattern.ends_with("{path}") {
+        pattern.split('/').count()
+    } else {
+        usize::MAX
+    };
+    let (mut expected, mut found) = (pattern.split('/'), path.splitn(segments, '/'));
     let mut names = Vec::new();
     loop {
         match (expected.next(), found.next()) {
@@ -371,6 +436,10 @@ mod tests {
             let method = format!("{:?}", route.method).to_uppercase();
             writeln!(table, "| `{method} {}` | {} |", route.path, route.summary).unwrap();
         }
-        assert!(include_str!("routes.md").starts_with(&table), "{table}");
+        let lines = include_str!("routes.md").split_inclusive('\n');
+        let documented: String = lines
+            .filter(|line| cfg!(feature = "files") || !line.contains("/files"))
+            .collect();
+        assert!(documented.starts_with(&table), "{table}");
     }
 }

@@ -18,6 +18,7 @@ use bonsaidb_core::permissions::bonsai::{
     KeyValueAction, PubSubAction, ServerAction, TransactionAction, ViewAction,
     bonsaidb_resource_name, database_resource_name,
 };
+use bonsaidb_local::{end_users_resource_name, list_end_users_action};
 
 /// The permission that a route needs.
 #[derive(Clone, Copy, Debug)]
@@ -26,8 +27,12 @@ pub enum Needs {
     Nothing,
     /// One of these actions, on any resource below the one in the path.
     OneOf(&'static [BonsaiAction]),
+    /// One of these, and no access rules may apply to the session.
+    Operator(&'static [BonsaiAction]),
     /// One of these, on the documents of users, groups, roles and tokens.
     InAdmin(&'static [BonsaiAction]),
+    /// `EndUsers.List` on all end users. This check is exact, and the only one.
+    ListEndUsers,
     /// Any action within the database, or listing databases.
     Anything,
 }
@@ -70,7 +75,10 @@ pub const CHANGE_USER: Needs = Needs::OneOf(&[
     Database(Document(Update)),
 ]);
 pub const DELETE_USER: Needs = Needs::OneOf(&[Server(ServerAction::DeleteUser)]);
-pub const MAINTAIN: Needs = Needs::OneOf(&[Database(Compact), Server(ServerAction::ListDatabases)]);
+pub const LIST_END_USERS: Needs = Needs::ListEndUsers;
+pub const MONITOR: Needs = Needs::Operator(&[Server(ServerAction::ListDatabases)]);
+pub const MAINTAIN: Needs =
+    Needs::Operator(&[Database(Compact), Server(ServerAction::ListDatabases)]);
 
 const WRITES: &[BonsaiAction] = &[
     Database(Document(Insert)),
@@ -81,6 +89,11 @@ const WRITES: &[BonsaiAction] = &[
 ];
 
 impl Needs {
+    /// Returns whether the route must be refused to restricted sessions.
+    pub const fn covers_all_scopes(self) -> bool {
+        matches!(self, Self::Operator(_))
+    }
+
     /// Checks a session against the database and the collection that a path names, if it does.
     pub fn check(
         self,
@@ -93,6 +106,9 @@ impl Needs {
             |actions: &[_], within| session.check_any_within(&within, actions.iter().copied());
         match (self, collection) {
             (Self::Nothing, _) => Ok(()),
+            (Self::ListEndUsers, _) => {
+                session.check_permission(end_users_resource_name(), &list_end_users_action())
+            }
             (Self::Anything, _) => session.check_any_within(
                 &within,
                 BonsaiAction::of_databases().chain([Server(ServerAction::ListDatabases)]),
@@ -100,7 +116,7 @@ impl Needs {
             (Self::InAdmin(actions), _) => {
                 any_of(actions, database_resource_name(ADMIN_DATABASE_NAME))
             }
-            (Self::OneOf(actions), None) => any_of(actions, within),
+            (Self::OneOf(actions), None) | (Self::Operator(actions), _) => any_of(actions, within),
             (Self::OneOf(actions), Some(name)) => {
                 let check = |name: String| any_of(actions, within.clone().and(name));
                 let private = check(format!("private.{name}"));

@@ -3,7 +3,7 @@
 use serde_json::{Map, Value, json};
 
 use super::shape::{self, example, schema};
-use super::spec::{Parameter, Presence};
+use super::spec::{PROBLEM, Parameter, Presence};
 use super::{PATH_PARAMETERS, ROUTES, Route, param_name};
 use crate::handlers::events;
 use crate::live::is_live;
@@ -11,9 +11,6 @@ use crate::message::{EVENT_STREAM, Method, NDJSON, Response};
 use crate::problem::Result;
 use crate::query::Query;
 use crate::request_context::RequestContext;
-
-/// The shape of a problem.
-const PROBLEM: &str = r#"{"type": "urn:bonsaidb:document-not-found", "status": 404, "detail": "there is no such document", "revision?": "3-9f0c", "line?": 7, "parameter?": "where", "column?": 9, "error?": {"..": {}}}"#;
 
 /// The description of each error status.
 const PROBLEMS: &[(u16, &str)] = &[
@@ -25,6 +22,8 @@ const PROBLEMS: &[(u16, &str)] = &[
     (409, "The request conflicts with stored data"),
     (410, "The cursor or feed position has expired"),
     (412, "A precondition failed"),
+    (413, "The file is too long"),
+    (416, "The range is outside of the file"),
     (
         422,
         "The request body is invalid; the detail names the field",
@@ -33,9 +32,23 @@ const PROBLEMS: &[(u16, &str)] = &[
     (507, "The disk is full"),
 ];
 
+/// Describes all routes, and the program's types.
+#[cfg(feature = "schemars")]
+pub async fn describe(context: RequestContext<'_>, query: &mut Query) -> Result<Response> {
+    let mut description = description();
+    super::typed_paths::add(&mut description, &context, query.take("database")).await?;
+    Ok(Response::json(200, &description)?)
+}
+
 /// Describes all routes.
+#[cfg(not(feature = "schemars"))]
 #[allow(clippy::unused_async)] // the signature of all handlers
-pub async fn describe(_: RequestContext<'_>, _: &mut Query) -> Result<Response> {
+pub async fn describe(_: RequestContext<'_>, query: &mut Query) -> Result<Response> {
+    if query.take("database").is_some() {
+        return Err(crate::problem::Problem::invalid(
+            "the types of a database need the feature `schemars`",
+        ));
+    }
     Ok(Response::json(200, &description())?)
 }
 
@@ -111,7 +124,31 @@ fn operation(route: &Route) -> Value {
         let content = content(&body, true, spec.accepts_ndjson);
         operation["requestBody"] = json!({ "required": true, "content": content });
     }
+    if spec.is_file {
+        add_file(route.method, &mut operation);
+    }
     operation
+}
+
+/// Adds the body of an upload, or the responses of a download.
+fn add_file(method: Method, operation: &mut Value) {
+    let bytes = json!({ "schema": { "type": "string", "format": "binary" } });
+    if method == Method::Put {
+        operation["requestBody"] = json!({ "content": { "application/octet-stream": bytes } });
+    } else if let Value::Object(responses) = &mut operation["responses"] {
+        let content = json!({ "application/octet-stream": bytes, "*/*": bytes });
+        responses.remove("204");
+        for (status, description) in [("200", "The file"), ("206", "A range of the file")] {
+            responses.insert(
+                status.into(),
+                json!({ "description": description, "content": content }),
+            );
+        }
+        responses.insert(
+            "304".into(),
+            json!({ "description": "The client has this file" }),
+        );
+    }
 }
 
 fn parameter(parameter: &Parameter, location: &str) -> Value {

@@ -7,6 +7,7 @@ use super::shape;
 
 /// The inputs and outputs of a route, except its path parameters. JSON is described by [shapes](shape).
 #[derive(Clone, Copy, Debug)]
+#[allow(clippy::struct_excessive_bools)] // independent facts
 pub struct RouteSpec {
     /// The query parameters.
     pub query: &'static [&'static [Parameter]],
@@ -16,6 +17,8 @@ pub struct RouteSpec {
     pub body: &'static str,
     /// Whether the request body may be NDJSON.
     pub accepts_ndjson: bool,
+    /// Whether it transfers the bytes of a file: in the response to `GET`, or in the request of `PUT`.
+    pub is_file: bool,
     /// The success status. 0 means 200, or 204 without a response body.
     pub status: u16,
     /// The shape of the response body.
@@ -55,7 +58,11 @@ macro_rules! parameters {
 }
 
 impl Parameter {
-    const fn optional(name: &'static str, value: &'static str, description: &'static str) -> Self {
+    pub const fn optional(
+        name: &'static str,
+        value: &'static str,
+        description: &'static str,
+    ) -> Self {
         Self {
             name,
             value,
@@ -80,6 +87,7 @@ pub const DEFAULT_SPEC: RouteSpec = RouteSpec {
     headers: &[],
     body: "",
     accepts_ndjson: false,
+    is_file: false,
     status: 0,
     response: "",
     returns_ndjson: false,
@@ -91,9 +99,21 @@ pub const BRIEF: &[Parameter] = &parameters! {
     Optional "brief" = "true", "Skip the document counts, which are slow for large collections";
 };
 
+pub const TYPES: &[Parameter] = &parameters! {
+    Optional "database" = r#""notes""#, "The database whose collections get typed paths: the caller's first unless set";
+};
+
 pub const COLLECTIONS: &[Parameter] = &parameters! {
     Optional "collections" = r#"["notes"]"#, "A collection to include: all unless set";
 };
+
+pub const END_USER_SEARCH: &[Parameter] = &parameters! {
+    Optional "search" = r#""ad""#, "An id, the beginning of a name, or that of an address including its `@`";
+    Optional "limit" = "100", "The maximum number of items: 100 unless set, up to 1000";
+    Optional "after" = r#""name:ada""#, "The field `after` of the previous page";
+};
+pub const END_USERS: &str = r#"{"items": [{"id": 1, "name": "ada", "email": {"..": "ada@example.com"}, "verified": true, "created": "2031-03-20T04:31:47Z"}], "after": {"..": null}, "total": 1}"#;
+pub const LINK_USE: &str = r#"{"secret": "secret", "password": "correct horse"}"#;
 
 pub const CONFIRM: &[Parameter] = &parameters! {
     Required "confirm" = r#""notes""#, "The name of the database, as a confirmation";
@@ -103,6 +123,12 @@ pub static NAME: Parameter = Parameter::optional(
     "name",
     r#""..""#,
     "The last path segment, if the path has `-` as its placeholder. Clients and proxies rewrite names such as `..` or `a/b` in a path",
+);
+
+pub static AS_USER: Parameter = Parameter::optional(
+    "as_user",
+    r#""ada""#,
+    "Read as this user, which needs the permission to assume that identity",
 );
 
 /// A range of keys or ids.
@@ -123,6 +149,13 @@ pub const PAGE: &[Parameter] = &parameters! {
 pub const FILTER: &[Parameter] = &parameters! {
     Optional "where" = r#""color == 'green'""#, "A filter that documents have to match";
     Optional "order" = r#""-color,text""#, "The fields to sort by; `-` is descending. The id breaks ties";
+};
+
+/// A full-text search.
+pub const SEARCH: &[Parameter] = &parameters! {
+    Optional "search" = r#""water tree""#, "The words to find in the full-text index. Without `order`, the best match comes first";
+    Optional "as_you_type" = "true", "Treat an unfinished last word of `search` as a prefix";
+    Optional "snippets" = "20", "Add an excerpt of each searched field, of at most so many words (up to 65535). Its positions count UTF-16 code units";
 };
 
 /// The limits on the plan of a query.
@@ -220,10 +253,17 @@ pub const IF_NONE_MATCH: Parameter = Parameter::optional(
 );
 
 pub const DATABASE: &str = r#"{
-    "name": "notes", "schema": "private.notes", "shards?": 4, "bytes": {"|": [65536, null]},
+    "name": "notes", "schema": "private.notes", "shards?": 4, "files?": true, "bytes": {"|": [65536, null]},
     "collections": [{
         "name": "notes", "id": "u64", "documents": {"|": [1204000, null]}, "version": 0, "references": ["people"],
-        "views": [{"name": "by-color", "behind": {"|": [12, null]}, "bytes": {"|": [16384, null]}, "key": "text", "policy": "lazy", "version": 0}]
+        "views": [{"name": "by-color", "behind": {"|": [12, null]}, "bytes": {"|": [16384, null]}, "key": "text", "policy": "lazy", "version": 0}],
+        "foreign_keys": [{"field": "author", "collection": "people"}],
+        "schema?": {"..": {"type": "object"}},
+        "scope?": "team", "attachments?": true, "internal?": true,
+        "search?": {
+            "fields": [{"name": "text", "weight": 1.5}], "language": {"..": "english"}, "within": {"..": null},
+            "behind": {"|": [12, null]}, "bytes": {"|": [16384, null]}
+        }
     }]
 }"#;
 /// The operations of a transaction.
@@ -278,8 +318,10 @@ pub const LOGGED_IN: &str = r#"{"user": "ada", "token?": "secret"}"#;
 /// A page of documents, their count, their groups, or a plan.
 pub const DOCUMENTS: &str = r##"{"|": [
     {"items": [{"id": {"..": 42}, "rev?": "3-9f0c", "doc?": {"..": {"text": "Water the tree", "color": "green"}},
-        "fields?": {"..": {"color": "green"}}, "included?": {"..": {}}, "error?": "it is damaged"}],
-     "next?": "?after=2a", "after?": "2a"},
+        "fields?": {"..": {"color": "green"}}, "included?": {"..": {}}, "error?": "it is damaged", "score?": 1.5,
+        "snippets?": [{"field": "text", "html": "Water the <mark>tree</mark>", "text": "Water the tree",
+            "matches": [{"start": 10, "end": 14}], "element": 0, "cut_before": false, "cut_after": false}]}],
+     "next?": "?after=2a", "after?": "2a", "truncated?": true, "snapshot_lost?": true},
     1204000,
     [{"key?": {"..": {"color": "green"}}, "value": {"..": {"count": 1530}}}],
     {"steps": ["scan all documents"], "indexes": ["by-color"], "scan": true, "sort": {"|": ["none", "top-k", "memory", "external"]},
@@ -296,6 +338,8 @@ pub const MAPPINGS: &str = r#"{"|": [
     {"..": 5741}
 ]}"#;
 pub const DOCUMENT: &str = r#"{"..": {"text": "Water the tree", "color": "green"}}"#;
+/// The shape of a problem.
+pub const PROBLEM: &str = r#"{"type": "urn:bonsaidb:document-not-found", "status": 404, "detail": "there is no such document", "revision?": "3-9f0c", "line?": 7, "field?": "title", "parameter?": "where", "column?": 9, "error?": {"..": {}}}"#;
 /// The result of a document write.
 pub const WRITTEN: &str = r#"{"id": {"..": 42}, "rev": "0-9f0c", "ignored?": ["colour"]}"#;
 

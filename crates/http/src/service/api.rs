@@ -17,13 +17,14 @@ use super::body::{self, HttpBody, RequestBody};
 use super::client::HttpClient;
 use super::origin::Origin;
 use super::streaming_body::GuardedStream;
+use super::upload::UploadBody;
 use super::{Http, problem_response};
 use crate::custom_apis::find_api;
 use crate::gateway::{self, Access, Method, Problem, respond};
 use crate::problem::Result;
 
 /// The timeout until a response starts.
-const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
+pub(super) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl Http {
     pub(super) async fn serve_api(
@@ -69,16 +70,17 @@ impl Http {
     ) -> Result<Response<HttpBody>> {
         caller.admit(&self.server).await?;
         let method = method(request.method())?;
-        // CSRF protection: a form on another site could act as its visitor, or as an anonymous local client.
-        if method != Method::Get && *origin == Origin::Foreign {
-            let detail = "this origin is not allowed: add it with `--allow-origin`";
-            return Err(Problem::new(403, "origin-not-allowed", detail));
+        if method != Method::Get {
+            origin.refuse_foreign()?;
         }
         let (target, ticket) = target(request.uri());
         let headers = request.headers();
         let auth =
             Authenticator::find(self, caller, headers, (host, origin), ticket.as_deref()).await?;
-        let headers = headers.iter();
+        // Routes need no credentials.
+        let headers = headers
+            .iter()
+            .filter(|(name, _)| !matches!(**name, header::COOKIE | header::AUTHORIZATION));
         let headers = headers
             .filter_map(|(name, value)| Some((name.to_string(), value.to_str().ok()?.to_owned())));
         let headers = headers.collect();
@@ -105,6 +107,10 @@ impl Http {
             ..self.state.access(state)
         };
         gateway::authorize(auth.storage(), access, method, &target)?;
+        if let Some(quota) = quota.filter(|_| gateway::is_upload(method, &target)) {
+            let body = UploadBody::new(request.into_body(), quota, state, auth.session.as_ref())?;
+            return Ok(Box::pin(body.respond(auth.storage(), access, target, headers)).await);
+        }
         let response = async {
             let (body, _memory) = body::read(request, quota.map(|quota| &**quota)).await?;
             // After the body: a client that is still sending would see a reset instead of the refusal.
@@ -121,7 +127,7 @@ impl Http {
             };
             let response = async {
                 // Logins have their own limiter.
-                let quota = quota.filter(|_| !request.target.starts_with("/login"));
+                let quota = quota.filter(|_| !gateway::is_login(&request.target));
                 let bytes = request.target.len() + request.body.len();
                 let response = pin!(async {
                     drop(queued);
@@ -136,10 +142,9 @@ impl Http {
                     None => response.await,
                 }
             };
-            timeout(RESPONSE_TIMEOUT, response).await.map_err(|_| {
-                let detail = "the request timed out, and may still take effect";
-                Problem::new(504, "request-timeout", detail)
-            })
+            timeout(RESPONSE_TIMEOUT, response)
+                .await
+                .map_err(|_| timed_out())
         };
         let response = pin!(response);
         let response = if quota.is_some() {
@@ -147,13 +152,7 @@ impl Http {
         } else {
             state.unprivileged.run(auth.address, response).await
         };
-        let mut response = response.ok_or_else(|| {
-            Problem::new(
-                503,
-                "overloaded",
-                "too many unauthenticated requests are in progress: try again",
-            )
-        })??;
+        let mut response = response.ok_or_else(too_many_anonymous)??;
         if let gateway::Body::Stream(inner) = response.body {
             response.body = gateway::Body::Stream(Box::new(GuardedStream {
                 inner,
@@ -173,6 +172,16 @@ fn is_custom_api(target: &str, server: &ServerHandle) -> bool {
     let path = target.split('?').next().unwrap_or_default();
     let name = path.strip_prefix("/call/").map(percent_decode_str);
     name.is_some_and(|name| find_api(server, &name.decode_utf8_lossy()).is_ok())
+}
+
+pub(super) fn timed_out() -> Problem {
+    let detail = "the request timed out, and may still take effect";
+    Problem::new(504, "request-timeout", detail)
+}
+
+pub(super) fn too_many_anonymous() -> Problem {
+    let detail = "too many unauthenticated requests are in progress: try again";
+    Problem::new(503, "overloaded", detail)
 }
 
 /// Adds `WWW-Authenticate` to a 401 response.

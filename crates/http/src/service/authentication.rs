@@ -8,7 +8,7 @@ use bonsaidb_core::admin::User;
 use bonsaidb_core::connection::{
     AsyncStorageConnection, Authentication, HasSession, Identity, SensitiveString,
 };
-use bonsaidb_local::AsyncStorage;
+use bonsaidb_local::{AsyncStorage, END_USER_IDS};
 use bonsaidb_server::internal::{BearerSession, ServerState, rate_limit_address};
 use hyper::header::{self, HeaderMap};
 
@@ -116,12 +116,6 @@ impl<'a> Authenticator<'a> {
         })
     }
 
-    /// Creates a session for a user whose password this request has just set.
-    async fn log_in_again(&self, username: &str, id: u64) -> Result<LoggedIn> {
-        let login = User::assume_identity_async(id, &self.server.storage).await?;
-        self.create_session(username, login).await
-    }
-
     async fn create_session(&self, username: &str, login: AsyncStorage) -> Result<LoggedIn> {
         let sessions = &self.server.sessions;
         let token = SensitiveString(sessions.create_bearer(&login, &random_secret()?).await?);
@@ -151,6 +145,23 @@ impl Logins for Authenticator<'_> {
         self.create_session(username, login).await
     }
 
+    async fn log_in_as(&self, username: &str, id: u64) -> Result<LoggedIn> {
+        let login = User::assume_identity_async(id, &self.server.storage).await?;
+        self.create_session(username, login).await
+    }
+
+    async fn identify(&self, username: &str, password: SensitiveString) -> Result<u64> {
+        let login = self.check_password(username, password).await?;
+        match login.session().and_then(|session| session.identity()) {
+            Some(Identity::User { id, .. }) => Ok(*id),
+            _ => Err(Error::InvalidCredentials.into()),
+        }
+    }
+
+    fn confidential_address(&self) -> Result<Option<IpAddr>> {
+        self.caller.require_confidential().map(|()| self.address)
+    }
+
     async fn is_setup_pending(&self) -> bool {
         self.http.state.setup.is_pending(&self.server.storage).await
     }
@@ -165,10 +176,10 @@ impl Logins for Authenticator<'_> {
         let (setup, storage) = (&self.http.state.setup, &self.server.storage);
         let created = setup.complete(storage, secret, username, password).await?;
         let Some(id) = created else {
-            let detail = "the link is no longer valid: it works once, for 30 minutes, and as long as there are no users; without any, starting the server again gives another one";
+            let detail = "the link is no longer valid: it works once, for 30 minutes, and as long as there are no staff accounts; without any, starting the server again gives another one";
             return Err(Problem::new(403, "link-expired", detail));
         };
-        self.log_in_again(username, id).await
+        self.log_in_as(username, id).await
     }
 
     async fn change_password(
@@ -181,10 +192,15 @@ impl Logins for Authenticator<'_> {
         let Some(Identity::User { id, username }) = identity else {
             return Err(refused("log in as a user first"));
         };
+        if let Some(end_users) = self.http.state.end_users.get()
+            && END_USER_IDS.contains(id)
+        {
+            end_users.check_password("new", &new, username)?;
+        }
         drop(self.check_password(username, current).await?);
         let storage = &self.server.storage;
         storage.set_user_password(*id, new).await?;
-        self.log_in_again(username, *id).await
+        self.log_in_as(username, *id).await
     }
 
     async fn log_out(&self) -> Result<String> {

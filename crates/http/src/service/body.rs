@@ -19,7 +19,7 @@ use crate::gateway::{self, BODY_BYTES_MAX, BodyStream, Problem};
 use crate::problem::Result;
 
 /// The timeout for receiving a request body.
-const READ_TIMEOUT: Duration = Duration::from_secs(30);
+pub(super) const READ_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The bounds on a request body.
 pub trait Incoming:
@@ -36,6 +36,24 @@ impl<T> Incoming for T where
 pub(super) struct RequestBody {
     body: UnsyncBoxBody<Bytes, BoxError>,
     size: SizeHint,
+    has_ended: bool,
+}
+
+impl RequestBody {
+    /// Returns the next bytes, or `None` at the end.
+    pub async fn next(&mut self) -> Result<Option<Bytes>> {
+        while !self.has_ended {
+            let frame = self.body.frame().await;
+            self.has_ended = !matches!(frame, Some(Ok(_)));
+            let frame = frame
+                .transpose()
+                .map_err(|error| Problem::invalid(format!("the body: {error}")))?;
+            if let Some(Ok(bytes)) = frame.map(Frame::into_data) {
+                return Ok(Some(bytes));
+            }
+        }
+        Ok(None)
+    }
 }
 
 pub(super) fn erase(body: impl Incoming) -> RequestBody {
@@ -43,7 +61,11 @@ pub(super) fn erase(body: impl Incoming) -> RequestBody {
     let body =
         body.map_frame(|frame| frame.map_data(|mut data| data.copy_to_bytes(data.remaining())));
     let body = body.map_err(Into::into).boxed_unsync();
-    RequestBody { body, size }
+    RequestBody {
+        body,
+        size,
+        has_ended: false,
+    }
 }
 
 /// Bodies up to this size need no memory permit, so they never wait for large ones.
@@ -60,20 +82,19 @@ pub(super) async fn read(
     } else {
         SMALL_BYTES
     };
-    let RequestBody { mut body, size } = request.into_body();
-    if size.lower() > limit as u64 {
+    let mut body = request.into_body();
+    if body.size.lower() > limit as u64 {
         return Err(Problem::body_too_long(limit));
     }
     let read = async {
         let mut read = Vec::new();
         let mut memory = None;
         // Reserve everything at once: partial reservations could deadlock.
-        let announced = size.exact().and_then(|length| usize::try_from(length).ok());
-        while let Some(frame) = body.frame().await {
-            let frame = frame.map_err(|error| Problem::invalid(format!("the body: {error}")))?;
-            let Ok(part) = frame.into_data() else {
-                continue;
-            };
+        let announced = body
+            .size
+            .exact()
+            .and_then(|length| usize::try_from(length).ok());
+        while let Some(part) = body.next().await? {
             let length = read.len() + part.remaining();
             if length > limit {
                 return Err(Problem::body_too_long(limit));
@@ -126,6 +147,13 @@ impl Drop for RequestGuard {
 }
 
 impl HttpBody {
+    pub(super) fn streamed(body: UnsyncBoxBody<Bytes, BoxError>) -> Self {
+        Self {
+            stream: Some(body),
+            ..Self::default()
+        }
+    }
+
     pub(super) fn whole(body: impl Into<Bytes>) -> Self {
         Self {
             buffer: body.into(),
@@ -185,7 +213,7 @@ pub(super) fn response(
 }
 
 /// An error aborts the response, so the client sees that it is truncated.
-fn streaming(stream: Box<dyn BodyStream>) -> UnsyncBoxBody<Bytes, BoxError> {
+pub(super) fn streaming(stream: Box<dyn BodyStream>) -> UnsyncBoxBody<Bytes, BoxError> {
     let frames = stream::try_unfold(stream, |mut stream| async move {
         let chunk = stream.next().await?;
         Ok(chunk.map(|chunk| (Frame::data(chunk.into()), stream)))

@@ -8,7 +8,7 @@ use super::empty;
 
 /// The content security policy: only same-origin resources, and no framing.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
-    base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
+    media-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
 macro_rules! files {
     ($($name:literal)*) => {
@@ -20,18 +20,26 @@ macro_rules! files {
 files! {
     "access.js"
     "api.js"
+    "collections.js"
+    "columns.js"
+    "combobox.js"
     "copy.js"
     "data.js"
     "diff.js"
     "document.js"
     "dom.js"
     "fields.js"
+    "files.js"
+    "filter.js"
+    "form.js"
     "format.js"
     "groups.js"
     "icon.svg"
     "index.html"
+    "inputs.js"
     "json.js"
     "kv.js"
+    "links.js"
     "list.js"
     "listing.js"
     "live.js"
@@ -39,14 +47,22 @@ files! {
     "main.js"
     "named.js"
     "operations.js"
-    "permissions.js" "plan.js"
+    "people.js"
+    "permissions.js"
+    "plan.js"
     "reference.js"
     "router.js"
     "rows.js"
+    "search.js"
+    "selection.js"
+    "shape.js"
     "sidebar.js"
     "style.css"
+    "times.js"
     "tokens.js"
+    "transfer.js"
     "users.js"
+    "viewer.js"
     "views.js"
 }
 
@@ -82,7 +98,12 @@ pub(super) fn respond(path: &str, request: &Request<RequestBody>) -> Response<Ht
     let Some((_, contents)) = FILES.iter().find(|(file, _)| *file == name) else {
         return empty(StatusCode::NOT_FOUND);
     };
-    let mut response = Response::new(HttpBody::whole(*contents));
+    file(name, contents)
+}
+
+/// Returns an embedded file, with the headers that protect a page.
+pub(super) fn file(name: &str, contents: &'static [u8]) -> Response<HttpBody> {
+    let mut response = Response::new(HttpBody::whole(contents));
     let headers = response.headers_mut();
     let mut set = |name, value| headers.insert(name, HeaderValue::from_static(value));
     set(header::CONTENT_TYPE, kind(name));

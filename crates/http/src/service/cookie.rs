@@ -32,9 +32,13 @@ impl Cookie {
     /// Returns its value in a request.
     pub fn find<'a>(&self, headers: &'a HeaderMap) -> Option<&'a str> {
         let cookies = headers.get_all(header::COOKIE).into_iter();
-        let cookies = cookies.filter_map(|cookies| cookies.to_str().ok());
-        let mut pairs = cookies.flat_map(|cookies| cookies.split(';'));
-        pairs.find_map(|pair| pair.trim().strip_prefix(&*self.name)?.strip_prefix('='))
+        let mut pairs = cookies.flat_map(|cookies| cookies.as_bytes().split(|byte| *byte == b';'));
+        let value = pairs.find_map(|pair| {
+            pair.trim_ascii()
+                .strip_prefix(self.name.as_bytes())?
+                .strip_prefix(b"=")
+        });
+        str::from_utf8(value?).ok()
     }
 
     /// Returns the `Set-Cookie` value that stores `value`.

@@ -30,7 +30,10 @@ impl Http {
         caller: &HttpClient,
         request: Request<RequestBody>,
     ) -> Response<HttpBody> {
-        let labels = labels(&request);
+        let mut labels = labels(&request);
+        if self.site_for(&request).is_some() {
+            labels.operation = "application";
+        }
         let is_check = matches!(request.uri().path(), "/livez" | "/readyz");
         let state = &self.server.state;
         let metrics = &state.metrics;
@@ -113,6 +116,7 @@ impl Http {
         storage: &AsyncStorage,
     ) -> Result<Response<HttpBody>> {
         let statistics = storage.statistics().await?;
+        crate::restriction::require_operator(storage).await?;
         let state = &self.server.state;
         let expiry = state.certificates.expires_at();
         let text = render(&state.metrics, &self.state.labels, &statistics, expiry);

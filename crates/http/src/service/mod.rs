@@ -1,22 +1,25 @@
 //! The HTTP service: a JSON API below `/api`, the console below `/admin`, metrics, and WebSocket upgrades.
 
+mod account_page;
 mod api;
-
 mod authentication;
 mod body;
 mod client;
 mod connection;
 mod console;
 mod cookie;
+mod extension;
 mod health;
 mod host;
 mod metrics;
 mod origin;
 mod proxies;
 mod settings;
+mod site;
 #[cfg(feature = "cluster")]
 mod startup;
 mod streaming_body;
+mod upload;
 mod write_timeout;
 
 use std::convert::Infallible;
@@ -36,10 +39,12 @@ use tower_service::Service;
 pub use self::body::HttpBody;
 use self::body::{Incoming, RequestBody};
 use self::client::HttpClient;
+pub use self::extension::HttpExt;
 use self::origin::Origin;
 pub use self::proxies::TrustedProxies;
 use self::settings::Settings;
 pub use self::settings::parse_origin;
+pub use self::site::{Unrestricted, User, Visitor};
 #[cfg(feature = "cluster")]
 pub use self::startup::StartupHttp;
 use crate::gateway::Problem;
@@ -63,17 +68,6 @@ pub struct Http {
     settings: Arc<Settings>,
     /// Connections without a request in flight.
     idle: HalfOpen,
-}
-
-/// The HTTP methods of a [`CustomServer`].
-pub trait HttpExt {
-    /// Returns a new HTTP service for this server. It also [enables](Self::enable_json_api) the JSON API on the other listeners.
-    fn http(&self) -> Http;
-
-    /// Enables the JSON API over QUIC, WebSockets and Unix sockets, which the command line needs with `--url`.
-    fn enable_json_api(&self) {
-        drop(self.http());
-    }
 }
 
 impl<B: Backend> HttpExt for CustomServer<B> {
@@ -141,7 +135,8 @@ impl Http {
             }
             _ => {}
         }
-        if is_upgrade(&request) {
+        let site = self.site_for(&request);
+        if site.is_none() && is_upgrade(&request) {
             return self.serve_upgrade(caller, request);
         }
         let host = match self.check_host(caller, &request) {
@@ -149,13 +144,21 @@ impl Http {
             Err(problem) => return problem_response(problem),
         };
         let path = request.uri().path();
-        let mut response = match path.split('/').nth(1) {
-            Some("api") if path.len() > 4 => self.serve_api(caller, meter, &host, request).await,
-            Some("metrics") if path == "/metrics" => {
+        let mut response = match (site, path.split('/').nth(1)) {
+            (Some(site), _) => self.serve_site(site, caller, meter, &host, request).await,
+            _ if path.starts_with(account_page::PATH) && self.state.end_users.get().is_some() => {
+                account_page::respond(&request)
+            }
+            (_, Some("api")) if path.len() > 4 => {
+                self.serve_api(caller, meter, &host, request).await
+            }
+            (_, Some("metrics")) if path == "/metrics" => {
                 self.serve_metrics(caller, &host, request.headers()).await
             }
-            Some("admin") if self.settings.has_console => console::respond(path, &request),
-            Some("") if path == "/" && self.settings.has_console => console::redirect("admin/"),
+            (_, Some("admin")) if self.settings.has_console => console::respond(path, &request),
+            (_, Some("")) if path == "/" && self.settings.has_console => {
+                console::redirect("admin/")
+            }
             _ => {
                 let detail = format!("there is nothing at `{path}`: the API is below /api");
                 problem_response(Problem::new(404, "no-such-path", detail))

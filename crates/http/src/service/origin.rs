@@ -5,10 +5,12 @@ use hyper::{Response, StatusCode};
 
 use super::body::HttpBody;
 use super::empty;
+use crate::problem::{Problem, Result};
 
 /// The methods and headers that cross-origin requests may use.
 const METHODS: &str = "GET, POST, PUT, PATCH, DELETE";
-const HEADERS: &str = "accept, authorization, content-type, if-match, if-none-match, last-event-id";
+const HEADERS: &str =
+    "accept, authorization, content-type, if-match, if-none-match, if-range, last-event-id, range";
 
 /// The origin of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,6 +49,15 @@ impl Origin {
         }
     }
 
+    /// Protects a write from CSRF: a form on another site could act as its visitor, or as an anonymous local client.
+    pub fn refuse_foreign(&self) -> Result<()> {
+        if *self == Self::Foreign {
+            let detail = "this origin is not allowed: add it with `--allow-origin`";
+            return Err(Problem::new(403, "origin-not-allowed", detail));
+        }
+        Ok(())
+    }
+
     /// Responds to a CORS preflight request.
     pub fn preflight(&self) -> Response<HttpBody> {
         if !matches!(self, Self::Allowed(_)) {
@@ -66,9 +77,11 @@ impl Origin {
         if let Self::Allowed(origin) = self {
             let headers = response.headers_mut();
             headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin.clone());
-            let exposed = HeaderValue::from_static("etag, retry-after, bonsaidb-warning");
+            let exposed = HeaderValue::from_static(
+                "etag, retry-after, bonsaidb-warning, content-range, content-disposition",
+            );
             headers.insert(header::ACCESS_CONTROL_EXPOSE_HEADERS, exposed);
-            headers.insert(header::VARY, HeaderValue::from_static("origin"));
+            headers.append(header::VARY, HeaderValue::from_static("origin"));
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::site::Site;
 use super::{Http, TrustedProxies};
 
 /// The settings of one service.
@@ -16,6 +17,7 @@ pub(super) struct Settings {
     pub sends_hsts: bool,
     /// The allowed origins, such as `https://example.com`.
     pub origins: Vec<String>,
+    pub site: Option<Site>,
 }
 
 impl Http {
@@ -27,6 +29,14 @@ impl Http {
     /// Adds the admin console at `/admin/`.
     pub fn with_console(self) -> Self {
         self.with(|settings| settings.has_console = true)
+    }
+
+    /// Passes the requests that this service does not answer itself to `router`. Its extractors, such as
+    /// [`User`](super::User), open `database`.
+    pub fn with_routes(self, database: &str, router: axum::Router) -> Self {
+        // `with_state` prepares the handlers once, instead of for each request.
+        let (database, router) = (database.into(), router.with_state(()));
+        self.with(|settings| settings.site = Some(Site { router, database }))
     }
 
     /// Trusts reverse proxies on this machine. See [`trusted_proxies`](Self::trusted_proxies).

@@ -3,6 +3,7 @@
 mod bulk_insert;
 mod differential;
 mod reads;
+mod search;
 mod untyped;
 mod writes;
 
@@ -25,6 +26,7 @@ use crate::json_api::send;
 #[collection(name = "bugs")]
 #[serde(rename_all = "camelCase")]
 #[index(status, created_at)]
+#[search(title ^ 2, language = english)]
 struct Bug {
     title: String,
     status: Status,

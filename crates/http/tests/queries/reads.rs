@@ -305,3 +305,13 @@ async fn include_adds_the_targets_of_foreign_keys() {
         )
         .await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn foreign_keys_are_described_by_their_names_in_json() {
+    let fixture = Fixture::new(1).await;
+    let described = fixture.ok(Request::new(Method::Get, ["db", "work"])).await;
+    let keys = [("bug", "bugs"), ("seeAlso", "bugs"), ("parent", "comments")]
+        .map(|(field, collection)| json!({ "field": field, "collection": collection }));
+    assert_eq!(described["collections"][0]["foreign_keys"], json!([]));
+    assert_eq!(described["collections"][1]["foreign_keys"], json!(keys));
+}

@@ -23,7 +23,7 @@ async fn anonymous_requests_get_401_before_their_body_is_read() {
     let fixture = Fixture::new().await;
     let http = fixture.server.http();
     let is_public = |path: &str| {
-        ["/login", "/openapi.json", "/actions", "/call/"]
+        ["/login", "/sign-up", "/openapi.json", "/actions", "/call/"]
             .iter()
             .any(|public| path.starts_with(public))
     };

@@ -1,10 +1,13 @@
 //! Tests of the HTTP service over in-memory connections, and their fixture: a server and a request builder.
 
 mod authorization;
+mod end_users;
 mod logins;
 mod origins;
 mod requests;
 mod sessions;
+#[cfg(feature = "files")]
+mod teams;
 
 use std::net::SocketAddr;
 use std::time::Duration;

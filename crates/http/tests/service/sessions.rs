@@ -19,7 +19,7 @@ async fn a_session_ends_on_token_deletion_password_change_and_logout() {
         .await
         .unwrap();
     let text = AuthenticationToken::to_text(program.header.id, &program.contents.token);
-    assert_eq!(who(&text).await.json(), json!({"user": "ada"}));
+    assert_eq!(who(&text).await.json(), json!({"user": "ada", "id": 1}));
     program.delete_async(&admin).await.unwrap();
     assert_eq!(who(&text).await.status, 401);
 
@@ -159,7 +159,7 @@ async fn a_session_survives_a_server_restart() {
         .bearer(&token)
         .send()
         .await;
-    assert_eq!(who.json(), json!({"user": "ada"}));
+    assert_eq!(who.json(), json!({"user": "ada", "id": 1}));
     drop(folder);
 }
 
@@ -179,7 +179,7 @@ async fn a_token_ends_with_its_user() {
             .bearer(&text)
             .send()
     };
-    assert_eq!(who().await.json(), json!({"user": "bob"}));
+    assert_eq!(who().await.json(), json!({"user": "bob", "id": 2}));
     fixture.server.delete_user(id).await.unwrap();
     assert_eq!(who().await.status, 401);
 }

@@ -1,6 +1,8 @@
 //! `AsyncStorage` and `AsyncDatabase`: the async (Tokio) API of the embedded database, for a data directory and for one
 //! database in it.
 
+#[cfg(feature = "password-hashing")]
+mod passwords;
 mod traits;
 
 use std::path::Path;

@@ -15,6 +15,7 @@ use bonsaidb_core::schema::{NamedCollection, NamedReference};
 
 use super::grants;
 use super::sessions::SessionHandle;
+use super::staff::{END_USER_IDS, end_users_resource_name};
 use super::{Auth, Proof};
 use crate::host::Host;
 
@@ -52,7 +53,7 @@ impl<H: Host> Accounts<'_, H> {
             IdentityReference::User(named) => {
                 let user = User::load(named, &admin)?;
                 let id = user.as_ref().map_or(0, |user| user.header.id);
-                self.check_on(&user_resource_name(id), named, ServerAction::AssumeIdentity)?;
+                self.check_on_user(id, named, ServerAction::AssumeIdentity)?;
                 let user = user.ok_or(core::Error::InvalidCredentials)?;
                 let username = user.contents.username;
                 Identity::User { id, username }
@@ -101,10 +102,18 @@ impl<H: Host> Accounts<'_, H> {
         match needs {
             Needs::User(action, user) if self.session().is_some() => {
                 let id = user.id::<User, _>(&self.host.internal_admin())?;
-                self.check_on(&user_resource_name(id.unwrap_or(0)), user, action)
+                self.check_on_user(id.unwrap_or(0), user, action)
             }
             needs => needs.check(self.session(), ""),
         }
+    }
+
+    /// Checks an action on a user. For an end user, the permission on all end users suffices.
+    fn check_on_user(&self, id: u64, named: &Reference<'_>, action: ServerAction) -> Result<()> {
+        if END_USER_IDS.contains(&id) && self.check(end_users_resource_name(), action).is_ok() {
+            return Ok(());
+        }
+        self.check_on(&user_resource_name(id), named, action)
     }
 
     /// Checks an action on a user or role. The error repeats the caller's reference, so it does not reveal whether the

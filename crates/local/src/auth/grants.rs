@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use bonsaidb_core as core;
+use bonsaidb_core::admin::group::permissions_of;
 use bonsaidb_core::admin::{PermissionGroup, Role, User};
 use bonsaidb_core::connection::{Connection, IdentityId};
 use bonsaidb_core::connection::{Identity, SessionAuthentication};
@@ -14,6 +15,7 @@ use bonsaidb_core::permissions::bonsai::{
 use bonsaidb_core::schema::SerializedCollection;
 
 use super::Proof;
+use super::staff::{END_USER_IDS, end_users_resource_name};
 use crate::Result;
 
 /// The permission groups of an identity. Equality compares their ids and revisions.
@@ -34,9 +36,7 @@ impl Grants {
         let Some(groups) = &self.groups else {
             return Permissions::default();
         };
-        let granted = groups.iter().map(|group| group.contents.statements.clone());
-        let granted = granted.map(Permissions::from).collect::<Vec<_>>();
-        Permissions::merged(granted.iter().chain([additional]))
+        permissions_of(groups, additional)
     }
 }
 
@@ -94,10 +94,10 @@ pub fn may_assume(
         _ => return Ok(false),
     };
     let permissions = read(admin, assumer)?.permissions(baseline);
-    Ok(permissions.allowed_to(
-        resource,
-        &BonsaiAction::Server(ServerAction::AssumeIdentity),
-    ))
+    let action = BonsaiAction::Server(ServerAction::AssumeIdentity);
+    let is_end_user = matches!(target, IdentityId::User(id) if END_USER_IDS.contains(&id));
+    Ok(permissions.allowed_to(resource, &action)
+        || is_end_user && permissions.allowed_to(end_users_resource_name(), &action))
 }
 
 fn read(admin: &impl Connection, identity: IdentityId) -> Result<Grants> {

@@ -7,6 +7,7 @@ pub mod login;
 mod proof;
 pub mod references;
 mod sessions;
+pub mod staff;
 mod subscriptions;
 pub mod users;
 

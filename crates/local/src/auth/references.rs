@@ -33,7 +33,7 @@ where
     loop {
         let mut found = References::default();
         if !is::<C, User>() {
-            found.users = User::all_async(admin).query().await?;
+            found.users = super::staff::staff_async(admin, u32::MAX).await?;
         }
         if is::<C, PermissionGroup>() {
             found.roles = Role::all_async(admin).query().await?;

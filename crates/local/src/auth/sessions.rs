@@ -220,6 +220,30 @@ impl SessionHandle {
         self.principal.session()
     }
 
+    /// Like [`Principal::is_revoked`], and also true after the session's own change of its password.
+    pub fn has_stale_credentials(&self, storage: &impl AccountStore) -> bool {
+        self.session_in(storage); // It reads the grants again, if they may have changed.
+        self.principal.source.as_ref().is_some_and(|source| {
+            has_expired(source.expiry)
+                || lock(&source.grants).are_revoked()
+                || lock(&source.proof).has_changed_password()
+        })
+    }
+
+    /// Like [`session`](Self::session). It writes no shared memory while the accounts are unchanged.
+    #[inline]
+    pub fn session_in(&self, storage: &impl AccountStore) -> &Session {
+        match &self.principal.source {
+            Some(source)
+                if source.expiry.is_some()
+                    || source.admin_commits.load(Ordering::Acquire) != storage.version() =>
+            {
+                self.session()
+            }
+            _ => &self.principal.newest().session,
+        }
+    }
+
     pub fn proof(&self) -> Proof {
         let registration = self.registration.as_ref();
         registration

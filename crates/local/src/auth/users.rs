@@ -31,6 +31,9 @@ pub async fn modify_async(
     change: impl Fn(&mut User) + Send + Sync,
 ) -> Result<()> {
     let mut user = load_async::<User>(admin, user).await?;
+    let mut changed = user.contents.clone();
+    change(&mut changed);
+    super::staff::check_memberships(user.header.id, &changed)?;
     let modified = user.modify_async(admin, |user| change(&mut user.contents));
     match modified.await {
         Err(Error::DocumentNotFound(..)) => Err(Error::UserNotFound),

@@ -15,7 +15,7 @@ use bonsaidb_core as core;
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::connection::{ReadLevel, StorageConnection};
 use bonsaidb_core::keyvalue::KeyTransaction;
-use bonsaidb_core::schema::Schematic;
+use bonsaidb_core::schema::{Schematic, SerializedCollection};
 use bonsaidb_core::transaction::Transaction;
 
 use super::restore_journal::{self as journal, Entry, Layout};
@@ -24,6 +24,7 @@ use super::restore_plan::{Planner, Step, refusal};
 use super::restore_writer::{RestoreWriter, Target};
 use super::selection::{RestoreSource, Selected, is_system, select};
 use super::state::Layouts;
+use crate::auth::staff::END_USER_IDS;
 use crate::catalog::StagedDatabase;
 use crate::config::BackupProgress;
 use crate::shards::{Part, unsupported};
@@ -53,9 +54,42 @@ pub fn restore_all<T>(
         selected,
         schematic: Arc::new(schematic),
     });
+    let restores = restores.collect::<Vec<_>>();
+    let is_partial = separates_accounts(&restores, options);
     if storage.is_node() || options.replaces {
-        return restore_planned(storage, options, restores.collect(), &mut fill);
+        restore_planned(storage, options, restores, &mut fill)?;
+    } else {
+        restore_merging(storage, options, restores, &mut fill)?;
     }
+    if is_partial && has_end_users(storage) {
+        let text = "the accounts of end users and the other data are now from different times, so accounts may lack profiles, and profiles accounts: see \"After a partial restore\" in the guide to end users";
+        options.warn(ADMIN_DATABASE_NAME, text);
+    }
+    Ok(())
+}
+
+/// Whether either the accounts or the program's data are restored, but not both. A copy under a new name does not count.
+fn separates_accounts<T>(restores: &[Restore<'_, T>], options: &RestoreOptions) -> bool {
+    let names = || restores.iter().map(|restore| &restore.selected.name);
+    let is_copy = |name| !options.replaces && options.names.values().any(|new| new == name);
+    names().any(|name| name == ADMIN_DATABASE_NAME)
+        != names().any(|name| !is_system(name) && !is_copy(name))
+}
+
+fn has_end_users(storage: &Storage) -> bool {
+    let admin = storage.unrestricted().admin();
+    let first = core::admin::User::list(END_USER_IDS, &admin)
+        .limit(1)
+        .headers();
+    first.is_ok_and(|users| !users.is_empty())
+}
+
+fn restore_merging<T>(
+    storage: &Storage,
+    options: &RestoreOptions,
+    restores: Vec<Restore<'_, T>>,
+    fill: Fill<'_, T>,
+) -> Result<()> {
     // A restore that replaces may have been interrupted. Damage in `_admin` must not prevent this one.
     let journal = match journal::read(storage) {
         Err(error) if error.is_damage() => [].into(),
@@ -69,8 +103,8 @@ pub fn restore_all<T>(
     for restore in restores {
         let name = &restore.selected.name;
         let layout = planner.layout(&restore.selected, planner.recorded_layout(name))?;
-        if name == ADMIN_DATABASE_NAME || !restore.create(&layout, &mut fill, |_| Ok(()))? {
-            restore.merge(Transaction::new(), KeyTransaction::new(), &mut fill)?;
+        if name == ADMIN_DATABASE_NAME || !restore.create(&layout, fill, |_| Ok(()))? {
+            restore.merge(Transaction::new(), KeyTransaction::new(), fill)?;
         }
         if planner.journal.contains_key(name) {
             journal::set(storage, name, None)?;

@@ -117,8 +117,9 @@ impl<'a> RestoreWriter<'a> {
     /// Fails unless the documents of a collection that [`schematic`](Self::schematic) lacks may be left out.
     pub fn skip(&self, collection: CollectionName) -> Result<()> {
         let database = self.name.to_owned();
-        // The collections of system databases depend on Cargo features, and programs cannot add any.
-        if !self.options.skips_unknown && !is_system(&database) {
+        // The collections of system databases depend on Cargo features, and programs can add only that of end users.
+        let is_optional = is_system(&database) && collection.to_string() != "bonsaidb.end-users";
+        if !self.options.skips_unknown && !is_optional {
             return Err(Error::UnknownCollectionInBackup {
                 database,
                 collection,

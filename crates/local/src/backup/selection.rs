@@ -179,6 +179,7 @@ impl<T> Selected<T> {
 
 /// Checks the permissions for restoring a database.
 fn check(storage: &Storage, schematic: &Schematic, name: &str) -> Result<()> {
+    storage.check_operator(name)?;
     let check = |needs: Needs<'_>| needs.check(storage.session(), name);
     check(Needs::storage(
         ServerAction::CreateDatabase,

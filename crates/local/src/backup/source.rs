@@ -295,6 +295,7 @@ pub(super) fn check_readable<'a>(
     database: &str,
     collections: impl Iterator<Item = &'a CollectionName>,
 ) -> Result<()> {
+    storage.check_operator(database)?;
     let check = |needs: Needs<'_>| needs.check(storage.session(), base_name(database));
     for collection in collections {
         let action = DatabaseAction::Document(DocumentAction::List);

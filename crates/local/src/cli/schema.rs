@@ -5,9 +5,11 @@ use std::str::FromStr;
 
 use bonsaidb_core as core;
 use bonsaidb_core::connection::{AsyncStorageConnection, StorageConnection};
+use bonsaidb_core::filter::DisplayPath;
 use bonsaidb_core::schema::{
     CollectionName, InvalidNameError, SchemaName, SchemaSummary, ViewName,
 };
+use bonsaidb_core::search::SearchDefinition;
 use bonsaidb_macros::twin;
 use clap::Parser;
 
@@ -35,6 +37,12 @@ impl FromStr for CollectionOrView {
     type Err = InvalidNameError;
 
     fn from_str(name: &str) -> Result<Self, Self::Err> {
+        // Elsewhere in a name, `_` begins an escape.
+        if let Some(collection) = name.strip_suffix("._search") {
+            return Ok(Self::View(SearchDefinition::index_name(
+                &collection.parse()?,
+            )));
+        }
         match name.parse() {
             Ok(view) => Ok(Self::View(view)),
             Err(_) => name.parse().map(Self::Collection),
@@ -44,7 +52,7 @@ impl FromStr for CollectionOrView {
 
 #[twin(methods)]
 impl Command {
-    /// Runs the command, which prints sorted names, one per line, or the version and policy of a view.
+    /// Runs the command, which prints sorted names, one per line, or the definition of an index.
     ///
     /// # Errors
     ///
@@ -72,7 +80,18 @@ impl Command {
         match &self.item {
             None => Ok(sorted(schema.collections().map(|found| &found.name))),
             Some(CollectionOrView::Collection(name)) => {
-                Ok(sorted(collection(name)?.views().map(|view| &view.name)))
+                let found = collection(name)?;
+                let search = found
+                    .search
+                    .as_ref()
+                    .map(|_| SearchDefinition::index_name(name));
+                Ok(sorted(found.views().map(|view| &view.name).chain(&search)))
+            }
+            Some(CollectionOrView::View(name))
+                if *name == SearchDefinition::index_name(&name.collection) =>
+            {
+                let search = collection(&name.collection)?.search.as_ref();
+                search.map(search_lines).ok_or(core::Error::ViewNotFound)
             }
             Some(CollectionOrView::View(name)) => {
                 let view = collection(&name.collection)
@@ -86,6 +105,22 @@ impl Command {
             }
         }
     }
+}
+
+fn search_lines(search: &SearchDefinition) -> Vec<String> {
+    let fields = search.fields.iter().map(|field| {
+        let weight = f64::from(field.weight_percent) / 100.0;
+        format!("Field: {} ^ {weight}", field.name)
+    });
+    let language = search
+        .language
+        .iter()
+        .map(|name| format!("Language: {name}"));
+    let within = search
+        .within
+        .iter()
+        .map(|path| format!("Within: {}", DisplayPath(path)));
+    fields.chain(language).chain(within).collect()
 }
 
 fn sorted(names: impl Iterator<Item = impl Display>) -> Vec<String> {

@@ -168,6 +168,9 @@ pub struct StorageConfiguration {
     pub scan_budget: u64,
     /// The permissions that every authenticated session has in addition to its identity's.
     pub authenticated_permissions: Permissions,
+    /// Adds collections to the schema of the admin database.
+    #[doc(hidden)] // for end users
+    pub extend_admin: fn(&mut Schematic) -> bonsaidb_core::Result<()>,
     pub(crate) schemas: HashMap<SchemaName, Arc<Schematic>>,
     pub(crate) progress: ProgressListener<IndexingProgress>,
     pub(crate) verification: ProgressListener<VerificationProgress>,
@@ -285,6 +288,7 @@ impl Default for StorageConfiguration {
             subscriber_bytes: 16 << 20,
             scan_budget: 1_000_000,
             authenticated_permissions: Permissions::default(),
+            extend_admin: |_| Ok(()),
             schemas: HashMap::new(),
             progress: ProgressListener::default(),
             verification: ProgressListener::default(),

@@ -16,6 +16,8 @@ use bonsaidb_core::request::{Needs, Resource};
 use bonsaidb_core::schema::{CollectionName, Schema, Schematic};
 use bonsaidb_engine::Access;
 use bonsaidb_engine::limits::Budget;
+#[cfg(feature = "access")]
+use bonsaidb_engine::rules::Actor;
 use bonsaidb_engine::{Policy, UnknownItem};
 pub use pubsub::Subscriber;
 
@@ -186,6 +188,15 @@ impl Policy for Database {
     fn response_budget(&self) -> Budget {
         self.session()
             .map_or(Budget::UNLIMITED, |_| Budget::RESPONSE)
+    }
+
+    #[cfg(feature = "access")]
+    fn actor(&self) -> Option<Actor> {
+        match &self.storage.actor {
+            _ if !self.state.schematic.is_governed() => None,
+            Some(actor) => Some(Actor::clone(actor)),
+            None => Some(Actor::of(self.session()?, self.name())),
+        }
     }
 }
 

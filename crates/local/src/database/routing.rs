@@ -69,10 +69,29 @@ impl Database {
         }
     }
 
+    /// Returns the session for another node, if access rules or validators apply to it.
+    #[doc(hidden)] // for the cluster
+    #[cfg(feature = "replication")]
+    pub fn actor_for_peer(&self) -> Option<bonsaidb_engine::rules::Actor> {
+        Some(
+            self.access()
+                .policy
+                .actor()?
+                .for_peer(&self.state.schematic),
+        )
+    }
+
     /// Whether this is a handle of the storage itself, whose reads are not routed.
     #[doc(hidden)]
     pub const fn is_internal(&self) -> bool {
         matches!(self.routing, Routing::Local)
+    }
+
+    /// Returns a number that changes with each commit, unless the database is replicated or sharded.
+    #[doc(hidden)] // for caches
+    #[inline]
+    pub fn commit_count(&self) -> Option<u64> {
+        (!self.is_distributed() && !self.state.is_outdated()).then(|| self.state.store.commits())
     }
 
     /// Returns the cluster that routes requests of this scope, if the database is replicated and its node runs.

@@ -73,7 +73,7 @@ impl LockedFolder {
         let options = Options::default()
             .read_only(is_read_only)
             .memory_bytes(budget)
-            .packed_tables(bonsaidb_engine::is_index_table)
+            .packed_tables(bonsaidb_engine::is_packed_table)
             .open_databases_max(configuration.open_databases_max)
             .memtable_bytes_max(
                 configuration

@@ -2,7 +2,6 @@
 //! waking change feed readers.
 
 use bonsaidb_core::circulate::Relay;
-use bonsaidb_core::connection::{AccessPolicy, Sort, ViewQuery};
 use bonsaidb_core::schema::{SchemaName, Schematic};
 
 use crate::{Result, Storage};
@@ -63,11 +62,13 @@ impl Storage {
     #[doc(hidden)]
     pub fn build_lazy_views(&self, database: &str) -> Result<()> {
         let replica = self.open_local(database)?.current_replica()?;
-        for view in replica.state.views().filter(|view| !view.policy.is_eager()) {
-            let query = ViewQuery::new(&view.name, None, AccessPolicy::UpdateBefore);
-            let _ = replica
-                .access()
-                .select(query.select(Sort::Ascending, Some(1), false));
+        for index in replica
+            .state
+            .indexes
+            .iter()
+            .filter(|index| !index.is_eager())
+        {
+            let _ = index.catch_up(&replica.state);
         }
         Ok(())
     }

@@ -58,7 +58,9 @@ impl Registry {
         configuration: &StorageConfiguration,
         on_admin_change: Arc<dyn Fn() + Send + Sync>,
     ) -> Result<Self> {
-        let (mut schemas, admin) = (configuration.schemas.clone(), Arc::new(Admin::schematic()?));
+        let mut admin = Admin::schematic()?;
+        (configuration.extend_admin)(&mut admin)?;
+        let (mut schemas, admin) = (configuration.schemas.clone(), Arc::new(admin));
         schemas.insert(admin.name.clone(), Arc::clone(&admin));
         let registry = Self {
             path,

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 #[cfg(feature = "async")]
 use async_trait::async_trait;
 use bonsaidb_core::connection::{HasSession, Page, Pages, Selection, Session};
-use bonsaidb_core::document::{DocumentId, Revision};
+use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::permissions::bonsai::{DocumentAction, SCAN_BUDGET, database_resource_name};
 use bonsaidb_core::request::{Needs, Request, Response, Service};
 use bonsaidb_core::schema::CollectionName;
@@ -22,11 +22,6 @@ use crate::{Database, DatabaseNonBlocking};
 
 /// The time that a session has to read all pages of a scan, whose snapshot keeps space from being reused.
 const SCAN_TIMEOUT: Duration = Duration::from_secs(60 * 60);
-
-const REDACTED: Revision = Revision {
-    id: 0,
-    sha256: [0; 32],
-};
 
 /// A service that is limited to the session of a handle.
 pub(super) struct Authorize<'a>(pub &'a Database, pub &'a dyn Service);
@@ -172,45 +167,7 @@ fn check_get(database: &Database, collection: &CollectionName, id: &DocumentId) 
 }
 
 /// Removes from an error the ids and hashes of documents that the session may not get.
-fn redact(database: &Database, mut error: Error) -> Error {
+fn redact(database: &Database, error: Error) -> Error {
     let may_get = |collection: &_, id: &_| check_get(database, collection, id).is_ok();
-    match &mut error {
-        Error::IncompleteView(incomplete) => {
-            let incomplete = &mut **incomplete;
-            incomplete
-                .documents
-                .retain(|(id, _)| may_get(&incomplete.view.collection, id));
-        }
-        // The caller has named the id.
-        Error::DocumentConflict(collection, header) if !may_get(collection, &header.id) => {
-            header.revision = REDACTED;
-        }
-        Error::UniqueKeyViolation {
-            view,
-            conflicting_document,
-            existing_document,
-        } => {
-            for header in [conflicting_document, existing_document] {
-                if !may_get(&view.collection, &header.id) {
-                    (header.id, header.revision) = (DocumentId::default(), REDACTED);
-                }
-            }
-        }
-        Error::NewerDocument(newer)
-            if newer
-                .id
-                .as_ref()
-                .is_some_and(|id| !may_get(&newer.collection, id)) =>
-        {
-            // A path can hold the keys of maps.
-            (newer.id, newer.unknown_fields) = (None, Vec::new());
-        }
-        Error::ReferenceNotFound(broken) | Error::DocumentReferenced(broken) => {
-            let broken = &mut **broken;
-            broken.id.take_if(|id| !may_get(&broken.collection, id));
-            broken.target_id.take_if(|id| !may_get(&broken.target, id));
-        }
-        _ => {}
-    }
-    error
+    bonsaidb_engine::redact(error, &may_get)
 }

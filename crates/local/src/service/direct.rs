@@ -5,7 +5,7 @@ use bonsaidb_core::Result;
 use bonsaidb_core::connection::{Pages, Selection};
 use bonsaidb_core::request::{Request, Response, Service};
 use bonsaidb_core::transaction::OperationResult;
-use bonsaidb_engine::Cursor;
+
 use bonsaidb_engine::write::PendingWrite;
 
 use super::read_ahead::ReadAhead;
@@ -53,7 +53,7 @@ impl Service for Direct<'_> {
     }
 
     fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn Pages>> {
-        let cursor = Cursor::open(&self.0.state, selection)?;
+        let cursor = self.0.access().scan(selection)?;
         Ok(Box::new(ReadAhead::new(self.0, cursor, page_bytes)))
     }
 }

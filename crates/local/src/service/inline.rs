@@ -46,6 +46,7 @@ impl Database {
                 && matches!(request, Request::Get(..))
         };
         let is_short = Inline::is_possible(&request)
+            && self.state.writer.are_rules_ready()
             && (!self.is_distributed() || reads_replica())
             && (writes.is_empty() || is_quick_to_plan(self, writes));
         let Some(Some(_timer)) = is_short.then(|| self.state.scheduler.try_inline()) else {

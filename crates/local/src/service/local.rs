@@ -198,7 +198,7 @@ impl AsyncService for LocalService {
                 let poll = self.run_for_watch(|database| database.access().execute(request));
                 return Ok(Box::pin(poll).await?);
             }
-            Request::Get(..) => true,
+            Request::Get(..) => self.state.writer.are_rules_ready(),
             Request::TransactionWithKeys(..)
             | Request::KeyOperation(_)
             | Request::KeyTransaction(_)
@@ -222,11 +222,7 @@ impl AsyncService for LocalService {
     ) -> core::Result<Box<dyn AsyncPages>> {
         // Most scans have one page, which then costs no second switch of threads.
         let begin = move |database: &Database| {
-            read_page(
-                database,
-                Cursor::open(&database.state, selection)?,
-                page_bytes,
-            )
+            read_page(database, database.access().scan(selection)?, page_bytes)
         };
         let (first, cursor) = self.run(begin).await?;
         Ok(Box::new(LocalPages {
@@ -310,6 +306,7 @@ pub(super) fn is_quick_to_plan(database: &Database, operations: &[Operation]) ->
     let engine = &database.state.engine;
     is_small(operations)
         && !engine.store.submit_would_block()
+        && engine.writer.are_rules_ready()
         && operations.iter().all(|one| {
             matches!(one.command, Command::Validate(_) | Command::Read(_))
                 || !engine.writer.has_side_effects(&one.collection)

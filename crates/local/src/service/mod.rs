@@ -18,6 +18,8 @@ mod kv;
 #[cfg(feature = "async")]
 mod local;
 mod read_ahead;
+#[cfg(all(feature = "access", feature = "shards"))]
+mod scoped_shards;
 #[cfg(feature = "async")]
 mod stack;
 mod validate;

@@ -33,6 +33,10 @@ impl Stack<'_> {
     fn distribution(&self) -> Option<Box<dyn AsyncService + '_>> {
         #[cfg(feature = "shards")]
         if self.0.shards() > 1 {
+            #[cfg(feature = "access")]
+            if let Some(actor) = self.0.access().policy.actor() {
+                return Some(Box::new(super::scoped_shards::ScopedShards(self.0, actor)));
+            }
             return Some(Box::new(bonsaidb_shard::Sharded(self.0)));
         }
         let cluster = self.0.cluster_for(Scope::Leader)?;

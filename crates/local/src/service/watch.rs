@@ -24,8 +24,8 @@ pub(super) async fn long_poll_async(
 ) -> Result<Response> {
     let mut request = Box::new(request.clone());
     let deadline = Instant::now().checked_add(std::mem::take(&mut request.wait));
-    let filter = FilterHash::of(&request)?;
     loop {
+        let filter = database.access().watch_key(&request)?;
         let (sender, woken) = flume::bounded(1);
         let _registrations = register(database, shards, filter, &sender);
         let version = u64::try_from(service.call(Request::Watch(request.clone())).await?)?;

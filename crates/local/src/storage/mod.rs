@@ -64,6 +64,9 @@ use crate::{Database, Result, StorageId};
 pub struct Storage {
     pub(crate) state: Opaque<Arc<StorageState>>,
     session: Option<Opaque<SessionHandle>>,
+    /// The actor of one request on a shard, or from another node, which the session alone does not tell.
+    #[cfg(feature = "access")]
+    pub(crate) actor: Option<Opaque<Arc<bonsaidb_engine::rules::Actor>>>,
     /// The address that failed logins are counted for.
     #[cfg(feature = "password-hashing")]
     client_address: Option<std::net::IpAddr>,
@@ -221,6 +224,8 @@ impl Storage {
         Self {
             state: Opaque::new(Arc::clone(state)),
             session: None,
+            #[cfg(feature = "access")]
+            actor: None,
             #[cfg(feature = "password-hashing")]
             client_address: None,
         }
@@ -250,7 +255,7 @@ impl Host for Storage {
 
 impl HasSession for Storage {
     fn session(&self) -> Option<&Session> {
-        self.session.as_deref().map(SessionHandle::session)
+        Some(self.session.as_deref()?.session_in(&**self.state))
     }
 }
 

@@ -41,6 +41,22 @@ impl Storage {
             .is_some_and(|session| session.principal().is_revoked())
     }
 
+    /// Like [`is_revoked`](Self::is_revoked), and also true after the session's own change of its password.
+    #[doc(hidden)] // for HTTP sessions
+    #[must_use]
+    pub fn has_stale_credentials(&self) -> bool {
+        self.session
+            .as_ref()
+            .is_some_and(|session| session.has_stale_credentials(&**self.state))
+    }
+
+    /// Returns the permissions of every authenticated session.
+    #[doc(hidden)] // for servers
+    #[must_use]
+    pub fn authenticated_permissions(&self) -> &Permissions {
+        &self.state.auth.sessions.baseline
+    }
+
     /// The longest password, in bytes.
     #[doc(hidden)] // for servers, which refuse longer ones before queueing
     #[cfg(feature = "password-hashing")]
@@ -63,7 +79,7 @@ impl Storage {
         self.state.auth.passwords.prepare();
     }
 
-    /// Creates the first user, with all permissions, and returns its id; or `None` if there are users already.
+    /// Creates the first user, with all permissions, and returns its id; or `None` if there are users already. End users do not count.
     ///
     /// It is a member of the group `administrators`, which is created with it. A handle that acts for a session
     /// cannot do this.
@@ -110,6 +126,42 @@ impl Storage {
             authentication: SessionAuthentication::None,
             permissions: effective_permissions,
         })))
+    }
+
+    /// Returns a handle for one request, to which the access rules of `actor` apply.
+    #[doc(hidden)] // for the cluster
+    #[cfg(feature = "access")]
+    pub fn for_actor(&self, actor: bonsaidb_engine::rules::Actor) -> Self {
+        Self {
+            actor: Some(Opaque::new(Arc::new(actor))),
+            ..self.clone()
+        }
+    }
+
+    /// Fails if any schema has access rules, and the session may not bypass them in `database`. It guards maintenance that works below the rules.
+    #[doc(hidden)] // for maintenance
+    #[cfg_attr(
+        not(feature = "access"),
+        allow(unused_variables, clippy::missing_const_for_fn)
+    )]
+    pub fn check_operator(&self, database: &str) -> bonsaidb_core::Result<()> {
+        #[cfg(feature = "access")]
+        if self
+            .registry()
+            .schemas()
+            .iter()
+            .any(|schema| schema.is_governed())
+        {
+            use bonsaidb_core::{
+                access::AccessAction, connection::HasSession,
+                permissions::bonsai::database_resource_name,
+            };
+            self.check_permission(
+                database_resource_name(crate::shards::name::base_name(database)),
+                &AccessAction::Bypass,
+            )?;
+        }
+        Ok(())
     }
 
     pub(crate) fn for_session(&self, session: SessionHandle) -> Self {

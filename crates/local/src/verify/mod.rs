@@ -108,7 +108,7 @@ impl Database {
     /// [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the handle may compact the database;
     /// [`Error::Store`] if it is closed or deleted. Damage is not an error here.
     pub fn verify(&self) -> Result<Vec<Problem>> {
-        check_permission(self, self.name())?;
+        check_permission(&self.storage, self.name())?;
         self.storage.catalog().check_local(self.name())?;
         let engine = self.current_replica()?.state;
         let mut problems = verify(
@@ -124,9 +124,10 @@ impl Database {
     }
 }
 
-fn check_permission(handle: &impl HasSession, database: &str) -> Result<()> {
+fn check_permission(storage: &Storage, database: &str) -> Result<()> {
+    storage.check_operator(database)?;
     let needs = Needs::action(DatabaseAction::Compact, Resource::Database);
-    Ok(needs.check(handle.session(), database)?)
+    Ok(needs.check(storage.session(), database)?)
 }
 
 /// The number of rows between progress reports.

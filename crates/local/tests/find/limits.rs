@@ -97,13 +97,11 @@ fn a_paused_query_resumes_without_a_gap() {
                     .unwrap(),
             )
             .unwrap();
-            seen.extend(
-                page.documents
-                    .into_iter()
-                    .map(|document| CollectionHeader::<u64>::try_from(document.header).unwrap()),
-            );
-            let Some(key) = page.paused_at else { break };
-            (query.after, pauses) = (query.token(&key, page.epoch), pauses + 1);
+            seen.extend(page.documents.iter().map(|document| {
+                CollectionHeader::<u64>::try_from(document.header.clone()).unwrap()
+            }));
+            let Some(key) = &page.paused_at else { break };
+            (query.after, pauses) = (query.token(key, &page), pauses + 1);
         }
         assert!(pauses > 5);
         assert_eq!(find.headers().unwrap(), seen);

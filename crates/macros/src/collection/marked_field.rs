@@ -17,21 +17,8 @@ pub struct MarkedField<'a> {
 impl<'a> MarkedField<'a> {
     /// Returns each use of `attribute`, or an error where it is misplaced.
     pub fn all(input: &'a DeriveInput, attribute: &str) -> Vec<Result<Self>> {
-        let mut places = vec![(&input.attrs, None)];
-        match &input.data {
-            Data::Struct(data) => {
-                places.extend(data.fields.iter().map(|field| (&field.attrs, Some(field))));
-            }
-            Data::Enum(data) => {
-                for variant in &data.variants {
-                    places.push((&variant.attrs, None));
-                    places.extend(variant.fields.iter().map(|field| (&field.attrs, None)));
-                }
-            }
-            Data::Union(_) => {}
-        }
         let mut found = Vec::new();
-        for (attributes, field) in places {
+        for (attributes, field) in places(input) {
             for (count, mark) in attributes
                 .iter()
                 .filter(|mark| mark.path().is_ident(attribute))
@@ -71,4 +58,32 @@ impl<'a> MarkedField<'a> {
         let collection = quote_spanned!(self.name.span()=> Self);
         quote!(<#collection as #core::schema::SerializedCollection>::deserialize(bytes)?)
     }
+}
+
+/// Returns the attributes of the type, and then those of each of its parts, with the field if it is that of a struct.
+pub fn places(input: &DeriveInput) -> Vec<(&Vec<Attribute>, Option<&Field>)> {
+    let mut places = vec![(&input.attrs, None)];
+    match &input.data {
+        Data::Struct(data) => {
+            places.extend(data.fields.iter().map(|field| (&field.attrs, Some(field))));
+        }
+        Data::Enum(data) => {
+            for variant in &data.variants {
+                places.push((&variant.attrs, None));
+                places.extend(variant.fields.iter().map(|field| (&field.attrs, None)));
+            }
+        }
+        Data::Union(_) => {}
+    }
+    places
+}
+
+/// Returns the attributes of this name, on the type and on its parts.
+pub fn marks<'a>(input: &'a DeriveInput, name: &str) -> Vec<&'a Attribute> {
+    let attributes = places(input)
+        .into_iter()
+        .flat_map(|(attributes, _)| attributes);
+    attributes
+        .filter(|mark| mark.path().is_ident(name))
+        .collect()
 }

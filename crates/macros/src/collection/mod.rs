@@ -1,10 +1,14 @@
 //! `#[derive(Collection)]`: the implementations of `Collection` and of its serialization.
 
+#[cfg(feature = "access")]
+mod access;
 mod expires;
 mod index;
 mod marked_field;
 mod natural_id;
 mod references;
+#[cfg(feature = "search")]
+mod search;
 #[cfg(test)]
 mod tests;
 mod versions;
@@ -13,6 +17,8 @@ use proc_macro2::{Span, TokenStream};
 use quote::{ToTokens, quote};
 use syn::{DeriveInput, Error, Expr, Path, Result, Type, TypePath, parse_quote};
 
+#[cfg(feature = "access")]
+use self::access::expand as access;
 use self::index::Index;
 use self::natural_id::NaturalId;
 use self::versions::Versions;
@@ -35,6 +41,8 @@ arguments! {
     primary_key: Once<Type>,
     natural_id: Once<Expr>,
     id: Once<Path>,
+    validate: Once<Path>,
+    validate_delete: Once<Path>,
     core: Once<Path>,
 }
 
@@ -102,10 +110,14 @@ fn collection(
         .protect_unknown_fields
         .is_set()
         .then(|| quote!(#core::schema::Schematic::protect_unknown_fields::<Self>(schema)?;));
+    let (search, search_marker) = search(input, core).unzip();
+    let (access, access_markers) = access(input, arguments, core);
     let constraints = [
         expires::expand(input, core),
         references::expand(input, core),
         Vec::from_iter(protection),
+        Vec::from_iter(search),
+        access,
     ]
     .concat();
     let schema = schema_parameter(
@@ -133,20 +145,8 @@ fn collection(
             }
         }
     });
-    let has_natural_id = has_natural_id.then(|| {
-        quote! {
-            fn has_natural_id() -> ::core::primitive::bool {
-                true
-            }
-        }
-    });
-    let id_generator = arguments.id.get().map(|_| {
-        quote! {
-            fn id_generator() -> ::core::option::Option<fn() -> #primary_key> {
-                ::core::option::Option::Some(|| ::core::convert::From::from(#core::uuid::Uuid::now_v7()))
-            }
-        }
-    });
+    let id_methods = id_methods(arguments, core, (primary_key, has_natural_id));
+    let feature_methods = feature_methods(arguments, core);
     let view_markers = view_markers(input, arguments, core, indexes);
     Ok(quote! {
         #[automatically_derived]
@@ -178,15 +178,92 @@ fn collection(
 
             #decoder
 
-            #has_natural_id
-
-            #id_generator
+            #id_methods
 
             #version
+
+            #feature_methods
         }
 
         #view_markers
+        #search_marker
+        #access_markers
         #paths
+    })
+}
+
+fn id_methods(
+    arguments: &Arguments,
+    core: &Path,
+    (primary_key, has_natural_id): (&Type, bool),
+) -> TokenStream {
+    let has_natural_id = has_natural_id.then(|| {
+        quote! {
+            fn has_natural_id() -> ::core::primitive::bool {
+                true
+            }
+        }
+    });
+    let id_generator = arguments.id.get().map(|_| {
+        quote! {
+            fn id_generator() -> ::core::option::Option<fn() -> #primary_key> {
+                ::core::option::Option::Some(|| ::core::convert::From::from(#core::uuid::Uuid::now_v7()))
+            }
+        }
+    });
+    quote!(#has_natural_id #id_generator)
+}
+
+/// Returns the methods of `Collection` that exist only with a feature.
+fn feature_methods(arguments: &Arguments, core: &Path) -> TokenStream {
+    let mut methods = TokenStream::new();
+    if cfg!(feature = "access") && arguments.validate.get().is_some() {
+        methods.extend(quote! {
+            const HAS_VALIDATOR: ::core::primitive::bool = true;
+        });
+    }
+    if cfg!(feature = "schemars") {
+        methods.extend(quote! {
+            fn contents_schema() -> ::core::option::Option<#core::api::Describe> {
+                #[allow(unused_imports)]
+                use #core::json_schema::{OfContents as _, Unknown as _};
+                (&#core::schema::json::Probe::<Self>::new()).schema()
+            }
+        });
+    }
+    methods
+}
+
+/// Refuses rules, memberships and validators.
+#[cfg(not(feature = "access"))]
+fn access(input: &DeriveInput, arguments: &Arguments, _: &Path) -> (Vec<TokenStream>, TokenStream) {
+    let marks = ["access", "membership"]
+        .map(|name| marked_field::marks(input, name))
+        .concat();
+    let used = marks
+        .first()
+        .map(|mark| mark.path())
+        .or(arguments.validate.get())
+        .or(arguments.validate_delete.get());
+    let message = "rules, memberships and validators need the feature `access`: run `cargo add bonsaidb --features access`";
+    let error = used.map(|used| Error::new_spanned(used, message).into_compile_error());
+    (Vec::new(), error.unwrap_or_default())
+}
+
+/// Expands `#[search(..)]`, if there is one, to a statement and an item.
+#[cfg_attr(not(feature = "search"), allow(unused_variables))]
+fn search(input: &DeriveInput, core: &Path) -> Option<(TokenStream, TokenStream)> {
+    let marks = marked_field::marks(input, "search");
+    #[cfg(feature = "search")]
+    return (!marks.is_empty()).then(|| search::expand(input, core, &marks));
+    #[cfg(not(feature = "search"))]
+    marks.first().map(|mark| {
+        let message =
+            "`#[search]` needs the feature `search`: run `cargo add bonsaidb --features search`";
+        (
+            Error::new_spanned(mark, message).into_compile_error(),
+            TokenStream::new(),
+        )
     })
 }
 

@@ -26,6 +26,7 @@ fn a_name_is_enough() {
                 use x::schema::json::{ByType as _, Unknown as _};
                 (&x::schema::json::Probe::<Self>::new()).json_documents()
             }
+            OMITTED
         }
         #[automatically_derived]
         impl<T: B, const N: usize> x::__derive_lints::Lists for A<T, N> where T: C {}
@@ -59,6 +60,7 @@ fn authority_primary_key_and_views_are_used() {
                 use x::schema::json::{ByType as _, Unknown as _};
                 (&x::schema::json::Probe::<Self>::new()).json_documents()
             }
+            OMITTED
         }
         const _: () = OMITTED;"#,
     );

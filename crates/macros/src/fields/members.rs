@@ -7,7 +7,7 @@ use syn::{Data, DeriveInput, Field, Fields, Variant};
 use super::serde::{Serde, renamed};
 use crate::syntax::hash;
 
-const SKIPS: &[&str] = &["skip", "skip_serializing", "skip_deserializing"];
+pub const SKIPS: &[&str] = &["skip", "skip_serializing", "skip_deserializing"];
 
 pub struct Member<'a> {
     pub number: usize,

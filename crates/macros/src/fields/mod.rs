@@ -54,7 +54,7 @@ fn reference_lints(input: &DeriveInput, core: &Path) -> Option<TokenStream> {
 }
 
 /// Names the kind of type whose fields cannot be passed as `&dyn Any`.
-fn unsupported(input: &DeriveInput) -> Option<&'static str> {
+pub fn unsupported(input: &DeriveInput) -> Option<&'static str> {
     let is_packed = |meta: &Meta| matches!(meta, Meta::List(list) if list.path.is_ident("repr") && list.tokens.to_string().contains("packed"));
     let is_unsized = |ty: &Type| {
         matches!(ty, Type::Slice(_) | Type::TraitObject(_))
@@ -79,6 +79,12 @@ fn unsupported(input: &DeriveInput) -> Option<&'static str> {
         }
         _ => None,
     }
+}
+
+/// Returns whether serde does not write a field, or does not read it.
+#[cfg(any(feature = "access", feature = "search"))]
+pub fn is_skipped(field: &syn::Field) -> bool {
+    Serde::read(&field.attrs).has(members::SKIPS)
 }
 
 /// Implements `Reflect` and `Fields`, where that is possible.

@@ -410,6 +410,7 @@ impl Inspection {
     }
 
     fn check(&self, needs: Needs<'_>) -> Result<()> {
+        self.storage.check_operator(&self.name)?;
         Ok(needs.check(self.storage.session(), &self.name)?)
     }
 }

@@ -19,6 +19,8 @@ use crate::{Backend, ConnectedClient, ConnectionHandling, CustomServer};
 pub(super) struct BackendHooks<B: Backend> {
     pub backend: Arc<B>,
     pub api_names: Vec<ApiName>,
+    #[cfg(feature = "schemars")]
+    pub api_schemas: crate::handle::ApiSchemas,
     pub handlers: Handlers<B>,
 }
 
@@ -57,6 +59,11 @@ impl<B: Backend> Hooks for BackendHooks<B> {
 
     fn api_names(&self) -> &[ApiName] {
         &self.api_names
+    }
+
+    #[cfg(feature = "schemars")]
+    fn api_schemas(&self) -> &crate::handle::ApiSchemas {
+        &self.api_schemas
     }
 
     async fn call_api(&self, server: ServerHandle, call: ApiCall) -> Result<Bytes, Fault> {

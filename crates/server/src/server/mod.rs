@@ -81,6 +81,8 @@ impl<B: Backend> CustomServer<B> {
         let hooks = Arc::new(BackendHooks {
             backend: Arc::clone(&backend),
             api_names: configuration.handlers.keys().cloned().collect(),
+            #[cfg(feature = "schemars")]
+            api_schemas: configuration.api_schemas,
             handlers: configuration.handlers,
         });
         let server = Self::new(ServerHandle::open(options, hooks).await?, &backend);

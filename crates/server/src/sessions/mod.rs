@@ -4,7 +4,8 @@
 //!
 //! 1. Only fingerprints of secrets are kept, in memory and on disk. A secret of one kind never opens a session of the other.
 //! 2. The storage alone decides whether credentials are revoked, from the credential that a session records. The store adds logout and expiry.
-//! 3. A cached handle is always revalidated: each use of an HTTP session reads its record, so a logout takes effect at once.
+//! 3. A cached handle is always revalidated: an HTTP session reads its record again after any commit of records, and in a
+//!    cluster at each use. So a logout takes effect at once.
 //! 4. In a cluster, the record of a resumable session names the node that owns and expires it.
 
 mod records;
@@ -12,7 +13,7 @@ mod records;
 mod tests;
 
 use std::collections::HashMap;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use bonsaidb_core::admin::{AuthenticationToken, User};
@@ -63,11 +64,16 @@ enum Attachment {
 }
 
 /// The session of an authentication token, or of an HTTP login.
-#[derive(Clone, Debug)]
-pub struct BearerSession {
+pub type BearerSession = Arc<Bearer>;
+
+/// The state of a [`BearerSession`].
+#[derive(Debug)]
+pub struct Bearer {
     pub storage: AsyncStorage,
     /// The key of the [`WebSession`]. A token has none.
     record: Option<u128>,
+    /// The commit count before the record was last read, and its expiry: 0 if it is gone.
+    confirmed: Mutex<(Option<u64>, u64)>,
 }
 
 impl Resumable {
@@ -285,7 +291,6 @@ impl SessionStore {
     }
 
     /// Returns the session of an authentication token or of an HTTP session's secret, if it is valid.
-    #[boxed]
     pub async fn find_bearer(
         &self,
         anonymous: &AsyncStorage,
@@ -312,6 +317,7 @@ impl SessionStore {
         Ok(Some(session))
     }
 
+    #[boxed]
     async fn load_bearer(&self, anonymous: &AsyncStorage, secret: &str) -> Result<BearerSession> {
         let record = secret.starts_with(WEB_PREFIX).then(|| fingerprint(secret));
         let storage = if let Some(key) = &record {
@@ -330,23 +336,36 @@ impl SessionStore {
             let (id, token) = token.ok_or(Error::InvalidCredentials)?;
             anonymous.authenticate_with_token(id, &token).await?
         };
-        Ok(BearerSession { storage, record })
+        Ok(Arc::new(Bearer {
+            storage,
+            record,
+            confirmed: Mutex::default(),
+        }))
     }
 
     /// Returns whether a session is neither revoked, expired nor logged out.
-    #[boxed]
     pub async fn is_valid(&self, session: &BearerSession) -> Result<bool> {
         let storage = session.storage.as_blocking();
         if let Some(key) = &session.record {
-            let record = WebSession::get_async(key, &self.records).await?;
-            let has_ended = record.is_none_or(|record| record.contents.is_expired());
-            // Unlike a connection, an HTTP session does not survive its own change of the password.
-            if has_ended || storage.proof().has_changed_password() {
+            let commits = self.records.as_blocking().commit_count();
+            let (confirmed, mut expires_at) = *lock(&session.confirmed);
+            if commits.is_none() || commits != confirmed {
+                expires_at = self.read_expiry(*key).await?;
+                *lock(&session.confirmed) = (commits, expires_at);
+            }
+            if records::now() >= expires_at {
                 return Ok(false);
             }
         }
         self.storage.await_accounts().await?;
-        Ok(!storage.is_revoked())
+        // Unlike a connection, an HTTP session does not survive its own change of the password.
+        Ok(!storage.has_stale_credentials())
+    }
+
+    #[boxed]
+    async fn read_expiry(&self, key: u128) -> Result<u64> {
+        let record = WebSession::get_async(&key, &self.records).await?;
+        Ok(record.map_or(0, |record| record.contents.expires_at))
     }
 
     /// Ends an HTTP session. An authentication token stays valid.

@@ -70,6 +70,7 @@ pub fn fingerprint(secret: impl AsRef<[u8]>) -> u128 {
     first.map_or(0, u128::from_be_bytes)
 }
 
-fn now() -> u64 {
+/// Returns the seconds since the Unix epoch.
+pub(super) fn now() -> u64 {
     UNIX_EPOCH.elapsed().unwrap_or_default().as_secs()
 }

@@ -15,7 +15,9 @@ use super::pending::PendingCommit;
 use super::{Instance, Pending};
 use crate::error::{Error, Result};
 use crate::ids::LogIndex;
-use crate::txn::{Admission, Attempts, CommitQueueEntry, Draft, Plan, ReadView, WriteKind};
+use crate::txn::{
+    Admission, Attempts, CommitQueueEntry, Draft, LeasePolicy, Plan, ReadView, WriteKind,
+};
 
 /// The time that a transaction waits for this node to become the leader. A new Raft group needs one election.
 const ELECTION_TIMEOUT: Duration = Duration::from_secs(3);
@@ -52,7 +54,7 @@ impl Instance {
         plan: &mut dyn FnMut(&mut Plan<'_>) -> Result<T, E>,
     ) -> Result<(T, Option<LogIndex>), E> {
         loop {
-            let mut pending = self.submit(kind, true, plan)?;
+            let mut pending = self.submit(kind, LeasePolicy::Growing, plan)?;
             match pending.commit.wait() {
                 Err(Error::Displaced { .. }) => {}
                 Err(error) => return Err(error.into()),
@@ -65,11 +67,11 @@ impl Instance {
     pub(crate) fn submit<T, E: From<Error>>(
         self: &Arc<Self>,
         kind: WriteKind,
-        may_block: bool,
+        policy: LeasePolicy,
         plan: &mut dyn FnMut(&mut Plan<'_>) -> Result<T, E>,
     ) -> Result<Pending<(T, Option<LogIndex>), E>> {
         let mut last = None;
-        let submitted = self.plan_until_admitted(kind, may_block, &mut |planned| {
+        let submitted = self.plan_until_admitted(kind, policy, &mut |planned| {
             last = None; // The result of an outdated attempt may hold locks that this one needs.
             last.insert(plan(planned)).is_ok()
         })?;
@@ -81,10 +83,11 @@ impl Instance {
     fn plan_until_admitted(
         self: &Arc<Self>,
         kind: WriteKind,
-        may_block: bool,
+        policy: LeasePolicy,
         plan: &mut dyn FnMut(&mut Plan<'_>) -> bool,
     ) -> Result<Pending<Option<LogIndex>, Error>> {
         self.check_write()?;
+        let may_block = policy != LeasePolicy::NonBlocking;
         // The caller's thread may be the one that commits what back-pressure waits for.
         if may_block {
             self.file.apply_back_pressure()?;
@@ -98,10 +101,11 @@ impl Instance {
         let mut attempts = Attempts::new(&self.leases);
         let mut deadline = None;
         loop {
-            if may_block {
-                attempts.next();
-            } else if !attempts.try_next() {
-                return Err(Error::WouldBlock);
+            match policy {
+                LeasePolicy::Growing => attempts.next(),
+                LeasePolicy::Short => attempts.next_short(),
+                LeasePolicy::NonBlocking if attempts.try_next() => {}
+                LeasePolicy::NonBlocking => return Err(Error::WouldBlock),
             }
             let head = self.file.head()?;
             let draft = match self.draft(&head, kind, plan) {

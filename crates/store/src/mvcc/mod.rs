@@ -2,12 +2,14 @@
 
 mod file_range;
 mod merge;
+mod probe;
 mod read;
 mod snapshot;
 mod version;
 
 pub(crate) use self::file_range::ScanItem;
 pub(crate) use self::merge::{Layer, Merge, Resolution};
+pub use self::probe::Probe;
 pub use self::read::{Entries, Read};
 pub use self::snapshot::Snapshot;
 pub(crate) use self::version::{FileVersion, FrozenMemtable, Version, table_missing};

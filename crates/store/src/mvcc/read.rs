@@ -3,7 +3,7 @@
 use std::iter::FusedIterator;
 use std::ops::{Bound, ControlFlow};
 
-use super::{Merge, ScanItem};
+use super::{Merge, Probe, ScanItem};
 use crate::error::{Error, Result};
 use crate::ids::TableId;
 use crate::rows::{Direction, KeyRange};
@@ -34,6 +34,13 @@ pub trait Read {
         let value = self.get(table, key)?;
         Ok(value.map(|value| visitor(&value)).is_some())
     }
+
+    /// Returns whether the row of a probe exists.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`get`](Self::get).
+    fn contains(&self, probe: &Probe) -> Result<bool>;
 
     /// Returns whether this reader sees only committed data. A plan also sees writes that may still fail.
     fn is_committed(&self) -> bool {

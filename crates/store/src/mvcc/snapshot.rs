@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::{Entries, Read, Version};
+use super::{Entries, Probe, Read, Version};
 use crate::error::{Error, Result};
 use crate::ids::{LogIndex, Scope, Sequence, TableId};
 use crate::memory::PREFETCH_KEYS;
@@ -70,7 +70,7 @@ impl Snapshot {
             let cached = published.stored.tree()?.find_many(table, keys);
             for ((key, cached), position) in keys.iter().zip(&cached).zip(first..) {
                 match cached {
-                    Some(value) if !published.is_in_memtables(table, key) => {
+                    Some(value) if published.find_in_memtables(table, key).is_none() => {
                         visitor(position, Ok(value.bytes()))?;
                     }
                     _ => {
@@ -105,6 +105,11 @@ impl Read for Snapshot {
     fn get(&self, table: TableId, key: &[u8]) -> Result<Option<Vec<u8>>> {
         self.published.check_table(table)?;
         self.published.row(table, key)
+    }
+
+    fn contains(&self, probe: &Probe) -> Result<bool> {
+        self.published.check_table(probe.table)?;
+        probe.is_in(&self.published)
     }
 
     fn visit_value(

@@ -8,6 +8,7 @@
 
 use std::ops::Bound;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::file_range::{FileRange, LostPage};
 use super::{Entries, Layer, Merge};
@@ -23,6 +24,8 @@ use crate::rows::{
 
 /// The rows in the file, as of one checkpoint.
 pub(crate) struct FileVersion {
+    /// Unique within the process, and never 0.
+    pub(crate) id: u64,
     /// `None` while the database is suspended.
     tree: Option<Arc<Tree>>,
     pub(crate) btree: Arc<BTreeFile>,
@@ -31,7 +34,9 @@ pub(crate) struct FileVersion {
 
 impl FileVersion {
     pub(crate) fn new(tree: Arc<Tree>, btree: Arc<BTreeFile>, progress: Progress) -> Self {
+        static NEXT_ID: AtomicU64 = AtomicU64::new(1);
         Self {
+            id: NEXT_ID.fetch_add(1, Ordering::Relaxed),
             tree: Some(tree),
             btree,
             progress,
@@ -41,6 +46,7 @@ impl FileVersion {
     /// Returns a copy without the tree, for a file that is about to be closed.
     pub(crate) fn without_tree(&self) -> Self {
         Self {
+            id: self.id,
             tree: None,
             btree: Arc::clone(&self.btree),
             progress: self.progress,
@@ -119,10 +125,12 @@ impl Version {
         }
     }
 
-    /// Returns whether a memtable has a row or a tombstone with this key.
-    pub(crate) fn is_in_memtables(&self, table: TableId, key: &[u8]) -> bool {
-        self.memtables().any(|memtable| {
-            with_row_key(table, key, |key| memtable.find(key, self.position)).is_some()
+    /// Returns whether a row exists, if a memtable has it or its tombstone.
+    pub(crate) fn find_in_memtables(&self, table: TableId, key: &[u8]) -> Option<bool> {
+        self.memtables().find_map(|memtable| {
+            with_row_key(table, key, |key| {
+                Some(memtable.find(key, self.position)?.value().is_some())
+            })
         })
     }
 

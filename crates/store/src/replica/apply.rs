@@ -10,7 +10,7 @@ use super::Replica;
 use crate::error::{Error, Result};
 use crate::ids::{LogIndex, TableId};
 use crate::raft_log::{Content, Entry};
-use crate::txn::{Plan, WriteKind};
+use crate::txn::{LeasePolicy, Plan, WriteKind};
 use crate::wal::for_each_write;
 
 /// The largest batch of several entries. Applying it takes about a millisecond.
@@ -101,7 +101,8 @@ impl Replica {
             entries.split_off(..count_batchable(entries, bytes_max).max(1))
         {
             let kind = WriteKind::Foreign(last.id.index);
-            let mut pending = self.inner.submit(kind, may_block, &mut |plan| {
+            let policy = LeasePolicy::blocking_if(may_block);
+            let mut pending = self.inner.submit(kind, policy, &mut |plan| {
                 batch.iter().try_for_each(|entry| {
                     plan.apply_foreign(entry)?;
                     local_effects(plan, entry)

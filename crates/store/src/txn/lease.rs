@@ -13,6 +13,29 @@ use crate::sync::lock;
 const ATTEMPTS_WITHOUT_LEASE: u32 = 3;
 /// The minimum duration of a lease, much longer than most plans.
 const LEASE_MIN: Duration = Duration::from_millis(20);
+/// The duration of each lease under [`LeasePolicy::Short`].
+const SHORT_LEASE: Duration = Duration::from_millis(50);
+
+/// The leases that a transaction may take.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum LeasePolicy {
+    /// It takes none, and waits for none.
+    NonBlocking,
+    /// It takes short ones, and none after an attempt that would have outlasted one.
+    Short,
+    /// It takes ever longer ones, until it commits.
+    Growing,
+}
+
+impl LeasePolicy {
+    pub(crate) const fn blocking_if(may_block: bool) -> Self {
+        if may_block {
+            Self::Growing
+        } else {
+            Self::NonBlocking
+        }
+    }
+}
 
 /// The lease of one database, which one transaction holds at a time.
 #[derive(Debug, Default)]
@@ -36,7 +59,7 @@ struct State {
 pub(crate) struct Attempts<'a> {
     leases: &'a Leases,
     count: u32,
-    /// The start of the first retry.
+    /// The start of the first retry, or of the last one under [`LeasePolicy::Short`].
     retried: Option<Instant>,
     lease: Option<Lease<'a>>,
 }
@@ -64,6 +87,21 @@ impl<'a> Attempts<'a> {
         self.count <= ATTEMPTS_WITHOUT_LEASE && !self.leases.is_held()
     }
 
+    /// Like [`next`](Self::next), under [`LeasePolicy::Short`].
+    pub(crate) fn next_short(&mut self) {
+        self.count += 1;
+        let is_quick = self
+            .retried
+            .is_some_and(|since| since.elapsed() < SHORT_LEASE);
+        if self.count > ATTEMPTS_WITHOUT_LEASE && is_quick {
+            self.hold(SHORT_LEASE);
+        } else {
+            self.lease = None;
+            self.leases.wait();
+        }
+        self.retried = (self.count > 1).then(Instant::now);
+    }
+
     /// Waits until the next attempt may start. Early attempts run concurrently; later ones take ever longer leases.
     pub(crate) fn next(&mut self) {
         self.count += 1;
@@ -75,7 +113,10 @@ impl<'a> Attempts<'a> {
             return;
         }
         let spent = self.retried.map_or(Duration::ZERO, |since| since.elapsed());
-        let duration = (2 * spent).max(LEASE_MIN);
+        self.hold((2 * spent).max(LEASE_MIN));
+    }
+
+    fn hold(&mut self, duration: Duration) {
         self.lease = Some(match self.lease.take() {
             Some(lease) => lease.renew(duration),
             None => self.leases.take(duration),

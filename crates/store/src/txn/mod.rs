@@ -10,7 +10,7 @@ mod read_set;
 
 pub(crate) use self::commit_queue::CommitQueueEntry;
 pub(crate) use self::draft::{CatalogChange, Draft, WriteKind};
-pub(crate) use self::lease::{Attempts, Leases};
+pub(crate) use self::lease::{Attempts, LeasePolicy, Leases};
 pub(crate) use self::pipeline::{Admission, Limits, Pipeline, ReadView, StopReason};
 pub use self::plan::Plan;
 pub(crate) use self::quorum::Quorum;

@@ -12,7 +12,7 @@ use crate::catalog::{Catalog, NEXT_TABLE_KEY};
 use crate::error::{Error, Result};
 use crate::ids::{LogIndex, Scope, Sequence, TableId};
 use crate::key::Key;
-use crate::mvcc::{Entries, Layer, Merge, Read, Resolution, table_missing};
+use crate::mvcc::{Entries, Layer, Merge, Probe, Read, Resolution, table_missing};
 use crate::raft_log::Entry;
 use crate::rows::{Direction, KeyRange, check_size};
 use crate::value::WriteValue;
@@ -411,6 +411,18 @@ impl Read for Plan<'_> {
                 Ok(Resolution::Open(Some(least)).finish(below))
             }
         }
+    }
+
+    fn contains(&self, probe: &Probe) -> Result<bool> {
+        self.check_table(probe.table)?;
+        let queued = self.head.queued.iter().map(|entry| &entry.writes);
+        let newest = std::iter::once(&self.draft.writes)
+            .chain(queued)
+            .find_map(|writes| writes.get(probe.table, &probe.key));
+        newest.map_or_else(
+            || probe.is_in(&self.head.published),
+            |effect| Ok(!matches!(effect, Effect::Delete)),
+        )
     }
 
     fn range<'r>(

@@ -68,10 +68,14 @@ impl Dump {
             // The counter only grows, so it may be newer than the snapshot. Its loss must not withhold the documents.
             let id_counter: Option<DocumentId> =
                 match database.call(Request::IdCounter(name.clone())) {
-                    Err(Error::Storage {
-                        kind: StorageErrorKind::Damaged,
-                        ..
-                    }) => None,
+                    // Access rules refuse it too, since it counts the documents of all scopes.
+                    Err(
+                        Error::Storage {
+                            kind: StorageErrorKind::Damaged,
+                            ..
+                        }
+                        | Error::Unsupported(_),
+                    ) => None,
                     counter => counter?.try_into()?,
                 };
             let outline = Outline::of(

@@ -292,7 +292,7 @@ impl Committer<'_> {
         }
     }
 
-    /// Returns the document that has caused an error: by its id, or else by bisection with transactions that cannot commit.
+    /// Returns the document that has caused an error: by its id or position, or else by bisection with transactions that cannot commit.
     fn find_culprit<'d>(
         &self,
         part: &[&'d Document],
@@ -306,6 +306,7 @@ impl Committer<'_> {
                 ..
             } => Some(&header.id),
             Error::ReferenceNotFound(broken) => broken.id.as_ref(),
+            Error::Refused(refusal) => return part.get(refusal.operation?).copied(),
             Error::NewerDocument(newer) => newer.id.as_ref(),
             Error::InvalidDocument { .. }
             | Error::DocumentPush(..)

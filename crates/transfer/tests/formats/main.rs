@@ -7,5 +7,6 @@ mod id_counters;
 mod mongodb;
 mod references;
 mod round_trip;
+mod search_index;
 mod stored_forms;
 mod support;

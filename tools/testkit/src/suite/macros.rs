@@ -119,6 +119,7 @@ macro_rules! conformance {
         $crate::streaming! { $how, $fixture }
         $crate::query_options! { $how, $fixture }
         $crate::find! { $how, $fixture }
+        $crate::search! { $how, $fixture }
         $crate::transaction_log! { $how, $fixture }
         $crate::change_feed! { $how, $fixture }
         $crate::live_queries! { $how, $fixture }
@@ -154,6 +155,7 @@ macro_rules! sample {
             eager_views: writes_are_visible_without_an_index_update;
             unique_views: a_violation_names_both_headers;
             streaming: a_stream_does_not_see_later_writes a_stream_borrows_nothing;
+            search: pages_come_from_one_snapshot a_live_search_follows_writes;
             transaction_log: changes_are_recorded_in_order;
             change_feed: changes_come_once_and_in_order;
             live_queries: a_live_count_follows_concurrent_writers;

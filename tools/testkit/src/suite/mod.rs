@@ -43,6 +43,7 @@ pub mod query_options;
 pub mod reductions;
 pub mod reopening;
 pub mod schema;
+pub mod search;
 pub mod storage;
 pub mod streaming;
 pub mod transact;

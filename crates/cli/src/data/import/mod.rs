@@ -200,7 +200,9 @@ impl Import {
                 target
                     .request(request.clone().with_header("content-type", NDJSON))
                     .await?;
-                Some(storage.database_by_name(database).await?.into_blocking())
+                let database = storage.database_by_name(database).await?.into_blocking();
+                // This handle would run no validators, and the API does.
+                (!database.schematic().is_governed()).then_some(database)
             }
             Target::Remote { .. } => None,
         };

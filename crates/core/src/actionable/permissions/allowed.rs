@@ -35,12 +35,14 @@ impl AllowedActions {
     pub fn allows(&self, action: &impl Action) -> bool {
         let mut candidates = &self.names[..];
         let mut depth = 0;
-        if !ends_at(candidates, depth) {
+        if !candidates.is_empty() && !ends_at(candidates, depth) {
             let _ = action.each_segment(&mut |segment| {
-                let first = candidates.partition_point(|name| *name.0[depth] < *segment);
-                candidates = &candidates[first..];
-                let equal = candidates.partition_point(|name| *name.0[depth] == *segment);
-                candidates = &candidates[..equal];
+                // Lists are short, and most names differ in length, so this beats a binary search.
+                let is_equal = |name: &ActionName| *name.0[depth] == *segment;
+                let first = candidates.iter().position(is_equal);
+                let found =
+                    first.and_then(|first| Some(first..candidates.iter().rposition(is_equal)? + 1));
+                candidates = &candidates[found.unwrap_or_default()];
                 depth += 1;
                 if candidates.is_empty() || ends_at(candidates, depth) {
                     ControlFlow::Break(())

@@ -87,6 +87,12 @@ impl Permissions {
         self.tree.allows_within(resource_name.as_ref(), action)
     }
 
+    /// Returns whether `action` is allowed on any resource.
+    #[cfg(feature = "access")]
+    pub(crate) fn allowed_anywhere(&self, action: &impl Action) -> bool {
+        self.tree.anywhere.allows(action)
+    }
+
     /// Like [`allowed_to`](Self::allowed_to). A wildcard for the segment at `depth` counts only in a statement that allows all actions.
     pub(crate) fn allowed_by_name(
         &self,

@@ -18,6 +18,8 @@ const ROOT: usize = 0;
 /// Allowed actions and configured values, by resource.
 pub(super) struct Tree {
     nodes: Vec<Node>,
+    /// The union of their actions.
+    pub anywhere: AllowedActions,
 }
 
 struct Node {
@@ -121,7 +123,11 @@ impl Tree {
         }
         for node in &mut tree.nodes {
             node.allowed.compile();
+            if let Some(actions) = node.allowed.to_list() {
+                tree.anywhere.extend(actions);
+            }
         }
+        tree.anywhere.compile();
         tree
     }
 
@@ -203,6 +209,7 @@ impl Default for Tree {
     fn default() -> Self {
         Self {
             nodes: vec![Node::new(ROOT, Identifier::Any)],
+            anywhere: AllowedActions::default(),
         }
     }
 }

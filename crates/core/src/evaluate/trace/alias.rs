@@ -31,10 +31,21 @@ impl Trace {
         }
     }
 
-    /// Returns a value that the type takes, if it is a common scalar, a container, or a struct of these.
+    /// Returns a value that the type takes, if it is a common scalar, a container, or a tuple or struct of these.
     fn nested_example(&self, fuel: &mut std::ops::Range<usize>) -> Option<Value> {
         let empty = || Some(Value::List(Vec::new())).filter(|list| self.accepts(list.clone()));
         self.example().or_else(empty).or_else(|| {
+            if let Some((length, _)) = self.length().filter(|_| !self.may_be_map()) {
+                let mut items = Vec::new();
+                while items.len() < length {
+                    fuel.next()?;
+                    items.push(
+                        self.within(Frame::Tuple(items.clone()))
+                            .nested_example(fuel)?,
+                    );
+                }
+                return Some(Value::List(items));
+            }
             let mut entries = Vec::new();
             while let Some(reason) = self.refusal(Value::Map(entries.clone())) {
                 fuel.next()?;

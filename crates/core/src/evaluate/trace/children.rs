@@ -108,7 +108,7 @@ impl Trace {
     }
 
     /// Returns the length of a tuple or array, and whether it is an array.
-    fn length(&self) -> Option<(usize, bool)> {
+    pub(super) fn length(&self) -> Option<(usize, bool)> {
         let message = self.refusal(Value::List(Vec::new()))?;
         let expected = message.strip_prefix("invalid length 0,")?;
         let length = expected.split(' ').find_map(|word| word.parse().ok())?;

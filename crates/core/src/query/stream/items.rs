@@ -10,7 +10,7 @@ use super::{DamagedDocument, FlatDocuments, Page, Position};
 use crate::Result;
 use crate::mapping::Serialized;
 use crate::record::{Header, OwnedDocument};
-use crate::statement::SortKeys;
+use crate::statement::{SearchContext, SortKeys};
 
 /// Removes and decodes the next item of a page.
 pub(crate) type NextItem<T> = fn(&mut PageCursor) -> PositionedItem<T>;
@@ -23,6 +23,11 @@ pub(crate) type PositionedItem<T> = Option<(Token, Result<T>)>;
 pub(crate) struct PageCursor {
     pub mappings: VecDeque<Serialized>,
     pub documents: VecDeque<OwnedDocument>,
+    /// One for each document of a search.
+    #[cfg(feature = "search")]
+    pub hits: std::vec::IntoIter<crate::statement::HitDetails>,
+    #[cfg(feature = "search")]
+    pub is_truncated: bool,
     flat: FlatDocuments,
     damaged: VecDeque<DamagedDocument>,
     /// The number of documents consumed.
@@ -85,6 +90,7 @@ pub(crate) struct Items<T> {
     /// Whether unreadable items are omitted.
     pub skips_unreadable: bool,
     source: Source,
+    search: Option<SearchContext>,
     epoch: u64,
 }
 
@@ -104,6 +110,7 @@ impl<T> Items<T> {
             rows: Default::default(),
             skips_unreadable: false,
             source,
+            search: None,
             epoch,
         }
     }
@@ -113,12 +120,23 @@ impl<T> Items<T> {
             page.damaged.clear();
         }
         if page.sort_keys.get(0).is_some() {
+            self.search = page.search_context().cloned();
             self.rows = (page.sort_keys, 0);
         }
 
         self.cursor = PageCursor {
             mappings: page.mappings.into(),
             documents: page.documents.into(),
+            #[cfg(feature = "search")]
+            is_truncated: page
+                .search
+                .as_ref()
+                .is_some_and(|search| search.is_truncated),
+            #[cfg(feature = "search")]
+            hits: page
+                .search
+                .map(|search| search.hits.into_iter())
+                .unwrap_or_default(),
             flat: page.flat,
             damaged: page.damaged.into(),
             consumed: 0,
@@ -143,7 +161,7 @@ impl<T> Items<T> {
     pub fn token(&self) -> String {
         let (keys, consumed) = &self.rows;
         if let Some(key) = consumed.checked_sub(1).and_then(|last| keys.get(last)) {
-            return self.source.write_row(key, self.epoch);
+            return self.source.write_row(key, self.search.as_ref(), self.epoch);
         }
         let last = self.last.as_ref();
         last.map_or_else(

@@ -16,7 +16,7 @@ use crate::mapping::{MappedSerializedDocuments, Serialized};
 use crate::names::CollectionName;
 use crate::query::{Sort, ViewQuery};
 use crate::record::{DocumentId, Header, OwnedDocument};
-use crate::statement::{Projection, Query, SortKeys};
+use crate::statement::{HitDetails, Projection, Query, SearchContext, SearchResults, SortKeys};
 use crate::{Error, Result};
 
 /// The target of a paged read.
@@ -120,6 +120,8 @@ pub struct Page {
     pub sort_keys: SortKeys,
     /// The sort key up to which the result is complete, if the query has [paused](Query::pauses_at_budget) with this page.
     pub paused_at: Option<Bytes>,
+    /// The scores and snippets of the documents, if the query is a [search](Query::search).
+    pub search: Option<Box<SearchResults>>,
     /// Replaces `documents` in the pages of [`Pages::next_flat_page`].
     #[doc(hidden)]
     #[serde(skip)]
@@ -153,6 +155,11 @@ impl Page {
             whole.documents.extend(page.documents);
             whole.damaged.extend(page.damaged);
             whole.headers.extend(page.headers);
+            match (&mut whole.search, page.search) {
+                (Some(all), Some(more)) => all.hits.extend(more.hits),
+                (Some(_), None) => {}
+                (None, first) => whole.search = first,
+            }
         }
         if !whole.mappings.is_empty() {
             let by_id = whole
@@ -162,6 +169,16 @@ impl Page {
             whole.documents = by_id.collect::<BTreeMap<_, _>>().into_values().collect();
         }
         whole
+    }
+
+    /// Returns the score and the snippets of each document, or nothing unless the query is a search.
+    #[inline]
+    pub fn hits(&self) -> &[HitDetails] {
+        self.search.as_ref().map_or(&[], |search| &search.hits)
+    }
+
+    pub(crate) fn search_context(&self) -> Option<&SearchContext> {
+        self.search.as_ref().map(|search| &search.context)
     }
 
     /// Returns the documents, for an all-or-nothing response.

@@ -1,19 +1,27 @@
 //! The page tokens of queries by filter: `qKEY.EPOCH.SOURCE` is the position after the row with that sort key.
 //!
-//! `SOURCE` is a hash of the collection, the filter and the order. A token names no index, so it stays valid when the plan changes.
+//! `SOURCE` is a hash of the collection, the filter, the order and the searched text. A token names no index, so it stays valid when the plan changes.
+//! In the token of a search, the numbers of its [`SearchContext`] follow `KEY`, each after an `s`.
+
+use std::fmt::Write;
 
 use serde::Serialize;
 
+use super::Page;
 use super::token::{Source, check_epoch};
 use crate::filter::{DEPTH_MAX, Filter, Literal, Number, Segment, Test};
 use crate::serialization::to_vec;
-use crate::statement::Query;
+use crate::statement::{Query, SearchContext, SearchStatistics};
 use crate::{Error, Result, hex};
 
+/// The most numbers that are parsed from the token of a search. No search has as many terms.
+const NUMBERS_MAX: usize = 256;
+
 impl Query {
-    /// Returns the token for the rows after a [sort key](super::Page::sort_keys) of a page with this epoch.
-    pub fn token(&self, sort_key: &[u8], epoch: u64) -> String {
-        self.source().write_row(sort_key, epoch)
+    /// Returns the token for the rows after a [sort key](Page::sort_keys). `page` is any page of the same result.
+    pub fn token(&self, sort_key: &[u8], page: &Page) -> String {
+        self.source()
+            .write_row(sort_key, page.search_context(), page.epoch)
     }
 
     /// Returns the sort key in the query's token, and checks that the token belongs to this query and to `epoch`.
@@ -25,14 +33,31 @@ impl Query {
         let key = self
             .source()
             .strip(&self.after)
-            .and_then(|key| hex::decode(key.strip_prefix('q')?));
+            .and_then(|key| hex::decode(key.strip_prefix('q')?.split('s').next()?));
         let key = key.ok_or_else(|| Error::invalid_request(format_args!(
-            "`{:.40}` is not a token of this query: it needs the same filter, with the same constants, and the same order", self.after
+            "`{:.40}` is not a token of this query: it needs the same filter, with the same constants, and the same order{}", self.after,
+            if self.search.is_some() { " and text" } else { "" }
         )))?;
         if !self.after.contains("..") {
             check_epoch(&self.after, epoch)?;
         }
         Ok(Some(key))
+    }
+
+    /// Returns the context in the token of a search, unless it is malformed.
+    #[doc(hidden)]
+    #[inline]
+    pub fn token_context(&self) -> Option<SearchContext> {
+        let parts = self.after.split('.').next()?.splitn(NUMBERS_MAX, 's');
+        let mut numbers = parts.skip(1).map(|part| u64::from_str_radix(part, 16).ok());
+        Some(SearchContext {
+            pin: numbers.next()??,
+            statistics: SearchStatistics {
+                documents: numbers.next()??,
+                words: numbers.next()??,
+                frequencies: numbers.collect::<Option<_>>()?,
+            },
+        })
     }
 
     /// Removes the epoch from the token. Only the first shard has the epoch of its database.
@@ -43,13 +68,16 @@ impl Query {
         }
     }
 
-    /// Returns a hash that is the same on every machine. It detects mistakes; a forged token only selects another position.
+    /// Returns a hash that is the same on every machine. It detects mistakes; a forged token only selects another position or ranking.
     pub(crate) fn source(&self) -> Source {
         let mut hash = Fnv::START
             .text(self.collection.authority.as_ref())
             .text(self.collection.name.as_ref());
         for key in &self.order {
             hash = hash.path(&key.path).tag(key.descending.into());
+        }
+        if let Some(search) = &self.search {
+            hash = hash.text(&search.text).tag(search.as_you_type.into());
         }
         Source(hash.filter(&self.filter, DEPTH_MAX).0.to_be_bytes())
     }
@@ -128,11 +156,28 @@ impl Fnv {
 }
 
 impl Source {
-    pub(crate) fn write_row(self, sort_key: &[u8], epoch: u64) -> String {
+    pub(crate) fn write_row(
+        self,
+        sort_key: &[u8],
+        search: Option<&SearchContext>,
+        epoch: u64,
+    ) -> String {
         let mut token = String::with_capacity(2 * sort_key.len() + 27);
-        for (separator, bytes) in [('q', sort_key), ('.', &epoch.to_be_bytes()), ('.', &self.0)] {
-            token.push(separator);
-            let _ = hex::write(&mut token, bytes); // Writing to a string cannot fail.
+        token.push('q');
+        let _ = hex::write(&mut token, sort_key); // Writing to a string cannot fail.
+        if let Some(SearchContext { pin, statistics }) = search {
+            let _ = write!(
+                token,
+                "s{pin:x}s{:x}s{:x}",
+                statistics.documents, statistics.words
+            );
+            for frequency in &statistics.frequencies {
+                let _ = write!(token, "s{frequency:x}");
+            }
+        }
+        for bytes in [&epoch.to_be_bytes()[..], &self.0] {
+            token.push('.');
+            let _ = hex::write(&mut token, bytes);
         }
         token
     }

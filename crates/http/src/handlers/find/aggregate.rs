@@ -80,7 +80,8 @@ impl Aggregates {
             .filter(|(function, _)| matches!(function, Aggregate::Min(_) | Aggregate::Max(_)))
             .filter_map(|(_, field)| field.as_ref())
             .collect();
-        let warnings = query.check_untyped(&fields, &extremes).await?;
+        let mut warnings = query.check_untyped(&fields, &extremes).await?;
+        warnings.extend(query.search_warning().await?);
         let aggregation = Aggregation {
             group_by: self
                 .group_by

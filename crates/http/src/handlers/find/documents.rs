@@ -9,12 +9,13 @@ use bonsaidb_core::find::{self, Projection};
 use bonsaidb_core::json::Json;
 use bonsaidb_local::AsyncDatabase;
 
-use super::CollectionQuery;
 use super::field::{Field, write_object};
 use super::include::Includes;
+use super::{CollectionQuery, search};
 use crate::block_in_place::run_cpu_bound;
 use crate::handlers::lists::{PAGE_BYTES, Pages, page_response, take_limit};
 use crate::handlers::{BodyStream, Problem, Query, Request, Response, Result};
+use crate::message::LIVE;
 
 pub async fn respond(
     request: &Request,
@@ -34,12 +35,19 @@ pub async fn respond(
         ));
     }
     let page_limit = limit.filter(|_| !request.accepts_ndjson());
-    query.pauses_at_budget = page_limit.is_some();
+    match &mut query.search {
+        Some(search) => {
+            search.snippet_words = parameters.take_number("snippets")?.unwrap_or_default();
+            // A live result is always current, and the random id of a pinned snapshot would make each one differ.
+            search.is_paged = page_limit.is_some() && request.header(LIVE).is_none();
+        }
+        None => query.pauses_at_budget = page_limit.is_some(),
+    }
     if page_limit.is_none() && !includes.is_empty() {
         return Err(Problem::invalid("`include` is for pages, not for NDJSON"));
     }
     parameters.finish()?;
-    let warnings = source.check_untyped(&Vec::from_iter(&fields), &[]).await?;
+    let mut warnings = source.check_untyped(&Vec::from_iter(&fields), &[]).await?;
     if is_explained {
         return source.explain(None).await;
     }
@@ -56,6 +64,7 @@ pub async fn respond(
     } else {
         includes.read(&source).await?.into()
     };
+    warnings.extend(pages.peek().and_then(search::warning));
     let documents = Documents {
         source,
         fields,
@@ -98,28 +107,35 @@ impl Documents {
     async fn page(mut self, request: &Request, limit: usize) -> Result<Response, Error> {
         let (mut items, mut skipped, mut bytes) = (Vec::new(), Vec::new(), 0);
         let (mut last_key, mut after) = (Vec::new(), None);
+        let flags: Vec<_> = self
+            .pages
+            .peek()
+            .into_iter()
+            .flat_map(search::flags)
+            .collect();
         while after.is_none()
             && let Some(page) = self.pages.next_page().await?
         {
             skipped.extend(self.skipped(&page));
             let mut end = page.paused_at.as_ref().map(|key| key.to_vec());
-            for (document, key) in page.documents.iter().zip(page.sort_keys.iter()) {
+            for (row, key) in (0..page.documents.len()).zip(page.sort_keys.iter()) {
                 if items.len() == limit || bytes >= PAGE_BYTES {
                     end = Some(last_key.clone());
                     break;
                 }
-                let mut item = self.item(document)?;
+                let mut item = self.item(&page, row)?;
                 self.includes.extend(items.len(), &mut item)?;
                 bytes += item.len();
                 items.push(item);
                 key.clone_into(&mut last_key);
             }
-            after = end.map(|key| self.source.query.token(&key, page.epoch));
+            after = end.map(|key| self.source.query.token(&key, &page));
         }
         Ok(page_response(
             request,
             items.iter().chain(&skipped).map(Vec::as_slice),
             after.as_deref(),
+            flags,
         ))
     }
 
@@ -131,9 +147,12 @@ impl Documents {
         })
     }
 
-    fn item(&mut self, document: &OwnedDocument) -> Result<Vec<u8>, Error> {
+    fn item(&mut self, page: &Page, row: usize) -> Result<Vec<u8>, Error> {
+        let document = &page.documents[row];
         let item = run_cpu_bound(document.contents.len() * self.fields.len(), || {
-            self.readable_item(document)
+            let mut item = self.readable_item(document)?;
+            search::extend(page, row, &mut item)?;
+            Ok(item)
         });
         let (
             CollectionQuery {
@@ -205,10 +224,8 @@ impl BodyStream for Documents {
         let Some(page) = self.pages.next_page().await? else {
             return Ok(None);
         };
-        let mut items = page
-            .documents
-            .iter()
-            .map(|document| self.item(document))
+        let mut items = (0..page.documents.len())
+            .map(|row| self.item(&page, row))
             .collect::<Result<Vec<_>, _>>()?;
         items.extend(self.skipped(&page));
         items.push(Vec::new());

@@ -5,6 +5,7 @@ mod documents;
 mod field;
 mod include;
 mod parameters;
+mod search;
 mod untyped;
 
 use bonsaidb_core::connection::AsyncLowLevelConnection;
@@ -20,6 +21,9 @@ use crate::lookup::Collection;
 /// The parameters that need the planner. The others select a range of ids.
 const PLANNED: &[&str] = &[
     "where",
+    "search",
+    "as_you_type",
+    "snippets",
     "order",
     "fields",
     "include",
@@ -41,7 +45,8 @@ pub async fn find(context: RequestContext<'_>, parameters: &mut Query) -> Result
         return lists::list_range(context.request, &database, collection, parameters).await;
     }
     let is_explained = parameters.take_flag("explain")?;
-    let query = CollectionQuery::take(database, collection, parameters)?;
+    let mut query = CollectionQuery::take(database, collection, parameters)?;
+    query.take_search(parameters)?;
     match aggregate::Aggregates::take(&query, parameters)? {
         Some(aggregates) => {
             aggregates

@@ -1,7 +1,7 @@
 //! Password logins, password changes, and the first administrator.
 
 use super::{Login, Verified};
-use crate::auth::{Accounts, Proof, users};
+use crate::auth::{Accounts, Proof, staff, users};
 use crate::host::Host;
 use crate::{Error, Result};
 use bonsaidb_core as core;
@@ -143,7 +143,7 @@ pub fn verify(accounts: &Accounts<'_, impl Host>, mut login: PasswordLogin) -> R
     Ok((identity, proof, rehashed))
 }
 
-/// Creates a user with all permissions, unless any user exists.
+/// Creates a user with all permissions, unless a staff account exists.
 #[twin(optional)]
 pub async fn create_first_administrator_async(
     accounts: &Accounts<'_, impl Host>,
@@ -155,8 +155,8 @@ pub async fn create_first_administrator_async(
         let create = BonsaiAction::Server(ServerAction::CreateUser);
         Permissions::default().check(bonsaidb_resource_name(), &create)?;
     }
-    let count_users = || User::all_async(admin).limit(1).count();
-    if count_users().await? > 0 {
+    let first_staff_account = || staff::staff_async(admin, 1);
+    if !first_staff_account().await?.is_empty() {
         return Ok(None);
     }
     let hash = accounts.auth.passwords.hash(password)?.recv_async().await;
@@ -165,8 +165,15 @@ pub async fn create_first_administrator_async(
     loop {
         // The user commits with a change of the group, so the revision that is read here lets only one caller succeed.
         let group = PermissionGroup::load_async(ADMINISTRATORS, admin).await?;
-        if count_users().await? > 0 {
+        if !first_staff_account().await?.is_empty() {
             return Ok(None);
+        }
+        if let Some(other) = User::load_async(username, admin).await?
+            && staff::END_USER_IDS.contains(&other.header.id)
+        {
+            let text =
+                format!("an end user has the name `{username}`: choose another, such as `admin`");
+            return Err(core::Error::invalid_request(text).into());
         }
         let mut transaction = Transaction::new();
         if let Some(mut group) = group {

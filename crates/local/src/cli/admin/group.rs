@@ -8,6 +8,7 @@ use bonsaidb_core::schema::SerializedCollection;
 use bonsaidb_macros::twin;
 use clap::{ArgGroup, Subcommand};
 
+use super::action::check_spelling;
 use super::resource::{resolve, resolve_async};
 use super::{find, find_async, name_taken};
 use crate::Result;
@@ -74,6 +75,7 @@ impl GroupCommand {
                 resources,
                 allow_all,
             } => {
+                actions.iter().for_each(check_spelling);
                 let mut typed = Vec::new();
                 for resource in resources {
                     typed.push(resolve_async(resource, storage).await);
@@ -93,6 +95,7 @@ impl GroupCommand {
                 action,
                 resource,
             } => {
+                check_spelling(&action);
                 let mut group = find_async::<PermissionGroup>("group", &name, &admin).await?;
                 let statement = Statement::for_resource(resolve_async(resource, storage).await)
                     .allowing(&action);

@@ -1,5 +1,6 @@
 //! The `admin` commands: users, groups, roles and tokens, over any storage connection.
 
+mod action;
 mod can;
 mod group;
 mod resource;

@@ -6,7 +6,7 @@ use bonsaidb_core::schema::SchemaSummary;
 use bonsaidb_macros::twin;
 
 /// The segments that stand in the place of a database, and of a collection.
-const STORAGE_PARTS: [&str; 4] = ["authentication-token", "role", "user", "vault"];
+const STORAGE_PARTS: [&str; 5] = ["authentication-token", "end_users", "role", "user", "vault"];
 const DATABASE_PARTS: [&str; 2] = ["keyvalue", "pubsub"];
 
 /// Returns the resource with its typed id, and warns if it names something that does not exist.

@@ -102,7 +102,7 @@ impl UserCommand {
         match self {
             Self::List => {
                 let admin = storage.admin().await;
-                for user in User::all_async(&admin).query().await? {
+                for user in crate::auth::staff::staff_async(&admin, u32::MAX).await? {
                     let User {
                         username,
                         groups,

@@ -5,6 +5,7 @@ mod album;
 mod evolving;
 mod failing;
 mod folders;
+mod issues;
 mod keyed;
 mod lines;
 pub mod memos;
@@ -21,6 +22,7 @@ pub use evolving::{
 };
 pub use failing::{EagerlyTroubled, Failing, FailingEagerly, Healthy, Panicking, Troubled};
 pub use folders::Folder;
+pub use issues::Issue;
 pub use keyed::{ByKey, Color, CompositeKey, Keyed, Keys, SampleKey, Shape, Version};
 pub use lines::{ByWord, Line};
 pub use memos::{ByTitle as MemosByTitle, Memo};

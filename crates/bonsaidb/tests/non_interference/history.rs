@@ -1,0 +1,281 @@
+//! The steps of a random history: single requests, exchanges with noise in between, and comparisons with the model.
+
+use std::sync::Arc;
+
+use bonsaidb::core::Error;
+use bonsaidb::core::connection::Page;
+use bonsaidb::core::document::OwnedDocument;
+use bonsaidb::core::filter::Filter;
+use bonsaidb::core::find::{Aggregate, Projection, Query};
+use bonsaidb::core::request::{Request, Response, Service};
+use bonsaidb::core::serialization::from_slice;
+use bonsaidb::core::transaction::reads::{Output, QueryRead, Read, ReadSet};
+use bonsaidb::core::transaction::{Command, Operation, OperationResult, Transaction};
+use bonsaidb_testkit::seeds::effort;
+
+use super::generate::Generator;
+use super::model::list;
+use super::normalize::describe_page;
+use super::requests::watch;
+use super::schema::{Issue, Kind};
+use super::world::{World, delete};
+
+impl World<'_> {
+    pub fn run(&mut self) {
+        for &kind in self.model.kinds {
+            for _ in 0..if kind == Kind::Issue { 30 } else { 8 } {
+                self.write_shared(kind);
+                self.make_noise();
+            }
+        }
+        let mut request = Request::CountShards;
+        let steps = effort(100, 300);
+        for step in 0..steps {
+            if step == steps * 4 / 5 {
+                self.make_many_unreadable();
+            }
+            self.make_noise();
+            for _ in 0..4 {
+                request = self.generate().request_after(&request);
+                drop(self.call(&request));
+            }
+            let mut g = self.generate();
+            let (kind, transaction) = (g.kind(), Request::Transaction(g.transaction()));
+            match g.below(10) {
+                0 => self.write_shared(Kind::Member),
+                1 | 2 => self.write_shared(kind),
+                3 => self.scan(kind),
+                4 | 7 => self.run_closure(kind),
+                5 => self.watch(kind),
+                6 => self.compare_write(),
+                _ => drop(self.call(&transaction)),
+            }
+            self.follow_tokens(kind);
+            self.measure_cost();
+            self.compare_reads(kind);
+        }
+    }
+
+    fn scan(&mut self, kind: Kind) {
+        let selection = self.generate().selection(kind);
+        let request = Request::Select(selection.clone());
+        let result = self.user.scan(selection, 200).and_then(|mut pages| {
+            while let Some(page) = pages.next_page()? {
+                self.record(&request, Ok(describe_page(&page)));
+                self.make_noise();
+            }
+            Ok(())
+        });
+        self.record(&request, result.as_ref().map(|()| String::new()));
+    }
+
+    /// Finds the least scan budget of a query, as an attacker would who wants to count hidden entries.
+    fn measure_cost(&mut self) {
+        let mut g = self.generate();
+        let kind = g.pick(&[Kind::Member, Kind::Issue, Kind::Issue]);
+        let (mut query, counts) = (g.query(kind), g.chance(50));
+        query.pauses_at_budget = false;
+        self.make_expired();
+        for budget in 0..12 {
+            query.scan_budget = Some(budget);
+            let request = if counts {
+                Request::Aggregate(Box::new(query.clone()), Aggregate::Count.into())
+            } else {
+                Request::Select(query.clone().select(Projection::Headers))
+            };
+            if !matches!(self.call(&request), Err(Error::LimitExceeded(_))) {
+                break;
+            }
+        }
+    }
+
+    /// A token may outlast a membership.
+    fn follow_tokens(&mut self, kind: Kind) {
+        let mut g = self.generate();
+        let (mut query, projection) = (g.query(kind), g.projection(kind));
+        for _ in 0..3 {
+            let Ok(Response::Page(page)) =
+                self.call(&Request::Select(query.clone().select(projection.clone())))
+            else {
+                return;
+            };
+            let paused_at = page.paused_at.as_ref().map(|key| &key[..]);
+            let Some(key) = paused_at.or(page.sort_keys.iter().last()) else {
+                return;
+            };
+            query.after = query.token(key, &page);
+            match self.generate().below(10) {
+                0 => self.write_shared(Kind::Member),
+                1..=3 => self.make_noise(),
+                _ => {}
+            }
+        }
+    }
+
+    /// Speaks the protocol of `transact`. Noise between the read and the commit must cause no conflict.
+    fn run_closure(&mut self, kind: Kind) {
+        let read = self.generate().read(kind);
+        let operation = |command| Operation {
+            collection: kind.name(),
+            command,
+        };
+        let Ok(Response::Applied(results)) = self.call(&Request::Transaction(
+            operation(Command::Read(read.clone())).into(),
+        )) else {
+            return;
+        };
+        let [OperationResult::Read(result)] = &results[..] else {
+            panic!("{results:?}")
+        };
+        let mut reads = ReadSet {
+            version: result.version,
+            ..ReadSet::default()
+        };
+        match read {
+            Read::Documents(ids) => {
+                reads.documents.extend(ids.into_iter().map(|id| (id, None)));
+                reads.documents.extend(
+                    result
+                        .documents
+                        .iter()
+                        .map(|one| (one.header.id.clone(), Some(one.header.revision))),
+                );
+            }
+            Read::Query(query) => reads.queries.push((*query, result.digest)),
+            Read::NewIds(_) => {}
+        }
+        // A false claim must not tell whether the database has skipped its check.
+        if self.generate().chance(20) {
+            reads
+                .documents
+                .values_mut()
+                .for_each(|revision| *revision = None);
+            reads
+                .queries
+                .iter_mut()
+                .for_each(|(_, digest)| digest[0] ^= 1);
+        }
+        (0..4).for_each(|_| self.make_noise());
+        if self.generate().chance(30) {
+            self.write_shared(kind);
+        }
+        let mut operations = vec![operation(Command::Validate(Arc::new(reads)))];
+        operations.extend(self.generate().maybe(50, Generator::operation));
+        drop(self.call(&Request::Transaction(Transaction { operations })));
+    }
+
+    fn watch(&mut self, kind: Kind) {
+        let requests =
+            [Filter::TRUE, self.generate().filter(kind)].map(|filter| watch(kind, filter));
+        let user = self.user;
+        let poll = || {
+            requests
+                .clone()
+                .map(|request| u64::try_from(user.call(request).unwrap()).unwrap())
+        };
+        let (before, visible) = (poll(), format!("{:?}", self.model.visible(kind)));
+        (0..4).for_each(|_| self.make_noise());
+        assert_eq!(poll(), before, "noise has woken {requests:?}");
+        let written = self.generate().pick(&[kind, Kind::Member]);
+        self.write_shared(written);
+        let after = poll();
+        assert!(
+            after[0] != before[0] || visible == format!("{:?}", self.model.visible(kind)),
+            "{kind:?} has changed unnoticed"
+        );
+        self.record(
+            &requests[1],
+            Ok(format!("{:?}", [0, 1].map(|at| after[at] == before[at]))),
+        );
+    }
+
+    /// A valid write succeeds exactly if the model allows it.
+    fn compare_write(&mut self) {
+        let (kind, mut g) = (Kind::Issue, self.generate());
+        let (id, model) = (g.number(kind) & !1, g.model);
+        let (operation, is_allowed) = match model.rows.get(&(kind, id)) {
+            Some(row) if g.chance(30) => (delete(kind, id), model.may_delete(kind, row)),
+            row => {
+                let (team, user) =
+                    row.map_or_else(|| (g.team(), model.user), |row| (row.scope, row.user));
+                let issue = Issue {
+                    issue: None,
+                    ..g.issue(team, user)
+                };
+                (
+                    Operation::overwrite_serialized::<Issue, u64>(&id, &issue).unwrap(),
+                    model.may_write(kind, team),
+                )
+            }
+        };
+        let request = Request::Transaction(operation.into());
+        let result = self.call(&request);
+        assert_eq!(result.is_ok(), is_allowed, "{request:?}: {result:?}");
+    }
+
+    /// The user gets what the model shows, and what an operator gets with a filter on the scope.
+    fn compare_reads(&mut self, kind: Kind) {
+        let mut g = self.generate();
+        let (id, mut query, aggregation) = (g.id(kind), g.query(kind), g.aggregation(kind));
+        drop(self.call(&Request::Aggregate(
+            Box::new(query.clone()),
+            aggregation.clone(),
+        )));
+        let (visible, call) = (self.model.visible(kind), |request| {
+            self.user.call(request).unwrap()
+        });
+        let listed = Page::try_from(call(list(kind))).unwrap().documents;
+        assert_eq!(format!("{listed:?}"), format!("{visible:?}"));
+        assert_eq!(
+            u64::try_from(call(Request::Count(kind.name(), (..).into()))).unwrap(),
+            visible.len() as u64
+        );
+        let found =
+            Option::<OwnedDocument>::try_from(call(Request::Get(kind.name(), id.clone()))).unwrap();
+        assert_eq!(
+            found.is_some(),
+            visible.iter().any(|one| one.header.id == id)
+        );
+        // Shards have no closures.
+        if self.model.kinds == Kind::ALL {
+            let read = QueryRead {
+                query: Query::new(kind.name()),
+                output: Output::Rows(Projection::Documents),
+                writes: Vec::new(),
+            };
+            let read = Operation {
+                collection: kind.name(),
+                command: Command::Read(Read::Query(Box::new(read))),
+            };
+            let results =
+                Vec::<OperationResult>::try_from(call(Request::Transaction(read.into()))).unwrap();
+            let [OperationResult::Read(result)] = &results[..] else {
+                panic!("{results:?}")
+            };
+            assert_eq!(
+                from_slice::<Page>(&result.output).unwrap().documents.len(),
+                visible.len()
+            );
+        }
+
+        (query.scan_budget, query.require_index) = (None, false);
+        query.search.take_if(|_| kind != Kind::Issue);
+        let answers = |service: &dyn Service, query: Query| {
+            let page = service
+                .call(Request::Select(query.clone().select(Projection::Documents)))
+                .unwrap();
+            let groups = service
+                .call(Request::Aggregate(Box::new(query), aggregation.clone()))
+                .unwrap();
+            format!("{} {groups:?}", describe_page(&page.try_into().unwrap()))
+        };
+        // Noise has documents that fail an operator's query.
+        if self.noise.is_none() {
+            assert_eq!(
+                answers(self.user, query.clone()),
+                answers(self.operator, query.clone().and(self.model.filter(kind))),
+                "{query:?}"
+            );
+        }
+    }
+}

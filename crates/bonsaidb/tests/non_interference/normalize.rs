@@ -1,0 +1,67 @@
+//! The complete list of the parts of an answer that may differ between the worlds.
+//!
+//! - Random numbers: the epoch of a database, the pin of a search, the version of a watch, the shard of a write without ids.
+//! - Transaction ids, which count the commits of all teams: the last one, and the positions of a feed.
+//! - Sequential ids, which count the documents of all teams.
+
+use bonsaidb::core::Error;
+use bonsaidb::core::connection::Page;
+use bonsaidb::core::document::DocumentId;
+use bonsaidb::core::request::{Request, Response};
+use bonsaidb::core::serialization::from_slice;
+use bonsaidb::core::transaction::OperationResult;
+
+pub fn describe(request: &Request, response: &Response) -> String {
+    match response {
+        Response::Page(page) => describe_page(page),
+        Response::Included(included) => {
+            format!("{} {:?}", describe_page(&included.page), included.fields)
+        }
+        Response::Number(_) if matches!(request, Request::Watch(_)) => "a version".to_owned(),
+        Response::TransactionId(_) => "a transaction id".to_owned(),
+        Response::Changes(feed) => format!(
+            "{:?}",
+            feed.executed
+                .iter()
+                .map(|one| &one.changes)
+                .collect::<Vec<_>>()
+        ),
+        Response::Applied(results) => describe_results(results),
+        Response::AppliedWithKeys(Some(applied)) => format!(
+            "{} {:?}",
+            describe_results(&applied.documents),
+            applied.keys
+        ),
+        other => format!("{other:?}"),
+    }
+}
+
+pub fn describe_error(error: &Error) -> String {
+    format!("{error:?}")
+        .replace("_2of3", "_1of3")
+        .replace("_3of3", "_1of3")
+}
+
+pub fn describe_page(page: &Page) -> String {
+    let mut page = Page {
+        epoch: 0,
+        ..page.clone()
+    };
+    if let Some(search) = &mut page.search {
+        search.context.pin = search.context.pin.min(1);
+    }
+    format!("{page:?}")
+}
+
+fn describe_results(results: &[OperationResult]) -> String {
+    let mut results = results.to_vec();
+    for result in &mut results {
+        if let OperationResult::Read(read) = result {
+            if let Ok(page) = from_slice::<Page>(&read.output) {
+                read.output = describe_page(&page).into_bytes().into();
+            }
+            read.ids.fill(DocumentId::default());
+        }
+    }
+    format!("{results:?}")
+}

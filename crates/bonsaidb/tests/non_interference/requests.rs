@@ -1,0 +1,218 @@
+//! Random requests and commands of every variant. Each variant names its successor in a cycle, so a new one must be added here.
+
+#![deny(clippy::wildcard_enum_match_arm)]
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bonsaidb::core::arc_bytes::serde::Bytes;
+use bonsaidb::core::document::{DocumentId, Header, OwnedDocument, Revision};
+use bonsaidb::core::filter::{Change, Edit, Filter, Literal, Update};
+use bonsaidb::core::find::Include;
+use bonsaidb::core::keyvalue::{self, KeyOperation, KeyRange, KeyTransaction};
+use bonsaidb::core::request::{CompactionTarget, Request, WatchRequest};
+use bonsaidb::core::transaction::reads::{Output, QueryRead, Read, ReadSet};
+use bonsaidb::core::transaction::{
+    Command, Modification, Mutation, Operation, Target, Transaction,
+};
+
+use super::generate::{Generator, IDS};
+use super::schema::Kind;
+
+impl Generator<'_> {
+    pub fn request_after(&mut self, previous: &Request) -> Request {
+        use Request as R;
+        let kind = self.kind();
+        let (name, mut query) = (kind.name(), Box::new(self.query(kind)));
+        let key = KeyOperation {
+            namespace: None,
+            key: "key".to_owned(),
+            command: keyvalue::Command::Delete,
+        };
+        let keys = KeyTransaction {
+            namespace: None,
+            conditions: Vec::new(),
+            operations: vec![key.clone()],
+        };
+        match previous {
+            R::PinSearch(..) => R::Transaction(self.transaction()),
+            R::Transaction(_) => R::TransactionWithKeys(self.transaction(), keys),
+            R::TransactionWithKeys(..) => R::KeyOperation(key),
+            R::KeyOperation(_) => R::KeyTransaction(keys),
+            R::KeyTransaction(_) => R::Publish(vec![vec![1]], Bytes::default()),
+            R::Publish(..) => R::Get(name, self.id(kind)),
+            R::Get(..) => R::GetMultiple(name, self.ids(kind)),
+            R::GetMultiple(..) => R::Select(self.selection(kind)),
+            R::Select(_) => R::Count(name, self.range(|g| g.id(kind))),
+            R::Count(..) => R::Reduce(self.view_query()),
+            R::Reduce(_) => R::ReduceGrouped(self.view_query()),
+            R::ReduceGrouped(_) => R::DeleteSelected(self.view_query()),
+            R::DeleteSelected(_) => R::ListKeys(KeyRange::default()),
+            R::ListKeys(_) => R::KeyExpiration(None, key.key),
+            R::KeyExpiration(..) => R::ListTransactions(None, None),
+            R::ListTransactions(..) => R::FollowTransactions {
+                after: 0,
+                collection: self.pick(&[None, Some(name), Some(Kind::Notice.name())]),
+                wait: false,
+            },
+            R::FollowTransactions { .. } => R::LastTransactionId,
+            R::LastTransactionId => R::CountShards,
+            R::CountShards if self.chance(10) => R::Compact(CompactionTarget::Collection(name)),
+            R::CountShards | R::Compact(_) => R::Aggregate(query, self.aggregation(kind)),
+            R::Aggregate(..) => R::Explain(query, self.maybe(50, |g| g.aggregation(kind))),
+            R::Explain(..) => R::ReduceByFirstFields(self.view_query(), self.pick(&[0, 1, 2])),
+            R::ReduceByFirstFields(..) => watch(kind, query.filter),
+            R::Watch(_) => {
+                let (field, target) = self.pick(&[
+                    ("issue", Kind::Issue),
+                    ("issue", Kind::Issue),
+                    ("team", Kind::Team),
+                    ("votes", Kind::Profile),
+                ]);
+                R::Include(
+                    query,
+                    vec![Include {
+                        path: vec![field.into()],
+                        target: target.name(),
+                    }],
+                )
+            }
+            R::Include(..) => R::IdCounter(name),
+            R::IdCounter(_) => {
+                query.search = Some(Box::new(self.search()));
+                R::PinSearch(query, self.below(3))
+            }
+        }
+    }
+
+    pub fn transaction(&mut self) -> Transaction {
+        let mut operations = vec![self.operation()];
+        operations.extend(self.maybe(20, Self::operation));
+        Transaction { operations }
+    }
+
+    pub fn operation(&mut self) -> Operation {
+        let (kind, mut command) = (self.kind(), Command::SkipReferenceChecks);
+        for _ in 0..self.below(20) {
+            command = self.command_after(&command, kind);
+        }
+        Operation {
+            collection: kind.name(),
+            command,
+        }
+    }
+
+    fn command_after(&mut self, previous: &Command, kind: Kind) -> Command {
+        use Command as C;
+        // An id that the writer chooses must reveal whether it is taken, so it is never that of noise.
+        let chosen = DocumentId::from_u64(self.number(kind) & !1);
+        let OwnedDocument { header, contents } = self.document(kind);
+        match previous {
+            C::RaiseIdCounter(_) => C::Insert {
+                id: Some(chosen),
+                contents,
+            },
+            C::Insert { .. } => C::Update { header, contents },
+            C::Update { .. } => C::Overwrite {
+                id: chosen,
+                contents,
+            },
+            C::Overwrite { .. } => C::Delete { header },
+            C::Delete { .. } => C::Check {
+                id: header.id,
+                revision: self.maybe(50, |_| header.revision),
+            },
+            C::Modify(_) if self.chance(30) => C::Validate(Arc::new(ReadSet {
+                documents: [(header.id, self.maybe(30, |_| header.revision))].into(),
+                ..ReadSet::default()
+            })),
+            C::Check { .. } | C::Modify(_) => C::Modify(Box::new(self.modification(kind))),
+            C::Validate(_) => C::Read(self.read(kind)),
+            C::Read(_) => C::SkipReferenceChecks,
+            C::SkipReferenceChecks => C::RaiseIdCounter(header.id),
+        }
+    }
+
+    /// Returns new contents under any id. The revision is often the right one, even if the document is hidden.
+    fn document(&mut self, kind: Kind) -> OwnedDocument {
+        let id = self.number(kind);
+        let known = self
+            .model
+            .rows
+            .get(&(kind, id))
+            .filter(|_| id.is_multiple_of(2) && self.chance(80));
+        let team = known
+            .filter(|_| self.chance(70))
+            .map_or_else(|| self.team(), |row| row.scope);
+        let (user, issue) = (self.model.user + self.below(2), self.below(IDS));
+        let guessed = Header {
+            id: DocumentId::from_u64(id),
+            revision: Revision::new(b""),
+        };
+        OwnedDocument {
+            header: known.map_or(guessed, |row| row.document.header.clone()),
+            contents: if self.chance(3) {
+                vec![1].into()
+            } else {
+                self.contents(kind, team, user, issue)
+            },
+        }
+    }
+
+    fn modification(&mut self, kind: Kind) -> Modification {
+        let target = match self.below(4) {
+            0 => Target::Id(self.id(kind)),
+            1 => Target::Ids(self.ids(kind), self.filter(kind)),
+            2 => Target::Ids(vec![self.id(kind)], self.filter(kind)),
+            _ => Target::Query(self.query(kind)),
+        };
+        let edit = |field: &str, edit: fn(_) -> _, number: u64| {
+            Mutation::Update(Update::field(
+                vec![field.into()],
+                edit(Literal::of(&number)),
+            ))
+        };
+        let mutation = match self.below(6) {
+            0 => Mutation::Delete,
+            1 => edit("team", Edit::Set, self.team()),
+            2 => edit("issue", Edit::Set, self.below(IDS)),
+            // Its overflow tells the old value.
+            3 => edit("votes", Edit::Decrement, self.below(8)),
+            4 => edit("votes", Edit::Increment, self.below(2)),
+            _ => Mutation::Update(Update {
+                changes: vec![Change::MergePatch(r#"{"title": "sand"}"#.to_owned())],
+            }),
+        };
+        let mut modification = Modification::new(target, mutation);
+        (modification.returning, modification.dry_run) = (self.chance(50), self.chance(20));
+        modification
+    }
+
+    pub fn read(&mut self, kind: Kind) -> Read {
+        let output = match self.below(8) {
+            0 => return Read::NewIds(2),
+            1..=3 => return Read::Documents(self.ids(kind)),
+            4 | 5 => Output::Groups(self.aggregation(kind)),
+            _ => Output::Rows(self.projection(kind)),
+        };
+        let writes = self.several(2, |g| {
+            let document = g.document(kind);
+            (document.header.id.clone(), g.maybe(60, |_| document))
+        });
+        Read::Query(Box::new(QueryRead {
+            query: self.query(kind),
+            output,
+            writes,
+        }))
+    }
+}
+
+pub fn watch(kind: Kind, filter: Filter) -> Request {
+    Request::Watch(Box::new(WatchRequest {
+        collection: kind.name(),
+        filter,
+        version: None,
+        wait: Duration::ZERO,
+        owner: None,
+    }))
+}

@@ -1,0 +1,153 @@
+//! The static files of an application, from a folder or embedded in its binary.
+
+use std::collections::HashMap;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use axum::Router;
+use axum::body::Body;
+use axum::extract::{Request, State};
+use axum::http::request::Parts;
+use axum::http::{HeaderValue, Method, StatusCode, header};
+use axum::middleware::{Next, from_fn_with_state};
+use axum::response::{IntoResponse, Response};
+use percent_encoding::percent_decode_str;
+use tower_http::services::ServeDir;
+
+/// Returns [`StaticFiles`](crate::app::StaticFiles) that are compiled into the program:
+/// `embed!("page": "index.html", "css/main.css")`. The folder is relative to the calling source file.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! embed {
+    ($folder:literal: $($name:literal),+ $(,)?) => {
+        $crate::app::StaticFiles::embedded([
+            $(($name, ::std::include_bytes!(::std::concat!($folder, "/", $name)).as_slice())),+
+        ])
+    };
+}
+
+/// Files that are served at their paths. A path that ends with `/` means its `index.html`.
+///
+/// The extension decides the media type. Browsers cache the files, and revalidate them before each use.
+#[derive(Clone, Debug)]
+pub struct StaticFiles(Arc<Source>);
+
+#[derive(Debug)]
+enum Source {
+    Folder(PathBuf),
+    Embedded(HashMap<String, EmbeddedFile>),
+}
+
+#[derive(Debug)]
+struct EmbeddedFile {
+    contents: &'static [u8],
+    etag: String,
+}
+
+impl StaticFiles {
+    /// Returns the files in a folder, which are read for each request. Symbolic links are followed. Names that begin with
+    /// a dot are not served, except for `.well-known`.
+    ///
+    /// `serve` fails if the folder is missing, or contains the storage.
+    pub fn folder(path: impl Into<PathBuf>) -> Self {
+        Self(Arc::new(Source::Folder(path.into())))
+    }
+
+    /// Returns files from their paths and contents. [`embed!`](crate::app::embed) is a short form.
+    pub fn embedded<'a>(files: impl IntoIterator<Item = (&'a str, &'static [u8])>) -> Self {
+        let files = files.into_iter().map(|(name, contents)| {
+            // The hasher has no random key, so the nodes of a cluster agree.
+            let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(contents);
+            let etag = format!("\"{hash:x}\"");
+            let path = format!("/{}", name.trim_start_matches('/'));
+            (path, EmbeddedFile { contents, etag })
+        });
+        Self(Arc::new(Source::Embedded(files.collect())))
+    }
+
+    /// Fails if the folder cannot be read, or would publish files of the `storage`.
+    pub(super) fn check(&self, storage: &Path) -> io::Result<()> {
+        let Source::Folder(folder) = &*self.0 else {
+            return Ok(());
+        };
+        let public = folder.read_dir().and_then(|_| folder.canonicalize());
+        let reason = match (public, storage.canonicalize()) {
+            (Err(error), _) => error.to_string(),
+            (Ok(public), Ok(storage)) if storage.starts_with(&public) => {
+                "it contains the storage: give the files a folder of their own".to_owned()
+            }
+            _ => return Ok(()),
+        };
+        let text = format!("cannot serve the folder {}: {reason}", folder.display());
+        Err(io::Error::other(text))
+    }
+
+    /// Returns a router that serves these files, and passes other requests to `router`.
+    pub(super) fn before(&self, router: Router) -> Router {
+        let outer = Router::new().fallback_service(router);
+        outer.layer(from_fn_with_state(self.clone(), Self::respond))
+    }
+
+    async fn respond(State(files): State<Self>, request: Request, next: Next) -> Response {
+        let (head, body) = request.into_parts();
+        match files.find(&head).await {
+            Some(file) => ([(header::CACHE_CONTROL, "no-cache")], file).into_response(),
+            None => next.run(Request::from_parts(head, body)).await,
+        }
+    }
+
+    async fn find(&self, head: &Parts) -> Option<Response> {
+        if !matches!(head.method, Method::GET | Method::HEAD) {
+            return None;
+        }
+        let mut path = percent_decode_str(head.uri.path()).decode_utf8().ok()?;
+        match &*self.0 {
+            Source::Folder(_) if !is_public(&path) => None,
+            Source::Folder(folder) => {
+                let request = Request::from_parts(head.clone(), Body::empty());
+                match ServeDir::new(folder).try_call(request).await {
+                    Ok(file) if file.status() == StatusCode::NOT_FOUND => None,
+                    Ok(file) => Some(file.into_response()),
+                    Err(error) if is_missing(&error) => None,
+                    Err(error) => {
+                        tracing::error!(%error, ?path, "failed to read a static file");
+                        Some(StatusCode::INTERNAL_SERVER_ERROR.into_response())
+                    }
+                }
+            }
+            Source::Embedded(files) => {
+                if path.ends_with('/') {
+                    path += "index.html";
+                }
+                let cached = head.headers.get(header::IF_NONE_MATCH);
+                Some(files.get(&*path)?.respond(&path, cached))
+            }
+        }
+    }
+}
+
+fn is_public(path: &str) -> bool {
+    let is_hidden = |name: &str| name.starts_with('.') && name != ".well-known";
+    // The redirect from the folder `//name` to `//name/` would lead to another host.
+    !path.starts_with("//") && !path.contains('\\') && !path.split('/').any(is_hidden)
+}
+
+fn is_missing(error: &io::Error) -> bool {
+    use io::ErrorKind::{InvalidFilename, InvalidInput, NotADirectory, NotFound};
+    [InvalidFilename, InvalidInput, NotADirectory, NotFound].contains(&error.kind())
+}
+
+impl EmbeddedFile {
+    fn respond(&self, path: &str, cached: Option<&HeaderValue>) -> Response {
+        let etag = [(header::ETAG, self.etag.as_str())];
+        let cached = cached.and_then(|tags| tags.to_str().ok());
+        if cached.is_some_and(|tags| tags.contains(&self.etag)) {
+            return (StatusCode::NOT_MODIFIED, etag).into_response();
+        }
+        let media_type = mime_guess::from_path(path).first_or_octet_stream();
+        let media_type = [(header::CONTENT_TYPE, media_type.as_ref())];
+        (etag, media_type, self.contents).into_response()
+    }
+}

@@ -1,0 +1,35 @@
+//! The run-time definition of the attachments of a collection, which `bonsaidb-files` implements.
+
+use crate::names::CollectionName;
+
+/// The collections and limits of attachments.
+#[derive(Clone, Debug)]
+pub struct AttachmentDefinition {
+    /// The collection whose documents have attachments.
+    pub documents: CollectionName,
+    /// The collection of their descriptions.
+    pub entries: CollectionName,
+    /// The collection of their contents.
+    pub chunks: CollectionName,
+    /// The size limit of one file.
+    pub bytes_max: u64,
+    /// The most files of one document.
+    pub count_max: u32,
+}
+
+#[cfg(feature = "access")]
+impl super::Schematic {
+    /// Closes the attachments of collections with rules to restricted sessions, whatever their permissions are.
+    pub(super) fn protect_attachments(&mut self) {
+        let ruled = self
+            .attachments()
+            .iter()
+            .filter(|one| self.rules(&one.documents).is_some());
+        let names: Vec<_> = ruled
+            .flat_map(|one| [one.entries.clone(), one.chunks.clone()])
+            .collect();
+        for name in names {
+            self.policies.entry(name).or_default().rules = Some(super::rules::Rules::default());
+        }
+    }
+}

@@ -1,0 +1,54 @@
+//! The redaction of errors that name documents which the caller may not read.
+
+use bonsaidb_core::Error;
+use bonsaidb_core::document::{DocumentId, Revision};
+use bonsaidb_core::schema::CollectionName;
+
+/// The revision of a hidden document.
+pub const REDACTED: Revision = Revision {
+    id: 0,
+    sha256: [0; 32],
+};
+
+/// Removes from an error the ids and hashes of the documents for which `may_get` is false.
+pub fn redact(mut error: Error, may_get: &dyn Fn(&CollectionName, &DocumentId) -> bool) -> Error {
+    match &mut error {
+        Error::IncompleteView(incomplete) => {
+            let incomplete = &mut **incomplete;
+            incomplete
+                .documents
+                .retain(|(id, _)| may_get(&incomplete.view.collection, id));
+        }
+        // The caller has named the id.
+        Error::DocumentConflict(collection, header) if !may_get(collection, &header.id) => {
+            header.revision = REDACTED;
+        }
+        Error::UniqueKeyViolation {
+            view,
+            conflicting_document,
+            existing_document,
+        } => {
+            for header in [conflicting_document, existing_document] {
+                if !may_get(&view.collection, &header.id) {
+                    (header.id, header.revision) = (DocumentId::default(), REDACTED);
+                }
+            }
+        }
+        Error::NewerDocument(newer)
+            if newer
+                .id
+                .as_ref()
+                .is_some_and(|id| !may_get(&newer.collection, id)) =>
+        {
+            // A path can hold the keys of maps.
+            (newer.id, newer.unknown_fields) = (None, Vec::new());
+        }
+        Error::ReferenceNotFound(broken) | Error::DocumentReferenced(broken) => {
+            let broken = &mut **broken;
+            broken.id.take_if(|id| !may_get(&broken.collection, id));
+            broken.target_id.take_if(|id| !may_get(&broken.target, id));
+        }
+        _ => {}
+    }
+    error
+}

@@ -1,0 +1,357 @@
+//! [`Rights`]: the decisions about one actor during one request.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+
+use bonsaidb_core as core;
+use bonsaidb_core::access::{Grant, Rules};
+use bonsaidb_core::document::{DocumentId, OwnedDocument};
+use bonsaidb_core::evaluate::Column;
+use bonsaidb_core::filter::Segment;
+use bonsaidb_core::find::Scopes;
+use bonsaidb_core::permissions::bonsai::{
+    BonsaiAction, DatabaseAction, DocumentAction, collection_resource_name,
+};
+use bonsaidb_core::permissions::{Action, PermissionDenied};
+use bonsaidb_core::schema::{CollectionName, versions};
+use bonsaidb_store::Read;
+
+use super::{Actor, Membership, MembershipIndex, MembershipView};
+use crate::context::Context;
+use crate::documents::Documents;
+use crate::redact::redact;
+use crate::scope::unknown_scope;
+use crate::{Error, Result, user_code};
+
+/// The memberships of the actor, by their collection and scope.
+type Held = BTreeMap<(CollectionName, Vec<u8>), Vec<Membership>>;
+
+/// An actor in a database whose membership indexes are built.
+pub struct Rights<'a> {
+    context: &'a Context,
+    indexes: &'a [MembershipView],
+    pub actor: &'a Actor,
+    /// A membership that was seen lasts, so that a transaction may remove its own user before others.
+    held: RefCell<Held>,
+}
+
+impl<'a> Rights<'a> {
+    pub fn new(context: &'a Context, indexes: &'a [MembershipView], actor: &'a Actor) -> Self {
+        Self {
+            context,
+            indexes,
+            actor,
+            held: RefCell::default(),
+        }
+    }
+
+    /// Forgets the memberships that were seen, before another state is read.
+    pub fn reset(&self) {
+        self.held.borrow_mut().clear();
+    }
+
+    /// Returns the rules of a collection, if they bind the actor.
+    pub fn rules(&self, collection: &CollectionName) -> Option<&'a Rules> {
+        self.context
+            .schematic
+            .rules(collection)
+            .filter(|_| !self.actor.is_operator)
+    }
+
+    /// Returns the rules of a collection, if they may hide documents from the actor.
+    pub fn read_rules(&self, collection: &CollectionName) -> Option<&'a Rules> {
+        self.rules(collection)
+            .filter(|rules| !self.is_open(&rules.read))
+    }
+
+    /// Like [`read_rules`](Self::read_rules), with the user. Fails if no document could be visible.
+    pub fn check_read(
+        &self,
+        collection: &CollectionName,
+        action: DocumentAction,
+    ) -> Result<Option<(&'a Rules, u64)>> {
+        match (self.read_rules(collection), self.actor.user()) {
+            (None, _) => Ok(None),
+            (Some(rules), Some(user)) if !rules.read.is_empty() => Ok(Some((rules, user))),
+            _ => Err(self.denied(collection, action)),
+        }
+    }
+
+    /// Returns the scopes in which the actor may read a collection, or `None` for all.
+    pub fn scopes(
+        &self,
+        reader: &dyn Read,
+        collection: &CollectionName,
+    ) -> Result<Option<Box<Scopes>>> {
+        let Some((rules, user)) = self.check_read(collection, DocumentAction::List)? else {
+            return Ok(None);
+        };
+        let scope = rules
+            .scope
+            .as_ref()
+            .ok_or_else(|| self.denied(collection, DocumentAction::List))?;
+        let mut keys = Vec::new();
+        match &rules.members {
+            None => keys.push(user.to_be_bytes().to_vec()),
+            Some(members) => {
+                self.check_memberships(reader, members)?;
+                let all = self.memberships(reader, members, None)?.into_iter();
+                keys.extend(
+                    all.filter(|one| has_role(&rules.read, &one.role))
+                        .map(|one| one.scope),
+                );
+            }
+        }
+        keys.dedup();
+        Ok(Some(Box::new(Scopes {
+            path: scope.column.path().to_vec(),
+            keys,
+        })))
+    }
+
+    pub fn is_visible(
+        &self,
+        reader: &dyn Read,
+        collection: &CollectionName,
+        document: &OwnedDocument,
+    ) -> Result<bool> {
+        self.read_rules(collection).map_or(Ok(true), |rules| {
+            self.allows(
+                reader,
+                (collection, rules),
+                &rules.read,
+                (&document.header.id, &document.contents),
+            )
+        })
+    }
+
+    /// Whether rules hide a document, or could if it existed.
+    pub fn is_hidden(
+        &self,
+        reader: &impl Read,
+        name: &CollectionName,
+        id: &DocumentId,
+    ) -> Result<bool> {
+        if self.read_rules(name).is_none() {
+            return Ok(false);
+        }
+        let collection = self.context.collection(name)?;
+        let found = Documents { reader, collection }.get(id)?;
+        found.map_or(Ok(true), |document| {
+            Ok(!self.is_visible(reader, name, &document)?)
+        })
+    }
+
+    /// Whether one of these grants of a collection holds for a document, given by its id and contents.
+    pub fn allows(
+        &self,
+        reader: &dyn Read,
+        (collection, rules): (&CollectionName, &Rules),
+        grants: &[Grant],
+        document: (&[u8], &[u8]),
+    ) -> Result<bool> {
+        let is_open = self.is_open(grants);
+        let Some(user) = self.actor.user().filter(|_| !is_open) else {
+            return Ok(is_open);
+        };
+        let user = user.to_be_bytes();
+        let is_named = || {
+            grants.iter().any(|grant| match grant {
+                // The key of an `Option` has a tag in front.
+                Grant::User(column) => self
+                    .key(collection, column, document)
+                    .is_some_and(|key| key.ends_with(&user)),
+                _ => false,
+            })
+        };
+        let Some(field) = &rules.scope else {
+            return Ok(is_named());
+        };
+        let decoded = self.decoded_key(collection, &field.column, document);
+        // The conversion from another version may change the scope, so that one decides only whose request fails.
+        let is_certain = decoded.is_some()
+            || self.context.schematic.collection_version(collection)
+                == Some(versions::split(document.1).0);
+        let scope = decoded
+            .or_else(|| self.key(collection, &field.column, document))
+            .ok_or_else(|| unknown_scope(collection))?;
+        let is_granted = match &rules.members {
+            None => scope == user && has_role(grants, &[]) || is_named(),
+            Some(members) => self.has_membership(reader, members, scope, &|one| {
+                has_role(grants, &one.role) || is_named()
+            })?,
+        };
+        if is_granted && !is_certain {
+            return Err(unknown_scope(collection));
+        }
+        Ok(is_granted)
+    }
+
+    /// Whether the actor has a membership in a scope that passes `test`.
+    pub fn has_membership(
+        &self,
+        reader: &dyn Read,
+        members: &CollectionName,
+        scope: Vec<u8>,
+        test: &dyn Fn(&Membership) -> bool,
+    ) -> Result<bool> {
+        let key = (members.clone(), scope);
+        if self
+            .held
+            .borrow()
+            .get(&key)
+            .is_some_and(|held| held.iter().any(test))
+        {
+            return Ok(true);
+        }
+        let hint = match (self.actor.user(), &self.actor.memberships) {
+            (Some(user), None) => self.index(members)?.confirm_hint(reader, user, &key.1)?,
+            _ => None,
+        };
+        let found = match hint.filter(|hint| test(&hint.membership)) {
+            Some(_) if reader.is_committed() => return Ok(true),
+            Some(hint) => vec![hint.membership.clone()],
+            None => self.memberships(reader, members, Some(&key.1))?,
+        };
+        if !found.iter().any(test) {
+            return self.check_memberships(reader, members).map(|()| false);
+        }
+        self.held.borrow_mut().entry(key).or_default().extend(found);
+        Ok(true)
+    }
+
+    /// Fails if a membership of the actor cannot be read.
+    fn check_memberships(&self, reader: &dyn Read, members: &CollectionName) -> Result<()> {
+        let (Some(user), Some(definition)) = (
+            self.actor.user(),
+            self.context.schematic.membership(members),
+        ) else {
+            return Ok(());
+        };
+        self.index(members)?.check_complete(reader, &|one| {
+            self.key(members, &definition.user, (&one.header.id, &one.contents))
+                .is_some_and(|key| key != user.to_be_bytes())
+        })
+    }
+
+    /// Returns the scope of a document, if it has one that can be read.
+    pub fn scope_of(
+        &self,
+        collection: &CollectionName,
+        document: (&[u8], &[u8]),
+    ) -> Option<Vec<u8>> {
+        self.key(
+            collection,
+            &self.rules(collection)?.scope.as_ref()?.column,
+            document,
+        )
+    }
+
+    /// Returns the key of a field if that can be read, even if the other fields cannot.
+    pub fn key(
+        &self,
+        collection: &CollectionName,
+        column: &Column,
+        document: (&[u8], &[u8]),
+    ) -> Option<Vec<u8>> {
+        let salvage = || {
+            self.context
+                .schematic
+                .evaluator(collection)
+                .map(|evaluator| evaluator.salvage_key(column, document.1))
+        };
+        self.decoded_key(collection, column, document)
+            .or_else(|| user_code::call("reading the field of a rule", salvage).ok()?)
+    }
+
+    fn decoded_key(
+        &self,
+        collection: &CollectionName,
+        column: &Column,
+        (id, contents): (&[u8], &[u8]),
+    ) -> Option<Vec<u8>> {
+        if let [Segment::Id] = column.path() {
+            return Some(id.to_vec());
+        }
+        user_code::call("deserialization", || {
+            self.context
+                .schematic
+                .field_key(collection, column, contents)
+        })
+        .ok()
+    }
+
+    /// Removes the ids, revisions and number of hidden documents from an error.
+    pub fn redact(&self, reader: &impl Read, error: Error) -> Error {
+        let Error::Core(error) = error else {
+            return error;
+        };
+        let mut error = redact(error, &|collection, id| {
+            self.is_hidden(reader, collection, id)
+                .is_ok_and(|is_hidden| !is_hidden)
+        });
+        if let core::Error::IncompleteView(incomplete) = &mut error
+            && self.read_rules(&incomplete.view.collection).is_some()
+        {
+            incomplete.count = incomplete.documents.len().max(1) as u64;
+        }
+        error.into()
+    }
+
+    /// Returns the error for an action that no grant allows.
+    pub fn denied(&self, collection: &CollectionName, action: DocumentAction) -> Error {
+        let resource =
+            collection_resource_name(&*self.context.name, collection).and(PermissionDenied::RULE);
+        core::Error::from(PermissionDenied {
+            resource: resource.to_owned(),
+            action: BonsaiAction::Database(DatabaseAction::Document(action)).name(),
+        })
+        .into()
+    }
+
+    pub fn index(&self, members: &CollectionName) -> Result<MembershipIndex<'a>> {
+        let view = self
+            .indexes
+            .iter()
+            .find(|one| one.view.name.collection == *members);
+        view.map(|view| view.open(self.context)).ok_or_else(|| {
+            core::Error::invalid_request(format!("`{members}` has no `#[membership]`")).into()
+        })
+    }
+
+    fn memberships(
+        &self,
+        reader: &dyn Read,
+        members: &CollectionName,
+        scope: Option<&[u8]>,
+    ) -> Result<Vec<Membership>> {
+        match (self.actor.user(), &self.actor.memberships) {
+            (None, _) => Ok(Vec::new()),
+            (Some(user), None) => self.index(members)?.read(reader, user, scope),
+            (Some(_), Some(given)) => {
+                let all = given.get(members).into_iter().flatten();
+                Ok(all
+                    .filter(|one| scope.is_none_or(|scope| one.scope == scope))
+                    .cloned()
+                    .collect())
+            }
+        }
+    }
+
+    /// Whether a grant holds for every document.
+    fn is_open(&self, grants: &[Grant]) -> bool {
+        grants.iter().any(|grant| match grant {
+            Grant::Anyone => true,
+            Grant::Users => self.actor.user().is_some(),
+            _ => false,
+        })
+    }
+}
+
+fn has_role(grants: &[Grant], role: &[u8]) -> bool {
+    grants.iter().any(|grant| match grant {
+        Grant::Member => true,
+        Grant::Role(granted) => granted == role,
+        _ => false,
+    })
+}

@@ -1,0 +1,136 @@
+//! The maintenance hooks that the engine calls on an open full-text index (the trait `Index`).
+
+use bonsaidb_core::schema::ViewName;
+use bonsaidb_store::Snapshot;
+
+use super::index::SearchIndex;
+use super::manifest::Manifest;
+use super::update::Update;
+use crate::context::Context;
+use crate::documents::changes::{self, ChangePosition};
+use crate::index::Index;
+use crate::statistics::{BEHIND_MAX, ViewStatistics};
+use crate::tables::has_at_most;
+use crate::{Result, user_code};
+
+/// The backlog from which an index catches up without a search.
+const LONG_BACKLOG: u64 = 1_024;
+/// The number of changes that are retained for an index even in a small collection.
+const RETAINED_CHANGES_MIN: usize = 65_536;
+
+impl SearchIndex {
+    fn documents_behind(&self, snapshot: &Snapshot, limit: u64) -> Result<u64> {
+        let progress = match (self.state(), self.table) {
+            (Some(state), _) => state.current.progress.clone(),
+            (None, Some(table)) => Manifest::read_progress(snapshot, table)?,
+            (None, None) => Manifest::empty(snapshot.index()).progress,
+        };
+        progress.documents_behind(snapshot, &self.name.collection, true, limit)
+    }
+
+    /// Flushes the changes in memory, if there are any. The caller has a flight.
+    fn flush(&self, context: &Context) -> Result<()> {
+        if self.state().is_some_and(|state| state.unflushed > 0) && !context.options.read_only {
+            Update::begin(self, context)?.flush()?;
+        }
+        Ok(())
+    }
+}
+
+impl Index for SearchIndex {
+    fn name(&self) -> &ViewName {
+        &self.name
+    }
+
+    fn catch_up(&self, context: &Context) -> Result<()> {
+        user_code::may_wait_for(&self.name)?;
+        self.refresh(context)?;
+        let flight = self.updates.begin();
+        self.flush(context)?;
+        drop(flight);
+        self.merge(context, u64::MAX)
+    }
+
+    fn needs_long_build(&self, context: &Context) -> Result<bool> {
+        Ok(self.documents_behind(&context.store.snapshot()?, LONG_BACKLOG)? == LONG_BACKLOG)
+    }
+
+    fn first_change_needed(&self, context: &Context) -> Result<Option<ChangePosition>> {
+        let (Some(table), Ok(collection)) = (self.table, context.collection(&self.name.collection))
+        else {
+            return Ok(self.table.map(|_| ChangePosition::default()));
+        };
+        let (flight, snapshot) = (self.updates.try_begin(), context.store.snapshot()?);
+        // After a failed flush, the stored cursor may be ahead of the one in memory.
+        let first = match self.state().map_or_else(
+            || Manifest::read_progress(&snapshot, table),
+            |state| Ok(state.stored.progress.clone()),
+        ) {
+            Err(error) if error.is_damaged_value() => return Ok(None), // It will be rebuilt.
+            progress => progress?.next_change,
+        };
+        if flight.is_some() {
+            let backlog = changes::count(&snapshot, collection.changes, first)?;
+            if backlog >= RETAINED_CHANGES_MIN
+                && has_at_most(&snapshot, collection.documents, backlog / 2)?
+            {
+                let mut update = Update::begin(self, context)?;
+                *update.manifest() = Manifest::empty(snapshot.index());
+                return update
+                    .flush()
+                    .map(|()| Some(ChangePosition::after(snapshot.index())));
+            }
+        }
+        Ok(Some(first))
+    }
+
+    fn statistics(&self, snapshot: Option<&Snapshot>) -> ViewStatistics {
+        self.counters.statistics(
+            &self.name,
+            snapshot.and_then(|snapshot| self.documents_behind(snapshot, BEHIND_MAX).ok()),
+        )
+    }
+
+    fn wait_until_idle(&self) {
+        if !user_code::is_inside() {
+            drop(self.updates.begin());
+        }
+    }
+
+    /// Any change may be a deletion, and only a merge frees its space.
+    fn is_mostly_deleted(&self, context: &Context) -> Result<bool> {
+        let (snapshot, Some(table)) = (context.store.snapshot()?, self.table) else {
+            return Ok(false);
+        };
+        let many = (Manifest::read(&snapshot, table)?.live_documents() / 4).clamp(1, LONG_BACKLOG);
+        Ok(self.documents_behind(&snapshot, many)? == many || self.is_merge_due(context))
+    }
+
+    /// Appending segments costs no more than one build afterwards, which the first search would wait for.
+    fn wants_catch_up(&self) -> bool {
+        true
+    }
+
+    fn trim(&self, context: &Context) -> Result<()> {
+        self.updates
+            .try_begin()
+            .map_or(Ok(()), |_flight| self.flush(context))
+    }
+
+    fn compact(&self, context: &Context) -> Result<()> {
+        self.catch_up(context)?;
+        self.merge_fully(context)
+    }
+
+    fn release_before(&self, change_count: u64) {
+        self.pins.release_before(change_count);
+    }
+
+    fn release_memory(&self) {
+        self.evict();
+    }
+
+    fn close(&self) {
+        self.pins.close();
+    }
+}

@@ -1,0 +1,270 @@
+//! The planning of a session's commands: each is checked and rewritten, and followed by the writes that its validator adds.
+
+use std::borrow::Cow;
+use std::{mem, slice};
+
+use bonsaidb_core as core;
+use bonsaidb_core::arc_bytes::serde::Bytes;
+use bonsaidb_core::document::{DocumentId, OwnedDocument, Revision};
+use bonsaidb_core::permissions::bonsai::DocumentAction;
+use bonsaidb_core::schema::versions;
+use bonsaidb_core::transaction::{Command, Operation, OperationResult};
+use bonsaidb_store::Plan;
+
+use super::Checks;
+use super::checks::{built, refused};
+use crate::rules::Actor;
+use crate::write::collection::CollectionPlanner;
+use crate::write::modify::Modifier;
+use crate::write::transaction::{Step, TransactionPlanner};
+use crate::write::visibility::Visibility;
+use crate::{Error, Result, user_code};
+
+/// The most bytes that the `Check` commands of a restricted session read in one attempt.
+const CHECKED_BYTES_MAX: usize = 64 << 20;
+
+impl<'a> TransactionPlanner<'a> {
+    /// Subjects the prepared operations to the rules and validators.
+    pub(in crate::write) fn act_as(&mut self, actor: &'a Actor) {
+        self.checks = Some(Box::new(Checks::new(self.writer, actor)));
+        if let Some(validator) = &mut self.validator {
+            validator.visibility = Visibility::of(self.writer, Some(actor));
+        }
+    }
+
+    /// Plans a command on one document if it needs checks, and otherwise returns `None`.
+    #[inline(never)]
+    pub(in crate::write) fn plan_checked(
+        &mut self,
+        plan: &mut Plan<'_>,
+        step: &Step<'_>,
+        operation: &Operation,
+    ) -> Result<Option<OperationResult>> {
+        let position = step.collection;
+        let Some(checks) = self.checks.as_mut().filter(|checks| {
+            self.writer
+                .concerns(checks.rights.actor, &operation.collection)
+        }) else {
+            return Ok(None);
+        };
+        let command = match admit(
+            checks,
+            &mut self.collections[position as usize],
+            plan,
+            &operation.command,
+            &mut self.checked_bytes,
+        ) {
+            // An operator may replace or delete a damaged document.
+            Err(error) if error.is_damaged_value() && checks.rights.actor.is_operator => {
+                return Ok(None);
+            }
+            command => command?,
+        };
+        let revision = step
+            .revision
+            .filter(|_| contents(&command) == contents(&operation.command));
+        let result = self.plan_unprepared(plan, position, &command, revision)?;
+        self.plan_follow_ups(plan)?;
+        Ok(Some(result))
+    }
+
+    /// Plans the operations that validators have added.
+    pub(in crate::write) fn plan_follow_ups(&mut self, plan: &mut Plan<'_>) -> Result<()> {
+        let Some(mut checks) = self.checks.take() else {
+            return Ok(());
+        };
+        let planned = mem::take(&mut checks.follow_ups)
+            .iter()
+            .try_for_each(|operation| self.plan_follow_up(plan, operation));
+        self.checks = Some(checks);
+        planned
+    }
+
+    fn plan_follow_up(&mut self, plan: &mut Plan<'_>, operation: &Operation) -> Result<()> {
+        let position = self.position(&operation.collection)?;
+        let writes = &self.collections[position as usize];
+        writes
+            .affected_views()
+            .iter()
+            .try_for_each(|view| built(view).map(drop))?;
+        let (collection, earlier) = (
+            writes.collection,
+            writes
+                .deferred
+                .as_ref()
+                .map_or(0, |deferred| deferred.new_references.len()),
+        );
+        if let Some(id) = operation.document_id()
+            && writes.is_expired(plan, id)?
+        {
+            self.free_ids(plan, slice::from_ref(operation))?;
+        }
+        match &operation.command {
+            Command::Modify(modification) => {
+                Modifier::new(self.writer, collection, modification)?.plan(self, plan, position)?
+            }
+            command => self.plan_unprepared(plan, position, command, None)?,
+        };
+        if let Some(deferred) = &mut self.collections[position as usize].deferred {
+            deferred
+                .new_references
+                .iter_mut()
+                .skip(earlier)
+                .for_each(|new| new.is_trusted = true);
+        }
+        Ok(())
+    }
+
+    /// Plans a command whose contents were not known before the plan. It hashes them, unless their `revision` is given.
+    fn plan_unprepared(
+        &mut self,
+        plan: &mut Plan<'_>,
+        position: u32,
+        command: &Command,
+        revision: Option<Revision>,
+    ) -> Result<OperationResult> {
+        let Some(contents) = contents(command) else {
+            return self.plan_command(plan, position, command, None, None);
+        };
+        let natural_id = self.collections[position as usize]
+            .collection
+            .natural_id(None, contents);
+        self.plan_command(
+            plan,
+            position,
+            command,
+            revision.or_else(|| Some(Revision::new(contents))),
+            natural_id.as_deref(),
+        )
+    }
+}
+
+const fn contents(command: &Command) -> Option<&Bytes> {
+    match command {
+        Command::Insert { contents, .. }
+        | Command::Update { contents, .. }
+        | Command::Overwrite { contents, .. } => Some(contents),
+        _ => None,
+    }
+}
+
+/// Checks a command, and returns the one to plan in its place.
+fn admit<'c>(
+    checks: &mut Checks<'_>,
+    writes: &mut CollectionPlanner<'_>,
+    plan: &mut Plan<'_>,
+    command: &'c Command,
+    checked_bytes: &mut usize,
+) -> Result<Cow<'c, Command>> {
+    let name = &writes.collection.name;
+    let missing = |id: &DocumentId| {
+        Error::from(core::Error::DocumentNotFound(
+            name.clone(),
+            Box::new(id.clone()),
+        ))
+    };
+    let (id, contents) = match command {
+        Command::Insert { id, contents } => (id.as_ref(), contents),
+        Command::Overwrite { id, contents } => match checks.read_visible(plan, name, id)? {
+            Some(old) => {
+                let contents = rewrite(checks, writes, plan, (id, contents), Some(&old))?;
+                return Ok(Cow::Owned(Command::Update {
+                    header: old.header,
+                    contents,
+                }));
+            }
+            // As an insert, it conflicts with a hidden document.
+            None => (Some(id), contents),
+        },
+        Command::Update { header, .. } | Command::Delete { header } => {
+            let old = checks
+                .read_visible(plan, name, &header.id)?
+                .ok_or_else(|| missing(&header.id))?;
+            match command {
+                _ if old.header != *header => {} // The plan reports the conflict.
+                Command::Update { contents, .. } => {
+                    let contents =
+                        rewrite(checks, writes, plan, (&header.id, contents), Some(&old))?;
+                    return Ok(Cow::Owned(Command::Update {
+                        header: old.header,
+                        contents,
+                    }));
+                }
+                _ => checks.check_deletion(plan, name, &old)?,
+            }
+            return Ok(Cow::Borrowed(command));
+        }
+        Command::Check { .. } if checks.rights.rules(name).is_none() => {
+            return Ok(Cow::Borrowed(command));
+        }
+        Command::Check { .. } if *checked_bytes > CHECKED_BYTES_MAX => {
+            let text = format!(
+                "a transaction may check {} MiB of documents under access rules: check fewer",
+                CHECKED_BYTES_MAX >> 20
+            );
+            return Err(core::Error::limit_exceeded(text).into());
+        }
+        Command::Check { id, .. } => {
+            let found = checks.read_visible(plan, name, id)?;
+            *checked_bytes += found.ok_or_else(|| missing(id))?.contents.len();
+            return Ok(Cow::Borrowed(command));
+        }
+        Command::SkipReferenceChecks | Command::RaiseIdCounter(_) => {
+            return match checks.rights.rules(name) {
+                Some(_) => Err(checks.rights.denied(name, DocumentAction::Insert)),
+                None => Ok(Cow::Borrowed(command)),
+            };
+        }
+        Command::Modify(_) | Command::Validate(_) | Command::Read(_) => {
+            return Err(Error::InternalCommunication);
+        }
+    };
+    id.map_or(Ok(()), |id| checks.check_chosen_id(writes.collection, id))?;
+    let new_id = id.cloned().map_or_else(|| writes.next_id(plan), Ok)?;
+    let contents = rewrite(checks, writes, plan, (&new_id, contents), None)?;
+    if id.is_some() || !writes.collection.generates_ids {
+        checks.check_new_scope(plan, name, &new_id)?;
+    }
+    Ok(Cow::Owned(Command::Insert {
+        id: Some(new_id),
+        contents,
+    }))
+}
+
+/// Checks submitted contents, and returns those to store. They pass through this program's type, which must not hide a loss.
+fn rewrite(
+    checks: &mut Checks<'_>,
+    writes: &CollectionPlanner<'_>,
+    plan: &mut Plan<'_>,
+    (id, submitted): (&DocumentId, &[u8]),
+    old: Option<&OwnedDocument>,
+) -> Result<Bytes> {
+    let (collection, schematic) = (writes.collection, &checks.writer.context.schematic);
+    let name = &collection.name;
+    let contents = checks.check_write(
+        plan,
+        name,
+        (id, submitted),
+        old.map(|old| &old.contents[..]),
+    )?;
+    if contents == submitted {
+        return Ok(contents.into());
+    }
+    if let (Some(guard), Some(_)) = (&collection.downgrade_guard, old) {
+        let row = writes.read_existing(plan, id)?;
+        guard.check_replacement(plan, &collection.packing, id, &row, submitted)?;
+    }
+    if versions::split(submitted).0 == versions::split(&contents).0 {
+        let unknown = user_code::call("deserialization", || {
+            schematic.unknown_fields(name, submitted).transpose()
+        })?;
+        if let Some(field) = unknown.iter().flatten().next() {
+            return Err(refused(
+                name,
+                field,
+                "is unknown to the program of the server, which would drop it",
+            ));
+        }
+    }
+    Ok(contents.into())
+}

@@ -1,0 +1,112 @@
+//! The ids that a restricted session may give to new documents.
+
+use bonsaidb_core as core;
+use bonsaidb_core::access::Rules;
+use bonsaidb_core::document::{DocumentId, Header};
+use bonsaidb_core::key::KeyEncoding;
+use bonsaidb_core::schema::CollectionName;
+use bonsaidb_store::Plan;
+
+use super::checks::{Checks, built, refused};
+use crate::Result;
+use crate::documents::Collection;
+use crate::redact::REDACTED;
+use crate::tables::has_row;
+
+/// The bound of a chosen `u64` id. It raises the counter of all scopes, whose ids must stay exact in JavaScript.
+const CHOSEN_ID_END: u64 = 1 << 52;
+
+impl Checks<'_> {
+    /// Checks an id that the session has chosen.
+    pub fn check_chosen_id(&self, collection: &Collection, id: &DocumentId) -> Result<()> {
+        let (name, schematic) = (&collection.name, &self.writer.context.schematic);
+        let Some(rules) = self.rights.rules(name) else {
+            return Ok(());
+        };
+        // That would be an update without its rule: the referrers stay, while the scope and protected fields change.
+        if self.deleted.contains(&(name.clone(), id.clone())) {
+            return Err(refused(
+                name,
+                "$id",
+                "was deleted by this transaction: update the document instead",
+            ));
+        }
+        let is_user_id = self.rights.actor.creates_profile
+            || rules.members.is_none()
+                && rules
+                    .scope
+                    .as_ref()
+                    .is_some_and(|scope| scope.index.is_none());
+        let is_counted = !collection.generates_ids
+            && schematic.natural_id_function(name).is_none()
+            && schematic.collection_key_layout(name) == Some(&<u64 as KeyEncoding>::layout());
+        if is_counted
+            && !is_user_id
+            && *id >= DocumentId::from_u64(CHOSEN_ID_END)
+            && !collection.ids.has_reached(id)
+        {
+            return Err(refused(
+                name,
+                "$id",
+                "must be less than 2^52: let the database assign it",
+            ));
+        }
+        Ok(())
+    }
+
+    /// Fails if an outsider founds a scope under an id that documents still have, as after the deletion of a team without a cascade.
+    pub fn check_new_scope(
+        &self,
+        plan: &mut Plan<'_>,
+        collection: &CollectionName,
+        id: &DocumentId,
+    ) -> Result<()> {
+        let Some(Rules {
+            scope: Some(scope),
+            members: Some(members),
+            ..
+        }) = self.rights.rules(collection)
+        else {
+            return Ok(());
+        };
+        if scope.index.is_some()
+            || self
+                .rights
+                .has_membership(plan, members, id.to_vec(), &|_| true)?
+        {
+            return Ok(());
+        }
+        let context = &self.writer.context;
+        let scoped = context.schematic.collections().filter_map(|name| {
+            let rules = self
+                .rights
+                .rules(name)
+                .filter(|rules| rules.members.as_ref() == Some(members))?;
+            Some((name, rules.scope.as_ref()?))
+        });
+        let memberships = context
+            .schematic
+            .membership(members)
+            .map(|definition| (members, &definition.scope));
+        for (name, scope) in scoped.chain(memberships) {
+            let is_taken = match scope
+                .index
+                .as_ref()
+                .and_then(|index| self.writer.views.get(index))
+            {
+                Some(index) => !built(index)?.documents_with_key(plan, id, 1)?.is_empty(),
+                None => has_row(plan, context.collection(name)?.documents, id)?,
+            };
+            if is_taken {
+                let header = Header {
+                    id: id.clone(),
+                    revision: REDACTED,
+                };
+                return Err(
+                    core::Error::DocumentConflict(collection.clone(), Box::new(header)).into(),
+                );
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,117 @@
+//! The routes with which staff list, search and delete end users.
+
+use std::time::{Duration, UNIX_EPOCH};
+
+use bonsaidb_core::admin::User;
+use bonsaidb_core::connection::{AsyncStorageConnection, HasSchema};
+use bonsaidb_core::schema::{NamedCollection, SerializedCollection, SerializedView};
+use bonsaidb_local::{AsyncDatabase, END_USER_IDS};
+use serde_json::{Value, json};
+
+use super::status::rfc3339;
+use super::{Problem, Query, RequestContext, Response, Result};
+use crate::end_users::record::{ByText, EndUser, Record, text_key};
+use crate::restriction::unrestricted;
+
+const PAGE_DEFAULT: u16 = 100;
+const PAGE_MAX: u16 = 1_000;
+
+/// Returns `_admin` without restrictions: a permission to read it would expose password hashes.
+async fn admin(context: &RequestContext<'_>) -> Result<AsyncDatabase> {
+    let admin = unrestricted(context.storage).admin().await;
+    if !admin.schematic().contains_collection::<EndUser>() {
+        return Err(Problem::new(
+            404,
+            "no-such-path",
+            "this program has no end users",
+        ));
+    }
+    Ok(admin)
+}
+
+/// Returns a page of end users by name, or by address if the search has an `@`.
+pub async fn list(context: RequestContext<'_>, query: &mut Query) -> Result<Response> {
+    let admin = admin(&context).await?;
+    let (search, after) = (
+        query.take("search").unwrap_or_default(),
+        query.take("after"),
+    );
+    let limit = query.take_number("limit")?.unwrap_or(PAGE_DEFAULT);
+    if !(1..=PAGE_MAX).contains(&limit) {
+        return Err(Problem::invalid(format!("`limit` must be 1 to {PAGE_MAX}")));
+    }
+    if let Ok(id) = search.parse::<u64>()
+        && let Some(record) = EndUser::get_async(&id, &admin).await?
+        && record.contents.is_signed_up()
+    {
+        return Ok(Response::json(
+            200,
+            &json!({ "items": [item(&record)?], "after": null, "total": 1 }),
+        )?);
+    }
+    let prefix = text_key(&search);
+    let end = format!("{prefix}{}", char::MAX);
+    let from = |start: String| {
+        ByText::entries_async(&admin).with_key_range::<String, _>(start..end.clone())
+    };
+    // The token of a page is its first key.
+    let start = after.unwrap_or_else(|| prefix.clone());
+    if !(&prefix..&end).contains(&&start) {
+        return Err(Problem::invalid("`after` belongs to another search"));
+    }
+    let total = from(prefix).reduce().await?;
+    let page = from(start)
+        .limit(u32::from(limit) + 1)
+        .query_with_collection_docs()
+        .await?;
+    let items = page
+        .into_iter()
+        .take(limit.into())
+        .map(|entry| item(entry.document));
+    let items = items.collect::<Result<Vec<_>>>()?;
+    let after = page.mappings.get(usize::from(limit)).map(|next| &next.key);
+    Ok(Response::json(
+        200,
+        &json!({ "items": items, "after": after, "total": total }),
+    )?)
+}
+
+fn item(Record { header, contents }: &Record) -> Result<Value> {
+    let created = UNIX_EPOCH.checked_add(Duration::from_secs(contents.created_at));
+    Ok(json!({
+        "id": header.id,
+        "name": contents.name,
+        "email": contents.email(),
+        "verified": contents.verified_email.is_some(),
+        "created": rfc3339(created.unwrap_or(UNIX_EPOCH))?,
+    }))
+}
+
+/// Deletes an end user. A running server deletes the profile at once, and a stopped one when it starts.
+pub async fn delete(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
+    let (admin, name) = (admin(&context).await?, context.param(0));
+    let id = User::load_async(name, &admin)
+        .await?
+        .map(|user| user.header.id);
+    let missing = || {
+        Problem::new(
+            404,
+            "user-not-found",
+            format!("there is no end user `{name}`"),
+        )
+    };
+    let id = id
+        .filter(|id| END_USER_IDS.contains(id))
+        .ok_or_else(missing)?;
+    context.storage.delete_user(id).await?;
+    if let Some(end_users) = context.access.end_users
+        && let Err(mut problem) = end_users.resolve(id).await
+    {
+        problem.detail.insert_str(
+            0,
+            "the user is deleted, and the deletion of the profile will be retried: ",
+        );
+        return Err(problem);
+    }
+    Ok(Response::no_content())
+}

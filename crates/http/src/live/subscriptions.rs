@@ -1,0 +1,138 @@
+//! The filter subscriptions of a live query. They belong to the client's session, so under access rules the engine wakes
+//! the query only for that user's scopes and memberships.
+
+use std::time::Duration;
+
+use bonsaidb_core::connection::HasSchema;
+use bonsaidb_core::filter::{Comparison, Filter, Literal, Segment, Test, parse_paths};
+use bonsaidb_core::find::FilterWatch;
+use bonsaidb_core::schema::{CollectionName, Schematic};
+use bonsaidb_local::AsyncDatabase;
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use tokio::time::sleep;
+
+use crate::lookup::Collection;
+
+/// The polling interval for sources without change notifications.
+pub const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Documents of a database: all, those of a collection, or one.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Documents {
+    pub database: String,
+    pub collection: Option<String>,
+    pub id: Option<String>,
+    /// The parameter `where`.
+    pub filter: Option<String>,
+    /// The parameter `include`.
+    pub include: Option<String>,
+    pub reads_attachments: bool,
+}
+
+/// The subscriptions of one evaluation.
+#[derive(Debug, Default)]
+pub struct Subscriptions {
+    watches: Vec<(AsyncDatabase, FilterWatch)>,
+    /// Whether a subscription was refused, so that the query must be polled.
+    pub is_incomplete: bool,
+}
+
+impl Subscriptions {
+    /// Subscribes to all that `source` reads, with the handle of its `client`.
+    pub async fn new(
+        source: &Documents,
+        client: &AsyncDatabase,
+        unrestricted: &AsyncDatabase,
+    ) -> Self {
+        let (mut all, schematic) = (Self::default(), client.schematic());
+        let Some(Ok(collection)) = source
+            .collection
+            .as_ref()
+            .map(|name| Collection::find(client, name))
+        else {
+            return Self {
+                is_incomplete: true,
+                ..all
+            };
+        };
+        // The evaluation reports invalid parameters.
+        let id = source.id.as_ref().and_then(|id| collection.id(id).ok());
+        let filter = match &id {
+            Some(id) => equals(Segment::Id, Literal::Key(id.to_vec().into())),
+            None => source
+                .filter
+                .as_ref()
+                .and_then(|text| text.parse().ok())
+                .unwrap_or_default(),
+        };
+        all.add(client, &collection.name, filter).await;
+        for target in source
+            .include
+            .as_ref()
+            .and_then(|fields| included(schematic, &collection.name, fields))
+            .unwrap_or_default()
+        {
+            all.add(client, target, Filter::TRUE).await;
+        }
+        let attachments = schematic
+            .attachments()
+            .iter()
+            .find(|one| one.documents == collection.name);
+        if let (true, Some(attachments), Some(id)) = (source.reads_attachments, attachments, id) {
+            let filter = equals(Segment::Name("document".into()), Literal::of(&id));
+            all.add(unrestricted, &attachments.entries, filter).await;
+        }
+        all
+    }
+
+    async fn add(&mut self, database: &AsyncDatabase, collection: &CollectionName, filter: Filter) {
+        let mut watch = FilterWatch::new(collection.clone(), filter);
+        match watch.changed_async(database, Duration::MAX).await {
+            Ok(_) => self.watches.push((database.clone(), watch)),
+            Err(_) => self.is_incomplete = true,
+        }
+    }
+
+    /// Waits until a subscription fires or fails.
+    pub async fn changed(self) {
+        let mut changes = FuturesUnordered::new();
+        for (database, mut watch) in self.watches {
+            changes.push(async move {
+                while let Ok(false) = watch.changed_async(&database, Duration::MAX).await {}
+            });
+        }
+        tokio::select! {
+            Some(()) = changes.next() => {}
+            () = sleep(POLL_INTERVAL), if self.is_incomplete => {}
+            else => {}
+        }
+    }
+}
+
+fn equals(field: Segment, value: Literal) -> Filter {
+    Filter::Field(vec![field], Test::Compare(Comparison::Equal, value))
+}
+
+/// Returns the collections that the parameter `include` reads.
+fn included<'a>(
+    schematic: &'a Schematic,
+    collection: &CollectionName,
+    fields: &str,
+) -> Option<Vec<&'a CollectionName>> {
+    let (evaluator, paths) = (
+        schematic.evaluator(collection).ok()?,
+        parse_paths(fields).ok()?,
+    );
+    let columns: Vec<_> = paths
+        .iter()
+        .filter_map(|path| evaluator.column(path).ok())
+        .collect();
+    let keys = schematic.foreign_keys().iter().filter(|key| {
+        key.index.collection == *collection
+            && columns
+                .iter()
+                .any(|column| column.rust_names() == Some(vec![key.field]))
+    });
+    Some(keys.map(|key| &key.target).collect())
+}

@@ -1,0 +1,37 @@
+//! The spelling check of an action name in a new permission. It only warns, since programs have actions of their own.
+
+use bonsaidb_core::permissions::bonsai::BonsaiAction;
+use bonsaidb_core::permissions::{Action, ActionName};
+
+use crate::auth::staff::list_end_users_action;
+
+/// Warns if an action is nearly a built-in one.
+pub(super) fn check_spelling(action: &ActionName) {
+    let bypass = ActionName(vec!["Access".into(), "Bypass".into()]);
+    let builtins = BonsaiAction::EVERY
+        .iter()
+        .map(Action::name)
+        .chain([bypass, list_end_users_action()]);
+    let prefixes = builtins.map(|mut name| {
+        name.0.truncate(action.0.len());
+        name.to_string()
+    });
+    let (known, typed) = (prefixes.collect::<Vec<_>>(), action.to_string());
+    if !known.contains(&typed)
+        && let Some(similar) = known.iter().find(|name| is_similar(name, &typed))
+    {
+        eprintln!("warning: `{typed}` is not a built-in action: did you mean `{similar}`?");
+    }
+}
+
+/// Whether two names differ only in case, and in at most two adjacent characters.
+fn is_similar(one: &str, other: &str) -> bool {
+    let is_equal = |(one, other): &(u8, u8)| one.eq_ignore_ascii_case(other);
+    let prefix = one.bytes().zip(other.bytes()).take_while(is_equal);
+    let suffix = one
+        .bytes()
+        .rev()
+        .zip(other.bytes().rev())
+        .take_while(is_equal);
+    prefix.count() + suffix.count() + 2 >= one.len().max(other.len())
+}

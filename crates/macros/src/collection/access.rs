@@ -1,0 +1,326 @@
+//! Code generation for `#[access(..)]`, `#[membership(..)]` and validators.
+
+use proc_macro2::TokenStream;
+use quote::{quote, quote_spanned};
+use syn::ext::IdentExt;
+use syn::punctuated::Punctuated;
+use syn::{
+    Attribute, BinOp, DeriveInput, Error, Expr, ExprLit, Field, Ident, Lit, Path, Result, Token,
+    Type,
+};
+
+use super::marked_field::marks;
+use crate::arguments::{Once, arguments};
+use crate::definitions::impl_header;
+use crate::fields::is_skipped;
+use crate::syntax::{fields, option_content};
+
+arguments! {
+    "access":
+    scope: Once<Ident>,
+    members: Once<Type>,
+    read: Once<Expr>,
+    write: Once<Expr>,
+    create: Once<Expr>,
+    update: Once<Expr>,
+    delete: Once<Expr>,
+}
+
+const GRANTS: &str = "expected `anyone`, `users`, `member`, `owner`, `user(field)`, `nobody` or a role such as `Role::Owner`, joined by `|`";
+
+/// Returns the statements for `define_views`, which follow those of foreign keys, and the items.
+pub fn expand(
+    input: &DeriveInput,
+    arguments: &super::Arguments,
+    core: &Path,
+) -> (Vec<TokenStream>, TokenStream) {
+    let (derive, mut items) = (Derive { input, core }, TokenStream::new());
+    let rules = derive
+        .attribute("access")
+        .map(|mark| mark.and_then(|_| derive.rules()));
+    let membership = derive
+        .attribute("membership")
+        .map(|mark| derive.membership(mark?, &mut items));
+    let statements = rules
+        .into_iter()
+        .chain(membership)
+        .map(|statements| match statements {
+            Ok(statements) => quote!({
+                let mut __declaration = #core::access::declaration::Declaration {
+                    schema: &mut *schema,
+                    collection: <Self as #core::schema::Collection>::collection_name(),
+                };
+                #statements
+            }),
+            Err(error) => error.into_compile_error(),
+        });
+    (
+        statements.chain(validators(arguments, core)).collect(),
+        items,
+    )
+}
+
+fn validators(arguments: &super::Arguments, core: &Path) -> Option<TokenStream> {
+    let (write, delete) = (arguments.validate.get(), arguments.validate_delete.get());
+    write.or(delete)?;
+    let validators = quote!(#core::access::Validators);
+    let write = option(write.map(|path| quote!(|__new, __old, __write| #validators::run::<Self>(#path, __new, __old, __write))));
+    let delete = option(delete.map(
+        |path| quote!(|__old, __write| #validators::run_delete::<Self>(#path, __old, __write)),
+    ));
+    Some(quote! {
+        #validators { write: #write, delete: #delete }.define(schema, <Self as #core::schema::Collection>::collection_name());
+    })
+}
+
+fn option(value: Option<TokenStream>) -> TokenStream {
+    value.map_or(
+        quote!(::core::option::Option::None),
+        |value| quote!(::core::option::Option::Some(#value)),
+    )
+}
+
+struct Derive<'a> {
+    input: &'a DeriveInput,
+    core: &'a Path,
+}
+
+impl Derive<'_> {
+    fn attribute(&self, name: &str) -> Option<Result<&Attribute>> {
+        let marks = marks(self.input, name);
+        let mark = *marks.last()?;
+        let problem = if !self
+            .input
+            .attrs
+            .iter()
+            .any(|outer| std::ptr::eq(outer, mark))
+        {
+            "belongs on the struct, and names its fields"
+        } else if marks.len() > 1 && name == "membership" {
+            "is given twice: use a collection for each kind of scope"
+        } else {
+            return Some(Ok(mark));
+        };
+        Some(Err(Error::new_spanned(
+            &mark.meta,
+            format!("`#[{name}]` {problem}"),
+        )))
+    }
+
+    fn rules(&self) -> Result<TokenStream> {
+        let (core, arguments) = (self.core, Arguments::read(&self.input.attrs)?);
+        let Arguments {
+            scope,
+            members,
+            read,
+            write,
+            create,
+            update,
+            delete,
+        } = &arguments;
+        if let (Some(members), None) = (members.get(), scope.get()) {
+            return Err(Error::new_spanned(
+                members,
+                "`members` needs the field that holds the scope: add `scope = team`, or `scope = id`",
+            ));
+        }
+        let writes = [create, update, delete].map(Once::get);
+        if let (Some(write), [Some(_), Some(_), Some(_)]) = (write.get(), writes) {
+            return Err(Error::new_spanned(
+                write,
+                "`write` has no effect beside `create`, `update` and `delete`: remove it",
+            ));
+        }
+        let scope = option(scope.get().map(|name| self.scope_or_id(name)).transpose()?);
+        let members = option(
+            members
+                .get()
+                .map(|members| quote!(#core::access::declaration::members::<#members>())),
+        );
+        let list = |grants: Option<&Expr>, is_read| {
+            let grants = grants
+                .map(|grants| self.grants(grants, &arguments, is_read))
+                .transpose()?;
+            Ok::<_, Error>(quote!(::std::vec![#grants]))
+        };
+        let [create, update, delete] = writes.map(|grants| list(grants.or(write.get()), false));
+        let (read, create, update, delete) = (list(read.get(), true)?, create?, update?, delete?);
+        Ok(quote! {
+            let __rules = #core::access::Rules { scope: #scope, members: #members, read: #read, create: #create, update: #update, delete: #delete };
+            __declaration.rules(__rules);
+        })
+    }
+
+    /// Returns the expressions of grants, each with a comma.
+    fn grants(&self, grants: &Expr, arguments: &Arguments, is_read: bool) -> Result<TokenStream> {
+        let (core, members) = (self.core, arguments.members.get());
+        let grant = quote!(#core::access::Grant);
+        let problem = match (grants, word(grants).map(Ident::to_string).as_deref()) {
+            (Expr::Group(group), _) => return self.grants(&group.expr, arguments, is_read),
+            (Expr::Binary(either), _) if matches!(either.op, BinOp::BitOr(_)) => {
+                return [&either.left, &either.right]
+                    .into_iter()
+                    .map(|side| self.grants(side, arguments, is_read))
+                    .collect();
+            }
+            (Expr::Call(call), _) if word(&call.func).is_some_and(|name| name == "user") => {
+                match call
+                    .args
+                    .first()
+                    .and_then(word)
+                    .filter(|_| call.args.len() == 1)
+                {
+                    None => "expected one field, as in `user(author)`",
+                    Some(_) if is_read => {
+                        "only the scope decides who reads: make this field the `scope`, with `read = owner`"
+                    }
+                    Some(name) => {
+                        return self
+                            .user(name, true)
+                            .map(|column| quote!(#grant::User(#column),));
+                    }
+                }
+            }
+            (_, Some("nobody")) => return Ok(TokenStream::new()),
+            (_, Some("anyone")) => return Ok(quote!(#grant::Anyone,)),
+            (_, Some("users")) => return Ok(quote!(#grant::Users,)),
+            (_, Some("member")) if members.is_none() => {
+                "`member` needs `scope = ..` and `members = ..`; if the scope is a user, write `owner`"
+            }
+            (_, Some("owner")) if members.is_some() => {
+                "a scope with `members` has no `owner`: name a role, or `user(field)`"
+            }
+            (_, Some("owner")) if arguments.scope.get().is_none() => {
+                "`owner` needs the field with the user's id: add `scope = ..`"
+            }
+            (_, Some("member" | "owner")) => return Ok(quote!(#grant::Member,)),
+            (_, Some(other)) if other.starts_with(char::is_lowercase) => GRANTS,
+            (
+                Expr::Binary(_)
+                | Expr::Array(_)
+                | Expr::Closure(_)
+                | Expr::Paren(_)
+                | Expr::Unary(_),
+                _,
+            ) => GRANTS,
+            _ if members.is_none() => {
+                "a role needs the collection of memberships: add `members = ..`"
+            }
+            (
+                Expr::Lit(ExprLit {
+                    lit: Lit::Str(text),
+                    ..
+                }),
+                _,
+            ) => {
+                let role = quote_spanned!(text.span()=> ::core::convert::From::from(#text));
+                return Ok(quote!(#core::access::declaration::role::<#members>(#role)?,));
+            }
+            (role, _) => return Ok(quote!(#core::access::declaration::role::<#members>(#role)?,)),
+        };
+        Err(Error::new_spanned(grants, problem))
+    }
+
+    /// Returns the statements, and appends the implementations of the marker traits to `items`.
+    fn membership(&self, mark: &Attribute, items: &mut TokenStream) -> Result<TokenStream> {
+        let core = self.core;
+        let names = mark.parse_args_with(Punctuated::<Ident, Token![,]>::parse_terminated);
+        let names = Vec::from_iter(names.unwrap_or_default());
+        let texts: Vec<_> = names.iter().map(|name| name.unraw().to_string()).collect();
+        if !(2..=3).contains(&names.len())
+            || (1..texts.len()).any(|at| texts[..at].contains(&texts[at]))
+        {
+            return Err(Error::new_spanned(
+                &mark.meta,
+                "expected the fields of the user, the scope, and optionally the role: `#[membership(user, team, role)]`",
+            ));
+        }
+        let traits = [
+            (quote!(Membership), quote!(Scope)),
+            (quote!(HasRoles), quote!(Role)),
+        ];
+        for (name, (marker, associated)) in names[1..].iter().zip(traits) {
+            let header = impl_header(self.input, &quote!(#core::access::declaration::#marker));
+            let ty = &self.field(name)?.ty;
+            items.extend(quote!(#header { type #associated = #ty; }));
+        }
+        let (user, scope) = (self.user(&names[0], false)?, self.scope(&names[1])?);
+        let read = self.reader(&quote!((#(::core::clone::Clone::clone(&__contents.#names)),*)));
+        Ok(quote! {
+            let (__user, __scope) = (#user, #scope);
+            __declaration.membership(__user, __scope, &[#(#texts),*], #read)?;
+        })
+    }
+
+    fn user(&self, name: &Ident, may_be_optional: bool) -> Result<TokenStream> {
+        let (ty, text) = (&self.field(name)?.ty, name.unraw().to_string());
+        Ok(quote!(__declaration.user::<#ty, #may_be_optional>(#text)?))
+    }
+
+    fn scope_or_id(&self, name: &Ident) -> Result<TokenStream> {
+        if name != "id" {
+            return self.scope(name);
+        }
+        let is_natural = |field: &Field| {
+            field
+                .attrs
+                .iter()
+                .any(|mark| mark.path().is_ident("natural_id"))
+        };
+        if self.field(name).is_ok_and(|field| !is_natural(field)) {
+            return Err(Error::new(
+                name.span(),
+                "`id` is both the document's id and a field: mark the field `#[natural_id]`, or rename it",
+            ));
+        }
+        Ok(quote!(__declaration.id_scope()?))
+    }
+
+    fn scope(&self, name: &Ident) -> Result<TokenStream> {
+        let (ty, text) = (&self.field(name)?.ty, name.unraw().to_string());
+        if option_content(ty).is_some() {
+            return Err(Error::new(
+                name.span(),
+                format!("each document needs a scope: remove the `Option` from `{name}`"),
+            ));
+        }
+        let read = self.reader(&quote!(::core::clone::Clone::clone(&__contents.#name)));
+        Ok(quote!(__declaration.scope::<#ty>(#text, #read)?))
+    }
+
+    /// Returns a closure that decodes `__contents`, and evaluates `key`.
+    fn reader(&self, key: &TokenStream) -> TokenStream {
+        let core = self.core;
+        quote!(|__bytes| <Self as #core::schema::SerializedCollection>::deserialize(__bytes).map(|__contents| #key))
+    }
+
+    fn field(&self, name: &Ident) -> Result<&Field> {
+        let fields = fields(self.input);
+        let names = fields.iter().filter_map(|field| field.ident.as_ref());
+        let message = match names
+            .clone()
+            .zip(&fields)
+            .find(|(other, _)| other.unraw() == name.unraw())
+        {
+            Some((_, field)) if is_skipped(field) => {
+                format!("serde skips `{name}`, so stored documents do not have it")
+            }
+            Some((_, field)) => return Ok(field),
+            None if fields.is_empty() => {
+                format!("there is no field `{name}`: use a struct with named fields")
+            }
+            None => {
+                let names: Vec<_> = names.map(|name| format!("`{name}`")).collect();
+                format!("there is no field `{name}`, but {}", names.join(", "))
+            }
+        };
+        Err(Error::new(name.span(), message))
+    }
+}
+
+fn word(expression: &Expr) -> Option<&Ident> {
+    match expression {
+        Expr::Path(path) => path.path.get_ident(),
+        _ => None,
+    }
+}
