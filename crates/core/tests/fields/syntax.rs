@@ -102,11 +102,18 @@ fn the_budget_ends_a_long_evaluation() {
     assert_eq!(evaluate(&deepest, BUG), Ok(true));
 }
 
+#[test]
+fn a_field_has_no_order_with_the_whole_document() {
+    let error = evaluate("n < @", BUG).unwrap_err();
+    assert!(error.contains("the field `@`"), "{error}");
+}
+
 proptest! {
     #[test]
     fn no_text_panics(text in r#"(n|@|\.|\[|\]|\(|\)|!|&&|==|<|in| |1|-|e|'|"|\\|é|any|tags|,){0,12}"#) {
         if text.parse::<Filter>().is_ok() {
-            prop_assert!(evaluate(&text, BUG).is_ok());
+            // Binding may refuse what parses, such as `n < @`.
+            let _ = evaluate(&text, BUG);
         }
     }
 
