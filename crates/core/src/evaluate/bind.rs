@@ -333,6 +333,12 @@ fn compare(
             }
         }
     }
+    #[cfg(feature = "json")]
+    if column.is_opaque() && column.leaf.codec().is_none() {
+        column
+            .traces()
+            .require_stored_texts(column.path(), literals, &binder.fuel)?;
+    }
     let predicate = if column.is_untyped {
         column.is_ordered = !matches!(comparison, Comparison::Equal | Comparison::NotEqual);
         let positive = if column.is_ordered {

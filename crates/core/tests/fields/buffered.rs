@@ -238,3 +238,147 @@ fn aliases_of_lists_maps_tuples_and_structs_are_refused() {
         ],
     );
 }
+
+/// A type whose parser takes no example.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(try_from = "String")]
+struct Sku(String);
+
+impl TryFrom<String> for Sku {
+    type Error = &'static str;
+
+    fn try_from(text: String) -> Result<Self, Self::Error> {
+        text.starts_with("SKU")
+            .then_some(Self(text))
+            .ok_or("no SKU")
+    }
+}
+
+#[derive(Serialize, Deserialize, PartialEq, Eq, PartialOrd, Ord)]
+enum Stage {
+    #[serde(alias = "Held")]
+    Paused { days: u8 },
+    #[serde(alias = "New")]
+    Open,
+}
+
+/// Regression: their negations matched everything.
+#[test]
+fn aliases_of_variants_and_other_spellings_are_refused() {
+    #[derive(Serialize, Deserialize)]
+    #[serde(tag = "kind")]
+    enum Payment {
+        #[serde(alias = "Visa")]
+        Card {
+            stage: Stage,
+            digits: u16,
+        },
+        Cash,
+    }
+    #[derive(Serialize, Deserialize)]
+    #[serde(tag = "by")]
+    enum Delivery {
+        Post,
+        #[serde(other)]
+        Other,
+    }
+    #[derive(Serialize, Deserialize)]
+    enum Color {
+        Red,
+        #[serde(other)]
+        Unknown,
+    }
+    #[derive(Serialize, Deserialize)]
+    struct Details {
+        payment: Payment,
+        stage: Stage,
+        earlier: Vec<(Stage, u8)>,
+        hours: BTreeMap<Stage, u8>,
+        host: std::net::IpAddr,
+        color: Color,
+        delivery: Delivery,
+        hashes: [[u8; 32]; 5],
+    }
+    #[derive(Serialize, Deserialize, Collection)]
+    #[collection(name = "sales")]
+    struct Sale {
+        details: Details,
+    }
+    let details = Details {
+        payment: Payment::Card {
+            stage: Stage::Open,
+            digits: 1,
+        },
+        stage: Stage::Paused { days: 2 },
+        earlier: vec![(Stage::Open, 1)],
+        hours: [(Stage::Open, 3)].into(),
+        host: "::a".parse().unwrap(),
+        color: Color::Red,
+        delivery: Delivery::Post,
+        hashes: [[0; 32]; 5],
+    };
+    check::<Sale>(
+        &Table::of(&[Sale { details }]),
+        &[
+            ("details.payment.kind == 'Card'", &[0]),
+            ("details.payment.kind in ['Cash', 'Card']", &[0]),
+            ("details.payment.stage == 'Open'", &[0]),
+            ("details.stage.Paused.days == 2", &[0]),
+            ("details.earlier[0][0] == 'Open'", &[0]),
+            ("details.hours.Open == 3", &[0]),
+            ("details.host == '::a' && details.color == 'Red'", &[0]),
+        ],
+        &[
+            ("details.payment.kind != 'Visa'", "stored as `Card`"),
+            (
+                "!(details.payment.kind in ['Cash', 'Visa'])",
+                "stored as `Card`",
+            ),
+            ("details.payment.stage != 'New'", "stored as `Open`"),
+            ("details.stage.Held.days != 2", "stored as `Paused`"),
+            ("details.earlier[0][0] != 'New'", "stored as `Open`"),
+            ("details.hours.New != 3", "stored as `Open`"),
+            ("details.host != '::A'", "stored as `::a`"),
+            ("details.delivery.by != 'Pots'", "stored as `Other`"),
+            ("details.color != 'Rde'", "stored as `Unknown`"),
+        ],
+    );
+}
+
+#[test]
+fn a_name_that_may_be_an_alias_is_refused() {
+    #[derive(Serialize, Deserialize)]
+    struct Renamed {
+        #[serde(alias = "code")]
+        sku: Sku,
+        stage: Stage,
+    }
+    #[derive(Serialize, Deserialize)]
+    struct Plain {
+        one: Sku,
+        other: Sku,
+    }
+    #[derive(Serialize, Deserialize, Collection)]
+    #[collection(name = "items")]
+    struct Item {
+        renamed: Renamed,
+        plain: Plain,
+    }
+    let sku = || Sku("SKU1".into());
+    let renamed = Renamed {
+        sku: sku(),
+        stage: Stage::Open,
+    };
+    let plain = Plain {
+        one: sku(),
+        other: sku(),
+    };
+    check::<Item>(
+        &Table::of(&[Item { renamed, plain }]),
+        &[("renamed.sku == 'SKU1' && plain.other == 'SKU1'", &[0])],
+        &[
+            ("renamed.code != 'SKU1'", "derive `Fields`"),
+            ("renamed.stage != 'New'", "derive `Fields`"),
+        ],
+    );
+}

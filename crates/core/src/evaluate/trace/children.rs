@@ -22,7 +22,7 @@ impl Trace {
             }
             (_, Some(name)) if names.contains(&name) => vec![field(Vec::new())],
             ([_, ..], _) => return Err(unknown_field(segment, names)),
-            _ if self.is_map() => return Ok(vec![field(Vec::new())]),
+            _ if self.is_map() => vec![field(Vec::new())],
             _ if expected.contains("expected internally tagged") => {
                 let missing = self.message(Value::Map(Vec::new()));
                 match named_field(&missing, "missing") {
@@ -50,7 +50,7 @@ impl Trace {
         };
         #[cfg(feature = "json")]
         for field in &found {
-            field.refuse_alias(segment)?;
+            field.require_stored_key(segment, fuel)?;
         }
         Ok(found)
     }
@@ -58,8 +58,8 @@ impl Trace {
     /// Returns the positions of the elements, or of a map's values, unless they are unknown.
     pub(super) fn elements(&self, fuel: &Fuel) -> Option<Vec<Self>> {
         if self.is_map() {
-            let names = self.names(Value::Map(vec![(NOISE.into(), Value::Unit)]));
-            let entries = examples(names).map(|key| self.within(Frame::Map(Vec::new(), key)));
+            let entries =
+                examples(self.key_names()).map(|key| self.within(Frame::Map(Vec::new(), key)));
             // The error of a refused key does not depend on the value.
             let has_valid_key = |entry: &Self| {
                 entry.accepts(true.into())
@@ -82,7 +82,12 @@ impl Trace {
         inner
     }
 
-    fn is_map(&self) -> bool {
+    /// Returns the variants of a map's keys, if those are enums.
+    pub(super) fn key_names(&self) -> &'static [&'static str] {
+        self.names(Value::Map(vec![(NOISE.into(), Value::Unit)]))
+    }
+
+    pub(super) fn is_map(&self) -> bool {
         self.message(true.into()).contains("expected a map")
     }
 
@@ -164,7 +169,7 @@ impl Trace {
 }
 
 /// Returns values of the common scalar types, and the first of an enum's variants.
-fn examples(variants: &[&str]) -> [Value; 7] {
+fn examples(variants: &[&str]) -> [Value; 15] {
     [
         variants.first().copied().unwrap_or("1").into(),
         1_u8.into(),
@@ -173,6 +178,14 @@ fn examples(variants: &[&str]) -> [Value; 7] {
         "2030-01-01T00:00:00Z".into(),
         "2030-01-01".into(),
         "00000000-0000-0000-0000-000000000000".into(),
+        "2030-01-01T00:00:00".into(),
+        "2030-01-01T00:00:00+00:00[UTC]".into(),
+        "00:00:00".into(),
+        "PT1S".into(),
+        "127.0.0.1".into(),
+        "https://example.org/".into(),
+        "a@example.org".into(),
+        "1.0.0".into(),
     ]
 }
 

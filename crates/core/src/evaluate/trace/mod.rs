@@ -6,6 +6,8 @@
 #[cfg(feature = "json")]
 mod alias;
 mod children;
+#[cfg(feature = "json")]
+mod example;
 mod set;
 
 use std::cell::Cell;

@@ -68,6 +68,23 @@ impl Traces {
         reason.filter(|_| self.is_complete)
     }
 
+    /// Fails if a text constant stands for a value that is serialized as another text.
+    #[cfg(feature = "json")]
+    pub fn require_stored_texts(
+        &self,
+        path: &[Segment],
+        literals: &[crate::filter::Literal],
+        fuel: &Fuel,
+    ) -> Result<()> {
+        let texts = literals.iter().filter_map(|literal| match literal {
+            crate::filter::Literal::Text(text) => Some(text.as_str()),
+            _ => None,
+        });
+        let texts: Vec<_> = texts.collect();
+        let mut traces = self.all.iter().filter(|_| !texts.is_empty());
+        traces.try_for_each(|trace| trace.require_stored_texts(path, &texts, fuel))
+    }
+
     /// Returns the positions of the elements, unless a type hides them.
     pub fn elements(&self, fuel: &Fuel) -> Option<Self> {
         let mut inner = self.clone();
