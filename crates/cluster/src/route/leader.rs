@@ -162,7 +162,7 @@ async fn commit_write(
         Err(error) if error.is_unavailable() => return Err(error),
         refusal => refusal,
     };
-    if is_retry && !is_read {
+    if is_retry && !is_read && write.borrowed(WaitPolicy::Block).needs_outcome() {
         // Committing the refusal also confirms the leadership (invariants 2 and 3).
         let recorded = replica.commit(false, move |access| {
             let writer = &access.engine.writer;

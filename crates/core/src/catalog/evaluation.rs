@@ -2,9 +2,11 @@
 
 use std::sync::Arc;
 
-use crate::catalog::{Collection, JsonDocuments, versions};
+use crate::Result;
+use crate::catalog::{Collection, JsonDocuments, Schematic, versions};
 use crate::evaluate::{Evaluator, Source};
 use crate::key::{KeyEncoding, KeyLayout};
+use crate::names::CollectionName;
 use crate::reflect::Reflection;
 
 impl Evaluator {
@@ -16,6 +18,39 @@ impl Evaluator {
             C::version(),
             C::json_documents(),
         ))
+    }
+}
+
+impl Schematic {
+    /// Returns an evaluator of filters, sort keys and updates on a collection's documents.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::CollectionNotFound`](crate::Error::CollectionNotFound).
+    pub fn evaluator(&self, collection: &CollectionName) -> Result<Evaluator> {
+        Ok(Evaluator::new(Arc::clone(self.source(collection)?)))
+    }
+
+    /// Returns the key of one field of a rule, at less cost than an evaluator.
+    #[cfg(feature = "access")]
+    #[doc(hidden)]
+    pub fn field_key(
+        &self,
+        collection: &CollectionName,
+        column: &crate::evaluate::Column,
+        contents: &[u8],
+    ) -> Result<Vec<u8>> {
+        self.source(collection)?.field_key(column, contents)
+    }
+
+    /// Returns contents as the collection's type writes them. Without a type, they stay as they are.
+    #[cfg(feature = "access")]
+    #[doc(hidden)]
+    pub fn reencode(&self, collection: &CollectionName, contents: &[u8]) -> Result<Vec<u8>> {
+        match self.source(collection)?.format() {
+            Some(format) => (format.serialize)(&*(format.deserialize)(contents)?),
+            None => Ok(contents.to_vec()),
+        }
     }
 }
 

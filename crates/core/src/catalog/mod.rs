@@ -8,6 +8,7 @@ mod erased_view;
 mod evaluation;
 mod expiry;
 mod foreign_key;
+mod ids;
 pub(crate) mod implicit_index;
 pub mod index;
 mod json_codec;

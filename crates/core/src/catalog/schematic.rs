@@ -7,12 +7,13 @@ use std::collections::{BTreeMap, HashSet};
 use crate::catalog::attachments::AttachmentDefinition;
 use crate::catalog::evaluation::source;
 use crate::catalog::foreign_key::ForeignKey;
+use crate::catalog::ids::{next_id_of, reencode_id};
 use crate::catalog::search::SearchDefinition;
 use crate::catalog::unknown_fields::{self, FindUnknownFields};
 use crate::catalog::upgrade::BeginUpgrade;
 use crate::catalog::{Collection, Decode, JsonDocuments, Schema, Serialized, View};
-use crate::evaluate::{Evaluator, Source};
-use crate::key::{Key, KeyDescription, KeyEncoding, KeyLayout, NextValueError};
+use crate::evaluate::Source;
+use crate::key::{KeyDescription, KeyEncoding, KeyLayout};
 use crate::names::{CollectionName, SchemaName, ViewName};
 use crate::record::{BorrowedDocument, DocumentId, KeyId};
 use crate::{Error, Result};
@@ -50,7 +51,7 @@ struct CollectionDefinition {
     json_schema: Option<crate::api::Describe>,
     source: std::sync::Arc<Source>,
     decode: Option<Decode>,
-    decode_id: fn(&DocumentId) -> Result<()>,
+    reencode_id: fn(&DocumentId) -> Result<DocumentId>,
     has_natural_id: bool,
     /// Set if the collection protects unknown fields.
     unknown_fields: Option<FindUnknownFields>,
@@ -70,7 +71,7 @@ struct CollectionFunctions {
     json_schema: fn() -> Option<crate::api::Describe>,
     reflection: fn() -> Option<&'static crate::reflect::Reflection>,
     decode: fn() -> Option<Decode>,
-    decode_id: fn(&DocumentId) -> Result<()>,
+    reencode_id: fn(&DocumentId) -> Result<DocumentId>,
     has_natural_id: fn() -> bool,
     define_views: fn(&mut Schematic) -> Result<()>,
 }
@@ -137,7 +138,7 @@ impl Schematic {
                 #[cfg(feature = "schemars")]
                 json_schema: None,
                 decode: None,
-                decode_id: |_| Ok(()),
+                reencode_id: |id| Ok(id.clone()),
                 has_natural_id: false,
                 unknown_fields: None,
             };
@@ -229,7 +230,7 @@ impl Schematic {
                     json_schema: C::contents_schema,
                     reflection: C::reflection,
                     decode: C::decoder,
-                    decode_id: decode_id::<C::PrimaryKey>,
+                    reencode_id: reencode_id::<C::PrimaryKey>,
                     has_natural_id: C::has_natural_id,
                     define_views: C::define_views,
                 }
@@ -259,7 +260,7 @@ impl Schematic {
             #[cfg(feature = "schemars")]
             json_schema: (of.json_schema)(),
             decode: (of.decode)(),
-            decode_id: of.decode_id,
+            reencode_id: of.reencode_id,
             has_natural_id: (of.has_natural_id)(),
             unknown_fields: None,
         };
@@ -383,33 +384,19 @@ impl Schematic {
         Some(self.collections.get(collection)?.version)
     }
 
-    /// Returns an evaluator of filters, sort keys and updates on a collection's documents.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::CollectionNotFound`].
-    pub fn evaluator(&self, collection: &CollectionName) -> Result<Evaluator> {
-        let definition = self
-            .collections
-            .get(collection)
-            .ok_or(Error::CollectionNotFound)?;
-        Ok(Evaluator::new(definition.source.clone()))
+    pub(super) fn source(&self, collection: &CollectionName) -> Result<&std::sync::Arc<Source>> {
+        match self.collections.get(collection) {
+            Some(definition) => Ok(&definition.source),
+            None => Err(Error::CollectionNotFound),
+        }
     }
 
-    /// Returns the key of one field of a rule, at less cost than an evaluator.
-    #[doc(hidden)]
+    /// Returns whether a collection's key type encodes an id like this. Some types also read other encodings.
     #[cfg(feature = "access")]
-    pub fn field_key(
-        &self,
-        collection: &CollectionName,
-        column: &crate::evaluate::Column,
-        contents: &[u8],
-    ) -> Result<Vec<u8>> {
-        self.collections
-            .get(collection)
-            .map_or(Err(Error::CollectionNotFound), |one| {
-                one.source.field_key(column, contents)
-            })
+    #[doc(hidden)]
+    pub fn is_canonical_id(&self, collection: &CollectionName, id: &DocumentId) -> bool {
+        let definition = self.collections.get(collection);
+        definition.is_some_and(|one| (one.reencode_id)(id).is_ok_and(|canonical| canonical == *id))
     }
 
     /// Returns a collection's JSON codec, if it has one.
@@ -422,20 +409,6 @@ impl Schematic {
     #[doc(hidden)]
     pub fn json_schema(&self, collection: &CollectionName) -> Option<crate::api::Describe> {
         self.collections.get(collection)?.json_schema
-    }
-
-    /// Returns contents as the collection's type writes them. Without a type, they stay as they are.
-    #[cfg(feature = "access")]
-    #[doc(hidden)]
-    pub fn reencode(&self, collection: &CollectionName, contents: &[u8]) -> Result<Vec<u8>> {
-        let definition = self
-            .collections
-            .get(collection)
-            .ok_or(Error::CollectionNotFound)?;
-        match definition.source.format() {
-            Some(format) => (format.serialize)(&*(format.deserialize)(contents)?),
-            None => Ok(contents.to_vec()),
-        }
     }
 
     /// Returns the function that finds the natural id in contents, if the collection has one.
@@ -498,7 +471,7 @@ impl Schematic {
         let Some(definition) = self.collections.get(collection) else {
             return Ok(());
         };
-        id.map_or(Ok(()), definition.decode_id)?;
+        id.map(definition.reencode_id).transpose()?;
         if let Some(decode) = definition.decode {
             return decode(contents).map(drop);
         }
@@ -616,41 +589,6 @@ crate::debug_fields!(self => Schematic {
     collections: self.collections.keys(),
     views: self.views.keys(),
 });
-
-#[inline(never)]
-fn decode_id<K: for<'k> Key<'k>>(id: &DocumentId) -> Result<()> {
-    id.deserialize::<K>().map(drop)
-}
-
-fn next_id_of<C: Collection>(id: Option<DocumentId>) -> Result<DocumentId> {
-    next_id::<C::PrimaryKey>(id, C::id_generator(), C::collection_name)
-}
-
-/// Generic over the key alone and not inlined, so that collections share the code.
-#[inline(never)]
-fn next_id<K: for<'k> Key<'k>>(
-    id: Option<DocumentId>,
-    generator: Option<fn() -> K>,
-    collection: fn() -> CollectionName,
-) -> Result<DocumentId> {
-    if let Some(generate) = generator {
-        return DocumentId::new::<K, K>(&generate());
-    }
-    let failed = |error: NextValueError| Error::DocumentPush(collection(), error);
-    let last = match id {
-        Some(id) => id
-            .deserialize::<K>()
-            .map_err(|error| invalid_greatest_id(error, collection, &id))?,
-        None => K::first_value().map_err(failed)?,
-    };
-    DocumentId::new::<K, K>(&last.next_value().map_err(failed)?)
-}
-
-#[cold]
-fn invalid_greatest_id(error: Error, collection: fn() -> CollectionName, id: &DocumentId) -> Error {
-    let document = crate::display::Document(&collection(), id);
-    error.context(|| format!("the greatest id: {document}"))
-}
 
 /// A handle that knows the schema of its database.
 pub trait HasSchema {

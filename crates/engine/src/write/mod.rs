@@ -170,10 +170,7 @@ impl Writer {
         {
             return self.submit_read(write);
         }
-        // A read-only transaction is idempotent anyway, and recording its result would let a reader commit.
-        let token = write
-            .token
-            .filter(|_| write.restored.is_some() || !write.is_read_only());
+        let token = write.token.filter(|_| write.needs_outcome());
         let mut idempotent = token.map(|token| self.idempotent(token, write));
         self.plan(write, idempotent.as_mut(), 0).or_else(|error| {
             let is_postponed = matches!(error, Error::KeyLocked | Error::Store(WouldBlock));
@@ -362,6 +359,11 @@ impl Write<'_> {
             .into());
         }
         Ok(has_dry_run)
+    }
+
+    /// Whether its outcome is recorded under its token. A read-only transaction is idempotent anyway, and a record would let a reader commit.
+    pub fn needs_outcome(&self) -> bool {
+        self.restored.is_some() || !self.is_read_only()
     }
 
     fn is_read_only(&self) -> bool {

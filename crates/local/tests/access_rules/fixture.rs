@@ -145,6 +145,10 @@ pub fn open() -> [Database; 4] {
 }
 
 pub fn session(db: &Database, id: u64, permissions: Permissions) -> Database {
+    session_of::<Tracker>(db, id, permissions)
+}
+
+pub fn session_of<S: Schema>(db: &Database, id: u64, permissions: Permissions) -> Database {
     let authentication = SessionAuthentication::Identity(Arc::new(Identity::User {
         id,
         username: id.to_string(),
@@ -154,7 +158,7 @@ pub fn session(db: &Database, id: u64, permissions: Permissions) -> Database {
         authentication,
         permissions,
     });
-    storage.unwrap().database::<Tracker>("default").unwrap()
+    storage.unwrap().database::<S>("default").unwrap()
 }
 
 pub const fn member(user: u64, team: u64, role: Role) -> Member {

@@ -1,6 +1,7 @@
 //! Access rules and validators, case by case.
 
 mod fixture;
+mod ids;
 mod operators;
 mod reads;
 mod unreadable;

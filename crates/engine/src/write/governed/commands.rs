@@ -223,7 +223,7 @@ fn admit<'c>(
     let new_id = id.cloned().map_or_else(|| writes.next_id(plan), Ok)?;
     let contents = rewrite(checks, writes, plan, (&new_id, contents), None)?;
     if id.is_some() || !writes.collection.generates_ids {
-        checks.check_new_scope(plan, name, &new_id)?;
+        checks.check_new_scope(plan, name, &new_id, id.is_some())?;
     }
     Ok(Cow::Owned(Command::Insert {
         id: Some(new_id),

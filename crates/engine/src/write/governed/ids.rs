@@ -8,10 +8,10 @@ use bonsaidb_core::schema::CollectionName;
 use bonsaidb_store::Plan;
 
 use super::checks::{Checks, built, refused};
-use crate::Result;
 use crate::documents::Collection;
 use crate::redact::REDACTED;
 use crate::tables::has_row;
+use crate::{Result, user_code};
 
 /// The bound of a chosen `u64` id. It raises the counter of all scopes, whose ids must stay exact in JavaScript.
 const CHOSEN_ID_END: u64 = 1 << 52;
@@ -23,6 +23,15 @@ impl Checks<'_> {
         let Some(rules) = self.rights.rules(name) else {
             return Ok(());
         };
+        // A validator would take it for the id of another document.
+        let is_canonical = || Ok::<_, core::Error>(schematic.is_canonical_id(name, id));
+        if !user_code::call("decoding an id", is_canonical)? {
+            return Err(refused(
+                name,
+                "$id",
+                "is not the canonical encoding of its key",
+            ));
+        }
         // That would be an update without its rule: the referrers stay, while the scope and protected fields change.
         if self.deleted.contains(&(name.clone(), id.clone())) {
             return Err(refused(
@@ -60,6 +69,7 @@ impl Checks<'_> {
         plan: &mut Plan<'_>,
         collection: &CollectionName,
         id: &DocumentId,
+        is_chosen: bool,
     ) -> Result<()> {
         let Some(Rules {
             scope: Some(scope),
@@ -77,6 +87,14 @@ impl Checks<'_> {
             return Ok(());
         }
         let context = &self.writer.context;
+        // Such documents may be on other shards.
+        if is_chosen && context.options.id_filter.is_some() {
+            return Err(refused(
+                collection,
+                "$id",
+                "of a new scope cannot be chosen in a sharded database",
+            ));
+        }
         let scoped = context.schematic.collections().filter_map(|name| {
             let rules = self
                 .rights
