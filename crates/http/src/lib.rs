@@ -28,7 +28,9 @@ mod tickets;
 
 #[cfg(feature = "smtp")]
 pub use end_users::Smtp;
-pub use end_users::{EndUsersExt, Mail, MailError, MailPurpose, Mailer, SignUp, SignUpStep};
+pub use end_users::{
+    EndUsersExt, Mail, MailError, MailPurpose, Mailer, Orphans, SignUp, SignUpStep,
+};
 #[cfg(feature = "cluster")]
 #[doc(hidden)]
 pub use service::StartupHttp;

@@ -4,6 +4,7 @@
 //! state is in those documents, so any node of a cluster can continue what another has begun. Rate limits are per node.
 
 mod account;
+mod audit;
 mod cascade;
 mod links;
 mod mail;
@@ -26,6 +27,7 @@ use bonsaidb_server::internal::ServerState;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::JoinHandle;
 
+pub use self::audit::Orphans;
 use self::mail::Outbox;
 pub use self::mail::{Mail, MailError, MailPurpose, Mailer};
 use self::record::EndUser;
@@ -128,7 +130,7 @@ impl EndUsers {
     }
 
     /// Returns the profiles' collection, and an unrestricted handle with linearizable reads.
-    pub(crate) async fn profiles(&self) -> Result<Option<(AsyncDatabase, Collection)>> {
+    pub(crate) async fn profiles(&self) -> Result<Option<(AsyncDatabase, Collection)>, Error> {
         let Some(name) = &self.settings.profile else {
             return Ok(None);
         };

@@ -128,7 +128,7 @@ impl EndUsers {
         }
     }
 
-    async fn has_profile(&self, id: u64) -> Result<bool> {
+    pub(super) async fn has_profile(&self, id: u64) -> Result<bool, Error> {
         let Some((database, collection)) = self.profiles().await? else {
             return Ok(false);
         };

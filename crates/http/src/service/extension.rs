@@ -10,7 +10,7 @@ use serde::Serialize;
 
 use super::Http;
 use crate::end_users::record::{ByDueTime, BySkeleton, EndUser, now};
-use crate::end_users::{EndUsers, Mailer, NewUser, SignUp};
+use crate::end_users::{EndUsers, Mailer, NewUser, Orphans, SignUp};
 
 /// The HTTP methods of a [`CustomServer`](bonsaidb_server::CustomServer).
 #[async_trait]
@@ -66,6 +66,16 @@ pub trait HttpExt: HasSession + Sync {
         };
         unrestricted(self)?.create_end_user(new).await
     }
+
+    /// Returns the accounts without a profile and the profiles without an account, which a restore or a forced failover can leave.
+    /// The server also logs them after its start, and each hour.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::InvalidRequest`] without sign-up, and the errors of reads.
+    async fn orphaned_end_users(&self) -> Result<Orphans> {
+        unrestricted(self)?.end_users()?.orphans().await
+    }
 }
 
 fn unrestricted(server: &(impl HttpExt + ?Sized)) -> Result<Http> {
@@ -117,6 +127,7 @@ impl Http {
         set.map_err(|_| Error::invalid_request("sign-up is enabled already"))?;
         self.server.state.storage.as_blocking().prepare_passwords();
         end_users.start_recovery().await;
+        end_users.start_audits();
         Ok(())
     }
 

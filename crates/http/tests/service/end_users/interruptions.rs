@@ -118,3 +118,31 @@ async fn a_backup_has_addresses_links_and_the_id_counter() {
     );
     assert_eq!(site.counts().await, Some((2, 1)));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn halves_of_end_users_are_reported_and_kept() {
+    let site = Site::new(settings()).await;
+    let (database, profile) = (site.database().await, Profile::default());
+    let create = |name| site.server.create_end_user(name, PASSWORD, &profile);
+    let (ada, _) = (create("ada").await.unwrap(), create("ben").await.unwrap());
+    assert_eq!(
+        site.server.orphaned_end_users().await.unwrap(),
+        bonsaidb_http::Orphans::default()
+    );
+
+    // The databases of two moments, with more profiles than one batch has.
+    let lost = Profile::get_async(&ada, &database).await.unwrap().unwrap();
+    lost.delete_async(&database).await.unwrap();
+    let strays: Vec<_> = bonsaidb_local::END_USER_IDS
+        .step_by(1 << 30)
+        .take(1_001)
+        .collect();
+    let mut transaction = bonsaidb_core::transaction::Transaction::new();
+    for id in &strays {
+        profile.insert_in_transaction(id, &mut transaction).unwrap();
+    }
+    transaction.apply_async(&database).await.unwrap();
+    let orphans = site.server.orphaned_end_users().await.unwrap();
+    assert_eq!((orphans.accounts, orphans.profiles), (vec![ada], strays));
+    assert_eq!(site.counts().await, Some((2, 1_002)));
+}
