@@ -112,7 +112,11 @@ impl Http {
             return Ok(Box::pin(body.respond(auth.storage(), access, target, headers)).await);
         }
         let response = async {
+            let has_body = !request.body().is_empty();
             let (body, _memory) = body::read(request, quota.map(|quota| &**quota)).await?;
+            if has_body {
+                auth.revalidate().await?;
+            }
             // After the body: a client that is still sending would see a reset instead of the refusal.
             let queued = state
                 .node_id()

@@ -5,9 +5,7 @@ use std::net::IpAddr;
 use async_trait::async_trait;
 use bonsaidb_core::Error;
 use bonsaidb_core::admin::User;
-use bonsaidb_core::connection::{
-    AsyncStorageConnection, Authentication, HasSession, Identity, SensitiveString,
-};
+use bonsaidb_core::connection::{Authentication, HasSession, Identity, SensitiveString};
 use bonsaidb_local::{AsyncStorage, END_USER_IDS};
 use bonsaidb_server::internal::{BearerSession, ServerState, rate_limit_address};
 use hyper::header::{self, HeaderMap};
@@ -58,7 +56,9 @@ impl<'a> Authenticator<'a> {
                 let detail = "expected `Authorization: Bearer`, followed by a token";
                 return Err(refused(detail));
             }
-            let found = sessions.find_bearer(anonymous, token.trim()).await?;
+            let found = sessions
+                .find_cached_bearer(&caller.last_bearer, anonymous, token.trim())
+                .await?;
             if found.is_none() {
                 anonymous.as_blocking().count_refused_login();
             }
@@ -70,7 +70,9 @@ impl<'a> Authenticator<'a> {
             }
         } else if let Some(secret) = cookie_secret {
             // With an ended session the client is anonymous, and can log in again.
-            sessions.find_bearer(anonymous, secret).await?
+            sessions
+                .find_cached_bearer(&caller.last_bearer, anonymous, secret)
+                .await?
         } else {
             None
         };
@@ -83,6 +85,16 @@ impl<'a> Authenticator<'a> {
             is_by_ticket: bearer.is_none() && ticket.is_some(),
             session,
         })
+    }
+
+    /// Fails if the session has ended since the head of the request. A client can delay its body for that.
+    pub async fn revalidate(&self) -> Result<()> {
+        match &self.session {
+            Some(session) if !self.server.sessions.is_valid(session).await? => {
+                Err(refused("the session has ended"))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Returns the handle with the request's permissions.
@@ -197,10 +209,12 @@ impl Logins for Authenticator<'_> {
         {
             end_users.check_password("new", &new, username)?;
         }
-        drop(self.check_password(username, current).await?);
-        let storage = &self.server.storage;
-        storage.set_user_password(*id, new).await?;
-        self.log_in_as(username, *id).await
+        let login = self.check_password(username, current).await?;
+        self.server
+            .storage
+            .replace_password(&login, *id, new)
+            .await?;
+        self.create_session(username, login).await
     }
 
     async fn log_out(&self) -> Result<String> {

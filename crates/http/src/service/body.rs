@@ -40,6 +40,11 @@ pub(super) struct RequestBody {
 }
 
 impl RequestBody {
+    /// Returns whether the head of the request has ruled out a body.
+    pub fn is_empty(&self) -> bool {
+        self.size.exact() == Some(0)
+    }
+
     /// Returns the next bytes, or `None` at the end.
     pub async fn next(&mut self) -> Result<Option<Bytes>> {
         while !self.has_ended {
@@ -62,9 +67,9 @@ pub(super) fn erase(body: impl Incoming) -> RequestBody {
         body.map_frame(|frame| frame.map_data(|mut data| data.copy_to_bytes(data.remaining())));
     let body = body.map_err(Into::into).boxed_unsync();
     RequestBody {
+        has_ended: size.exact() == Some(0),
         body,
         size,
-        has_ended: false,
     }
 }
 

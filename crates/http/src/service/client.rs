@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use axum::extract::ConnectInfo;
 use bonsaidb_server::Transport;
-use bonsaidb_server::internal::{Client, ServerHandle};
+use bonsaidb_server::internal::{Client, LastBearer, ServerHandle};
 use tokio::sync::OnceCell;
 
 use super::{Http, Settings};
@@ -23,6 +23,7 @@ pub(super) struct HttpClient {
     /// Whether the request came through the application's router, which is responsible for TLS and the host.
     pub is_from_router: bool,
     pub client: Arc<Client>,
+    pub last_bearer: LastBearer,
     /// The admission decision, made at the first API request.
     admitted: OnceCell<Result<(), String>>,
 }
@@ -35,6 +36,7 @@ impl HttpClient {
             is_secure,
             is_from_router: false,
             client: http.server.new_client(address, Transport::WebSocket),
+            last_bearer: LastBearer::default(),
             admitted: OnceCell::new(),
         }
     }

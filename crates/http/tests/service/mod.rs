@@ -115,8 +115,7 @@ impl TestRequest<'_> {
         }
     }
 
-    /// Returns the response as soon as its head arrives.
-    async fn send_streaming(self) -> Response<Incoming> {
+    fn connect(&self) -> tokio::io::DuplexStream {
         let (ours, theirs) = tokio::io::duplex(64 << 10);
         let peer = Peer {
             address: self.from,
@@ -127,7 +126,14 @@ impl TestRequest<'_> {
         tokio::spawn(async move {
             assert!(http.handle_connection(theirs, &peer).await.is_ok());
         });
-        let (mut sender, connection) = http1::handshake(TokioIo::new(ours)).await.unwrap();
+        ours
+    }
+
+    /// Returns the response as soon as its head arrives.
+    async fn send_streaming(self) -> Response<Incoming> {
+        let (mut sender, connection) = http1::handshake(TokioIo::new(self.connect()))
+            .await
+            .unwrap();
         tokio::spawn(connection);
         let mut request = self.request.body(Full::<Bytes>::from(self.body)).unwrap();
         let headers = request.headers_mut();

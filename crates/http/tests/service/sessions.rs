@@ -336,3 +336,80 @@ async fn a_session_is_valid_and_ends_on_every_node() {
         .unwrap();
     await_end(&other).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_password_change_in_flight_does_not_undo_a_reset() {
+    let fixture = Fixture::new().await;
+    let storage: &bonsaidb_local::AsyncStorage = &fixture.server;
+    let log_in = |password: &str| storage.authenticate_with_password("ada", password.into());
+    let thief = log_in("secret").await.unwrap();
+    storage
+        .set_user_password("ada", "reset".into())
+        .await
+        .unwrap();
+    storage
+        .replace_password(&thief, 1, "stolen".into())
+        .await
+        .unwrap_err();
+    assert!(thief.as_blocking().is_revoked());
+    assert!(log_in("reset").await.is_ok());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_delayed_body_does_not_outlast_a_logout() {
+    use tokio::io::AsyncReadExt;
+
+    let fixture = Fixture::new().await;
+    let http = fixture.server.http();
+    let (token, body) = (fixture.log_in(&http).await, r#"{"text": "late"}"#);
+    let mut client = request_to(&http, &Method::GET, NOTES).connect();
+    let head = format!(
+        "POST {NOTES} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {token}\r\n\
+         Expect: 100-continue\r\nContent-Length: {}\r\n\r\n",
+        body.len()
+    );
+    let mut exchange = async |sent: &str, expected: &str| {
+        client.write_all(sent.as_bytes()).await.unwrap();
+        let mut received = vec![0; expected.len()];
+        client.read_exact(&mut received).await.unwrap();
+        assert_eq!(String::from_utf8_lossy(&received), expected);
+    };
+    exchange(&head, "HTTP/1.1 100 Continue\r\n\r\n").await;
+    let logout = request_to(&http, &Method::DELETE, "/api/login").bearer(&token);
+    assert_eq!(logout.send().await.status, 204);
+    exchange(body, "HTTP/1.1 401").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_request_of_a_connection_is_authenticated() {
+    let fixture = Fixture::new().await;
+    let http = fixture.server.http();
+    let (first, second) = (fixture.log_in(&http).await, fixture.log_in(&http).await);
+    let (mut sender, connection) = http1::handshake(TokioIo::new(
+        request_to(&http, &Method::GET, NOTES).connect(),
+    ))
+    .await
+    .unwrap();
+    tokio::spawn(connection);
+    let mut status = async |token: &str| {
+        let request = request_to(&http, &Method::GET, NOTES)
+            .with("host", "localhost")
+            .bearer(token);
+        sender.ready().await.unwrap();
+        let response = sender.send_request(request.request.body(Full::<Bytes>::default()).unwrap());
+        let (head, body) = response.await.unwrap().into_parts();
+        body.collect().await.unwrap();
+        head.status
+    };
+    assert_eq!(status(&first).await, 200);
+    assert_eq!(status(&first[..first.len() - 1]).await, 401);
+    let logout = request_to(&http, &Method::DELETE, "/api/login").bearer(&first);
+    assert_eq!(logout.send().await.status, 204);
+    assert_eq!([status(&first).await, status(&second).await], [401, 200]);
+    fixture
+        .server
+        .set_user_password("ada", "another".into())
+        .await
+        .unwrap();
+    assert_eq!(status(&second).await, 401);
+}

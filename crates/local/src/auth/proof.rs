@@ -69,6 +69,13 @@ impl Proof {
         }
     }
 
+    /// Returns whether the user still has the password of this proof.
+    pub(crate) fn matches_password(&self, user: &User) -> bool {
+        let current = Self::password_fingerprint(user);
+        self.password
+            .is_some_and(|one| [one.hash, one.next].contains(&current))
+    }
+
     /// Returns a proof that is valid while the user has the current hash, or `next`.
     #[cfg(feature = "password-hashing")]
     pub(crate) fn of_password(id: u64, user: &User, next: Option<&str>) -> Self {
@@ -98,12 +105,11 @@ impl Proof {
                 .is_some_and(|token| fingerprint(&token.contents.verifier()) == self.verifier)
                 && !has_expired(self.expiry));
         }
-        let Some(Password { user, hash, next }) = self.password else {
+        let Some(Password { user, .. }) = self.password else {
             return Ok(true);
         };
         let user = User::get(&user, admin)?;
-        Ok(user
-            .is_some_and(|user| [hash, next].contains(&Self::password_fingerprint(&user.contents))))
+        Ok(user.is_some_and(|user| self.matches_password(&user.contents)))
     }
 }
 

@@ -222,9 +222,10 @@ impl SessionHandle {
 
     /// Like [`Principal::is_revoked`], and also true after the session's own change of its password.
     pub fn has_stale_credentials(&self, storage: &impl AccountStore) -> bool {
-        self.session_in(storage); // It reads the grants again, if they may have changed.
+        let session = self.session_in(storage); // It reads the grants again, if they may have changed.
         self.principal.source.as_ref().is_some_and(|source| {
-            has_expired(source.expiry)
+            // The token has expired, or the grants cannot be read.
+            std::ptr::eq(session, &raw const source.denied)
                 || lock(&source.grants).are_revoked()
                 || lock(&source.proof).has_changed_password()
         })

@@ -2,12 +2,13 @@
 //!
 //! A *resumable* session belongs to one connection of the wire protocol at a time. A *bearer* session is presented with each HTTP request.
 //!
-//! 1. Only fingerprints of secrets are kept, in memory and on disk. A secret of one kind never opens a session of the other.
+//! 1. The store keeps only fingerprints of secrets, in memory and on disk. A secret of one kind never opens a session of the other.
 //! 2. The storage alone decides whether credentials are revoked, from the credential that a session records. The store adds logout and expiry.
 //! 3. A cached handle is always revalidated: an HTTP session reads its record again after any commit of records, and in a
 //!    cluster at each use. So a logout takes effect at once.
 //! 4. In a cluster, the record of a resumable session names the node that owns and expires it.
 
+mod last_bearer;
 mod records;
 #[cfg(test)]
 mod tests;
@@ -26,6 +27,7 @@ use bonsaidb_engine::sync::lock;
 use bonsaidb_local::{AsyncDatabase, AsyncStorage};
 use bonsaidb_wire::Secret;
 
+pub use self::last_bearer::LastBearer;
 pub(crate) use self::records::{StoredSession, WebSession};
 pub use self::records::{WEB_SESSION_LIFETIME, fingerprint};
 
@@ -290,7 +292,24 @@ impl SessionStore {
         Ok(secret)
     }
 
+    /// Like [`find_bearer`](Self::find_bearer), with the cache of a connection.
+    pub async fn find_cached_bearer(
+        &self,
+        last: &LastBearer,
+        anonymous: &AsyncStorage,
+        secret: &str,
+    ) -> Result<Option<BearerSession>> {
+        if let Some(session) = last.get(secret)
+            && self.is_valid(&session).await?
+        {
+            return Ok(Some(session));
+        }
+        let found = self.find_bearer(anonymous, secret).await?;
+        Ok(found.inspect(|session| last.set(secret, session)))
+    }
+
     /// Returns the session of an authentication token or of an HTTP session's secret, if it is valid.
+    #[boxed]
     pub async fn find_bearer(
         &self,
         anonymous: &AsyncStorage,

@@ -94,11 +94,6 @@ impl Http {
         let session = auth.as_ref().ok().and_then(|auth| auth.session.clone());
         let (state, peer) = (&self.server.state, caller.address(&head.headers));
         head.extensions.insert(ConnectInfo(peer));
-        head.extensions.insert(Handles {
-            database: Arc::clone(&site.database),
-            visitor: auth.map(|auth| auth.storage().clone()),
-            unrestricted: state.storage.clone(),
-        });
 
         let address = rate_limit_address(peer);
         let login = session.as_ref().and_then(|login| login.storage.session());
@@ -115,6 +110,16 @@ impl Http {
             let read = state.unprivileged.run(address, read).await;
             read.ok_or_else(api::too_many_anonymous)??
         };
+
+        let visitor = match auth {
+            Ok(auth) => auth.revalidate().await.map(|()| auth.storage().clone()),
+            Err(problem) => Err(problem),
+        };
+        head.extensions.insert(Handles {
+            database: Arc::clone(&site.database),
+            visitor,
+            unrestricted: state.storage.clone(),
+        });
 
         let response = site.call(Request::from_parts(head, body.into())).await?;
         let media_type = response.headers().get(header::CONTENT_TYPE);

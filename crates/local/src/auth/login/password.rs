@@ -206,14 +206,26 @@ pub async fn set_password_async(
     let id = users::load_async::<User>(admin, user).await?.header.id;
     let hash = accounts.auth.passwords.hash(password)?.recv_async().await;
     let hash = hash.map_err(|_| Error::TooManyLogins)??;
-    if let Some(session) = &accounts.session
-        && session.proof().is_password_of(id)
-        && let Some(user) = User::get_async(&id, admin).await?
-    {
-        session.set_proof(Proof::of_password(id, &user.contents, Some(hash.as_str())));
+    let own = accounts
+        .session
+        .as_ref()
+        .filter(|session| session.proof().is_password_of(id));
+    loop {
+        let mut user = users::load_async::<User>(admin, NamedReference::Key(id)).await?;
+        if let Some(session) = own {
+            // The old password must not undo a reset that has committed during the hashing.
+            if !session.proof().matches_password(&user.contents) {
+                return Err(core::Error::InvalidCredentials.into());
+            }
+            session.set_proof(Proof::of_password(id, &user.contents, Some(hash.as_str())));
+        }
+        staff::check_memberships(id, &user.contents)?;
+        user.contents.argon_hash = Some(hash.clone());
+        match user.update_async(admin).await {
+            Err(DocumentConflict(..) | core::Error::DocumentNotFound(..)) => {}
+            updated => break updated?,
+        }
     }
-    let change = |user: &mut User| user.argon_hash = Some(hash.clone());
-    users::modify_async(admin, NamedReference::Key(id), change).await?;
     accounts.auth.passwords.attempts.reset(Account::User(id));
     Ok(())
 }
