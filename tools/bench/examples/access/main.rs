@@ -18,9 +18,15 @@ type Result<T, E = Box<dyn std::error::Error + Send + Sync>> = std::result::Resu
 
 /// The wall time and the server's processor time of one request, in microseconds.
 type Sample = [f64; 2];
+/// The name of a database, and the connections to it.
+type Side = (&'static str, Vec<Client>);
+/// Sends the request with this number to a database.
+type Request = fn(&mut Client, &str, u64) -> Result<()>;
 
 /// With one client, the server sleeps between requests.
 const CLIENTS: [usize; 2] = [1, 16];
+/// Listeners take long to connect, so their comparison has this many times fewer and longer rounds.
+const LISTENER_STRETCH: u32 = 20;
 const LIST: &str = "docs/issues?where=team==0&order=-rank&limit=25";
 
 fn main() -> Result<()> {
@@ -32,8 +38,8 @@ fn main() -> Result<()> {
     }
     let folder = tempfile::tempdir()?;
     let mut bench = Bench {
-        rounds: argument(1, "31").parse()?,
-        duration: Duration::try_from_secs_f64(argument(2, "0.5").parse()?)?,
+        rounds: argument(1, "601").parse()?,
+        duration: Duration::try_from_secs_f64(argument(2, "0.025").parse()?)?,
         server: Command::new(std::env::current_exe()?)
             .arg("serve")
             .arg(folder.path())
@@ -52,74 +58,53 @@ fn main() -> Result<()> {
 }
 
 struct Bench {
-    rounds: usize,
+    rounds: u32,
     duration: Duration,
     server: Child,
 }
 
 impl Bench {
     fn run(&self, port: u16, tokens: &[String]) -> Result<()> {
-        let login = Client::connect(port, "")?.send(
-            "POST",
-            "login",
-            r#"{"username": "user0", "password": "correct horse"}"#,
-        )?;
-        let login: Value = serde_json::from_str(&login)?;
-        let cookie = format!(
-            "Cookie: bonsaidb-80={}\r\n",
-            login["token"].as_str().ok_or("no token")?
-        );
-        let sides = [("open", ""), ("ruled", &*cookie), ("crowded", &*cookie)];
-        let connect = |side: usize, clients| {
-            (0..clients)
-                .map(|_| Client::connect(port, sides[side].1))
-                .collect::<Result<Vec<_>>>()
+        let cookies = (0..USERS_PER_TEAM)
+            .map(|user| log_in(port, user))
+            .collect::<Result<Vec<_>>>()?;
+        let connect = |database, clients| -> Result<Side> {
+            let cookies = cookies.iter().cycle().take(clients);
+            let clients = cookies
+                .map(|cookie| Client::connect(port, if database == "open" { "" } else { cookie }));
+            Ok((database, clients.collect::<Result<_>>()?))
         };
-        let read = |side: usize, clients, target: fn(u64) -> String, documents| {
-            self.measure(connect(side, clients)?, &|client, number| {
-                let body = client.send(
-                    "GET",
-                    &format!("db/{}/{}", sides[side].0, target(number)),
-                    "",
-                )?;
-                check(
-                    body.matches(TITLE).count() == documents,
-                    "a read is incomplete",
-                )
-            })
-        };
-        let create = |side: usize, clients| {
-            let target = format!("db/{}/docs/issues", sides[side].0);
-            self.measure(connect(side, clients)?, &|client, rank| {
-                let issue = json!({"team": 0, "rank": rank, "title": TITLE});
-                client.send("POST", &target, &issue.to_string()).map(drop)
+        let compare = |title: &str, [a, b]: [&'static str; 2], clients, request: Request| {
+            let mut sides = [connect(a, clients)?, connect(b, clients)?];
+            print_row(title, self.rounds, |side| {
+                self.measure(&mut sides[side], self.duration, request)
             })
         };
         let others = tokens.len();
         println!(
             "| request | A against B | wall A, µs | B | B / A | processor A, µs | B | B / A |\n|---|---|--:|--:|--:|--:|--:|--:|"
         );
-        for clients in CLIENTS {
-            let target = |number| format!("docs/issues/{}", 1 + number % ISSUES_PER_TEAM);
-            self.compare(
-                &format!("read, {clients} at a time | open; login and rule"),
-                |side| read(side, clients, target, 1),
-            )?;
+        for (name, request) in [
+            ("read", get as Request),
+            ("list of 25", list),
+            ("create", create),
+        ] {
+            for clients in CLIENTS {
+                let title = format!("{name}, {clients} at a time | open; login and rule");
+                compare(&title, ["open", "ruled"], clients, request)?;
+            }
+            if name == "list of 25" {
+                compare(
+                    &format!("{name} | one team; {others} more"),
+                    ["ruled", "crowded"],
+                    1,
+                    list,
+                )?;
+            }
         }
-        self.compare("list of 25 | open; login and rule", |side| {
-            read(side, 1, |_| LIST.to_owned(), 25)
-        })?;
-        self.compare(&format!("list of 25 | one team; {others} more"), |side| {
-            read(side + 1, 1, |_| LIST.to_owned(), 25)
-        })?;
-        for clients in CLIENTS {
-            self.compare(
-                &format!("create, {clients} at a time | open; login and rule"),
-                |side| create(side, clients),
-            )?;
-        }
-        self.compare(
+        print_row(
             &format!("create | {USERS_PER_TEAM} listeners; {others}"),
+            self.rounds / LISTENER_STRETCH,
             |side| {
                 let users = tokens.iter().take([USERS_PER_TEAM, others][side]);
                 let listeners = users
@@ -129,7 +114,11 @@ impl Bench {
                     .collect::<Result<Vec<_>>>()?;
                 // Their first evaluations, and the end of the previous listeners, are not measured.
                 std::thread::sleep(Duration::from_millis(500));
-                let sample = create(2, 1)?;
+                let sample = self.measure(
+                    &mut connect("crowded", 1)?,
+                    self.duration * LISTENER_STRETCH,
+                    create,
+                )?;
                 for (user, listener) in listeners.into_iter().enumerate() {
                     check(
                         (listener.end()? > 1) == (user < USERS_PER_TEAM),
@@ -141,52 +130,25 @@ impl Bench {
         )
     }
 
-    /// Prints the medians of two sides, and the median and range of their ratios. Rounds alternate their order, and one more warms up.
-    fn compare(&self, title: &str, side: impl Fn(usize) -> Result<Sample>) -> Result<()> {
-        let mut rounds = vec![[Sample::default(); 2]; self.rounds.max(1) + 1];
-        for (round, samples) in rounds.iter_mut().enumerate() {
-            for index in [round % 2, 1 - round % 2] {
-                samples[index] = side(index)?;
-            }
-        }
-        print!("| {title} |");
-        for clock in 0..2 {
-            let spread = |figure: fn(f64, f64) -> f64| {
-                let mut all: Vec<_> = rounds[1..]
-                    .iter()
-                    .map(|[a, b]| figure(a[clock], b[clock]))
-                    .collect();
-                all.sort_by(f64::total_cmp);
-                [0, all.len() / 2, all.len() - 1].map(|index| all[index])
-            };
-            let [least, ratio, greatest] = spread(|a, b| b / a);
-            print!(
-                " {:.1} | {:.1} | {ratio:.2} ({least:.2} to {greatest:.2}) |",
-                spread(|a, _| a)[1],
-                spread(|_, b| b)[1]
-            );
-        }
-        println!();
-        Ok(())
-    }
-
     fn measure(
         &self,
-        clients: Vec<Client>,
-        request: &(dyn Fn(&mut Client, u64) -> Result<()> + Sync),
+        (database, clients): &mut Side,
+        duration: Duration,
+        request: Request,
     ) -> Result<Sample> {
         let (before, start) = (self.processor_seconds()?, Instant::now());
-        let run = |mut client| {
+        let database = *database;
+        let run = |client: &mut Client| {
             let mut count = 0_u32;
-            while start.elapsed() < self.duration {
-                request(&mut client, count.into())?;
+            while count == 0 || start.elapsed() < duration {
+                request(client, database, count.into())?;
                 count += 1;
             }
             Ok(count)
         };
         let count = std::thread::scope(|scope| {
             let threads = clients
-                .into_iter()
+                .iter_mut()
                 .map(|client| scope.spawn(move || run(client)))
                 .collect::<Vec<_>>();
             threads
@@ -201,20 +163,14 @@ impl Bench {
         .map(|seconds| seconds * 1e6 / f64::from(count)))
     }
 
-    /// Returns the user and system time of all the server's threads, which Linux counts in hundredths of a second.
+    /// Returns the user and system time of the server's threads. The end of a thread spoils one round, which medians ignore.
     fn processor_seconds(&self) -> Result<f64> {
-        let stat = std::fs::read_to_string(format!("/proc/{}/stat", self.server.id()))?;
-        let fields = stat
-            .rsplit(')')
-            .next()
-            .unwrap_or_default()
-            .split_whitespace();
-        Ok(fields
-            .skip(11)
-            .take(2)
-            .map(str::parse::<f64>)
-            .sum::<Result<f64, _>>()?
-            / 100.)
+        let threads = std::fs::read_dir(format!("/proc/{}/task", self.server.id()))?;
+        let nanoseconds = threads.filter_map(|thread| {
+            let stat = std::fs::read_to_string(thread.ok()?.path().join("schedstat")).ok()?;
+            stat.split(' ').next()?.parse::<f64>().ok()
+        });
+        Ok(nanoseconds.sum::<f64>() / 1e9)
     }
 }
 
@@ -226,4 +182,78 @@ impl Drop for Bench {
 
 fn check(holds: bool, failure: &str) -> Result<()> {
     holds.then_some(()).ok_or_else(|| failure.into())
+}
+
+/// Prints the medians of two sides, and that of their ratios with its 95 % confidence interval. Rounds alternate their order, and one more warms up.
+fn print_row(
+    title: &str,
+    rounds: u32,
+    mut side: impl FnMut(usize) -> Result<Sample>,
+) -> Result<()> {
+    let mut rounds = vec![[Sample::default(); 2]; rounds.max(1) as usize + 1];
+    for (round, samples) in rounds.iter_mut().enumerate() {
+        for index in [round % 2, 1 - round % 2] {
+            samples[index] = side(index)?;
+        }
+    }
+    print!("| {title} |");
+    for clock in 0..2 {
+        let spread = |figure: fn(f64, f64) -> f64| {
+            let mut all: Vec<_> = rounds[1..]
+                .iter()
+                .map(|[a, b]| figure(a[clock], b[clock]))
+                .collect();
+            all.sort_by(f64::total_cmp);
+            let (middle, margin) = (all.len() / 2, all.len().isqrt() + 1);
+            [
+                middle.saturating_sub(margin),
+                middle,
+                (middle + margin).min(all.len() - 1),
+            ]
+            .map(|index| all[index])
+        };
+        let [least, ratio, greatest] = spread(|a, b| b / a);
+        print!(
+            " {:.1} | {:.1} | {ratio:.3} ({least:.3} to {greatest:.3}) |",
+            spread(|a, _| a)[1],
+            spread(|_, b| b)[1]
+        );
+    }
+    println!();
+    Ok(())
+}
+
+/// Returns the header with a user's session cookie.
+fn log_in(port: u16, user: usize) -> Result<String> {
+    let credentials = json!({"username": format!("user{user}"), "password": "correct horse"});
+    let login = Client::connect(port, "")?.send("POST", "login", &credentials.to_string())?;
+    let login: Value = serde_json::from_str(&login)?;
+    Ok(format!(
+        "Cookie: bonsaidb-80={}\r\n",
+        login["token"].as_str().ok_or("no token")?
+    ))
+}
+
+fn get(client: &mut Client, database: &str, number: u64) -> Result<()> {
+    let target = format!("db/{database}/docs/issues/{}", 1 + number % ISSUES_PER_TEAM);
+    check(
+        client.send("GET", &target, "")?.contains(TITLE),
+        "a read is incomplete",
+    )
+}
+
+fn list(client: &mut Client, database: &str, _: u64) -> Result<()> {
+    let body = client.send("GET", &format!("db/{database}/{LIST}"), "")?;
+    check(body.matches(TITLE).count() == 25, "a list is incomplete")
+}
+
+fn create(client: &mut Client, database: &str, rank: u64) -> Result<()> {
+    let issue = json!({"team": 0, "rank": rank, "title": TITLE});
+    client
+        .send(
+            "POST",
+            &format!("db/{database}/docs/issues"),
+            &issue.to_string(),
+        )
+        .map(drop)
 }

@@ -115,9 +115,11 @@ pub async fn serve(folder: &str, others: usize) -> Result<()> {
         );
         users.push((user, (number / USERS_PER_TEAM) as u64));
     }
-    server
-        .set_user_password("user0", "correct horse".into())
-        .await?;
+    for (user, _) in users.iter().take(USERS_PER_TEAM) {
+        server
+            .set_user_password(*user, "correct horse".into())
+            .await?;
+    }
     OpenIssue::load(0, &server.create_database::<Open>("open", false).await?).await?;
     for (name, last) in [("ruled", 0), ("crowded", others as u64)] {
         let database = server.create_database::<Ruled>(name, false).await?;
