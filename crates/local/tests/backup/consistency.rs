@@ -42,7 +42,8 @@ fn a_backup_is_a_snapshot_under_concurrent_writes() {
         assert_eq!(Tag::all(&db).count().unwrap(), texts.len() as u64);
         texts.len()
     });
-    assert!(counts[1] >= 20 && counts[0] >= counts[1], "{counts:?}");
+    // Each database has its own snapshot, so either may be ahead.
+    assert!(counts.iter().all(|count| *count >= 20), "{counts:?}");
 }
 
 #[test]
