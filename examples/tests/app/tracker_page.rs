@@ -136,6 +136,8 @@ async fn two_users_see_only_their_teams() -> Result<()> {
     // A new member sees the team, its issues and its comments without a reload.
     ada.add_member("ben").await?;
     ada.see(".members button", &["Remove"]).await?;
+    // The live update may precede the response, which resets the form.
+    ada.see("main form button:enabled", &["Add member"]).await?;
     ada.add_member("ben").await?;
     ada.see("main .refusal", &["ben is a member already."])
         .await?;

@@ -97,10 +97,14 @@ async fn open_server(folder: &TempDir) -> Server {
     let server = Server::open(configuration(folder).with_end_users())
         .await
         .unwrap();
-    server
-        .create_database::<Profile>("site", true)
-        .await
-        .unwrap();
+    // A restarted node may have to wait for an election.
+    eventually(
+        async || match server.create_database::<Profile>("site", true).await {
+            Err(error) if error.is_unavailable() => false,
+            created => created.map(|_| true).unwrap(),
+        },
+    )
+    .await;
     server
 }
 
