@@ -24,6 +24,20 @@ impl<'de> Input<'_, 'de> {
         reader::read(bytes, |reader| read(Input(reader)))
     }
 
+    /// Reads one field of a struct, and decodes no other. Returns `None` if it is absent or unreadable, or if its encoding is so
+    /// ambiguous that its meaning could depend on the other fields.
+    #[inline]
+    pub fn with_field<T>(
+        bytes: &'de [u8],
+        name: &'static str,
+        read: impl FnOnce(Input<'_, 'de>) -> Result<T>,
+    ) -> Option<T> {
+        let mut reader = reader::seek_field(bytes, name).filter(|reader| !reader.is_version_0())?;
+        read(Input(&mut reader))
+            .ok()
+            .filter(|_| reader.guesses.are_none())
+    }
+
     /// Reads the value.
     pub fn read<T: Deserialize<'de>>(self) -> Result<T, Error> {
         T::deserialize(self.0)

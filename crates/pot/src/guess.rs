@@ -43,6 +43,11 @@ impl Guesses {
         self.chosen & bit != 0
     }
 
+    /// Returns whether nothing has been ambiguous.
+    pub const fn are_none(self) -> bool {
+        self.made == 0
+    }
+
     /// Returns the guesses of the next attempt, after this one has failed.
     #[cold]
     pub fn next(mut self) -> Option<Self> {

@@ -23,6 +23,22 @@ pub(crate) fn read<'de, T>(
     }
 }
 
+/// Returns a reader at the value of a field of the root struct.
+#[inline]
+pub(crate) fn seek_field<'de>(input: &'de [u8], name: &'static str) -> Option<Reader<'de>> {
+    let mut reader = Reader::new(input, Guesses::default()).ok()?;
+    let Ok(Token::Map(mut left)) = reader.token() else {
+        return None;
+    };
+    while reader.has_entry(&mut left) {
+        if reader.field(Some(name)).ok()? == name {
+            return Some(reader);
+        }
+        reader.skip().ok()?;
+    }
+    None
+}
+
 /// The meaning of an atom.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Token<'de> {

@@ -5,6 +5,7 @@ mod changed_types;
 mod compatibility;
 mod dictionary;
 mod round_trips;
+mod single_fields;
 
 use std::fmt::Debug;
 

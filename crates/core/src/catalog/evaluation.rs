@@ -66,6 +66,7 @@ pub(super) fn source(
         id_layout,
         version,
         split_version: versions::split,
+        is_plain: std::sync::OnceLock::new(),
         #[cfg(feature = "json")]
         patch: json.map(|json| {
             Box::new(move |contents: &[u8], patch: &[u8]| json.patch(contents, patch)) as _

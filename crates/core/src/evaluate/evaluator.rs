@@ -1,6 +1,6 @@
 //! `Evaluator`: the entry point for binding expressions to one collection, and the state that its rows share.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use super::affinity::Variants;
 use super::bind::Binder;
@@ -24,6 +24,8 @@ pub(crate) struct Source {
     /// Splits the version from stored contents.
     pub split_version: fn(&[u8]) -> (u16, &[u8]),
     pub patch: Option<Patch>,
+    /// The cached result of [`Reflection::is_plain`].
+    pub is_plain: OnceLock<bool>,
 }
 
 crate::debug_fields!(self => Source { id_layout: self.id_layout, version: self.version });
@@ -62,14 +64,13 @@ impl Source {
         Ok(Box::new(value.map_err(Error::serialization)?))
     }
 
-    /// Decodes contents, and returns the key of a field whose type is a key.
-    #[cfg(feature = "access")]
-    pub fn field_key(&self, column: &Column, contents: &[u8]) -> Result<Vec<u8>> {
-        column.key_in(
-            &*self.decode(contents, &mut Variants::new())?,
-            0,
-            contents.len(),
-        )
+    /// Whether each field is decoded from its own stored value alone.
+    pub(super) fn is_plain(&self) -> bool {
+        *self.is_plain.get_or_init(|| {
+            self.reflection
+                .and_then(|reflection| reflection.is_plain)
+                .is_some_and(|test| test())
+        })
     }
 
     pub(super) fn decode_id(&self, id: &[u8]) -> Result<Boxed> {

@@ -36,6 +36,7 @@ mod dynamic;
 mod equality;
 mod errors;
 mod evaluator;
+mod field_key;
 mod fingerprint;
 mod location;
 #[cfg(feature = "json")]
@@ -43,7 +44,6 @@ mod named_fields;
 mod predicate;
 mod ranges;
 mod row;
-mod salvage;
 mod step;
 mod stored;
 mod trace;

@@ -221,7 +221,7 @@ fn positions(source: &Source, dictionary: &Dictionary, shape: usize) -> Option<V
     };
     let head = dictionary.head(shape)?;
     let (version, pot) = (source.split_version)(head);
-    if version != source.version || !source.reflection?.is_plain?() {
+    if version != source.version || !source.is_plain() {
         return None;
     }
     let (structure, names) = (

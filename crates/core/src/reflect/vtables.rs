@@ -100,6 +100,14 @@ impl Codec {
         Ok(vacancy.0.expect("a successful read fills it"))
     }
 
+    /// Reads the value from one field of a struct, if that is possible without the others.
+    #[cfg(feature = "access")]
+    pub(crate) fn read_field(&self, bytes: &[u8], name: &'static str) -> Option<Boxed> {
+        let mut vacancy = Vacancy(None);
+        Input::with_field(bytes, name, |input| (self.deserialize)(input, &mut vacancy))?;
+        vacancy.0
+    }
+
     pub(crate) fn overwrite(&self, bytes: &[u8], target: &mut dyn Any) -> Serialized<()> {
         Input::with(bytes, &mut |input| (self.deserialize)(input, target))
     }
