@@ -5,12 +5,14 @@ mod file_spec;
 mod labels;
 mod needs;
 mod openapi;
+mod pattern;
 mod shape;
 mod spec;
 #[cfg(feature = "schemars")]
 mod typed_paths;
 
 use std::pin::Pin;
+use std::sync::LazyLock;
 
 use serde_json::Value;
 
@@ -18,6 +20,7 @@ use serde_json::Value;
 use self::file_spec::{ATTACHMENTS, DOWNLOAD, FILE, FILES, FOLDER};
 pub use self::labels::RequestLabels;
 use self::needs::Needs;
+use self::pattern::Pattern;
 #[allow(clippy::wildcard_imports)] // the routing table uses them
 use self::spec::*;
 #[cfg(feature = "files")]
@@ -367,10 +370,14 @@ POST "/restore" CREATE_DATABASE "Restore the databases of a backup" => maintenan
 
 /// Returns the route of a request, and its path parameters.
 pub fn find(method: Method, path: &str) -> Result<(&'static Route, Vec<String>)> {
-    for route in ROUTES.iter().filter(|route| route.method == method) {
-        if let Some(names) = match_path(route.path, path)? {
-            return Ok((route, names));
-        }
+    if let Some((route, pattern)) = matching(path).find(|(route, _)| route.method == method) {
+        return Ok((
+            route,
+            pattern
+                .parameters(path)
+                .map(decode)
+                .collect::<Result<_, _>>()?,
+        ));
     }
     let methods = methods(path);
     if methods.is_empty() {
@@ -383,31 +390,23 @@ pub fn find(method: Method, path: &str) -> Result<(&'static Route, Vec<String>)>
 
 /// Returns the `Allow` header for a path. It is empty for an unknown path.
 pub fn methods(path: &str) -> String {
-    let routes = ROUTES.iter();
-    let routes = routes.filter(|route| matches!(match_path(route.path, path), Ok(Some(_))));
-    let methods = routes.filter_map(|route| route.operation.split(' ').next());
+    let methods = matching(path).filter_map(|(route, _)| route.operation.split(' ').next());
     methods.collect::<Vec<_>>().join(", ")
 }
 
-/// Returns the path parameters, if `path` matches `pattern`.
-fn match_path(pattern: &str, path: &str) -> Result<Option<Vec<String>>> {
-    let segments = if pattern.ends_with("{path}") {
-        pattern.split('/').count()
-    } else {
-        usize::MAX
-    };
-    let (mut expected, mut found) = (pattern.split('/'), path.splitn(segments, '/'));
-    let mut names = Vec::new();
-    loop {
-        match (expected.next(), found.next()) {
-            (None, None) => break,
-            (Some(expected), Some(found)) if expected.starts_with('{') => names.push(found),
-            (Some(expected), Some(found)) if expected == found => {}
-            _ => return Ok(None),
-        }
-    }
-    let names = names.into_iter().map(decode);
-    names.collect::<Result<_, _>>().map(Some)
+/// Returns the routes of all methods for a path.
+fn matching(path: &str) -> impl Iterator<Item = (&'static Route, &'static Pattern)> {
+    static PATTERNS: LazyLock<Vec<Pattern>> = LazyLock::new(|| {
+        ROUTES
+            .iter()
+            .map(|route| Pattern::new(route.path))
+            .collect()
+    });
+    let segments = pattern::split(path);
+    ROUTES
+        .iter()
+        .zip(&*PATTERNS)
+        .filter(move |(_, pattern)| pattern.matches(&segments))
 }
 
 #[cfg(test)]

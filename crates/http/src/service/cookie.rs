@@ -31,12 +31,17 @@ impl Cookie {
 
     /// Returns its value in a request.
     pub fn find<'a>(&self, headers: &'a HeaderMap) -> Option<&'a str> {
-        let cookies = headers.get_all(header::COOKIE).into_iter();
-        let mut pairs = cookies.flat_map(|cookies| cookies.as_bytes().split(|byte| *byte == b';'));
-        let value = pairs.find_map(|pair| {
-            pair.trim_ascii()
-                .strip_prefix(self.name.as_bytes())?
-                .strip_prefix(b"=")
+        let value = headers.get_all(header::COOKIE).iter().find_map(|cookies| {
+            let mut rest = cookies.as_bytes();
+            loop {
+                let (pair, after) = rest.split_at(memchr::memchr(b';', rest).unwrap_or(rest.len()));
+                if let Some([b'=', value @ ..]) =
+                    pair.trim_ascii().strip_prefix(self.name.as_bytes())
+                {
+                    return Some(value);
+                }
+                rest = after.get(1..)?;
+            }
         });
         str::from_utf8(value?).ok()
     }
