@@ -106,8 +106,8 @@ impl<S: Schema> App<S> {
     /// Adds a background task of `serve`, which gets the unrestricted database. The log calls it `name`.
     ///
     /// In a cluster it runs on the leader. It starts when a node becomes the leader, and its future is dropped when the
-    /// node stops leading or shuts down. **During a change of leaders, two nodes may run it at once**: guard what must
-    /// happen only once by a transaction.
+    /// node stops leading or shuts down. Its handle is fenced: once a later leader has started the task, the old handle's writes of
+    /// documents and keys fail. So do not share it with routes. Effects outside of the database may still be repeated.
     ///
     /// After an error or a panic it restarts, with a backoff from a second to a minute. After `Ok`, it runs again only
     /// at the next start or change of leaders.

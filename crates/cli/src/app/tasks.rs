@@ -1,13 +1,14 @@
 //! The supervision of an application's background tasks, which run on a single server or on the leader of a cluster.
 //!
 //! Invariant: a process runs one instance of a task at a time. A cancelled one has been dropped before the next starts.
+//! Across nodes, a fencing token keeps an instance from writing once its successor has started.
 
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Result, anyhow};
-use bonsaidb_local::AsyncDatabase;
+use bonsaidb_local::{AsyncDatabase, AsyncStorage};
 use bonsaidb_server::Server;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
@@ -31,49 +32,77 @@ pub(super) async fn run(tasks: &[Task], server: &Server, database: &str) {
     if tasks.is_empty() {
         return;
     }
-    let spawn = |Task { name, start }| {
+    let spawn = |Task { name, start }, leadership: Leadership| {
         let (storage, database) = (server.state().storage.clone(), database.to_owned());
         async move {
-            let attempt = || async { start(storage.database_by_name(&database).await?).await };
+            let attempt = || async { start(leadership.open(&storage, &database).await?).await };
             retry(&name, attempt).await;
         }
     };
-    let start = || tasks.iter().cloned().map(spawn).collect();
+    let start = |leadership| {
+        tasks
+            .iter()
+            .map(|task| spawn(task.clone(), leadership))
+            .collect()
+    };
     while_leading(
-        || is_leading(server),
+        || Leadership::of(server),
         server.state().shutdown.begun(),
         start,
     )
     .await;
 }
 
-#[cfg_attr(not(feature = "cluster"), allow(unused_variables))]
-fn is_leading(server: &Server) -> bool {
+/// One period in which a server runs the tasks.
+#[derive(Clone, Copy, Default, PartialEq)]
+struct Leadership {
     #[cfg(feature = "cluster")]
-    if let Some(node) = server.state().cluster.node() {
-        // A node that cannot renew its lease with a quorum knows no leader.
-        return node.is_leading() && node.leader() == Some(node.id());
-    }
-    true
+    token: bonsaidb_local::node_support::FencingToken,
 }
 
-async fn while_leading(
-    is_leading: impl Fn() -> bool,
+impl Leadership {
+    #[cfg_attr(
+        not(feature = "cluster"),
+        allow(unused_variables, clippy::unnecessary_wraps)
+    )]
+    fn of(server: &Server) -> Option<Self> {
+        #[cfg(feature = "cluster")]
+        if let Some(node) = server.state().cluster.node() {
+            return node.fencing_token().map(|token| Self { token });
+        }
+        Some(Self::default())
+    }
+
+    /// Opens the database of a task, and fences off the instances of earlier leaders.
+    async fn open(self, storage: &AsyncStorage, name: &str) -> Result<AsyncDatabase> {
+        let database = storage.database_by_name(name).await?;
+        #[cfg(feature = "cluster")]
+        let database =
+            tokio::task::spawn_blocking(move || database.into_blocking().fenced(self.token))
+                .await??
+                .into_async();
+        Ok(database)
+    }
+}
+
+async fn while_leading<L: Copy + PartialEq>(
+    leadership: impl Fn() -> Option<L>,
     shutdown: impl Future<Output = ()>,
-    start: impl Fn() -> JoinSet<()>,
+    start: impl Fn(L) -> JoinSet<()>,
 ) {
     let mut running = JoinSet::new();
     let follow_role = async {
         loop {
-            while !is_leading() {
+            let Some(current) = leadership() else {
                 sleep(POLL_INTERVAL).await;
-            }
+                continue;
+            };
             tracing::info!("starting the background tasks");
-            running = start();
-            while is_leading() {
+            running = start(current);
+            while leadership() == Some(current) {
                 sleep(POLL_INTERVAL).await;
             }
-            tracing::info!("cancelling the background tasks: this node no longer leads");
+            tracing::info!("cancelling the background tasks: the leadership has changed");
             running.shutdown().await;
         }
     };
@@ -130,19 +159,24 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_task_exists_only_while_the_node_leads() {
-        let (leads, instances) = (Cell::new(false), Arc::new(()));
-        let start = || {
+        let (leads, instances, starts) = (Cell::new(None), Arc::new(()), RefCell::new(Vec::new()));
+        let start = |term| {
+            starts.borrow_mut().push(term);
             let instance = Arc::clone(&instances);
             JoinSet::from_iter([std::future::pending().map(|()| drop(instance))])
         };
         let history = async {
-            for role in [false, true, true, false, true] {
+            for role in [None, Some(1), Some(1), None, Some(2), Some(4)] {
                 leads.set(role);
                 sleep(2 * POLL_INTERVAL).await;
-                assert_eq!(Arc::strong_count(&instances) - 1, usize::from(role));
+                assert_eq!(
+                    Arc::strong_count(&instances) - 1,
+                    usize::from(role.is_some())
+                );
             }
         };
         while_leading(|| leads.get(), history, start).await;
         assert_eq!(Arc::strong_count(&instances), 1);
+        assert_eq!(starts.take(), [1, 2, 4]);
     }
 }

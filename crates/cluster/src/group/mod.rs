@@ -241,6 +241,11 @@ impl Group {
         self.handle.with(Replica::is_leading)
     }
 
+    /// The term in which this node admits writes, if it does.
+    pub fn leading_term(&self) -> Option<u64> {
+        self.handle.with(Replica::leading_term)
+    }
+
     /// Whether it was stopped or has failed, for example on a full disk. After [`stop`](Self::stop) it can be started again.
     pub fn is_terminated(&self) -> bool {
         self.leadership.is_terminated()

@@ -14,6 +14,7 @@ use std::sync::Arc;
 
 use bonsaidb_core::boxed;
 use bonsaidb_core::opaque::Opaque;
+use bonsaidb_engine::write::FencingToken;
 use bonsaidb_local::Storage;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
@@ -223,6 +224,14 @@ impl Node {
             .groups
             .admin()
             .is_ok_and(|admin| admin.group.is_leading())
+    }
+
+    /// The token of this node's leadership of the cluster, while it leads and reaches a quorum.
+    #[doc(hidden)] // for background tasks
+    pub fn fencing_token(&self) -> Option<FencingToken> {
+        let admin = self.services.groups.admin().ok()?;
+        let (epoch, term) = (admin.epoch.into(), admin.group.leading_term()?);
+        (self.leader() == Some(self.id())).then_some(FencingToken { epoch, term })
     }
 
     /// The leader, if it is reachable. Unlike a [`Status`], this takes constant time.

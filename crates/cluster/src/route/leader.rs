@@ -192,6 +192,7 @@ impl Write {
             kv: self.keys.as_ref(),
             token: Some(&self.token),
             restored: self.restored.as_ref(),
+            fencing_token: self.fencing_token.as_ref(),
             wait,
             actor: None,
         }

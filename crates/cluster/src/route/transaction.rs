@@ -9,7 +9,7 @@ use bonsaidb_core::request::Request;
 use bonsaidb_core::transaction::{Transaction, WriteToken};
 use bonsaidb_core::{Error, Result};
 use bonsaidb_engine::rules::Actor;
-use bonsaidb_engine::write::Restored;
+use bonsaidb_engine::write::{FencingToken, Restored};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 /// An idempotent transaction.
@@ -22,6 +22,8 @@ pub(crate) struct Write {
     pub restored: Option<Restored>,
     /// Set if access rules or validators apply.
     pub actor: Option<Actor>,
+    /// Set if a background task writes.
+    pub fencing_token: Option<FencingToken>,
     /// The client's encoding of the request whose [`parts`] are `documents` and `keys`.
     pub encoded: Option<ArcBytes<'static>>,
 }
@@ -54,13 +56,20 @@ impl Serialize for Write {
             .encoded
             .as_ref()
             .map_or(Body::Built((&self.documents, &self.keys)), Body::Relayed);
-        (self.token, &self.restored, &self.actor, body).serialize(to)
+        (
+            self.token,
+            &self.restored,
+            &self.actor,
+            self.fencing_token,
+            body,
+        )
+            .serialize(to)
     }
 }
 
 impl<'a> Deserialize<'a> for Write {
     fn deserialize<D: Deserializer<'a>>(from: D) -> std::result::Result<Self, D::Error> {
-        let (token, restored, actor, body) = Deserialize::deserialize(from)?;
+        let (token, restored, actor, fencing_token, body) = Deserialize::deserialize(from)?;
         let (documents, keys) = match body {
             Body::Relayed(request) => bonsaidb_wire::decode(request)
                 .and_then(parts)
@@ -73,6 +82,7 @@ impl<'a> Deserialize<'a> for Write {
             keys,
             restored,
             actor,
+            fencing_token,
             encoded: None,
         })
     }

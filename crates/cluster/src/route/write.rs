@@ -5,7 +5,7 @@ use std::pin::pin;
 use std::sync::Arc;
 
 use bonsaidb_core::admin::{self, ADMIN_DATABASE_NAME};
-use bonsaidb_core::connection::{HasSession, ViewQuery};
+use bonsaidb_core::connection::ViewQuery;
 use bonsaidb_core::keyvalue::KeyTransaction;
 use bonsaidb_core::request::{Needs, Request, Response};
 use bonsaidb_core::schema::Collection;
@@ -120,6 +120,7 @@ impl Writer<'_> {
             keys,
             restored,
             actor: self.local.actor_for_peer(),
+            fencing_token: self.local.fencing_token(),
             encoded,
         });
         let is_retry = context.is_retry && context.token.is_some();
@@ -159,8 +160,8 @@ impl Writer<'_> {
             };
             // Authorize here, since the leader does not know the session.
             let authorized = local.run(|database| {
-                Needs::Transaction(&deletions)
-                    .check(database.session(), database.name())
+                database
+                    .check(Needs::Transaction(&deletions))
                     .map(|()| deletions)
             });
             match (Writer { local, ..*self }).apply(authorized.await?).await {

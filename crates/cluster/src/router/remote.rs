@@ -93,7 +93,8 @@ impl Router {
         read: ForwardedRead,
     ) -> ReadResult<Option<ReadOutput>> {
         let _permit = self.forwarded_reads.acquire().await;
-        // The forwarding node has authorized the read. The session only applies the size limit.
+        // The forwarding node has authorized the read. The session applies the size limit. If that node's program has no rules yet, it
+        // sends no actor, and ours treat the session as anonymous.
         let mut storage = self.node.storage.clone();
         if read.is_limited {
             let limited = storage.with_effective_permissions(Permissions::allow_all());

@@ -5,6 +5,7 @@ mod databases;
 mod expiry;
 mod failover;
 mod faults;
+mod fencing;
 mod lease;
 mod live_queries;
 mod machines;

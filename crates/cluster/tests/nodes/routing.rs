@@ -11,7 +11,7 @@ use bonsaidb_core::permissions::Statement;
 use bonsaidb_core::pubsub::{PubSub, Subscriber};
 use bonsaidb_core::request::RequestContext;
 use bonsaidb_core::schema::SerializedCollection;
-use bonsaidb_core::transaction::WriteToken;
+use bonsaidb_core::transaction::{Operation, Transaction, WriteToken};
 use bonsaidb_local::config::{Builder, KeyValuePersistence, PersistenceThreshold};
 
 use crate::machines::{Machine, Note, cluster, note, wait};
@@ -408,4 +408,25 @@ fn the_lag_of_a_crashed_leader_counts_only_later_entries() {
             .ok_or("no new leader")
     });
     assert!(lag < 25, "{lag}");
+}
+
+#[test]
+fn the_retry_of_a_read_only_transaction_adds_nothing_to_the_log() {
+    let [machine] = cluster::<1>(Mode::Leader);
+    machine.push([1]);
+    let position = || machine.storage.bookmark("notes").unwrap().index;
+    let before = position();
+    for number in 1..=50 {
+        let token = WriteToken {
+            client: [7; 16],
+            slot: 0,
+            number,
+        };
+        let check = Transaction::from(Operation::check_document_exists::<Note>(&99).unwrap());
+        assert!(matches!(
+            check.apply(&machine.notes().with_token(token)),
+            Err(Error::DocumentNotFound(..))
+        ));
+    }
+    assert!(position() < before + 10); // Housekeeping may commit too.
 }

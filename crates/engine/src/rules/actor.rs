@@ -40,14 +40,14 @@ impl Actor {
         )
     }
 
-    /// Returns the actor of a session in a database.
+    /// Returns the actor of a session in a database, under the rules.
     pub fn of(session: &Session, database: &str) -> Self {
         Self {
             identity: match &session.authentication {
                 SessionAuthentication::Identity(identity) => Some(Arc::clone(identity)),
                 _ => None,
             },
-            is_operator: access::is_operator(session, database),
+            is_operator: false,
             creates_profile: session.id.is_none()
                 && session.allowed_to(
                     database_resource_name(database),
@@ -56,6 +56,15 @@ impl Actor {
             memberships: None,
             ruled: Vec::new(),
             validated: Vec::new(),
+        }
+    }
+
+    /// Lets the actor bypass the rules.
+    #[must_use]
+    pub fn into_operator(self) -> Self {
+        Self {
+            is_operator: true,
+            ..self
         }
     }
 
@@ -91,7 +100,11 @@ impl Actor {
             schematic.validators(name).is_none()
                 && operations.iter().any(|one| one.collection == **name)
         });
-        open.chain(unvalidated).next().map_or(Ok(()), |name| {
-Err(Error::unsupported(format!("the node that executes this request lacks the access rules or validators of `{name}`: update its program"))) })
+        let Some(name) = open.chain(unvalidated).next() else {
+            return Ok(());
+        };
+        Err(Error::unsupported(format!(
+            "the node that executes this request lacks the access rules or validators of `{name}`: update its program"
+        )))
     }
 }

@@ -33,6 +33,8 @@ pub struct Rights<'a> {
     pub actor: &'a Actor,
     /// A membership that was seen lasts, so that a transaction may remove its own user before others.
     held: RefCell<Held>,
+    /// Whether one membership may stand for all in its scope. It may not if the request could remove another, and need it later.
+    pub uses_hints: bool,
 }
 
 impl<'a> Rights<'a> {
@@ -42,6 +44,7 @@ impl<'a> Rights<'a> {
             indexes,
             actor,
             held: RefCell::default(),
+            uses_hints: true,
         }
     }
 
@@ -205,7 +208,9 @@ impl<'a> Rights<'a> {
             return Ok(true);
         }
         let hint = match (self.actor.user(), &self.actor.memberships) {
-            (Some(user), None) => self.index(members)?.confirm_hint(reader, user, &key.1)?,
+            (Some(user), None) if self.uses_hints => {
+                self.index(members)?.confirm_hint(reader, user, &key.1)?
+            }
             _ => None,
         };
         let found = match hint.filter(|hint| test(&hint.membership)) {

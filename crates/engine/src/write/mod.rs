@@ -19,6 +19,8 @@ mod reads;
 mod restore_fence;
 mod restored;
 mod rewrites;
+#[cfg(feature = "replication")]
+mod task_fence;
 #[cfg(test)]
 mod tests;
 mod transaction;
@@ -41,6 +43,8 @@ pub use pending::PendingWrite;
 #[cfg(feature = "replication")]
 pub use restore_fence::Fence;
 pub use restored::{IdCounters, Restored};
+#[cfg(feature = "replication")]
+pub use task_fence::FencingToken;
 use transaction::TransactionPlanner;
 
 use crate::alarm::Alarm;
@@ -65,6 +69,9 @@ pub struct Write<'a> {
     pub token: Option<&'a WriteToken>,
     /// The revisions and id counters, if the write is part of a restore.
     pub restored: Option<&'a Restored>,
+    /// Set if a background task writes.
+    #[cfg(feature = "replication")]
+    pub fencing_token: Option<&'a FencingToken>,
     /// The waits that planning may incur.
     pub wait: WaitPolicy,
     /// The session whose rules apply. [`Writer::submit_as`] sets it.
@@ -202,7 +209,7 @@ impl Writer {
         let mut steps = writes.prepare(operations)?;
         #[cfg(feature = "access")]
         if let Some(actor) = write.actor {
-            writes.act_as(actor);
+            writes.act_as(actor, operations);
             if let Some(idempotent) = &mut idempotent {
                 idempotent.is_rewritten = true;
             }
@@ -225,6 +232,7 @@ impl Writer {
             #[cfg(feature = "replication")]
             if self.context.store.is_replicated() {
                 restore_fence::plan(plan, &self.context, &write)?;
+                task_fence::plan(plan, &self.context, &write)?;
             }
             if let Some(validator) = &mut writes.validator {
                 match (validator.validate(plan), &idempotent) {

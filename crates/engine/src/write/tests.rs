@@ -53,6 +53,8 @@ fn with_write(test: impl FnOnce(&TestDatabase, Write<'_>)) {
         kv: Some(&kv),
         token: Some(&TOKEN),
         restored: None,
+        #[cfg(feature = "replication")]
+        fencing_token: None,
         wait: WaitPolicy::NoSync,
     };
     test(&TestDatabase::open::<Item>(), write);

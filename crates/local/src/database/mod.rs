@@ -1,5 +1,6 @@
 //! [`Database`]: the blocking API of one embedded database, for its documents, views, key-value store and pub/sub.
 
+mod operator;
 mod pubsub;
 mod routing;
 
@@ -106,8 +107,12 @@ impl Database {
     }
 
     /// Fails unless the session has these permissions.
-    pub(crate) fn check(&self, needs: Needs<'_>) -> Result<(), bonsaidb_core::Error> {
-        needs.check(self.session(), self.name())
+    #[doc(hidden)] // for the cluster
+    pub fn check(&self, needs: Needs<'_>) -> Result<(), bonsaidb_core::Error> {
+        let session = self.session();
+        #[cfg(feature = "access")]
+        self.check_bypass(session)?;
+        needs.check(session, self.name())
     }
 
     /// Returns the expiration time of a key-value entry: `None` if it has none, or does not exist.

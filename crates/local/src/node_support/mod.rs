@@ -6,10 +6,14 @@ mod catalog_changes;
 #[cfg(feature = "replication")]
 mod export;
 #[cfg(feature = "replication")]
+mod fencing;
+#[cfg(feature = "replication")]
 mod node;
 
 #[cfg(feature = "replication")]
 pub use bonsaidb_engine::apply_remote_entry;
+#[cfg(feature = "replication")]
+pub use bonsaidb_engine::write::FencingToken;
 
 #[cfg(feature = "replication")]
 pub use self::catalog_changes::catalog_changes;

@@ -53,8 +53,9 @@ impl Database {
             return Inline::Declined(request);
         };
         crate::span::enter_operation!(request.name(), self);
-        let deferred = Deferred(self, OnceLock::new());
-        let result = self.call_authorized(&deferred, request);
+        let operator = self.as_operator();
+        let deferred = Deferred(operator.as_ref().unwrap_or(self), OnceLock::new());
+        let result = deferred.0.call_authorized(&deferred, request);
         match deferred.1.into_inner().transpose() {
             Ok(commit) => Inline::Executed(result, commit),
             Err(request) => Inline::Declined(*request),

@@ -65,7 +65,9 @@ impl Service for Database {
         if self.is_distributed() {
             return bonsaidb_core::request::Blocking(&Stack(&self.into())).call(request);
         }
-        self.call_authorized(&Direct(self), request)
+        let operator = self.as_operator();
+        let database = operator.as_ref().unwrap_or(self);
+        database.call_authorized(&Direct(database), request)
     }
 
     fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn Pages>> {
@@ -75,9 +77,11 @@ impl Service for Database {
             return bonsaidb_core::request::Blocking(&Stack(&self.into()))
                 .scan(selection, page_bytes);
         }
+        let operator = self.as_operator();
+        let database = operator.as_ref().unwrap_or(self);
         match self.session() {
             None => Direct(self).scan(selection, page_bytes),
-            Some(_) => Authorize(self, &Direct(self)).scan(selection, page_bytes),
+            Some(_) => Authorize(database, &Direct(database)).scan(selection, page_bytes),
         }
     }
 }

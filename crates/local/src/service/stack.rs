@@ -29,6 +29,10 @@ impl Stack<'_> {
         }
     }
 
+    fn as_operator(&self) -> Option<Box<LocalService>> {
+        Some(Box::new(self.0.with(self.0.as_operator()?)))
+    }
+
     /// Returns the layers between authorization and the engine, if there are any.
     fn distribution(&self) -> Option<Box<dyn AsyncService + '_>> {
         #[cfg(feature = "shards")]
@@ -54,11 +58,13 @@ impl Stack<'_> {
     /// Passes a request through the layers once: a long poll does not wait.
     async fn call_once(&self, request: Request) -> Result<Response> {
         self.await_lease(request.scope()).await?;
-        let distribution = self.distribution();
-        let inner = distribution.as_deref().unwrap_or(self.0);
+        let operator = self.as_operator();
+        let stack = Stack(operator.as_deref().unwrap_or(self.0));
+        let distribution = stack.distribution();
+        let inner = distribution.as_deref().unwrap_or(stack.0);
         match self.0.session() {
             None => inner.call(request).await,
-            Some(_) => AsyncAuthorize(self.0, inner).call(request).await,
+            Some(_) => AsyncAuthorize(stack.0, inner).call(request).await,
         }
     }
 }
@@ -92,12 +98,14 @@ impl AsyncService for Stack<'_> {
 
     async fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn AsyncPages>> {
         self.await_lease(Scope::Replica).await?;
-        let distribution = self.distribution();
-        let inner = distribution.as_deref().unwrap_or(self.0);
+        let operator = self.as_operator();
+        let stack = Stack(operator.as_deref().unwrap_or(self.0));
+        let distribution = stack.distribution();
+        let inner = distribution.as_deref().unwrap_or(stack.0);
         match self.0.session() {
             None => inner.scan(selection, page_bytes).await,
             Some(_) => {
-                AsyncAuthorize(self.0, inner)
+                AsyncAuthorize(stack.0, inner)
                     .scan(selection, page_bytes)
                     .await
             }

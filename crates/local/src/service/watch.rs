@@ -25,7 +25,12 @@ pub(super) async fn long_poll_async(
     let mut request = Box::new(request.clone());
     let deadline = Instant::now().checked_add(std::mem::take(&mut request.wait));
     loop {
-        let filter = database.access().watch_key(&request)?;
+        let filter = database
+            .as_operator()
+            .as_ref()
+            .unwrap_or(database)
+            .access()
+            .watch_key(&request)?;
         let (sender, woken) = flume::bounded(1);
         let _registrations = register(database, shards, filter, &sender);
         let version = u64::try_from(service.call(Request::Watch(request.clone())).await?)?;

@@ -64,9 +64,12 @@ use crate::{Database, Result, StorageId};
 pub struct Storage {
     pub(crate) state: Opaque<Arc<StorageState>>,
     session: Option<Opaque<SessionHandle>>,
-    /// The actor of one request on a shard, or from another node, which the session alone does not tell.
+    /// The actor of one request by an operator, on a shard, or from another node.
     #[cfg(feature = "access")]
     pub(crate) actor: Option<Opaque<Arc<bonsaidb_engine::rules::Actor>>>,
+    /// Set if the handle belongs to a background task in a cluster.
+    #[cfg(feature = "replication")]
+    pub(crate) fencing_token: Option<Arc<bonsaidb_engine::write::FencingToken>>,
     /// The address that failed logins are counted for.
     #[cfg(feature = "password-hashing")]
     client_address: Option<std::net::IpAddr>,
@@ -226,6 +229,8 @@ impl Storage {
             session: None,
             #[cfg(feature = "access")]
             actor: None,
+            #[cfg(feature = "replication")]
+            fencing_token: None,
             #[cfg(feature = "password-hashing")]
             client_address: None,
         }

@@ -110,17 +110,9 @@ fn a_node_refuses_a_forwarded_write_whose_checks_it_lacks() {
     struct OlderIssue;
 
     let ([db, ann, ..], older) = (open(), OlderIssue::schematic().unwrap());
-    let forwarded = |from: &Database| {
-        from.access()
-            .policy
-            .actor()
-            .unwrap()
-            .for_peer(db.schematic())
-    };
-    let (user, operator) = (
-        forwarded(&ann),
-        forwarded(&session(&db, 9, Permissions::allow_all())),
-    );
+    let actor = ann.access().policy.actor().unwrap();
+    let [user, operator] =
+        [actor.clone(), actor.into_operator()].map(|actor| actor.for_peer(db.schematic()));
     let write = [Operation::push_serialized::<Issue>(&issue(1, "")).unwrap()];
     fails(user.check_program(&older, &[]), "update its program");
     fails(operator.check_program(&older, &write), "update its program");

@@ -191,3 +191,14 @@ fn a_field_that_the_server_would_drop_is_refused() {
         "field: \"color\"",
     );
 }
+
+#[test]
+fn all_roles_last_until_the_end_of_the_transaction_that_removes_them() {
+    let [db, _, bob, _] = open();
+    let as_owner = member(BOB, 1, Role::Owner).push_into(&db).unwrap();
+    stored(&bob, 1); // This caches one of his two roles, which suffices to give up the other.
+    let mut leaving = Transaction::new();
+    as_owner.delete_in_transaction(&mut leaving).unwrap();
+    stored(&db, 1).delete_in_transaction(&mut leaving).unwrap();
+    leaving.apply(&bob).unwrap();
+}

@@ -130,6 +130,11 @@ impl Replica {
         self.quorum().is_leading()
     }
 
+    /// Returns the term in which transactions are admitted, if they are.
+    pub fn leading_term(&self) -> Option<u64> {
+        self.quorum().leading_term()
+    }
+
     /// Starts to admit transactions as the leader of `term`. Returns false while an entry is unapplied, because plans
     /// must see all of them.
     pub fn lead(&self, term: u64) -> bool {

@@ -123,6 +123,12 @@ impl Quorum {
         lock(&self.lead).is_leading
     }
 
+    #[cfg(feature = "replication")]
+    pub(crate) fn leading_term(&self) -> Option<u64> {
+        let lead = lock(&self.lead);
+        lead.is_leading.then_some(lead.term)
+    }
+
     /// Returns the term of the queued proposals.
     pub(crate) fn term(&self) -> u64 {
         lock(&self.lead).term

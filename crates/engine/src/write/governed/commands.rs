@@ -25,8 +25,24 @@ const CHECKED_BYTES_MAX: usize = 64 << 20;
 
 impl<'a> TransactionPlanner<'a> {
     /// Subjects the prepared operations to the rules and validators.
-    pub(in crate::write) fn act_as(&mut self, actor: &'a Actor) {
-        self.checks = Some(Box::new(Checks::new(self.writer, actor)));
+    pub(in crate::write) fn act_as(&mut self, actor: &'a Actor, operations: &[Operation]) {
+        let checks = self
+            .checks
+            .insert(Box::new(Checks::new(self.writer, actor)));
+        let schematic = &self.writer.context.schematic;
+        checks.rights.uses_hints = match operations {
+            [
+                Operation {
+                    collection,
+                    command,
+                },
+            ] => {
+                !matches!(command, Command::Modify(_))
+                    && schematic.membership(collection).is_none()
+                    && schematic.validators(collection).is_none()
+            }
+            _ => false,
+        };
         if let Some(validator) = &mut self.validator {
             validator.visibility = Visibility::of(self.writer, Some(actor));
         }

@@ -1,0 +1,53 @@
+//! The decision whether a request bypasses the access rules, which is made once, before its authorization.
+//!
+//! A session's permissions may change during a request, and a user under the rules has broader ones than an operator may have.
+//! So no request may combine those with the bypass:
+//! 1. A request that has begun under the rules stays under them.
+//! 2. One that has begun as an operator's passes a permission check only if the same state of the session has the bypass.
+
+#[cfg(feature = "access")]
+use {
+    bonsaidb_core::access::{AccessAction, is_operator},
+    bonsaidb_core::connection::{HasSession, Session},
+    bonsaidb_core::permissions::bonsai::database_resource_name,
+    bonsaidb_engine::rules::Actor,
+};
+
+use crate::Database;
+
+#[cfg(feature = "access")]
+impl Database {
+    /// Returns the handle for one request, if that bypasses the rules.
+    #[inline]
+    pub(crate) fn as_operator(&self) -> Option<Self> {
+        let is_undecided = self.state.schematic.is_governed() && self.storage.actor.is_none();
+        let session = is_undecided.then(|| self.session())??;
+        is_operator(session, &self.state.name).then(|| Self {
+            state: self.state.clone(),
+            storage: self
+                .storage
+                .for_actor(Actor::of(session, &self.state.name).into_operator()),
+            routing: self.routing.clone(),
+        })
+    }
+
+    /// Fails if this request bypasses the rules, and `session` may no longer do so.
+    #[inline]
+    pub(super) fn check_bypass(&self, session: Option<&Session>) -> bonsaidb_core::Result<()> {
+        match (session, &self.storage.actor) {
+            (Some(session), Some(actor)) if actor.is_operator => {
+                let database = crate::shards::name::base_name(&self.state.name);
+                session.check_permission(database_resource_name(database), &AccessAction::Bypass)
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+#[cfg(not(feature = "access"))]
+impl Database {
+    #[allow(clippy::unused_self)]
+    pub(crate) const fn as_operator(&self) -> Option<Self> {
+        None
+    }
+}
