@@ -16,6 +16,8 @@ edition = "2021"
 futures-util = "=0.3.34"
 openraft = "=0.10.0-alpha.37"
 openraft-macros = "=0.10.0-alpha.37"
+openraft-rt = "=0.10.0-alpha.37"
+openraft-rt-tokio = "=0.10.0-alpha.37"
 openraft-memstore = "=0.10.0-alpha.37"
 tokio = { version = "=1.54.1", features = ["macros", "rt", "test-util"] }
 

@@ -23,6 +23,7 @@ mod interface_working_directory;
 mod local_async;
 mod local_blocking;
 mod non_interference;
+mod own_error_type;
 mod process_exit;
 mod program_bank;
 mod program_blog;

@@ -16,6 +16,7 @@ use bonsaidb_store::{EntryId, Replica};
 use futures_util::StreamExt;
 use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
+use openraft::raft::WriteOption;
 use tokio::sync::{Notify, mpsc};
 use tokio::time::Instant;
 
@@ -87,7 +88,10 @@ impl Leadership {
                 if !has_barrier || batch.len() > 1 {
                     self.activity.touch();
                 }
-                let Ok(results) = self.raft.client_write_many(batch.drain(..)).await else {
+                let written = self
+                    .raft
+                    .client_write_many(batch.drain(..), WriteOption::default());
+                let Ok(results) = written.await else {
                     return;
                 };
                 let _ = sender.send((results, has_barrier, Instant::now(), round));

@@ -73,7 +73,8 @@ fn config() -> io::Result<Arc<Config>> {
     let config = Config {
         cluster_name: "bonsaidb".to_owned(),
         enable_tick: false,
-        // Without ticks, these two are only the timeouts of an empty append and of a vote.
+        enable_elect: false,
+        // Without timers, these two are only the timeouts of an empty append and of a vote.
         heartbeat_interval: 10_000,
         election_timeout_min: 60_000,
         // The leader's lease, without which it would refuse writes: ten years. Votes and reads ignore it.
@@ -85,12 +86,11 @@ fn config() -> io::Result<Arc<Config>> {
         max_in_snapshot_log_to_keep: 0,
         replication_lag_threshold: u64::MAX,
         max_payload_entries: 1_024,
-        quorum_loss_probe_interval: None,
-        // A restored leader could serve stale state after a restart.
+        // A restarted leader would campaign without a pre-vote, and depose its successor.
         enable_leader_restore: Some(false),
         broadcast_submitted_on_append: Some(true),
         // Short, so that a restarted node catches up quickly.
-        backoff: "50ms 100ms ...200ms".to_owned(),
+        backoff: Some("50ms 100ms ...200ms".to_owned()),
         ..Config::default()
     };
     config.validate().map(Arc::new).map_err(io::Error::other)

@@ -8,7 +8,8 @@ use std::io;
 use bonsaidb_store::{Content, Entry, EntryId, WriteSet};
 use openraft::EntryPayload;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendError, AppendResult, TransferLeaderRequest, VoteRequest,
+    VoteResponse,
 };
 use serde::{Deserialize, Serialize};
 
@@ -34,7 +35,10 @@ pub(super) fn id_at(position: Position) -> Option<LogId> {
 #[derive(Serialize, Deserialize)]
 enum Header {
     Append(Append),
-    Vote(Candidate),
+    Vote {
+        vote: StoredVote,
+        last: Position,
+    },
     Probe(Probe),
     TransferLeader {
         from: StoredVote,
@@ -67,12 +71,6 @@ enum Kind {
     Members,
 }
 
-#[derive(Serialize, Deserialize)]
-struct Candidate {
-    vote: StoredVote,
-    last: Position,
-}
-
 /// A decoded Raft request.
 pub(super) enum Request {
     Append(AppendEntriesRequest<Types>),
@@ -97,7 +95,10 @@ impl Request {
                     entries,
                 })
             }
-            Self::Vote(request) => Header::Vote(candidate(&request)),
+            Self::Vote(request) => Header::Vote {
+                vote: (&request.vote).into(),
+                last: position(request.last_log_id.as_ref()),
+            },
             Self::Probe(probe) => Header::Probe(probe),
             Self::TransferLeader(request) => Header::TransferLeader {
                 from: request.from_leader().into(),
@@ -124,7 +125,7 @@ impl Request {
                     leader_commit: id_at(header.committed),
                 })
             }
-            Header::Vote(candidate) => Self::Vote(candidate.into()),
+            Header::Vote { vote, last } => Self::Vote(VoteRequest::new(vote.into(), id_at(last))),
             Header::Probe(probe) => Self::Probe(probe),
             Header::TransferLeader { from, to, last } => {
                 Self::TransferLeader(TransferLeaderRequest::new(from.into(), to, id_at(last)))
@@ -171,53 +172,36 @@ fn take_entry(head: &EntryHeader, contents: &mut &[u8]) -> io::Result<RaftEntry>
     })
 }
 
-fn candidate(request: &VoteRequest<Types>) -> Candidate {
-    Candidate {
-        vote: (&request.vote).into(),
-        last: position(request.last_log_id.as_ref()),
-    }
-}
-
-impl From<Candidate> for VoteRequest<Types> {
-    fn from(candidate: Candidate) -> Self {
-        let mut request = Self::new(candidate.vote.into(), id_at(candidate.last));
-        // This only bypasses openraft's leader lease, which never expires. The pre-vote protects a live leader.
-        request.leadership_transfer = true;
-        request
-    }
-}
-
-/// The response to an append.
+/// A follower's response to appends.
 #[derive(Serialize, Deserialize)]
-pub(super) enum AppendResult {
-    Success,
-    /// The entries were accepted up to this one.
-    Partial(Position),
-    /// The follower lacks the preceding entry.
-    Conflict,
+pub(super) enum Ack {
+    /// This many further requests are durable, and the log matches through this entry.
+    Matched(usize, Position),
+    /// The follower lacks this entry, which precedes a request.
+    Conflict(Position),
     /// The follower has a higher vote.
     HigherVote(StoredVote),
 }
 
-impl From<AppendEntriesResponse<Types>> for AppendResult {
-    fn from(response: AppendEntriesResponse<Types>) -> Self {
-        match response {
-            AppendEntriesResponse::Success => Self::Success,
-            AppendEntriesResponse::PartialSuccess(last) => Self::Partial(position(last.as_ref())),
-            AppendEntriesResponse::Conflict => Self::Conflict,
-            AppendEntriesResponse::HigherVote(vote) => Self::HigherVote((&vote).into()),
+impl Ack {
+    /// Answers `count` requests with the result of the last one.
+    pub fn new(count: usize, result: &AppendResult<Types>) -> Self {
+        match result {
+            Ok(matched) => Self::Matched(count, position(matched.as_ref())),
+            Err(AppendError::Conflict { log_id, .. }) => Self::Conflict(position(Some(log_id))),
+            Err(AppendError::HigherVote(vote)) => Self::HigherVote(vote.into()),
         }
     }
-}
 
-impl From<AppendResult> for AppendEntriesResponse<Types> {
-    fn from(appended: AppendResult) -> Self {
-        match appended {
-            AppendResult::Success => Self::Success,
-            AppendResult::Partial(last) => Self::PartialSuccess(id_at(last)),
-            AppendResult::Conflict => Self::Conflict,
-            AppendResult::HigherVote(vote) => Self::HigherVote(vote.into()),
-        }
+    pub fn into_result(self) -> io::Result<AppendResult<Types>> {
+        Ok(match self {
+            Self::Matched(_, last) => Ok(id_at(last)),
+            Self::Conflict(previous) => Err(AppendError::Conflict {
+                log_id: id_at(previous).ok_or(io::ErrorKind::InvalidData)?,
+                hint: None,
+            }),
+            Self::HigherVote(vote) => Err(AppendError::HigherVote(vote.into())),
+        })
     }
 }
 

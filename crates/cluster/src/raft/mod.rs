@@ -27,8 +27,6 @@ use std::io;
 
 use bonsaidb_store::{Content, Entry, EntryId, LogIndex, Proposal, Step, WriteSet};
 use openraft::EntryPayload;
-
-use openraft::vote::RaftLeaderId;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::activity::Activity;
@@ -56,16 +54,16 @@ openraft::declare_raft_types!(
         R = (),
         NodeId = NodeId,
         Node = Member,
-        Term = u64,
-        LeaderId = openraft::impls::leader_id_std::LeaderId<u64, NodeId>,
-        Entry = openraft::Entry<<Self::LeaderId as RaftLeaderId>::Committed, Self::Payload>,
+        LeaderId = LeaderId,
         AsyncRuntime = Runtime,
 );
 
 pub(crate) type Raft = openraft::Raft<Types, StateMachine>;
 pub(crate) type Members = openraft::Membership<NodeId, Member>;
 type LogId = openraft::alias::LogIdOf<Types>;
-type Vote = openraft::alias::VoteOf<Types>;
+type LeaderId = openraft::impls::leader_id_std::LeaderId<u64, NodeId>;
+/// Not `VoteOf<Types>`: a `From` for an associated type conflicts with blanket conversions in users' crates.
+type Vote = openraft::Vote<LeaderId>;
 type RaftEntry = openraft::alias::EntryOf<Types>;
 type StoredMembers = openraft::alias::StoredMembershipOf<Types>;
 

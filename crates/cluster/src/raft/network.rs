@@ -12,15 +12,15 @@ use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{RPCOption, stream_append_sequential};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult,
-    TransferLeaderError, TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderError,
+    TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{RaftNetworkFactory, RaftNetworkV2};
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
 use super::log_store::StoredVote;
-use super::message::{AppendResult, Request, VoteResult, id_at, position};
+use super::message::{Ack, Request, VoteResult, id_at, position};
 use super::pacing::Follower;
 use super::pipeline::Session;
 use super::state_machine::SnapshotData;
@@ -86,7 +86,7 @@ impl Peer {
     async fn replicate(
         &self,
         requests: impl Stream<Item = AppendEntriesRequest<Types>> + Send + Unpin + 'static,
-    ) -> RpcResult<BoxStream<'_, RpcResult<StreamAppendResult<Types>>>> {
+    ) -> RpcResult<BoxStream<'_, RpcResult<AppendResult<Types>>>> {
         let Network {
             pacing,
             activity,
@@ -159,19 +159,19 @@ impl RaftNetworkV2<Types> for Peer {
         &mut self,
         request: AppendEntriesRequest<Types>,
         _: RPCOption,
-    ) -> RpcResult<AppendEntriesResponse<Types>> {
-        let appended = self.call::<AppendResult>(Request::Append(request)).await;
+    ) -> RpcResult<AppendResult<Types>> {
+        let appended = self.call::<Ack>(Request::Append(request)).await;
         if appended.is_err() {
             self.network.activity.back_off().await;
         }
-        Ok(appended?.into())
+        self.or_back_off(appended?.into_result()).await
     }
 
     fn stream_append<S>(
         &mut self,
         requests: S,
         option: RPCOption,
-    ) -> BoxFuture<'_, RpcResult<BoxStream<'_, RpcResult<StreamAppendResult<Types>>>>>
+    ) -> BoxFuture<'_, RpcResult<BoxStream<'_, RpcResult<AppendResult<Types>>>>>
     where
         S: Stream<Item = AppendEntriesRequest<Types>> + Send + Unpin + 'static,
     {
@@ -292,9 +292,12 @@ pub(crate) async fn serve<F: Future<Output = bool>>(
             }
             Request::Append(request) => {
                 let appended = raft.append_entries(request).await;
-                encode(&AppendResult::from(appended.map_err(io::Error::other)?))?
+                encode(&Ack::new(1, &appended.map_err(io::Error::other)?))?
             }
-            Request::Vote(request) => {
+            Request::Vote(mut request) => {
+                // This bypasses openraft's leader lease, which never expires. The pre-vote protects a live leader.
+                let current = raft.with_raft_state(|state| *state.vote_ref()).await;
+                request.leadership_transfer_from = Some(current.map_err(io::Error::other)?);
                 let voted = raft.vote(request).await;
                 encode(&VoteResult::from(voted.map_err(io::Error::other)?))?
             }

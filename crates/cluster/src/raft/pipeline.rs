@@ -10,13 +10,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{Stream, StreamExt, stream};
-use openraft::raft::{AppendEntriesRequest, StreamAppendError, StreamAppendResult};
-use serde::{Deserialize, Serialize};
-use tokio::sync::oneshot;
+use openraft::raft::{AppendEntriesRequest, AppendResult};
 use tokio::time::{Instant, Sleep, sleep};
 
-use super::log_store::StoredVote;
-use super::message::{Position, Request, id_at, position};
+use super::message::{Ack, Request};
 use super::transport::{MessageReceiver, MessageStream};
 use super::{Activity, Raft, Types};
 use crate::mesh::{decode, encode};
@@ -29,17 +26,6 @@ const WINDOW_REQUESTS: usize = 1_024;
 const BACKLOG_BYTES: usize = 16 << 20;
 /// The longest wait for the next acknowledgement, on a fast network.
 const ACK_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// A follower's response.
-#[derive(Serialize, Deserialize)]
-enum Ack {
-    /// This many further requests are durable, and the log matches through this entry.
-    Matched(usize, Position),
-    /// The follower lacks this entry, which precedes a request.
-    Conflict(Position),
-    /// The follower has a higher vote.
-    HigherVote(StoredVote),
-}
 
 /// The leader's side of a session.
 pub(super) struct Session<S> {
@@ -66,7 +52,7 @@ impl<S: Stream<Item = AppendEntriesRequest<Types>> + Unpin> Session<S> {
     }
 
     /// Sends requests until the follower responds. Returns `None` when all are acknowledged.
-    pub async fn next_ack(&mut self) -> io::Result<Option<StreamAppendResult<Types>>> {
+    pub async fn next_ack(&mut self) -> io::Result<Option<AppendResult<Types>>> {
         loop {
             let is_waiting = !self.in_flight.is_empty();
             if !is_waiting && self.requests.is_none() {
@@ -109,20 +95,17 @@ impl<S: Stream<Item = AppendEntriesRequest<Types>> + Unpin> Session<S> {
         }
     }
 
-    fn acknowledge(&mut self, message: &[u8]) -> io::Result<StreamAppendResult<Types>> {
-        Ok(match decode(message)? {
-            Ack::Matched(count, last) if count <= self.in_flight.len() => {
-                self.bytes -= self.in_flight.drain(..count).sum::<usize>();
-                let time = self.timing.scale(ACK_TIMEOUT) + transfer_time(self.bytes);
-                self.deadline.as_mut().reset(Instant::now() + time);
-                Ok(id_at(last))
+    fn acknowledge(&mut self, message: &[u8]) -> io::Result<AppendResult<Types>> {
+        let ack = decode(message)?;
+        if let Ack::Matched(count, _) = ack {
+            if count > self.in_flight.len() {
+                return Err(io::ErrorKind::InvalidData.into());
             }
-            Ack::Matched(..) => return Err(io::ErrorKind::InvalidData.into()),
-            Ack::Conflict(previous) => Err(StreamAppendError::Conflict(
-                id_at(previous).ok_or(io::ErrorKind::InvalidData)?,
-            )),
-            Ack::HigherVote(vote) => Err(StreamAppendError::HigherVote(vote.into())),
-        })
+            self.bytes -= self.in_flight.drain(..count).sum::<usize>();
+            let time = self.timing.scale(ACK_TIMEOUT) + transfer_time(self.bytes);
+            self.deadline.as_mut().reset(Instant::now() + time);
+        }
+        ack.into_result()
     }
 }
 
@@ -185,20 +168,11 @@ pub(crate) async fn serve_appends(
     let requests = stream::unfold(inbox, |mut inbox| async {
         Some((inbox.next().await?, inbox))
     });
-    // openraft polls the requests in a task, which would outlive this call.
-    let (_serving, ended) = oneshot::channel::<()>();
-    let mut results = pin!(
-        raft.stream_append(requests.take_until(ended))
-            .ready_chunks(WINDOW_REQUESTS)
-    );
+    let mut results = pin!(raft.stream_append(requests).ready_chunks(WINDOW_REQUESTS));
     while let Some(mut ready) = results.next().await
         && let Some(last) = ready.pop()
     {
-        let ack = match last.map_err(io::Error::other)? {
-            Ok(matched) => Ack::Matched(ready.len() + 1, position(matched.as_ref())),
-            Err(StreamAppendError::Conflict(previous)) => Ack::Conflict(position(Some(&previous))),
-            Err(StreamAppendError::HigherVote(vote)) => Ack::HigherVote((&vote).into()),
-        };
+        let ack = Ack::new(ready.len() + 1, &last.map_err(io::Error::other)?);
         sender.send(encode(&ack)?).await?;
     }
     Ok(())

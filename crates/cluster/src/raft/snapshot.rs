@@ -202,7 +202,7 @@ async fn install(raft: &Raft, header: SnapshotHeader, copy: SnapshotReceiver) ->
         },
         snapshot: SnapshotData::Incoming(Box::new(copy)),
     };
-    // A snapshot that ends before this node's log would move openraft's progress backwards. If the node has the
+    // Installing a snapshot discards the whole log, also acknowledged entries after it. If the node has the
     // snapshot's last entry, this commits it, and openraft ignores the snapshot.
     let commit = AppendEntriesRequest {
         vote: header.leader.into(),
@@ -210,9 +210,8 @@ async fn install(raft: &Raft, header: SnapshotHeader, copy: SnapshotReceiver) ->
         entries: Vec::new(),
         leader_commit: last,
     };
-    raft.append_entries(commit)
-        .await
-        .map_err(io::Error::other)?;
+    let committed = raft.append_entries(commit).await;
+    let _ = committed.map_err(io::Error::other)?; // A conflict means that the snapshot is needed.
     let installed = raft.install_full_snapshot(header.leader.into(), snapshot);
     Ok(installed.await.map_err(io::Error::other)?.vote)
 }

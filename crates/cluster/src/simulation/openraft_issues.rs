@@ -48,9 +48,12 @@ fn openraft_1511_a_restarted_leader_needs_an_election() {
     simulate(0, async {
         let mut cluster = start(3).await;
         cluster.load(2, 1).await;
+        let term = cluster.nodes[0].group().unwrap().term();
         cluster.crash(0).await;
         cluster.isolate(0);
         cluster.nodes[0].start(&cluster.network).await;
+        let restarted = cluster.nodes[0].group().unwrap().highest_term();
+        assert_eq!(restarted, Some(term), "it campaigns without a pre-vote");
         assert!(
             !cluster.nodes[0].group().unwrap().is_elected(),
             "the leader has resumed its term"
