@@ -49,6 +49,7 @@ impl Cursor {
                 order,
                 limit,
                 with_contents,
+                ..
             } => {
                 let (mut list, snapshot) = (List::new(ids, order, limit), engine.store.snapshot()?);
                 list.hidden = Expired::hidden(engine.collection(&collection)?, &snapshot)?;
@@ -57,6 +58,7 @@ impl Cursor {
             Selection::Mappings {
                 query,
                 with_documents,
+                ..
             } => {
                 let reads = reads(with_documents);
                 let view = engine.view(&query.view)?;
@@ -74,6 +76,7 @@ impl Cursor {
         let Selection::Mappings {
             ref query,
             with_documents,
+            ..
         } = selection
         else {
             return Ok(Self::open(engine, selection)?
@@ -89,9 +92,9 @@ impl Cursor {
                 page.mappings =
                     view.mappings_with_revisions(engine, snapshot, query, &mut capacity)?;
             }
+            page.snapshot = engine.transaction_log.snapshot_id(&snapshot.documents);
             Ok(())
         })?;
-        page.epoch = engine.transaction_log.epoch;
         Ok(page)
     }
 
@@ -106,10 +109,11 @@ impl Cursor {
         };
         let mut page = Page::default();
         let filled = source.fill(engine, &mut page, &mut capacity);
+        page.snapshot = engine.transaction_log.snapshot_id(source.snapshot());
         if filled.is_err() || !capacity.is_full {
             self.0 = None;
         }
-        (page.epoch, page.has_more) = (engine.transaction_log.epoch, capacity.is_full);
+        page.has_more = capacity.is_full;
         filled.map(|()| Some(page))
     }
 
@@ -124,6 +128,16 @@ impl Cursor {
 }
 
 impl Source {
+    fn snapshot(&self) -> &Snapshot {
+        match self {
+            Self::Collection(_, snapshot, ..) => snapshot,
+            Self::View(_, snapshot, ..) => &snapshot.documents,
+            Self::Find(find) => find.0.snapshot(),
+            #[cfg(feature = "access")]
+            Self::List(query, _) => query.snapshot(),
+        }
+    }
+
     fn fill(
         &mut self,
         engine: &Arc<Engine>,

@@ -25,6 +25,7 @@ pub const ENCODED: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'~');
 
 /// The request header that marks an evaluation of a live query.
+/// In the response, it has the page token.
 pub const LIVE: &str = "bonsaidb-live";
 
 /// An HTTP method.

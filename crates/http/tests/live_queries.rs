@@ -274,3 +274,49 @@ async fn a_filtered_query_runs_again_only_after_a_write_that_matches() {
         400
     );
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_newer_page_token_is_no_new_result() {
+    let fixture = Fixture::new().await;
+    fixture.add_order(1).await;
+    let mut events = Vec::new();
+    // Another target makes another group, which evaluates the query again.
+    for target in ["limit=1", "limit=1&"] {
+        fixture.add_order(2).await;
+        let mut page = fixture.stream(&format!("{ORDERS}?{target}")).await;
+        events.push(page.next().await.unwrap());
+    }
+    assert_ne!(events[0].data["after"], events[1].data["after"]);
+    assert_eq!(events[0].id, events[1].id);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn live_queries_give_the_restored_result() {
+    let (fixture, backup) = (Fixture::new().await, tempfile::tempdir().unwrap());
+    fixture
+        .storage
+        .backup(backup.path().to_owned())
+        .await
+        .unwrap();
+    fixture.add_order(1).await;
+    let mut streams = Vec::new();
+    for target in [TOTAL, &format!("{ORDERS}?count&where=total%3E0")] {
+        let mut stream = fixture.stream(target).await;
+        assert_eq!(stream.data().await, 1);
+        streams.push(stream);
+    }
+    let options = bonsaidb_local::RestoreOptions::default()
+        .only("shop")
+        .replace();
+    fixture
+        .storage
+        .restore_with(backup.path().to_owned(), options)
+        .await
+        .unwrap();
+    for expected in [0, 1] {
+        for stream in &mut streams {
+            assert_eq!(stream.data().await, expected);
+        }
+        fixture.add_order(1).await;
+    }
+}

@@ -11,6 +11,7 @@ use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::schema::{CollectionName, SchemaName};
 use bonsaidb_core::transaction::Executed;
 use bonsaidb_engine::kv::Entry;
+use bonsaidb_engine::transactions::gaps::Gap;
 use bonsaidb_engine::write::IdCounters;
 use serde::{Deserialize, Serialize};
 
@@ -32,6 +33,8 @@ pub struct SnapshotInfo {
     pub transaction: u64,
     pub is_encrypted: bool,
     pub has_history: bool,
+    /// The gaps before the transactions of that history.
+    pub gaps: Vec<Gap>,
     /// Whether it has no documents, entries or id counters.
     pub is_unused: bool,
     /// Whether it may lack acknowledged writes, because no quorum has confirmed it.

@@ -86,6 +86,9 @@ impl Database {
     /// [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the handle may list the documents of the
     /// collections that have any; [`Error::Store`] if the database is closed or deleted.
     pub fn unreadable_documents(&self) -> Result<Vec<UnreadableDocument>> {
+        if self.state.is_superseded() {
+            return self.latest()?.unreadable_documents();
+        }
         let snapshot = |part: &Self| {
             self.storage.catalog().check_local(&part.state.name)?;
             Ok::<_, Error>(part.current_replica()?.state.store.snapshot()?)

@@ -256,7 +256,7 @@ impl Fixture {
         );
         same(
             &Page {
-                epoch: 0,
+                snapshot: 0.into(),
                 ..self.read(selection)
             },
             &expected,
@@ -347,6 +347,7 @@ impl Fixture {
                 skip_unreadable: false,
             },
             with_documents: self.random.chance(50),
+            continues: None,
         };
         let mut at_once = Wrapper(self.db.clone())
             .read_in_pages(selection.clone())

@@ -41,6 +41,7 @@ fn page_size_does_not_grow_with_the_result() {
         order: Sort::Ascending,
         limit: None,
         with_contents: true,
+        continues: None,
     };
     let mut pages = db.read_in_pages(selection).unwrap();
     let mut count = 0;

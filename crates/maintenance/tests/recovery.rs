@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use bonsaidb_core::connection::{Connection, StorageConnection};
+use bonsaidb_core::connection::{ChangesError, Connection, StorageConnection};
 use bonsaidb_core::document::{CollectionDocument, Emit};
 use bonsaidb_core::keyvalue::KeyValue;
 use bonsaidb_core::schema::{
@@ -358,6 +358,9 @@ fn change_feeds_see_a_gap_if_documents_are_lost() {
     let storage = Storage::open(configuration(folder.path())).unwrap();
     let db = storage.database::<Note>("diary").unwrap();
     let last = db.last_transaction_id().unwrap().unwrap();
+    let mut stream = Note::all(&db).limit(1).stream().unwrap();
+    stream.next().unwrap().unwrap();
+    let token = stream.token();
     storage.close().unwrap();
     damage_note(&folder.path().join("diary/data.redb"), 600);
     bonsaidb_maintenance::recover_database(configuration(folder.path()), "diary").unwrap();
@@ -366,6 +369,11 @@ fn change_feeds_see_a_gap_if_documents_are_lost() {
     assert_eq!(notes(&db).len(), expected.len() - 1);
     Note("new".to_owned()).push_into(&db).unwrap();
     assert!(first_executed_in(&db) > last + 1);
+    let next = |id| db.changes_after(id).next_change();
+    assert!(matches!(next(last), Err(ChangesError::OtherHistory { .. })));
+    assert!(matches!(next(0), Err(ChangesError::Trimmed { .. })));
+    let paged = Note::all(&db).after(&token).count();
+    assert!(matches!(paged, Err(bonsaidb_core::Error::Expired(_))));
 }
 
 /// The last writes are in the WAL, and not in the damaged file.

@@ -30,8 +30,8 @@ pub(crate) struct Merge {
     /// For a search, the part of its results that all pages have.
     search: Option<Box<SearchResults>>,
     page_bytes: usize,
-    /// The epoch of the first shard, which represents the database.
-    epoch: Option<u64>,
+    /// The snapshot of each shard, once its first page is read.
+    snapshots: Vec<u64>,
 }
 
 struct Input {
@@ -69,7 +69,12 @@ impl Merge {
                 Selection::Find { query, projection } => {
                     for_shard(query, number).select(projection.clone())
                 }
-                other => other.clone(),
+                other => {
+                    let part = other
+                        .continues()
+                        .map(|all| all.part(usize::from(number) - 1));
+                    other.clone().continuing(part.map(Into::into))
+                }
             };
             async move {
                 let pages = shards.open(number).await?.scan(part, PAGE_BYTES).await?;
@@ -94,7 +99,7 @@ impl Merge {
             skipped: skip.map(|_| Vec::new()),
             search: None,
             page_bytes,
-            epoch: None,
+            snapshots: Vec::new(),
         })
     }
 
@@ -103,10 +108,12 @@ impl Merge {
         &mut self,
         inputs: &'a mut [Input],
     ) -> Result<Option<&'a mut VecDeque<Row>>> {
-        for input in &mut *inputs {
+        for (index, input) in inputs.iter_mut().enumerate() {
             while input.rows.is_empty() && input.has_more {
                 let page = input.pages.next_page().await?.unwrap_or_default();
-                self.epoch.get_or_insert(page.epoch);
+                if self.snapshots.len() == index {
+                    self.snapshots.push(page.snapshot.part(0));
+                }
                 input.has_more = page.has_more;
                 input.rows = match &mut self.skipped {
                     Some(skipped) => found_rows_of(page, skipped, &mut self.search),
@@ -137,8 +144,8 @@ impl AsyncPages for Merge {
                 .ok_or_else(|| bonsaidb_engine::Error::InternalCommunication.into());
         }
         let (mut capacity, mut rows) = (PageCapacity::of(self.page_bytes), Vec::new());
-        // Even a limit of 0 reads the first pages, which have the epoch and the errors.
-        while (self.remaining > 0 || self.epoch.is_none())
+        // Even a limit of 0 reads the first pages, which have the snapshots and the errors.
+        while (self.remaining > 0 || self.snapshots.is_empty())
             && let Some(front) = self
                 .front(&mut inputs)
                 .await
@@ -167,7 +174,7 @@ impl AsyncPages for Merge {
         page.damaged
             .extend(self.skipped.iter_mut().flat_map(mem::take));
         Ok(Some(Page {
-            epoch: self.epoch.unwrap_or_default(),
+            snapshot: self.snapshots.iter().copied().collect(),
             has_more: capacity.is_full,
             ..page
         }))
@@ -208,9 +215,7 @@ pub(crate) fn for_shard(query: &Query, number: u16) -> Query {
     (part.skip, part.limit) = (0, query.limit.map(|limit| limit.saturating_add(query.skip)));
     // A token cannot tell how many rows remain to be skipped.
     part.pauses_at_budget &= query.skip == 0;
-    if number > 1 {
-        part.waive_epoch();
-    }
+    part.narrow_token(usize::from(number) - 1);
     part
 }
 

@@ -69,9 +69,10 @@ fn selection_bytes_are_stable() {
         order: Sort::Descending,
         limit: Some(300),
         with_contents: true,
+        continues: None,
     };
     let notes = "07 70 72 69 76 61 74 65 05 6e 6f 74 65 73";
-    let expected = format!("07 00 {notes} 02 04 00 00 01 02 00 01 01 ac 02 01");
+    let expected = format!("07 00 {notes} 02 04 00 00 01 02 00 01 01 ac 02 01 00");
     let read = |selection| hex(&encode(&Request::Select(selection)).unwrap());
     assert_eq!(read(documents), expected);
     let mappings = Selection::Mappings {
@@ -92,9 +93,10 @@ fn selection_bytes_are_stable() {
             skip_unreadable: false,
         },
         with_documents: true,
+        continues: None,
     };
     let expected = format!(
-        "07 01 {notes} 06 62 79 2d 74 61 67 01 00 01 61 01 01 61 04 00 00 01 02 01 00 00 00 00 01"
+        "07 01 {notes} 06 62 79 2d 74 61 67 01 00 01 61 01 01 61 04 00 00 01 02 01 00 00 00 00 01 00"
     );
     assert_eq!(read(mappings), expected);
 }
@@ -140,7 +142,7 @@ fn search_bytes_are_stable() {
         search: Some(Box::new(results)),
         ..Page::default()
     };
-    let expected = "07 00 00 00 00 00 00 00 00 01 01 00 00 c0 3f \
+    let expected = "07 00 00 00 00 00 00 00 00 00 01 01 00 00 c0 3f \
         01 01 74 02 61 62 02 00 01 01 02 03 04 01 00 00 01 09 05 06 01 04";
     assert_eq!(hex(&encode(&Response::Page(page)).unwrap()), expected);
 }

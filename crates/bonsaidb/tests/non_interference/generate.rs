@@ -282,10 +282,12 @@ impl Generator<'_> {
                 order: self.pick(&[Sort::Ascending, Sort::Descending]),
                 limit: self.maybe(30, |g| g.pick(&[0, 1, 3])),
                 with_contents: self.chance(50),
+                continues: None,
             },
             1 => Selection::Mappings {
                 query: self.view_query(),
                 with_documents: self.chance(50),
+                continues: None,
             },
             _ => self.query(kind).select(self.projection(kind)),
         }

@@ -1,7 +1,7 @@
 //! The complete list of the parts of an answer that may differ between the worlds.
 //!
-//! - Random numbers: the epoch of a database, the pin of a search, the version of a watch, the shard of a write without ids.
-//! - Transaction ids, which count the commits of all teams: the last one, and the positions of a feed.
+//! - Random numbers: the pin of a search, the version of a watch, the shard of a write without ids.
+//! - Transaction ids, which count the commits of all teams: the last one, and those in feeds and page tokens.
 //! - Sequential ids, which count the documents of all teams.
 
 use bonsaidb::core::Error;
@@ -44,7 +44,7 @@ pub fn describe_error(error: &Error) -> String {
 
 pub fn describe_page(page: &Page) -> String {
     let mut page = Page {
-        epoch: 0,
+        snapshot: 0.into(),
         ..page.clone()
     };
     if let Some(search) = &mut page.search {

@@ -109,6 +109,10 @@ impl<'a> Reader<'a> {
             };
             match output {
                 Err(_) if engine.is_outdated() && Instant::now() < until => {}
+                // A page token may come from a replica that is ahead of this one.
+                Err(Error::Expired(_)) if context.level != Some(ReadLevel::Current) => {
+                    context = RequestContext::at(ReadLevel::Current);
+                }
                 Err(error) if error.is_unavailable() => {
                     if let Some(prepared) = prepared {
                         return Result::and(prepared, Err(error));

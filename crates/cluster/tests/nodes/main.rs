@@ -6,6 +6,7 @@ mod expiry;
 mod failover;
 mod faults;
 mod fencing;
+mod histories;
 mod lease;
 mod live_queries;
 mod machines;

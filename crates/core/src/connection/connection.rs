@@ -78,6 +78,9 @@ pub trait AsyncConnection: AsyncLowLevelConnection + Sized + Send + Sync {
     /// changed very many documents: a response holds about 16 MiB of ids at most. To list all, continue after the last
     /// id until the result is empty.
     ///
+    /// Ids have gaps, and any number is a valid `starting_id`. To resume from a saved id, use
+    /// [`changes_after`](Self::changes_after), which reports trimmed transactions and those that the database has lost.
+    ///
     /// # Errors
     ///
     /// [`Error::PermissionDenied`].

@@ -122,7 +122,7 @@ where
         self.stream_of(stream::document).await
     }
 
-    /// Returns the ids after the token, and checks the token's epoch.
+    /// Returns the ids after the token, and checks the token's history.
     async fn checked_ids(&mut self) -> Result<Range<DocumentId>> {
         let ids = self.ids_after()?;
         if !self.after.is_empty() {

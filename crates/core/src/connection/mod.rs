@@ -32,8 +32,8 @@ pub use crate::catalog::{Database, HasSchema};
 pub use crate::key::range::{Bound, BoundRef, MaybeOwned, Range, RangeRef};
 pub use crate::query::{
     AccessPolicy, Bookmark, ChangesError, DamagedDocument, Filtered, FlatDocuments, Page, Pages,
-    Position, QueryKey, ReadLevel, Selection, SerializedQueryKey, Sort, Stream, TransactionsAfter,
-    ViewQuery,
+    Position, QueryKey, ReadLevel, Selection, SerializedQueryKey, SnapshotId, Sort, Stream,
+    TransactionsAfter, ViewQuery,
 };
 #[cfg(feature = "async")]
 pub use crate::query::{AsyncPages, AsyncStream};

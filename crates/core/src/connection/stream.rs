@@ -8,10 +8,10 @@ use crate::Result;
 use crate::connection::AsyncLowLevelConnection;
 use crate::connection::LowLevelConnection;
 use crate::document::{CollectionDocument, OwnedDocument};
-use crate::query::stream::{Items, NextItem, PageCursor, PositionedItem, Token, check_epoch};
+use crate::query::stream::{Items, NextItem, PageCursor, PositionedItem, Token};
 #[cfg(feature = "async")]
 use crate::query::{AsyncPages, AsyncStream};
-use crate::query::{Page, Pages, Position, Selection, Stream};
+use crate::query::{Page, Pages, Position, Selection, SnapshotId, Stream};
 use crate::schema::view::map::{
     MappingWithCollectionDocument, MappingWithDocument, Serialized, ViewMapping,
 };
@@ -32,8 +32,8 @@ pub(crate) async fn open_async<T, C: AsyncLowLevelConnection>(
         Selection::Find { query, .. } => (None, query.skip_unreadable),
     };
     let (first, pages) = first_page_async(connection, selection, &token).await?;
-    let epoch = first.as_ref().map_or(0, |page| page.epoch);
-    let mut items = Items::new(take, token, after, (source, epoch));
+    let snapshot = first.as_ref().map(|page| page.snapshot.clone());
+    let mut items = Items::new(take, token, after, (source, snapshot.unwrap_or_default()));
     items.skips_unreadable = skips_unreadable;
     let has_more = first.is_some();
     items.fill(first.unwrap_or_default());
@@ -49,11 +49,9 @@ pub(crate) async fn first_page_async<C: AsyncLowLevelConnection>(
     selection: Selection,
     token: &str,
 ) -> Result<(Option<Page>, Box<dyn AsyncPages>)> {
+    let selection = selection.continuing(SnapshotId::of_token(token));
     let mut pages = connection.read_in_pages(selection).await?;
     let first = pages.next_page().await?;
-    if let Some(first) = &first {
-        check_epoch(token, first.epoch)?;
-    }
     Ok((first, pages))
 }
 

@@ -42,6 +42,7 @@ pub(crate) async fn read_unpaged_async<C: AsyncLowLevelConnection + ?Sized>(
             order,
             limit,
             with_contents,
+            ..
         } => {
             let mut page = Page::default();
             if with_contents {
@@ -58,6 +59,7 @@ pub(crate) async fn read_unpaged_async<C: AsyncLowLevelConnection + ?Sized>(
         Selection::Mappings {
             query,
             with_documents,
+            ..
         } => {
             let (view, key, after) = (query.view, query.key, query.after);
             let (order, limit, access_policy) = (query.order, query.limit, query.access_policy);

@@ -42,7 +42,7 @@ impl<C: Collection + 'static> Findable for C {}
 ///
 /// - [`Error::InvalidRequest`](crate::Error::InvalidRequest) for an unknown field, a constant of another type, the token of another
 ///   query, or a scan despite [`require_index`](Self::require_index);
-/// - [`Error::Expired`](crate::Error::Expired) for a token from before the database was restored;
+/// - [`Error::Expired`](crate::Error::Expired) for a token from a state that the database has lost;
 /// - [`Error::LimitExceeded`](crate::Error::LimitExceeded) beyond the [scan budget](Self::scan_budget), or for too many groups;
 /// - [`Error::PermissionDenied`](crate::Error::PermissionDenied) unless the session may list the collection;
 /// - an error that names a damaged or undecodable document, unless the query [skips these](Self::skip_unreadable).

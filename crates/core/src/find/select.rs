@@ -146,7 +146,7 @@ impl Pager {
         let key = page.sort_keys.get(self.size - 1)?;
         Some(
             self.source
-                .write_row(key, page.search_context(), page.epoch),
+                .write_row(key, page.search_context(), &page.snapshot),
         )
     }
 }

@@ -19,6 +19,8 @@ pub struct TransactionsAfter {
     /// The time at which the database was created, by a restore or otherwise, in microseconds since 1970. Its
     /// transaction ids start there, so no two histories share an id. It is 0 for a database of an earlier format.
     pub epoch: u64,
+    /// Whether the requested id is before the epoch, or one that this database has skipped.
+    pub is_other_history: bool,
 }
 
 impl TransactionsAfter {
@@ -29,7 +31,7 @@ impl TransactionsAfter {
     /// [`ChangesError::OtherHistory`], [`ChangesError::Ahead`], [`ChangesError::Trimmed`].
     pub fn check(&self, after: u64) -> Result<(), ChangesError> {
         let (oldest_retained, newest, epoch) = (self.oldest_retained, self.newest, self.epoch);
-        if (1..epoch).contains(&after) {
+        if self.is_other_history {
             Err(ChangesError::OtherHistory { after })
         } else if after > newest {
             Err(ChangesError::Ahead { after, newest })
@@ -65,10 +67,11 @@ pub enum ChangesError {
         /// The newest id.
         newest: u64,
     },
-    /// The id belongs to another database, or to this one before it was restored or recreated. Read the documents
-    /// again, and follow the changes from now on.
+    /// The id belongs to another database, or to a state that this one has lost: by a restore, a recovery, a forced
+    /// failover, or older files in its place. Read the documents again, and follow the changes from now on.
     #[error(
-        "transaction {after} belongs to another database, or to this one before it was restored or recreated"
+        "transaction {after} belongs to another database, or to this one before it was rolled back, \
+         restored or recreated"
     )]
     OtherHistory {
         /// The last id that was seen.

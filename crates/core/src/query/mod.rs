@@ -16,6 +16,6 @@ pub use read_level::{Bookmark, ReadLevel};
 #[cfg(feature = "async")]
 pub use stream::{AsyncPages, AsyncStream};
 pub use stream::{
-    DamagedDocument, Filtered, FlatDocuments, Page, Pages, Position, Selection, Stream,
+    DamagedDocument, Filtered, FlatDocuments, Page, Pages, Position, Selection, SnapshotId, Stream,
 };
 pub use view_query::ViewQuery;

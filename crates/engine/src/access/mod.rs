@@ -249,6 +249,7 @@ impl<'a> Access<'a> {
     /// Reads a whole selection.
     #[inline]
     pub fn select(&self, selection: Selection) -> Result<Page> {
+        self.check_history(&selection)?;
         #[cfg(feature = "access")]
         if let Some(actor) = self.restricted_actor() {
             return Restricted::new(self, &actor)?.select(selection);
@@ -258,11 +259,22 @@ impl<'a> Access<'a> {
 
     /// Opens the cursor of a selection.
     pub fn scan(&self, selection: Selection) -> Result<Cursor> {
+        self.check_history(&selection)?;
         #[cfg(feature = "access")]
         if let Some(actor) = self.restricted_actor() {
             return Restricted::new(self, &actor)?.scan(selection);
         }
         Cursor::open(self.engine, selection)
+    }
+
+    /// Fails if a list or a view query continues a page of another history.
+    #[inline]
+    fn check_history(&self, selection: &Selection) -> Result<()> {
+        let Some(earlier) = selection.continues() else {
+            return Ok(());
+        };
+        let now = self.engine.store.snapshot()?;
+        self.engine.transaction_log.check_ancestor(&now, earlier)
     }
 
     /// Returns the key under which the caller waits for a change. Under access rules, each user has its own.

@@ -110,10 +110,12 @@ impl<'a> Restricted<'a> {
             Selection::Mappings {
                 query,
                 with_documents,
+                ..
             } => self.view(&query, &|query| {
                 open(Selection::Mappings {
                     query,
                     with_documents,
+                    continues: None,
                 })
             }),
             Selection::Documents { ref collection, .. }
@@ -127,6 +129,7 @@ impl<'a> Restricted<'a> {
                 order,
                 limit,
                 with_contents,
+                ..
             } => {
                 let mut query = by_ids(collection, &ids);
                 query.order.push(Order {

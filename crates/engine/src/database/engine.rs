@@ -105,6 +105,7 @@ impl Engine {
         }
         let transaction_log = TransactionLog {
             table: table(TRANSACTIONS_TABLE),
+            meta: table(META_TABLE),
             history: history::find(&snapshot),
             epoch: epoch::read(&snapshot, table(META_TABLE))?,
             commits: outdated.map_or_else(Arc::default, |old| old.transaction_log.commits.clone()),

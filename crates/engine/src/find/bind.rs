@@ -28,12 +28,11 @@ pub(super) struct BoundAggregation {
 }
 
 impl BoundQuery {
-    /// Runs user code. `epoch` is that of the database.
+    /// Runs user code.
     pub fn new(
         evaluator: Evaluator,
         query: Query,
         aggregation: Option<Aggregation>,
-        epoch: u64,
         natural_ids_match: &dyn Fn() -> bool,
     ) -> Result<Self> {
         let predicate = match &query.scopes {
@@ -59,7 +58,7 @@ impl BoundQuery {
             (sorts || has_range_on(&bound.predicate, field)) && natural_ids_match()
         });
         let order = bound.bind_order()?;
-        if let Some(key) = bound.query.position(epoch)? {
+        if let Some(key) = bound.query.position()? {
             bound.after = Some(order.parse(key).ok_or_else(malformed_token)?);
         }
         if bound.needs_order() {

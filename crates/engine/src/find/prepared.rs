@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use bonsaidb_core::connection::Page;
+use bonsaidb_core::connection::{Page, SnapshotId};
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
 use bonsaidb_core::find::{Aggregation, Group, Projection, Query};
 use bonsaidb_core::search::HitDetails;
@@ -74,14 +74,15 @@ impl Prepared {
             || natural_ids::all_match(&context.store.snapshot()?, &context.schematic, collection);
         let bound = user_code::call("the query", || {
             let evaluator = context.schematic.evaluator(&query.collection)?;
-            BoundQuery::new(
-                evaluator,
-                query,
-                aggregation,
-                context.transaction_log.epoch,
-                &|| all_match().unwrap_or(false),
-            )
+            BoundQuery::new(evaluator, query, aggregation, &|| {
+                all_match().unwrap_or(false)
+            })
         })?;
+        if let Some(earlier) = SnapshotId::of_token(&bound.query.after) {
+            context
+                .transaction_log
+                .check_ancestor(&context.store.snapshot()?, &earlier)?;
+        }
         let (plan, sources) = planner(&bound)?;
         let expired = find_expired(&bound, collection, &sources.documents)?;
         Ok(Self {

@@ -90,10 +90,11 @@ impl Scanner {
             .ok()
             .filter(|rows| *rows <= 128)
             .unwrap_or(0);
+        let log = &execution.context.transaction_log;
         let mut page = Page {
             documents: Vec::with_capacity(expected),
             sort_keys: SortKeys::with_capacity(expected),
-            epoch: execution.context.transaction_log.epoch,
+            snapshot: log.snapshot_id(&execution.sources.documents),
             ..Page::default()
         };
         let wanted = self.output.wanted();

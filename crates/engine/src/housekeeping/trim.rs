@@ -12,6 +12,7 @@ use crate::idempotency;
 use crate::index::Indexes;
 use crate::sync::lock;
 use crate::tables::first_keys;
+use crate::transactions::gaps;
 use crate::transactions::retention::{self, HISTORY_SEGMENTS, SEGMENTS, Segment};
 use crate::{Error, Result};
 
@@ -99,11 +100,11 @@ impl Trimmer {
 
     fn trim_transactions(&self) -> Result<()> {
         let now_ms = retention::now_ms();
-        let newest = self.context.store.snapshot()?.sequence().as_u64();
         let (log, meta) = (self.context.transaction_log.table, self.context.meta);
         let (segments, tail_bytes) = self.measure(log, SEGMENTS, now_ms)?;
         let retention = self.context.options.transactions_kept;
-        let first = retention.first(&segments, tail_bytes, newest, now_ms);
+        let first = gaps::start_of_last(&self.context.store.snapshot()?, meta, retention.count)?;
+        let first = first.max(retention.first(&segments, tail_bytes, now_ms));
         self.trim_range(log, &[], &first.to_be_bytes())?;
         // The segments are deleted last, so that the next trim finishes the work after a crash.
         self.trim_range(meta, SEGMENTS, &Segment::key_of(SEGMENTS, first))

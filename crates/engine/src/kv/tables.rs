@@ -96,7 +96,7 @@ impl KvTables {
             record.push(written.key, written.entry.is_none());
         }
         if has_rows {
-            record.append_to(plan, self.context.transaction_log.table);
+            record.append_to(plan, self.context.transaction_log.table, self.context.meta);
             if let Some(history) = self.context.transaction_log.history {
                 history::append(plan, history, &before_images.bytes);
             }

@@ -9,9 +9,10 @@ use std::ops::ControlFlow;
 use bonsaidb_store::{Plan, Scope, Snapshot, TableId};
 
 use super::PIECE_BYTES;
+use super::gaps::{self, Gap};
 use super::retention::{HISTORY_SEGMENTS, Segment};
 use crate::changeset::{self, Changeset, State, key_of, split_key};
-use crate::tables::{META_TABLE, scan};
+use crate::tables::{META_TABLE, first_keys, replicated_table, scan};
 use crate::{Error, Result};
 
 /// The table of the history.
@@ -39,6 +40,26 @@ pub fn update(plan: &mut Plan<'_>, is_enabled: bool) -> Result<()> {
 /// Returns the history table, if history is enabled.
 pub fn find(snapshot: &Snapshot) -> Option<TableId> {
     snapshot.find_table(HISTORY_TABLE, Scope::Replicated)
+}
+
+/// Returns the gaps before the transactions of the history. Damage hides them, so that it prevents no backup.
+pub fn gaps(snapshot: &Snapshot) -> Result<Vec<Gap>> {
+    let read = |history| -> Result<_> {
+        let first = first_keys(scan(snapshot, history)?, 1)?.pop();
+        let first = first
+            .and_then(|key| key.first_chunk().copied())
+            .map_or(u64::MAX, u64::from_be_bytes);
+        // A gap just before the first transaction ends at `first - 1`.
+        gaps::after(
+            snapshot,
+            replicated_table(snapshot, META_TABLE),
+            first.saturating_sub(2),
+        )
+    };
+    match find(snapshot).map(read).transpose() {
+        Err(error) if error.is_damage() => Ok(Vec::new()),
+        found => Ok(found?.unwrap_or_default()),
+    }
 }
 
 /// Adds the before-image of a key, or a marker that it is damaged.

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use bonsaidb_core::connection::TransactionsAfter;
+use bonsaidb_core::connection::{SnapshotId, TransactionsAfter};
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::limits::{
     LIST_TRANSACTIONS_DEFAULT_RESULT_COUNT, LIST_TRANSACTIONS_MAX_RESULTS,
@@ -14,7 +14,9 @@ use bonsaidb_core::transaction::{Changes, Executed};
 use bonsaidb_store::{Plan, Read, Snapshot, TableId};
 
 use super::notifier::Notifier;
-use super::{KEYS, OVERHEAD_BYTES, changes, collections, damaged, decode_documents, next_record};
+use super::{
+    KEYS, OVERHEAD_BYTES, changes, collections, damaged, decode_documents, gaps, next_record,
+};
 use crate::Result;
 use crate::tables::ABSENT;
 
@@ -25,6 +27,8 @@ const LISTED_BYTES_MAX: usize = 16 << 20;
 pub struct TransactionLog {
     /// Transaction id -> record.
     pub table: TableId,
+    /// The table with the [gaps] in the ids.
+    pub(crate) meta: TableId,
     /// The table of [before-images](super::history), if history is enabled.
     pub history: Option<TableId>,
     /// The [epoch](super::epoch), from which transaction ids count.
@@ -34,6 +38,30 @@ pub struct TransactionLog {
 }
 
 impl TransactionLog {
+    /// Returns the id of a snapshot, for page tokens.
+    #[inline]
+    pub(crate) fn snapshot_id(&self, snapshot: &Snapshot) -> SnapshotId {
+        SnapshotId::from(snapshot.sequence().as_u64() ^ self.mask())
+    }
+
+    /// Fails unless `now` is the snapshot of a page token, or descends from it.
+    pub(crate) fn check_ancestor(&self, now: &Snapshot, earlier: &SnapshotId) -> Result<()> {
+        let (id, newest) = (earlier.part(0) ^ self.mask(), now.sequence().as_u64());
+        if id == newest
+            || (self.epoch..newest).contains(&id) && gaps::next_id(now, self.meta, id)?.is_some()
+        {
+            return Ok(());
+        }
+        let text = "the token belongs to another database, or to this one before it was rolled back, \
+            restored or recreated: begin with the first page";
+        Err(bonsaidb_core::Error::expired(text).into())
+    }
+
+    /// A hash of the epoch. It separates the snapshot ids of databases whose transaction ids overlap.
+    const fn mask(&self) -> u64 {
+        self.epoch.wrapping_mul(0x9e37_79b9_7f4a_7c15)
+    }
+
     /// Returns the ids in a table of documents that transactions after `id` have changed, up to those that `plan` sees. Returns
     /// `None` if the log no longer has them all, or if they changed more than `limit` documents.
     pub(crate) fn changed_since(
@@ -49,7 +77,7 @@ impl TransactionLog {
                 .range_from(self.table, &(id + 1).to_be_bytes())?
                 .peekable();
             while let Some((next, record)) = next_record(&mut rows)?
-                && next == id + 1
+                && (next == id + 1 || gaps::next_id(plan, self.meta, id)? == Some(next))
             {
                 let (tables, changed) = match record.first() {
                     Some(&KEYS) => Default::default(),
@@ -84,6 +112,7 @@ impl TransactionLog {
             oldest_retained: 0,
             newest,
             epoch,
+            is_other_history: id < epoch,
         };
         if !(epoch..=newest).contains(&id) {
             return Ok(page);
@@ -95,7 +124,11 @@ impl TransactionLog {
             let first = executed.first().map_or(newest + 1, |first| first.id);
             page.oldest_retained = page.oldest_retained.max(first);
             if first != next {
-                return Ok(page);
+                let next = gaps::next_id(snapshot, self.meta, page.last_id)?;
+                if next != Some(first) {
+                    page.is_other_history = next.is_none();
+                    return Ok(page);
+                }
             }
             page.last_id = executed.last().map_or(newest, |last| last.id);
             executed

@@ -10,6 +10,7 @@
 //! key is the transaction id, 8 bytes big-endian; the others append their number, 4 bytes big-endian.
 
 pub mod epoch;
+pub mod gaps;
 pub mod history;
 mod log;
 pub mod notifier;
@@ -81,8 +82,8 @@ impl Record {
     }
 
     /// Adds the record to the transaction.
-    pub fn append_to(self, plan: &mut Plan<'_>, transactions: TableId) {
-        append(plan, transactions, self.into_bytes());
+    pub fn append_to(self, plan: &mut Plan<'_>, transactions: TableId, meta: TableId) {
+        append(plan, transactions, meta, self.into_bytes());
     }
 
     fn end_run(&mut self) {
@@ -133,13 +134,14 @@ impl KeyRecord {
     }
 
     /// Adds the record to the transaction.
-    pub fn append_to(self, plan: &mut Plan<'_>, transactions: TableId) {
-        append(plan, transactions, self.0);
+    pub fn append_to(self, plan: &mut Plan<'_>, transactions: TableId, meta: TableId) {
+        append(plan, transactions, meta, self.0);
     }
 }
 
 /// Adds a record to a transaction, in pieces if it is long.
-fn append(plan: &mut Plan<'_>, transactions: TableId, record: Vec<u8>) {
+fn append(plan: &mut Plan<'_>, transactions: TableId, meta: TableId, record: Vec<u8>) {
+    plan.use_unique_sequence(meta, gaps::PREFIX);
     if record.len() <= PIECE_BYTES {
         return plan.append(transactions, &[], record);
     }

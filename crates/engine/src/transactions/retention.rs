@@ -44,11 +44,11 @@ pub struct Segment {
 }
 
 impl Retention {
-    /// Returns the first id to retain. `tail_bytes` is the size of the records after the last segment, and `newest` is
-    /// the last id.
-    pub fn first(&self, segments: &[Segment], tail_bytes: u64, newest: u64, now_ms: u64) -> u64 {
+    /// Returns the first id to retain by the limits on size. `tail_bytes` is the size of the records after the last
+    /// segment.
+    pub fn first(&self, segments: &[Segment], tail_bytes: u64, now_ms: u64) -> u64 {
         let mut bytes = tail_bytes + segments.iter().map(|segment| segment.bytes).sum::<u64>();
-        let mut first = (newest + 1).saturating_sub(self.count);
+        let mut first = 0;
         for segment in segments {
             let age = Duration::from_millis(now_ms.saturating_sub(segment.measured_at_ms));
             let bytes_max = if age < self.recent {
@@ -60,7 +60,7 @@ impl Retention {
                 break;
             }
             bytes -= segment.bytes;
-            first = first.max(segment.last + 1);
+            first = segment.last + 1;
         }
         first
     }
@@ -161,23 +161,15 @@ mod tests {
     #[test]
     fn recent_records_have_a_higher_size_limit() {
         // Five segments are younger than 50 ms, and take 200 bytes.
-        assert_eq!(KEPT.first(&segments(), 0, 100, 101), 51);
+        assert_eq!(KEPT.first(&segments(), 0, 101), 51);
         // They and the rest would take more than 300.
-        assert_eq!(KEPT.first(&segments(), 150, 105, 101), 71);
+        assert_eq!(KEPT.first(&segments(), 150, 101), 71);
         // Of old ones, two fit into 100 bytes.
-        assert_eq!(KEPT.first(&segments(), 0, 100, 1_000), 81);
-        assert_eq!(KEPT.first(&segments(), 21, 100, 1_000), 91);
-        assert_eq!(KEPT.first(&segments()[8..], 0, 100, 1_000), 0);
+        assert_eq!(KEPT.first(&segments(), 0, 1_000), 81);
+        assert_eq!(KEPT.first(&segments(), 21, 1_000), 91);
+        assert_eq!(KEPT.first(&segments()[8..], 0, 1_000), 0);
         // A clock that was set back makes nothing old.
-        assert_eq!(KEPT.first(&segments(), 0, 100, 0), 31);
-    }
-
-    #[test]
-    fn the_number_of_transactions_is_a_limit_of_its_own() {
-        let kept = Retention { count: 5, ..KEPT };
-        assert_eq!(kept.first(&segments(), 0, 107, 1_000), 103);
-        assert_eq!(kept.first(&[], 0, 3, 1_000), 0);
-        assert_eq!(KEPT.first(&segments(), 0, 2_000, 1_000), 1_001);
+        assert_eq!(KEPT.first(&segments(), 0, 0), 31);
     }
 
     #[test]

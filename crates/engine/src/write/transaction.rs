@@ -390,8 +390,9 @@ impl<'a> TransactionPlanner<'a> {
             one.finish(plan)?;
         }
         let record = std::mem::take(&mut self.record);
-        record.append_to(plan, self.writer.context.transaction_log.table);
-        if let Some(history) = self.writer.context.transaction_log.history {
+        let context = &self.writer.context;
+        record.append_to(plan, context.transaction_log.table, context.meta);
+        if let Some(history) = context.transaction_log.history {
             let before_images = self
                 .collections
                 .iter()

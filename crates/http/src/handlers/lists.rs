@@ -5,7 +5,7 @@ use std::cmp::Ordering;
 use async_trait::async_trait;
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::{
-    AsyncLowLevelConnection, AsyncPages, Bound, Page, Range, Selection, Sort,
+    AsyncLowLevelConnection, AsyncPages, Bound, Page, Range, Selection, SnapshotId, Sort,
 };
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::key::KeyLayout;
@@ -14,6 +14,7 @@ use data_encoding::HEXLOWER;
 
 use super::{BodyStream, Problem, Query, Request, Response, Result};
 use crate::lookup::Collection;
+use crate::message::LIVE;
 
 /// The default and maximum number of items per page.
 const PAGE_DEFAULT: u32 = 100;
@@ -39,8 +40,8 @@ pub struct Pagination {
     pub order: Sort,
     /// The exclusive start cursor.
     pub after: Option<Vec<u8>>,
-    /// The database epoch of the cursor, and after the first read the current one.
-    epoch: Option<u64>,
+    /// The snapshot of the cursor, and after the first read the current one.
+    snapshot: Option<SnapshotId>,
     /// The maximum number of items, or `None` for all.
     limit: Option<u32>,
 }
@@ -48,7 +49,7 @@ pub struct Pagination {
 impl Pagination {
     pub fn take(request: &Request, query: &mut Query) -> Result<Self> {
         let order = take_order(query)?;
-        let (after, epoch) = query
+        let (after, snapshot) = query
             .take("after")
             .as_deref()
             .map(parse_cursor)
@@ -58,7 +59,7 @@ impl Pagination {
         Ok(Self {
             order,
             after,
-            epoch: epoch.flatten(),
+            snapshot: snapshot.flatten(),
             limit,
         })
     }
@@ -72,18 +73,16 @@ impl Pagination {
         }
     }
 
-    /// Starts reading a selection. Fails if the cursor is from another epoch of the database.
+    /// Starts reading a selection. Fails if the cursor is from another history of the database.
     pub async fn read(&mut self, database: &AsyncDatabase, selection: Selection) -> Result<Pages> {
-        let pages = Pages::start(database, selection).await?;
-        if let Some(Page { epoch, .. }) = pages.first
-            && self
-                .epoch
-                .replace(epoch)
-                .is_some_and(|before| before != epoch)
-        {
-            let detail = "`after` belongs to another database, or to this one before it was restored or recreated: begin with the first page";
-            return Err(Problem::new(410, "other-history", detail));
-        }
+        let selection = selection.continuing(self.snapshot.take());
+        let pages = match Pages::start(database, selection).await {
+            Err(error @ Error::Expired(_)) => {
+                return Err(Problem::new(410, "other-history", error.to_string()));
+            }
+            pages => pages?,
+        };
+        self.snapshot = pages.peek().map(|page| page.snapshot.clone());
         Ok(pages)
     }
 
@@ -107,11 +106,11 @@ impl Pagination {
         }
         let has_more = read.len() > limit || bytes >= PAGE_BYTES;
         read.truncate(limit);
-        let epoch = self.epoch.unwrap_or_default();
+        let snapshot = self.snapshot.clone().unwrap_or_default();
         let after = read
             .last()
             .filter(|_| has_more)
-            .map(|last| format!("{}.{epoch:x}", HEXLOWER.encode(&last.cursor)));
+            .map(|last| format!("{}.{snapshot}", HEXLOWER.encode(&last.cursor)));
         Ok(page_response(
             request,
             read.iter().map(|item| &*item.json),
@@ -155,7 +154,11 @@ pub fn page_response<'a>(
         body.extend_from_slice(format!(r#","{flag}":true"#).as_bytes());
     }
     body.push(b'}');
-    Response::new(200, body)
+    let response = Response::new(200, body);
+    match after.zip(request.header(LIVE)) {
+        Some((token, _)) => response.with_header(LIVE, token.to_owned()),
+        None => response,
+    }
 }
 
 /// Returns the query string of the next page.
@@ -168,14 +171,14 @@ fn next_link(target: &str, after: &str) -> String {
     format!("?{}", others.chain([&*after]).collect::<Vec<_>>().join("&"))
 }
 
-/// Parses `after`: a hexadecimal cursor, a dot and the epoch.
-fn parse_cursor(text: &str) -> Result<(Vec<u8>, Option<u64>)> {
+/// Parses `after`: a hexadecimal cursor, a dot and the snapshot.
+fn parse_cursor(text: &str) -> Result<(Vec<u8>, Option<SnapshotId>)> {
     let parse = || {
-        let (cursor, epoch) = match text.split_once('.') {
-            Some((cursor, epoch)) => (cursor, Some(u64::from_str_radix(epoch, 16).ok()?)),
+        let (cursor, snapshot) = match text.split_once('.') {
+            Some((cursor, snapshot)) => (cursor, Some(SnapshotId::parse(snapshot)?)),
             None => (text, None),
         };
-        Some((HEXLOWER.decode(cursor.as_bytes()).ok()?, epoch))
+        Some((HEXLOWER.decode(cursor.as_bytes()).ok()?, snapshot))
     };
     parse()
         .ok_or_else(|| Problem::invalid("`after` must be the field `after` of the previous page"))

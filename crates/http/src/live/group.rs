@@ -39,15 +39,19 @@ pub struct Evaluation {
 }
 
 impl Evaluation {
-    fn new(result: Result<Vec<u8>>) -> Self {
-        let (body, problem) = match result {
-            Ok(body) => (body, None),
+    fn new(result: Result<(Vec<u8>, Option<String>)>) -> Self {
+        let (body, token, problem) = match result {
+            Ok((body, token)) => (body, token, None),
             Err(problem) => (
                 serde_json::to_vec(&problem).unwrap_or_default(),
+                None,
                 Some(problem),
             ),
         };
-        let id = HEXLOWER.encode(&Revision::new(&body).sha256[..ID_BYTES]);
+        // A page token differs after each transaction, which makes no new result.
+        let stable = token.map(|token| String::from_utf8_lossy(&body).replace(&token, ""));
+        let hash = Revision::new(stable.as_ref().map_or(&body[..], String::as_bytes)).sha256;
+        let id = HEXLOWER.encode(&hash[..ID_BYTES]);
         let name = problem.as_ref().map(|_| "problem");
         Self {
             event: event(Some(&id), name, &body),
@@ -102,8 +106,8 @@ impl Group {
         sleep(elapsed.max(INTERVAL.saturating_sub(elapsed))).await;
     }
 
-    /// Runs the query with the group's permissions.
-    async fn evaluate(&self) -> Result<Vec<u8>> {
+    /// Runs the query with the group's permissions. Returns the body, and its page token.
+    async fn evaluate(&self) -> Result<(Vec<u8>, Option<String>)> {
         let live = &self.live.0;
         let _permits = (
             self.reservation.permits.acquire().await,
@@ -117,7 +121,8 @@ impl Group {
             return Err(Problem::invalid("a stream cannot be a live query"));
         };
         if response.status < 400 {
-            return Ok(body);
+            let token = response.headers.into_iter().find(|(name, _)| name == LIVE);
+            return Ok((body, token.map(|(_, token)| token)));
         }
         let problem = serde_json::from_slice(&body);
         Err(problem.map_err(Error::internal)?)

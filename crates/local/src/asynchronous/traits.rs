@@ -1,5 +1,6 @@
 //! The implementations of the connection traits for `AsyncDatabase`, the embedded async handle.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -12,6 +13,7 @@ use bonsaidb_core::request::{AsyncService, Request, Response};
 use super::{AsyncDatabase, AsyncStorage};
 use crate::Subscriber;
 use crate::database::Routing;
+use crate::service::successor::{LongPoll, Step};
 use crate::service::{Inline, LocalService, Stack};
 
 impl AsyncDatabase {
@@ -19,6 +21,35 @@ impl AsyncDatabase {
         LocalService {
             database: self.database.clone(),
             runtime: Some(self.runtime.clone()),
+        }
+    }
+
+    /// Returns the service of this database, or of the one that a restore has put in its place.
+    async fn latest(&self) -> Result<LocalService> {
+        let (mut service, database) = (self.service(), &self.database);
+        if database.state.is_superseded() {
+            let slots = &database.storage.registry().slots;
+            service.database = match slots.try_database(&database.state.name) {
+                Some(open) => database.with_successor(open)?,
+                None => Box::pin(service.run(|old| old.latest().map(Cow::into_owned))).await?,
+            };
+        }
+        Ok(service)
+    }
+
+    async fn execute(&self, request: Request) -> Result<Response> {
+        let (name, service) = (request.name(), self.latest().await?);
+        crate::span::instrument(name, &service.state.name, Stack(&service).call(request)).await
+    }
+
+    async fn long_poll(&self, request: Request) -> Result<Response> {
+        let mut poll = LongPoll::new(request);
+        loop {
+            let result = self.execute(poll.request.clone()).await;
+            match poll.step(&self.database, result) {
+                Step::Break(result) => return result,
+                Step::Continue(pause) => _ = pause.recv_async().await,
+            }
         }
     }
 
@@ -60,7 +91,8 @@ impl AsyncDatabase {
             .cluster_for(bonsaidb_core::request::Scope::Replica)
         {
             Some(cluster) if self.database.shards() == 1 => {
-                cluster.await_replica(&self.service()).await?
+                let replica = cluster.await_replica(&self.service()).await;
+                replica.map_err(|error| self.database.explain(error))?
             }
             _ => None,
         };
@@ -117,20 +149,24 @@ impl AsyncService for AsyncDatabase {
         match self.database.try_inline(request) {
             Inline::Executed(result, None) => result,
             Inline::Executed(result, Some(commit)) => commit.await.map(|()| result)?,
-            Inline::Declined(request) => {
-                let (name, database) = (request.name(), &self.database.state.name);
-                crate::span::instrument(name, database, Stack(&self.service()).call(request)).await
+            Inline::Declined(request) if LongPoll::is_one(&request) => {
+                Box::pin(self.long_poll(request)).await
             }
+            Inline::Declined(request) => self
+                .execute(request)
+                .await
+                .map_err(|error| self.database.explain(error)),
         }
     }
 
     async fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn AsyncPages>> {
-        crate::span::instrument(
-            "scan",
-            &self.database.state.name,
-            Stack(&self.service()).scan(selection, page_bytes),
-        )
-        .await
+        let pages = async {
+            Stack(&self.latest().await?)
+                .scan(selection, page_bytes)
+                .await
+        };
+        let pages = crate::span::instrument("scan", &self.database.state.name, pages).await;
+        pages.map_err(|error| self.database.explain(error))
     }
 }
 

@@ -70,6 +70,7 @@ impl LocalSnapshot {
             transaction: snapshot.sequence().as_u64(),
             is_encrypted: engine.store.is_encrypted(),
             has_history: engine.transaction_log.history.is_some(),
+            gaps: history::gaps(snapshot)?,
             is_unused,
             is_stale: false,
             node: None,

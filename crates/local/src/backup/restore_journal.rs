@@ -16,12 +16,11 @@ use bonsaidb_engine::write::Restored;
 use serde::{Deserialize, Serialize};
 
 use super::local_snapshot::LocalSnapshot;
+pub(super) use crate::catalog::replacement::JOURNAL_NAMESPACE as NAMESPACE;
 use crate::host::Policy;
 use crate::shards::Part;
 use crate::snapshot_reader::SnapshotReader;
 use crate::{Result, Storage};
-
-pub(super) const NAMESPACE: &str = "_restore";
 
 /// The shards and the encryption of a database, and the policy of each part.
 #[derive(Clone, Default, Serialize, Deserialize)]

@@ -67,8 +67,10 @@ impl RestoreOptions {
 
     /// Replaces existing databases, accounts and certificates with those of the backup. **Their present data is lost.**
     ///
-    /// A database is deleted once its backup has been read without an error, and is missing until it is restored.
-    /// Its handles stop working. This needs the permission to delete.
+    /// A database is deleted once its backup has been read without an error. This needs the permission to delete.
+    /// Until it is restored, requests are [unavailable](bonsaidb_core::Error::is_unavailable), and live queries and
+    /// change feeds wait. Handles, subscribers and live queries then continue with the restored database. Change feeds
+    /// and page tokens fail, since they belong to another history.
     pub const fn replace(mut self) -> Self {
         self.replaces = true;
         self

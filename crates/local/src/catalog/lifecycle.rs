@@ -146,10 +146,18 @@ impl<H: Host> Catalog<'_, H> {
             commit()?;
             store.discard_lost(name);
         }
+        let is_superseded = shards::name::shard(name).is_none() && self.has_replacement(name);
+        if !is_superseded {
+            self.registry.relays.remove(name);
+        }
         if let Some(open) = state.database.take() {
+            if is_superseded {
+                self.registry.relays.retain(name, &open.relay);
+                open.supersede();
+            }
             open.key_value.abandon();
-            open.close();
-            open.wake_long_polls(); // Ends the change feeds and live queries.
+            open.indexes.close();
+            open.wake_long_polls(); // Change feeds and live queries end, or wait for the restore.
         }
         Ok(())
     }

@@ -6,6 +6,7 @@
 pub mod encryption;
 mod lifecycle;
 pub mod rebuild;
+pub mod replacement;
 pub mod replicated;
 #[cfg(feature = "backup")]
 mod staging;

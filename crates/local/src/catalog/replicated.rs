@@ -29,6 +29,9 @@ pub struct CatalogEntry {
     /// See [`Placement::origins`]. Empty for a database that is older than its cluster.
     #[serde(default)]
     pub origin: Bytes,
+    /// Whether a restore has created the database.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_restored: bool,
 }
 
 impl CatalogEntry {
@@ -70,6 +73,7 @@ impl CatalogEntry {
                 name,
                 schema: schema.clone(),
                 origin: origin.into(),
+                is_restored: restored.is_some(),
             })
             .collect())
     }

@@ -58,7 +58,7 @@ impl<'a, H: Host> StagedDatabase<'a, H> {
             update_tables(store, &schematic)?;
             set_unfinished(store, true)
         })?;
-        let open = registry.open_database(None, name, &schematic)?;
+        let open = registry.open_staged(name, &schematic)?;
         state.is_staged = true;
         drop(state);
         self.parts.push((slot, Arc::clone(&open)));

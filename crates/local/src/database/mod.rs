@@ -139,6 +139,9 @@ impl Database {
     /// [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the handle may list schemas, and
     /// [`core::Error::Storage`](bonsaidb_core::Error) if the metadata is damaged.
     pub fn unknown_schema(&self) -> Result<Vec<UnknownItem>> {
+        if self.state.is_superseded() {
+            return self.latest()?.unknown_schema();
+        }
         self.check(Needs::storage(
             ServerAction::ListAvailableSchemas,
             Resource::Storage,

@@ -10,7 +10,7 @@ use bonsaidb_store::{Scope, Snapshot};
 use crate::Result;
 use crate::catalog::CatalogEntry;
 use crate::documents::{Packing, packed};
-use crate::transactions::{self, TRANSACTIONS_TABLE};
+use crate::transactions::{self, TRANSACTIONS_TABLE, gaps};
 
 /// Returns the entries that have changed after transaction `id` of `_admin`, with `None` for a deleted one. Returns `None` if
 /// one page of the transaction log does not have all those transactions.
@@ -26,7 +26,7 @@ pub fn catalog_changes(
         return Ok(None);
     };
     let executed = transactions::list(admin, log, Some(id + 1), None)?;
-    if id + executed.len() as u64 != admin.sequence().as_u64() {
+    if id > admin.sequence().as_u64() || executed.len() as u64 != gaps::count_after(admin, id)? {
         return Ok(None);
     }
     let list = admin::Database::collection_name();

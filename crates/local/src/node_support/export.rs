@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use crate::description::Description;
 use crate::documents::{Packing, packed};
 use crate::kv::{Entry, KEYS_TABLE, row_key_of};
-use crate::transactions::{self, TRANSACTIONS_TABLE};
+use crate::transactions::{self, TRANSACTIONS_TABLE, gaps};
 use crate::{Result, Storage};
 
 impl Storage {
@@ -43,7 +43,7 @@ impl Storage {
                         "{}",
                         json!({ "database": database, "after": id, "error": error.to_string() })
                     )?;
-                    return Ok(count + snapshot.sequence().as_u64().saturating_sub(id));
+                    return Ok(count + gaps::count_after(&snapshot, id).unwrap_or(1));
                 }
                 page => page?,
             };

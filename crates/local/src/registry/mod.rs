@@ -167,36 +167,18 @@ impl Registry {
         name: &str,
         schematic: &Arc<Schematic>,
     ) -> Result<Arc<OpenDatabase>> {
-        let mut options = self.options.clone();
-        options.id_filter = shards::name::shard(name)
-            .map(|part| Arc::new(move |id: &DocumentId| id.shard(part.shards) == part.number) as _);
-        if name == ADMIN_DATABASE_NAME {
-            // Creating and deleting databases waits for the admin views, so a listener that opens a database would deadlock.
-            options.progress = ProgressListener::default();
-        }
-        let shards = match outdated {
-            Some(outdated) => outdated.shards.clone(),
-            None => self.layout(name, schematic)?,
-        };
-        let is_encrypted = self.encryption.applies_to(schematic);
-        let update = |store: &_| update_tables(store, schematic);
-        let store = self.store.database_or_create(name, is_encrypted, update)?;
-        let relay = outdated.map_or_else(|| self.relays.open(name), |open| Arc::clone(&open.relay));
-        let engine = Arc::new(Engine::open(
-            name,
-            Arc::clone(schematic),
-            store,
-            options,
-            outdated.map(|open| &*open.engine),
-        )?);
-        let open = Arc::new(OpenDatabase {
-            engine,
-            shards,
-            relay,
-            #[cfg(feature = "async")]
-            scheduler: outdated
-                .map(|open| Arc::clone(&open.scheduler))
-                .unwrap_or_default(),
+        let open = Arc::new(if let Some(outdated) = outdated {
+            OpenDatabase {
+                engine: self.open_engine(Some(&outdated.engine), name, schematic)?,
+                ..OpenDatabase::clone(outdated)
+            }
+        } else {
+            let shards = self.layout(name, schematic)?;
+            OpenDatabase::new(
+                self.open_engine(None, name, schematic)?,
+                shards,
+                self.relays.open(name),
+            )
         });
         #[cfg(feature = "async")]
         let scheduler = Arc::clone(&open.scheduler);
@@ -212,6 +194,7 @@ impl Registry {
         })?;
         // After the replay of the journal, whose records are not encrypted.
         let store = &open.store;
+        let is_encrypted = self.encryption.applies_to(schematic);
         if is_encrypted && !store.is_encrypted() && !self.options.read_only {
             tracing::info!(db.namespace = name, "encrypting");
             match self
@@ -229,6 +212,34 @@ impl Registry {
         open.wake_long_polls(); // A Raft snapshot may have brought changes.
         open.housekeeper.start();
         Ok(open)
+    }
+
+    /// Opens a database for a restore to fill. Its next opening gets the subscribers and the events of the store.
+    #[cfg(feature = "backup")]
+    pub fn open_staged(&self, name: &str, schematic: &Arc<Schematic>) -> Result<Arc<OpenDatabase>> {
+        let engine = self.open_engine(None, name, schematic)?;
+        engine.key_value.start()?;
+        engine.housekeeper.start();
+        Ok(Arc::new(OpenDatabase::new(engine, None, Arc::default())))
+    }
+
+    fn open_engine(
+        &self,
+        outdated: Option<&Engine>,
+        name: &str,
+        schematic: &Arc<Schematic>,
+    ) -> Result<Arc<Engine>> {
+        let mut options = self.options.clone();
+        options.id_filter = shards::name::shard(name)
+            .map(|part| Arc::new(move |id: &DocumentId| id.shard(part.shards) == part.number) as _);
+        if name == ADMIN_DATABASE_NAME {
+            // Creating and deleting databases waits for the admin views, so a listener that opens one would deadlock.
+            options.progress = ProgressListener::default();
+        }
+        let is_encrypted = self.encryption.applies_to(schematic);
+        let update = |store: &_| update_tables(store, schematic);
+        let store = self.store.database_or_create(name, is_encrypted, update)?;
+        Engine::open(name, Arc::clone(schematic), store, options, outdated).map(Arc::new)
     }
 
     /// Returns the shard layout of a database. Fails if the database is or has a shard, and its schema forbids that.
@@ -274,6 +285,7 @@ impl Registry {
         self.options.kv_flusher.stop();
         self.options.timers.stop();
         self.options.live_jobs.stop();
+        self.relays.close_retained();
         let mut open = self.slots.take_all();
         open.extend(
             lock(&self.reopened_admin)

@@ -3,6 +3,7 @@
 
 use std::ops::Deref;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use bonsaidb_engine::Engine;
 
@@ -18,12 +19,35 @@ pub struct OpenDatabase {
     /// The shards, if the database is sharded.
     pub shards: Option<Arc<Layout>>,
     pub relay: Arc<OpenRelay>,
+    /// Whether a restore has deleted the database in order to replace it.
+    pub(super) is_superseded: Arc<AtomicBool>,
     /// The choice between inline and offloaded execution.
     #[cfg(feature = "async")]
     pub(crate) scheduler: Arc<Scheduler>,
 }
 
 impl OpenDatabase {
+    pub fn new(engine: Arc<Engine>, shards: Option<Arc<Layout>>, relay: Arc<OpenRelay>) -> Self {
+        Self {
+            engine,
+            shards,
+            relay,
+            is_superseded: Arc::default(),
+            #[cfg(feature = "async")]
+            scheduler: Arc::default(),
+        }
+    }
+
+    /// Whether the handles have to use the restored database of this name instead.
+    #[inline]
+    pub fn is_superseded(&self) -> bool {
+        self.is_superseded.load(Ordering::Acquire)
+    }
+
+    pub fn supersede(&self) {
+        self.is_superseded.store(true, Ordering::Release);
+    }
+
     /// Returns this database with its current engine.
     pub fn newest(self: &Arc<Self>) -> Arc<Self> {
         let engine = self.engine.newest();

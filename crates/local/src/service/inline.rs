@@ -46,6 +46,7 @@ impl Database {
                 && matches!(request, Request::Get(..))
         };
         let is_short = Inline::is_possible(&request)
+            && !self.state.is_superseded()
             && self.state.writer.are_rules_ready()
             && (!self.is_distributed() || reads_replica())
             && (writes.is_empty() || is_quick_to_plan(self, writes));
@@ -57,7 +58,7 @@ impl Database {
         let deferred = Deferred(operator.as_ref().unwrap_or(self), OnceLock::new());
         let result = deferred.0.call_authorized(&deferred, request);
         match deferred.1.into_inner().transpose() {
-            Ok(commit) => Inline::Executed(result, commit),
+            Ok(commit) => Inline::Executed(result.map_err(|error| self.explain(error)), commit),
             Err(request) => Inline::Declined(*request),
         }
     }

@@ -22,6 +22,7 @@ mod read_ahead;
 mod scoped_shards;
 #[cfg(feature = "async")]
 mod stack;
+pub(crate) mod successor;
 mod validate;
 mod watch;
 
@@ -34,6 +35,7 @@ use self::authorize::Authorize;
 use self::direct::Direct;
 #[cfg(feature = "async")]
 pub(crate) use self::stack::Stack;
+use self::successor::{LongPoll, Step};
 #[cfg(feature = "async")]
 pub use self::{
     inline::{Commit, Inline},
@@ -51,14 +53,29 @@ impl Database {
             Some(_) => Authorize(self, inner).call(request),
         }
     }
-}
 
-impl Service for Database {
-    fn call(&self, request: Request) -> Result<Response> {
+    /// Executes a request that may have to follow a restore.
+    #[cold]
+    fn call_latest(&self, request: Request) -> Result<Response> {
+        let attempt = |request| self.latest()?.execute(request);
+        if !LongPoll::is_one(&request) {
+            return attempt(request);
+        }
+        let mut poll = LongPoll::new(request);
+        loop {
+            match poll.step(self, attempt(poll.request.clone())) {
+                Step::Break(result) => return result,
+                Step::Continue(pause) => _ = pause.recv(),
+            }
+        }
+    }
+
+    #[inline]
+    fn execute(&self, request: Request) -> Result<Response> {
         if let Request::Watch(request) = &request
             && !request.wait.is_zero()
         {
-            return watch::long_poll(self, self, &watch::open_shards(self)?, request);
+            return watch::long_poll(&Pinned(self), self, &watch::open_shards(self)?, request);
         }
         enter_operation!(request.name(), self);
         #[cfg(feature = "shards")]
@@ -70,7 +87,7 @@ impl Service for Database {
         database.call_authorized(&Direct(database), request)
     }
 
-    fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn Pages>> {
+    fn open_pages(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn Pages>> {
         enter_operation!("scan", self);
         #[cfg(feature = "shards")]
         if self.is_distributed() {
@@ -83,6 +100,37 @@ impl Service for Database {
             None => Direct(self).scan(selection, page_bytes),
             Some(_) => Authorize(database, &Direct(database)).scan(selection, page_bytes),
         }
+    }
+}
+
+/// A handle that stays with its database, where its long poll is registered.
+struct Pinned<'a>(&'a Database);
+
+impl Service for Pinned<'_> {
+    fn call(&self, request: Request) -> Result<Response> {
+        self.0.execute(request)
+    }
+
+    fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn Pages>> {
+        self.0.open_pages(selection, page_bytes)
+    }
+}
+
+impl Service for Database {
+    fn call(&self, request: Request) -> Result<Response> {
+        let result = if self.state.is_superseded() || LongPoll::is_one(&request) {
+            self.call_latest(request)
+        } else {
+            self.execute(request)
+        };
+        result.map_err(|error| self.explain(error))
+    }
+
+    fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn Pages>> {
+        let pages = self
+            .latest()
+            .and_then(|latest| latest.open_pages(selection, page_bytes));
+        pages.map_err(|error| self.explain(error))
     }
 }
 

@@ -108,6 +108,9 @@ impl Database {
     /// [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the handle may compact the database;
     /// [`Error::Store`] if it is closed or deleted. Damage is not an error here.
     pub fn verify(&self) -> Result<Vec<Problem>> {
+        if self.state.is_superseded() {
+            return self.latest()?.verify();
+        }
         check_permission(&self.storage, self.name())?;
         self.storage.catalog().check_local(self.name())?;
         let engine = self.current_replica()?.state;

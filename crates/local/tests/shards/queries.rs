@@ -111,6 +111,7 @@ fn answers(db: &Database, random: &mut Random) -> Vec<(&'static str, Vec<u8>)> {
             skip_unreadable: false,
         },
         with_documents: true,
+        continues: None,
     };
     let mut pages = db.scan(selection, 10_000).unwrap();
     while let Some(page) = pages.next_page().unwrap() {

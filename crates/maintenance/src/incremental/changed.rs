@@ -69,7 +69,7 @@ impl ChangedKeys {
 /// Returns the keys that changed after transaction `id`, or `None` if the log was trimmed or they exceed the budget.
 pub(super) fn after(source: &Source, mut id: u64) -> Result<Option<ChangedKeys>> {
     let mut changed = ChangedKeys::new(source);
-    while id < source.info().transaction {
+    while id != source.info().transaction {
         let page = source.transactions_after(id)?;
         if page.last_id <= id {
             return Ok(None);

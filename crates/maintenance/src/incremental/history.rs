@@ -4,6 +4,7 @@
 //! transaction id (8 bytes, little-endian) and a tag: 0 for absent, 1 followed by the before-image, or 2 for damaged.
 
 use bonsaidb_engine::changeset::{KEYS, State, key_of};
+use bonsaidb_engine::transactions::gaps::Gap;
 use bonsaidb_engine::transactions::history;
 use bonsaidb_local::internal::{Omissions, Source};
 use serde::{Deserialize, Serialize};
@@ -24,6 +25,9 @@ pub(super) struct History {
     pub since: u64,
     /// Oldest first.
     pub runs: Vec<Run>,
+    /// The ids since then that belong to no state of this history.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub gaps: Vec<Gap>,
 }
 
 /// Copies the history of a database, if it keeps one.
@@ -40,6 +44,7 @@ pub(super) fn copy(
     let mut copied = History {
         since: last,
         runs: Vec::new(),
+        gaps: source.info().gaps.clone(),
     };
     source.visit_history(&mut |transaction, changes| {
         copied.since = copied.since.min(transaction.saturating_sub(1));
@@ -64,6 +69,9 @@ pub(super) fn copy(
         }
         Ok(())
     })?;
+    if let Some(gap) = copied.gaps.iter().find(|gap| gap.base == copied.since) {
+        copied.since = gap.last;
+    }
     // The backup includes buffered key-value changes, which belong to the next transaction.
     for row in source.dirty_keys() {
         let key = key_of(KEYS, row);

@@ -85,7 +85,9 @@ impl StoredDatabase {
     /// Whether the state after a transaction can be restored.
     pub fn covers(&self, transaction: u64) -> bool {
         let since = self.history.as_ref().map(|history| history.since);
+        let mut gaps = self.history.iter().flat_map(|history| &history.gaps);
         (since.unwrap_or(self.transaction)..=self.transaction).contains(&transaction)
+            && !gaps.any(|gap| gap.contains(transaction))
     }
 
     /// Returns the runs of data, history and damaged keys.

@@ -1,8 +1,8 @@
 //! Rollback detection for incremental backups. Each backup writes a random token (*mark*) into the database. If the
 //! next backup does not find it, the files were replaced, and it copies everything.
 //!
-//! Changes are found by transaction id. If the folder is replaced by an older copy, other transactions reuse these ids.
-//! Such a database lacks the mark, which is written after the snapshot.
+//! Changes are found by transaction id, but a backup also has buffered key-value changes, which have no id yet. An
+//! older copy of the database lacks the mark, which is written after the snapshot and those changes.
 //!
 //! Each repository has a row with two marks: that of its last backup, and that of the backup in progress, which may be
 //! interrupted.
@@ -43,7 +43,10 @@ pub(super) fn write(
     source.flush_keys()?;
     let former = last.and_then(|last| Some((last.mark.clone()?, last.transaction)));
     let mark = match &former {
-        Some((mark, transaction)) if *transaction == source.info().transaction => {
+        Some((mark, transaction))
+            if *transaction == source.info().transaction
+                && source.dirty_keys().next().is_none() =>
+        {
             return Ok(mark.clone());
         }
         _ => random()?,

@@ -20,7 +20,7 @@ use bonsaidb_engine::tables::{
     META_TABLE, change_log_table, greatest_id_key, overflow_table, stored_collections, table_name,
 };
 use bonsaidb_engine::transactions::history::HISTORY_TABLE;
-use bonsaidb_engine::transactions::{KeyRecord, TRANSACTIONS_TABLE};
+use bonsaidb_engine::transactions::{KeyRecord, TRANSACTIONS_TABLE, gaps};
 use bonsaidb_engine::views::stored_views;
 use bonsaidb_local::Error;
 use bonsaidb_local::internal::id_above_counter;
@@ -294,17 +294,18 @@ impl Repair<'_> {
         Ok((kept, lost))
     }
 
-    /// Drops the transaction log and the history, which makes change-feed readers resynchronize. Drops the idempotency
+    /// Drops the transaction log and the history, which invalidates feeds and page tokens. Drops the idempotency
     /// records too, since no client is retrying now.
     fn drop_logs(&self) -> Result<()> {
-        if let Some(transactions) = self.find(TRANSACTIONS_TABLE) {
-            // Consume one id, so that readers that are up to date see a gap too.
-            self.database.transact(|plan| {
-                KeyRecord::default().append_to(plan, transactions);
-                Ok::<_, Error>(())
-            })?;
-        }
+        let meta = self.database.table(META_TABLE)?;
+        // Consume one id, so that the positions of readers that are up to date are discarded too.
         self.database.transact(|plan| {
+            let transactions = plan.table(TRANSACTIONS_TABLE, Scope::Replicated)?;
+            KeyRecord::default().append_to(plan, transactions, meta);
+            Ok::<_, Error>(())
+        })?;
+        self.database.transact(|plan| {
+            gaps::discard_history(plan, meta)?;
             for table in [TRANSACTIONS_TABLE, IDEMPOTENCY_TABLE, HISTORY_TABLE] {
                 if let Some(table) = plan.find_table(table, Scope::Replicated) {
                     plan.drop_table(table)?;

@@ -44,6 +44,8 @@ pub(crate) struct Draft {
     pub(crate) max_merges: Vec<MaxMerge>,
     pub(crate) catalog: Option<Box<CatalogChange>>,
     pub(crate) sequence_min: Sequence,
+    /// The table and the key prefix for the gap before a new [timeline](super::timeline).
+    pub(crate) gaps: Option<(TableId, &'static [u8])>,
 }
 
 /// An entry whose key begins with a number that is not known yet.
@@ -93,6 +95,7 @@ impl Draft {
             max_merges: Vec::new(),
             catalog: catalog.map(Box::new),
             sequence_min: Sequence::default(),
+            gaps: None,
         }
     }
 

@@ -7,6 +7,7 @@ mod pipeline;
 mod plan;
 mod quorum;
 mod read_set;
+mod timeline;
 
 pub(crate) use self::commit_queue::CommitQueueEntry;
 pub(crate) use self::draft::{CatalogChange, Draft, WriteKind};

@@ -277,6 +277,15 @@ impl<'a> Plan<'a> {
         self.draft.sequence_min = self.draft.sequence_min.max(sequence);
     }
 
+    /// Gives the appended entries numbers that no other copy of this database uses.
+    ///
+    /// The first such transaction of an opening, or of a leader's term, advances the sequence to the time in
+    /// microseconds, unless an earlier one has [advanced](Self::skip_sequence_to) it. It records the gap as an empty
+    /// row of `table`. The key is `prefix`, the new sequence and the former one, each 8 bytes big-endian.
+    pub fn use_unique_sequence(&mut self, table: TableId, prefix: &'static [u8]) {
+        self.draft.gaps = Some((table, prefix));
+    }
+
     /// Reads a value, and caches it as the base of a later [max merge](Self::merge_max).
     ///
     /// # Errors

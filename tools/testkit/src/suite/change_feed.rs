@@ -75,11 +75,11 @@ mod behaviours_async {
         db.compact_key_value_store().await.unwrap();
         Note::push_async(Note::new("x"), &db).await.unwrap();
         let first = notes.next_change().await.unwrap();
-        assert_eq!(first.id, third + 2);
+        assert_eq!(first.id, last_id(&db).await);
         let mut all = db.changes_after(third);
         let keys = all.next_change().await.unwrap();
         assert_eq!(keys.changes.keys().unwrap()[0].key, "k");
-        assert_eq!(all.next_change().await.unwrap().id, third + 2);
+        assert_eq!(all.next_change().await.unwrap().id, first.id);
     }
 
     pub async fn a_new_feed_omits_past_changes<F: AsyncFixture>(fixture: &F) {
@@ -89,7 +89,8 @@ mod behaviours_async {
         let past = last_id(&db).await;
         assert_eq!(changes.last_id(), past);
         Note::push_async(Note::new("now"), &db).await.unwrap();
-        assert_eq!(changes.next_change().await.unwrap().id, past + 1);
+        let now = last_id(&db).await;
+        assert_eq!(changes.next_change().await.unwrap().id, now);
     }
 
     pub async fn a_future_position_is_an_error<F: AsyncFixture>(fixture: &F) {

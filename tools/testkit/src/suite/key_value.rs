@@ -517,7 +517,7 @@ mod behaviours_async {
         db.apply_transaction_with_keys(note, keys).await.unwrap();
         let executed = db.list_executed_transactions(None, None).await.unwrap();
         assert_eq!(executed.len(), 2);
-        assert_eq!(executed[1].id, executed[0].id + 1);
+        assert!(executed[1].id > executed[0].id);
         assert_eq!(executed[0].changes.documents().unwrap().len(), 1);
         let keys = executed[1].changes.keys().unwrap();
         assert_eq!((keys.len(), &*keys[0].key), (1, "a"));

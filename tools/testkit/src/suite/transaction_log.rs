@@ -242,7 +242,7 @@ mod behaviours_async {
         assert_eq!(db.last_transaction_id().await.unwrap(), Some(first));
         Note::push_async(Note::new("y"), &db).await.unwrap();
         let second = db.last_transaction_id().await.unwrap();
-        assert_eq!(second, Some(first + 1));
+        assert!(second > Some(first)); // A new leader skips ids.
     }
 
     pub async fn each_database_has_its_own_transaction_log<F: AsyncFixture>(fixture: &F) {

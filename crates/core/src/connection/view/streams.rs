@@ -123,7 +123,7 @@ where
         })
     }
 
-    /// Returns the query for an unpaged operation, and checks the token's epoch.
+    /// Returns the query for an unpaged operation, and checks the token's history.
     pub(super) async fn checked_query(&self) -> Result<ViewQuery> {
         let query = self.to_query()?;
         if query.after.is_some() {

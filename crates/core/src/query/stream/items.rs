@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 use std::fmt::Debug;
 
 use super::token::{Source, Token};
-use super::{DamagedDocument, FlatDocuments, Page, Position};
+use super::{DamagedDocument, FlatDocuments, Page, Position, SnapshotId};
 use crate::Result;
 use crate::mapping::Serialized;
 use crate::record::{Header, OwnedDocument};
@@ -91,7 +91,7 @@ pub(crate) struct Items<T> {
     pub skips_unreadable: bool,
     source: Source,
     search: Option<SearchContext>,
-    epoch: u64,
+    snapshot: SnapshotId,
 }
 
 impl<T> Items<T> {
@@ -100,7 +100,7 @@ impl<T> Items<T> {
         take: NextItem<T>,
         start_token: String,
         after: Option<Position>,
-        (source, epoch): (Source, u64),
+        (source, snapshot): (Source, SnapshotId),
     ) -> Self {
         Self {
             cursor: PageCursor::default(),
@@ -111,7 +111,7 @@ impl<T> Items<T> {
             skips_unreadable: false,
             source,
             search: None,
-            epoch,
+            snapshot,
         }
     }
 
@@ -161,12 +161,14 @@ impl<T> Items<T> {
     pub fn token(&self) -> String {
         let (keys, consumed) = &self.rows;
         if let Some(key) = consumed.checked_sub(1).and_then(|last| keys.get(last)) {
-            return self.source.write_row(key, self.search.as_ref(), self.epoch);
+            return self
+                .source
+                .write_row(key, self.search.as_ref(), &self.snapshot);
         }
         let last = self.last.as_ref();
         last.map_or_else(
             || self.start_token.clone(),
-            |last| self.source.write(last, self.epoch),
+            |last| self.source.write(last, &self.snapshot),
         )
     }
 }

@@ -10,6 +10,7 @@ mod pages;
 #[cfg(feature = "async")]
 mod polling;
 mod row_token;
+mod snapshot_id;
 mod token;
 
 use std::fmt::{self, Debug};
@@ -22,8 +23,9 @@ pub(crate) use self::items::{Items, NextItem, PageCursor, PositionedItem};
 #[cfg(feature = "async")]
 pub use self::pages::AsyncPages;
 pub use self::pages::{DamagedDocument, Page, Pages, Selection};
+pub use self::snapshot_id::SnapshotId;
 pub use self::token::Position;
-pub(crate) use self::token::{Source, Token, check_epoch, ids_after, position};
+pub(crate) use self::token::{Source, Token, ids_after, position};
 use crate::Result;
 
 /// The items of a list or a query, read from one MVCC snapshot.

@@ -10,7 +10,7 @@ use async_trait::async_trait;
 use bonsaidb_macros::twin;
 use serde::{Deserialize, Serialize};
 
-use super::Source;
+use super::{SnapshotId, Source};
 use crate::key::range::Range;
 use crate::mapping::{MappedSerializedDocuments, Serialized};
 use crate::names::CollectionName;
@@ -34,6 +34,8 @@ pub enum Selection {
         limit: Option<u32>,
         /// Whether pages have whole documents, instead of their headers.
         with_contents: bool,
+        /// The snapshot of the previous page, if there was one.
+        continues: Option<SnapshotId>,
     },
     /// Mappings of a view.
     Mappings {
@@ -41,6 +43,8 @@ pub enum Selection {
         query: ViewQuery,
         /// Whether the pages include the source documents.
         with_documents: bool,
+        /// The snapshot of the previous page, if there was one.
+        continues: Option<SnapshotId>,
     },
     /// Documents that match a filter.
     Find {
@@ -69,6 +73,7 @@ impl ViewQuery {
         Selection::Mappings {
             query: self,
             with_documents,
+            continues: None,
         }
     }
 }
@@ -88,6 +93,28 @@ impl Selection {
             order,
             limit,
             with_contents,
+            continues: None,
+        }
+    }
+
+    /// Makes a list or a view query fail with [`Error::Expired`] unless `snapshot` is in the history of the database. A
+    /// query by filter has its snapshot in its token.
+    #[must_use]
+    pub fn continuing(mut self, snapshot: Option<SnapshotId>) -> Self {
+        if let Self::Documents { continues, .. } | Self::Mappings { continues, .. } = &mut self {
+            *continues = snapshot;
+        }
+        self
+    }
+
+    /// Returns the snapshot that [`continuing`](Self::continuing) has set.
+    #[inline]
+    pub const fn continues(&self) -> Option<&SnapshotId> {
+        match self {
+            Self::Documents { continues, .. } | Self::Mappings { continues, .. } => {
+                continues.as_ref()
+            }
+            Self::Find { .. } => None,
         }
     }
 
@@ -110,8 +137,8 @@ pub struct Page {
     pub documents: Vec<OwnedDocument>,
     /// The damaged documents, in the same order. A query by filter lists up to 1,000 that it has skipped, in no order.
     pub damaged: Vec<DamagedDocument>,
-    /// The [epoch](crate::connection::TransactionsAfter::epoch) of the database, or 0 if the connection does not know it.
-    pub epoch: u64,
+    /// The state from which it was read, or the default if the connection does not know it.
+    pub snapshot: SnapshotId,
     /// The headers, if documents were selected without their contents.
     pub headers: Vec<Header>,
     /// Whether another page follows.
@@ -147,7 +174,7 @@ impl Page {
             page.damaged
                 .iter_mut()
                 .for_each(|damaged| damaged.after += whole.documents.len());
-            (whole.epoch, whole.paused_at) = (page.epoch, page.paused_at);
+            (whole.snapshot, whole.paused_at) = (page.snapshot, page.paused_at);
             page.sort_keys
                 .iter()
                 .for_each(|key| whole.sort_keys.push(key));

@@ -1,4 +1,4 @@
-//! The page tokens of queries by filter: `qKEY.EPOCH.SOURCE` is the position after the row with that sort key.
+//! The page tokens of queries by filter: `qKEY.SNAPSHOT.SOURCE` is the position after the row with that sort key.
 //!
 //! `SOURCE` is a hash of the collection, the filter, the order and the searched text. A token names no index, so it stays valid when the plan changes.
 //! In the token of a search, the numbers of its [`SearchContext`] follow `KEY`, each after an `s`.
@@ -7,8 +7,7 @@ use std::fmt::Write;
 
 use serde::Serialize;
 
-use super::Page;
-use super::token::{Source, check_epoch};
+use super::{Page, SnapshotId, Source};
 use crate::filter::{DEPTH_MAX, Filter, Literal, Number, Segment, Test};
 use crate::serialization::to_vec;
 use crate::statement::{Query, SearchContext, SearchStatistics};
@@ -21,12 +20,12 @@ impl Query {
     /// Returns the token for the rows after a [sort key](Page::sort_keys). `page` is any page of the same result.
     pub fn token(&self, sort_key: &[u8], page: &Page) -> String {
         self.source()
-            .write_row(sort_key, page.search_context(), page.epoch)
+            .write_row(sort_key, page.search_context(), &page.snapshot)
     }
 
-    /// Returns the sort key in the query's token, and checks that the token belongs to this query and to `epoch`.
+    /// Returns the sort key in the query's token, and checks that the token belongs to this query.
     #[doc(hidden)]
-    pub fn position(&self, epoch: u64) -> Result<Option<Vec<u8>>> {
+    pub fn position(&self) -> Result<Option<Vec<u8>>> {
         if self.after.is_empty() {
             return Ok(None);
         }
@@ -38,9 +37,6 @@ impl Query {
             "`{:.40}` is not a token of this query: it needs the same filter, with the same constants, and the same order{}", self.after,
             if self.search.is_some() { " and text" } else { "" }
         )))?;
-        if !self.after.contains("..") {
-            check_epoch(&self.after, epoch)?;
-        }
         Ok(Some(key))
     }
 
@@ -60,11 +56,14 @@ impl Query {
         })
     }
 
-    /// Removes the epoch from the token. Only the first shard has the epoch of its database.
+    /// Reduces the [`SnapshotId`] in the token to that of the shard with this index.
     #[doc(hidden)]
-    pub fn waive_epoch(&mut self) {
-        if let Some((start, end)) = self.after.find('.').zip(self.after.rfind('.')) {
-            self.after.replace_range(start..end, ".");
+    pub fn narrow_token(&mut self, shard: usize) {
+        if let Some(snapshot) = SnapshotId::of_token(&self.after)
+            && let Some((start, end)) = self.after.find('.').zip(self.after.rfind('.'))
+        {
+            let part = SnapshotId::from(snapshot.part(shard));
+            self.after.replace_range(start..end, &format!(".{part}"));
         }
     }
 
@@ -160,7 +159,7 @@ impl Source {
         self,
         sort_key: &[u8],
         search: Option<&SearchContext>,
-        epoch: u64,
+        snapshot: &SnapshotId,
     ) -> String {
         let mut token = String::with_capacity(2 * sort_key.len() + 27);
         token.push('q');
@@ -175,10 +174,8 @@ impl Source {
                 let _ = write!(token, "s{frequency:x}");
             }
         }
-        for bytes in [&epoch.to_be_bytes()[..], &self.0] {
-            token.push('.');
-            let _ = hex::write(&mut token, bytes);
-        }
+        let _ = write!(token, ".{snapshot}.");
+        let _ = hex::write(&mut token, &self.0);
         token
     }
 }

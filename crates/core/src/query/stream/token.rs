@@ -1,9 +1,9 @@
 //! Page tokens: the text form of a scan position, for keyset pagination.
 //!
-//! `d2a.EPOCH.SOURCE` is the position after the document with the id `2a`, and `m2a.616e61.1.EPOCH.SOURCE` that after
-//! the first mapping it emitted under a key. `EPOCH` is that of the database and `SOURCE` a hash of the collection's or
-//! view's name, so that no other history, list or query accepts the token. All parts are hexadecimal. An empty token is
-//! the beginning.
+//! `d2a.SNAPSHOT.SOURCE` is the position after the document with the id `2a`, and `m2a.616e61.1.SNAPSHOT.SOURCE` that
+//! after the first mapping it emitted under a key. `SNAPSHOT` is a [`SnapshotId`] and `SOURCE` a hash of the
+//! collection's or view's name, so that no other history, list or query accepts the token. All parts are hexadecimal.
+//! An empty token is the beginning.
 
 use std::cmp::Ordering;
 use std::fmt::{self, Display};
@@ -12,6 +12,7 @@ use arc_bytes::serde::Bytes;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
+use super::SnapshotId;
 use crate::key::range::{Bound, Range};
 use crate::mapping::Serialized;
 use crate::query::Sort;
@@ -86,14 +87,15 @@ impl Source {
     }
 
     /// Returns the text of a token.
-    pub(crate) fn write(self, token: &Token, epoch: u64) -> String {
-        format!("{token}.{epoch:x}.{:08x}", u32::from_be_bytes(self.0))
+    pub(crate) fn write(self, token: &Token, snapshot: &SnapshotId) -> String {
+        format!("{token}.{snapshot}.{:08x}", u32::from_be_bytes(self.0))
     }
 
     /// Returns the position part of the token, if it belongs to this source.
     pub(super) fn strip(self, token: &str) -> Option<&str> {
         let (token, source) = token.rsplit_once('.')?;
-        let (token, _epoch) = token.rsplit_once('.')?;
+        let (token, snapshot) = token.rsplit_once('.')?;
+        SnapshotId::parse(snapshot)?;
         (hex::decode(source)? == self.0).then_some(token)
     }
 }
@@ -135,18 +137,6 @@ pub(crate) fn position(token: &str, source: Source) -> Result<Position> {
     parse().ok_or_else(|| invalid(token, "view query"))
 }
 
-/// Fails if the token was made in another epoch of the database. The empty token fits all.
-pub(crate) fn check_epoch(token: &str, epoch: u64) -> Result<()> {
-    match token.rsplit('.').nth(1) {
-        Some(token_epoch) if u64::from_str_radix(token_epoch, 16) != Ok(epoch) => {
-            Err(Error::expired(
-                "the token belongs to another database, or to this one before it was restored or recreated: begin with the first page",
-            ))
-        }
-        _ => Ok(()),
-    }
-}
-
 fn invalid(token: &str, of: &str) -> Error {
     let token = token.chars().take(40).collect::<String>();
     let text = format!(
@@ -170,7 +160,7 @@ mod tests {
     #[test]
     fn tokens_round_trip() {
         for bytes in [&b""[..], b"\0", b"a.b", &[0xff; 40]] {
-            let token = source().write(&Token::Document(id(bytes)), 7);
+            let token = source().write(&Token::Document(id(bytes)), &7.into());
             let ids = ids_after(&token, source(), Range::default(), Sort::Ascending).unwrap();
             assert_eq!(ids, Range::default().after(id(bytes)));
             for key in [&b""[..], b"\0.\xff"] {
@@ -179,9 +169,9 @@ mod tests {
                     id: id(bytes),
                     taken: 2,
                 };
-                let token = source().write(&Token::Mapping(place.clone()), 7);
+                let token = source().write(&Token::Mapping(place.clone()), &7.into());
                 assert_eq!(position(&token, source()).unwrap(), place);
-                assert!(check_epoch(&token, 7).is_ok() && check_epoch(&token, 8).is_err());
+                assert_eq!(SnapshotId::of_token(&token), Some(7.into()));
                 assert!(position(&token, Source::new(&"others")).is_err());
                 let is_plain = |c: char| c.is_ascii_alphanumeric() || c == '.';
                 assert!(token.chars().all(is_plain), "{token}");
@@ -192,7 +182,7 @@ mod tests {
     #[test]
     fn malformed_tokens_are_refused() {
         let of_notes = |token: &str| {
-            let source = source().write(&Token::Document(id(b"")), 7);
+            let source = source().write(&Token::Document(id(b"")), &7.into());
             format!("{token}{}", &source[1..])
         };
         for token in ["x", "00", "d0", "d0 ", "d+1", "dé", "m00.00", "d00."] {
@@ -215,7 +205,7 @@ mod tests {
     fn a_token_from_elsewhere_does_not_widen_a_range() {
         let range = || Range::default().start_at(id(b"c")).before(id(b"f"));
         let after = |token: &[u8], order| {
-            let token = source().write(&Token::Document(id(token)), 7);
+            let token = source().write(&Token::Document(id(token)), &7.into());
             ids_after(&token, source(), range(), order).unwrap()
         };
         assert_eq!(after(b"a", Sort::Ascending), range());

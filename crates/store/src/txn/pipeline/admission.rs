@@ -10,7 +10,7 @@ use crate::error::{Error, Result};
 use crate::ids::{Scope, TableId};
 use crate::mvcc::table_missing;
 use crate::sync::lock;
-use crate::txn::{CommitQueueEntry, Draft, WriteKind};
+use crate::txn::{CommitQueueEntry, Draft, Quorum, WriteKind};
 
 /// The outcome of admission.
 pub(crate) enum Admission {
@@ -40,7 +40,7 @@ impl Pipeline {
 
     /// Validates a draft against the entries after `seen`, and queues it, under the admission lock.
     fn admit_locked(&self, mut draft: Draft, seen: &Arc<CommitQueueEntry>) -> Result<Admission> {
-        let _admission = self.admission_lock();
+        let mut timeline = self.admission_lock();
         let Some(tail) = draft.validate_after(seen) else {
             return Ok(Admission::Conflict);
         };
@@ -56,6 +56,12 @@ impl Pipeline {
         if let Err(error) = self.check_draft(&draft, &tail, is_replicated) {
             return Ok(Admission::Refused(tail, error));
         }
+        let quorum = self.quorum();
+        timeline.admit(
+            &mut draft,
+            tail.progress.sequence,
+            quorum.map_or(0, Quorum::term),
+        );
         let progress = draft.assign_progress(tail.progress, is_replicated);
 
         let catalog = match draft.catalog.take() {
@@ -67,7 +73,6 @@ impl Pipeline {
         };
         #[cfg(debug_assertions)]
         draft.writes.check();
-        let quorum = self.quorum();
         let is_proposed = is_replicated && draft.kind == WriteKind::Transaction;
         let proposed = quorum.filter(|_| is_proposed);
         let proposed =

@@ -34,6 +34,7 @@ use crate::error::{Error, Result};
 use crate::ids::{LogIndex, StreamId};
 use crate::mvcc::{FileVersion, Version};
 use crate::sync::lock;
+use crate::txn::timeline::Timeline;
 use crate::txn::{CommitQueueEntry, Quorum, commit_queue};
 use crate::wal::Wal;
 
@@ -74,7 +75,7 @@ pub(crate) struct Pipeline {
     /// The number of rollbacks. Changes under the `state` lock.
     rollbacks: AtomicU64,
     /// Held while a write set is admitted. Taken before `state`, never the other way around.
-    admission_lock: Mutex<()>,
+    admission_lock: Mutex<Timeline>,
     state: Mutex<State>,
 }
 
@@ -119,7 +120,7 @@ impl Pipeline {
             committed: AtomicU64::new(origin.position),
             on_commit: OnceLock::new(),
             rollbacks: AtomicU64::new(0),
-            admission_lock: Mutex::new(()),
+            admission_lock: Mutex::default(),
             state: Mutex::new(State {
                 writable: Arc::clone(&published.active),
                 published,
@@ -456,7 +457,7 @@ impl Pipeline {
     }
 
     /// Blocks admission until the guard is dropped.
-    pub(crate) fn admission_lock(&self) -> MutexGuard<'_, ()> {
+    pub(crate) fn admission_lock(&self) -> MutexGuard<'_, Timeline> {
         lock(&self.admission_lock)
     }
 

@@ -1,0 +1,66 @@
+//! `SnapshotId`: the part of a page token that names the state from which its page was read.
+
+use std::fmt::{self, Display};
+
+use serde::{Deserialize, Serialize};
+
+use crate::hex;
+
+/// The state of a database from which a page was read. The next page needs that state in its history.
+///
+/// It has one opaque number for each shard. Its text has 16 hexadecimal digits for each.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SnapshotId {
+    /// Apart from the others, so that a database without shards allocates nothing.
+    first: u64,
+    others: Box<[u64]>,
+}
+
+impl SnapshotId {
+    /// Returns the number of the shard with this index, or 0 if there is none.
+    pub fn part(&self, index: usize) -> u64 {
+        let other = |index: usize| self.others.get(index).copied().unwrap_or_default();
+        index.checked_sub(1).map_or(self.first, other)
+    }
+
+    /// Parses the text of an id.
+    pub fn parse(text: &str) -> Option<Self> {
+        let bytes = hex::decode(text)?;
+        let (parts @ [_, ..], []) = bytes.as_chunks() else {
+            return None;
+        };
+        Some(parts.iter().copied().map(u64::from_be_bytes).collect())
+    }
+
+    /// Returns the id in a page token, unless that is empty or malformed.
+    pub fn of_token(token: &str) -> Option<Self> {
+        Self::parse(token.rsplit('.').nth(1)?)
+    }
+}
+
+impl From<u64> for SnapshotId {
+    #[inline]
+    fn from(first: u64) -> Self {
+        Self {
+            first,
+            ..Self::default()
+        }
+    }
+}
+
+impl FromIterator<u64> for SnapshotId {
+    fn from_iter<I: IntoIterator<Item = u64>>(parts: I) -> Self {
+        let mut parts = parts.into_iter();
+        Self {
+            first: parts.next().unwrap_or_default(),
+            others: parts.collect(),
+        }
+    }
+}
+
+impl Display for SnapshotId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut parts = std::iter::once(&self.first).chain(&self.others);
+        parts.try_for_each(|part| write!(f, "{part:016x}"))
+    }
+}
