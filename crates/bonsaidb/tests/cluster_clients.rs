@@ -254,6 +254,25 @@ async fn a_client_of_the_new_epoch_does_not_write_to_the_old_leader() {
     assert!(refused.to_string().contains("failover"), "{refused}");
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_client_follows_an_automatic_failover() {
+    let mut old = TestNode::new(None).await;
+    let new = TestNode::new(Some(&old)).await;
+    let mut settings = old.node().last_status().settings;
+    settings.failover_after = Some(Duration::from_secs(1));
+    old.node().configure(settings).await.unwrap();
+    wait_until(async || new.node().last_status().settings.failover_after.is_some()).await;
+    let client = AsyncClient::build(old.url())
+        .with_url(new.url())
+        .build()
+        .unwrap();
+    let database = client.database::<()>("test").await.unwrap();
+    database.set_key("key", &1).await.unwrap();
+    old.stop().await;
+    database.set_key("key", &2).await.unwrap();
+    assert!(new.node().is_leading());
+}
+
 /// Regression: the server read its certificate without a leader, and exited with that error.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_server_that_begins_to_listen_without_a_leader_waits_for_one() {

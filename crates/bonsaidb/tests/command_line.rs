@@ -440,6 +440,29 @@ mod cluster {
     }
 
     #[tokio::test(flavor = "multi_thread")]
+    async fn automatic_failover_is_set_and_shown() {
+        let folder = tempfile::tempdir().unwrap();
+        let folder = folder.path();
+        let configuration = || ServerConfiguration::new(folder.join("db.bonsaidb"));
+        create_node(configuration()).await;
+        let server = Server::open(configuration()).await.unwrap();
+        while !folder.join("db.bonsaidb/_control").exists() {
+            tokio::task::yield_now().await;
+        }
+        for (time, is_on) in [("30s", true), ("never", false)] {
+            let set = lines(folder, &["cluster", "set", "--failover-after", time], "").concat();
+            assert_eq!(set.contains("loses the writes"), is_on, "{set}");
+            let status = lines(folder, &["cluster", "status"], "").concat();
+            assert_eq!(
+                status.contains("automatically after 30s"),
+                is_on,
+                "{status}"
+            );
+        }
+        server.close().await.unwrap();
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
     async fn a_stopped_node_installs_a_certificate() {
         let folder = tempfile::tempdir().unwrap();
         let folder = folder.path();

@@ -1,4 +1,4 @@
-//! Epochs: the fencing numbers that shut out old leaders after an operator forces a failover, and the record of where
+//! Epochs: the fencing numbers that shut out old leaders after a forced failover, and the record of where
 //! each failover forked the Raft logs. A forced failover of the whole cluster starts a new *epoch*, and that of one
 //! database a new *generation*. Each starts from the data of one node, its *source*.
 //!
@@ -9,6 +9,7 @@
 
 use std::collections::BTreeMap;
 
+use bonsaidb_engine::IdShare;
 use bonsaidb_store::{EntryId, Replica};
 use serde::{Deserialize, Serialize};
 
@@ -39,6 +40,11 @@ pub(crate) struct Epoch {
     pub id: EpochId,
     /// The source's position in each group.
     pub forks: BTreeMap<u64, Fork>,
+    /// The source's position in the order of joining. It is short enough to be part of document ids.
+    pub source_number: u32,
+    /// The leader that an automatic failover has replaced, while the epoch is *provisional*: no client has written in
+    /// it, and no other node has adopted it. The source may be the node that was cut off.
+    pub provisional: Option<NodeId>,
 }
 
 /// The last entry that an epoch took over, and the last transaction that its source knew to be committed. Other nodes
@@ -115,12 +121,47 @@ impl Lineage {
     /// Returns this lineage with one more epoch, whose forks are not known yet.
     pub fn next(&self, source: NodeId) -> Self {
         let number = self.0.last().map_or(0, |last| last.id.number + 1);
+        self.with(EpochId { number, source }, None)
+    }
+
+    /// Like [`next`](Self::next), for any higher id.
+    pub fn with(&self, id: EpochId, provisional: Option<NodeId>) -> Self {
         let mut next = self.clone();
         next.0.push(Epoch {
-            id: EpochId { number, source },
+            id,
             forks: BTreeMap::new(),
+            source_number: 0,
+            provisional,
         });
         next
+    }
+
+    /// The replaced leader, if the last epoch is [provisional](Epoch::provisional).
+    pub fn provisional(&self) -> Option<NodeId> {
+        self.0.last()?.provisional
+    }
+
+    /// Ends the provisional state of the last epoch.
+    pub fn confirm(&mut self) {
+        if let Some(epoch) = self.0.last_mut() {
+            epoch.provisional = None;
+        }
+    }
+
+    /// The document ids that the leader of a term may assign.
+    pub fn id_share(&self, term: u64) -> Option<IdShare> {
+        if generation(term) == 0 {
+            return Some(IdShare::Original);
+        }
+        let epoch = self
+            .0
+            .iter()
+            .rfind(|epoch| u64::from(epoch.id.number) == term >> 32)?;
+        Some(IdShare::Fork {
+            epoch: epoch.id.number,
+            node: epoch.source_number,
+            generation: u32::try_from(generation(term) - generation(epoch.id.first_term())).ok()?,
+        })
     }
 
     /// Whether a log of `former` that ends with `last` is sure to be a prefix of the log of this lineage.

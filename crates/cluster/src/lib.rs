@@ -42,6 +42,7 @@ mod sha256;
 #[cfg(test)]
 mod simulation;
 mod status;
+mod succession;
 mod tasks;
 mod ticker;
 mod timing;

@@ -20,6 +20,7 @@ use crate::member::MemberList;
 use crate::mesh::{Call, Mesh, encode};
 use crate::node_file::{NodeFile, NodeState};
 use crate::protocol::PeerRequest;
+use crate::tasks::Offload;
 use crate::ticker::Ticker;
 use crate::timing::Timing;
 use crate::{NodeId, Result, lock, random};
@@ -95,6 +96,17 @@ impl LocalNode {
 
     pub fn epoch(&self) -> EpochId {
         self.file().state.lineage.id()
+    }
+
+    /// Whether the epoch is [provisional](crate::epoch::Epoch::provisional).
+    pub fn is_provisional(&self) -> bool {
+        self.file().state.lineage.provisional().is_some()
+    }
+
+    /// Ends the provisional state of the epoch.
+    pub async fn confirm_epoch(self: &Arc<Self>) -> Result<()> {
+        self.offload(|node| node.update_file(|state| state.lineage.confirm()))
+            .await
     }
 
     /// The members of the cluster, as far as this node knows.

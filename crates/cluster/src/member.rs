@@ -35,7 +35,8 @@ pub(crate) type GroupMembers = (MemberList, BTreeSet<NodeId>);
 /// The replication mode, which determines durability and failover.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Mode {
-    /// One voter commits alone. The other nodes are asynchronous read replicas, and failover is manual.
+    /// One voter commits alone. The other nodes are asynchronous read replicas, and failover is manual
+    /// [by default](crate::Settings::failover_after).
     Leader,
     /// A majority of three or five voters commits, and failover is automatic.
     Quorum,

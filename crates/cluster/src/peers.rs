@@ -56,7 +56,25 @@ pub(crate) struct PeerTable(Mutex<BTreeMap<NodeId, PeerState>>);
 
 impl PeerTable {
     pub fn newest_lineage(&self) -> Lineage {
-        self.newest(|heartbeat| &heartbeat.lineage, |lineage| lineage.id())
+        self.newest(
+            |heartbeat| &heartbeat.lineage,
+            |lineage| (lineage.id(), lineage.provisional().is_none()),
+        )
+    }
+
+    /// Whether any peer has reported this epoch.
+    pub fn has_adopted(&self, epoch: EpochId) -> bool {
+        lock(&self.0)
+            .values()
+            .any(|peer| peer.heartbeat.lineage.id() == epoch)
+    }
+
+    /// The peers that this node has heard since its start, and whether each is up.
+    pub fn liveness(&self) -> BTreeMap<NodeId, bool> {
+        lock(&self.0)
+            .iter()
+            .map(|(node, peer)| (*node, peer.is_up))
+            .collect()
     }
 
     pub fn newest_members(&self) -> Members {

@@ -22,7 +22,7 @@ pub struct Status {
     pub leader: Option<NodeId>,
     /// The mode that is in effect.
     pub mode: Mode,
-    /// The number of forced failovers.
+    /// The number of forced failovers, automatic ones included.
     pub epoch: u32,
     /// The voters of `_admin`, and of all databases with the default placement.
     pub voters: BTreeSet<NodeId>,
@@ -84,6 +84,11 @@ pub struct NodeStatus {
     pub replicas: BTreeMap<String, ReplicaStatus>,
     /// Its quarantine folders, with data that the cluster lacks, usually after a forced failover.
     pub quarantined: Vec<PathBuf>,
+    /// With automatic failover: the nodes that it has heard since its start, and whether each is up.
+    pub(crate) peers: BTreeMap<NodeId, bool>,
+    /// With automatic failover, if it could lead the cluster: the length of its log of `_admin`, and the sum of the
+    /// others.
+    pub(crate) position: Option<(u64, u64)>,
 }
 
 impl NodeStatus {
@@ -278,7 +283,7 @@ impl Status {
     }
 
     /// The explanation, if a node has no protocol version in common with the reporting node.
-    fn incompatibility(&self, node: NodeId) -> Option<String> {
+    pub(crate) fn incompatibility(&self, node: NodeId) -> Option<String> {
         let (own, peer) = (self.versions(self.node)?, self.versions(node)?);
         own.negotiate(peer).is_none().then(|| own.mismatch(peer))
     }

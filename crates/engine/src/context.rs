@@ -9,9 +9,10 @@ use bonsaidb_core as core;
 use bonsaidb_core::schema::{CollectionName, Schematic};
 use bonsaidb_store::{self as store, TableId};
 
-use crate::documents::Collection;
+use crate::documents::{Collection, IdShare};
 use crate::options::EngineOptions;
 use crate::replica::ReplicaState;
+use crate::sync::lock;
 use crate::transactions::TransactionLog;
 use crate::{Error, Result, encryption};
 
@@ -51,6 +52,22 @@ pub struct Context {
 }
 
 impl Context {
+    /// In a replicated database, returns the function that asks the cluster which ids a collection may assign.
+    pub(crate) fn id_share(
+        &self,
+        collection: &Collection,
+    ) -> Option<impl FnOnce() -> Result<IdShare>> {
+        self.store.is_replicated().then_some(move || {
+            let Some(cluster) = lock(&self.options.cluster_hooks)
+                .as_ref()
+                .and_then(Weak::upgrade)
+            else {
+                return Ok(IdShare::All);
+            };
+            Ok(cluster.id_share(&self.name, &collection.name)?)
+        })
+    }
+
     /// Returns a collection. Fails if the schema lacks it, or its encryption key is unavailable.
     #[inline]
     pub fn collection(&self, name: &CollectionName) -> Result<&Collection> {

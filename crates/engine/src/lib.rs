@@ -64,12 +64,13 @@ pub use context::Context;
 pub use database::follower::apply_remote_entry;
 pub use database::kinds::{drop_indexes, is_packed_table, stored_indexes};
 pub use database::{Engine, UnknownItem, described, recovery_marker, stored_schema, update_tables};
+pub use documents::IdShare;
 use error::Result;
 #[cfg(feature = "encryption")]
 pub use error::VaultError;
 pub use error::{Error, ReadPasswordError};
 pub use options::{
-    DroppedFields, EngineOptions, KeyValuePersistence, PeerTypes, PersistenceThreshold,
+    ClusterHooks, DroppedFields, EngineOptions, KeyValuePersistence, PersistenceThreshold,
 };
 
 pub use cursor::Cursor;

@@ -43,7 +43,7 @@ impl TestDatabase {
     pub fn open_in<S: Schema>(storage: Store, configure: impl FnOnce(&mut EngineOptions)) -> Self {
         let mut options = EngineOptions {
             id_filter: None,
-            peer_types: Arc::default(),
+            cluster_hooks: Arc::default(),
             live_jobs: Arc::new(Jobs::new(2)),
             kv_flusher: Arc::new(Jobs::new(1)),
             timers: Arc::new(Jobs::new(1)),

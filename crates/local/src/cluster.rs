@@ -8,7 +8,7 @@ use bonsaidb_core::Result;
 use bonsaidb_core::connection::{Bookmark, ReadLevel};
 use bonsaidb_core::keyvalue::KeyTransaction;
 use bonsaidb_core::transaction::Transaction;
-use bonsaidb_engine::PeerTypes;
+use bonsaidb_engine::ClusterHooks;
 use bonsaidb_engine::write::Restored;
 
 use crate::Database;
@@ -19,7 +19,7 @@ use crate::service::LocalService;
 /// A cluster node, as its storage sees it. Methods that wait for other nodes time out as [unavailable](bonsaidb_core::Error::is_unavailable).
 #[allow(clippy::missing_errors_doc)] // documented on the trait
 #[cfg_attr(feature = "async", async_trait::async_trait)]
-pub trait Cluster: Placement + PeerTypes {
+pub trait Cluster: Placement + ClusterHooks {
     /// Wraps the local replica of a database in the routing layer.
     #[cfg(feature = "async")]
     fn route(self: Arc<Self>, local: LocalService)

@@ -97,6 +97,9 @@ pub struct Set {
     /// The silence after which a leader is replaced, in milliseconds. Nodes add four measured round trips
     #[arg(long, value_name = "MS")]
     election_timeout: Option<u64>,
+    /// In leader mode, the time after which a replica replaces a missing leader, such as 30s. This can lose writes
+    #[arg(long, value_name = "TIME|never", value_parser = |text: &str| or_never(text, parse_time))]
+    failover_after: Option<OrNever<Duration>>,
     /// Allow fewer than three replicas
     #[arg(long)]
     force: bool,
@@ -275,6 +278,7 @@ impl Set {
         settings.spread_by = self.spread_by.unwrap_or(settings.spread_by);
         settings.maintenance = self.maintenance.unwrap_or(settings.maintenance);
         settings.replace_after = self.replace_after.unwrap_or(settings.replace_after);
+        settings.failover_after = self.failover_after.unwrap_or(settings.failover_after);
         if let Some(rate) = self.copy_rate {
             settings.copy_bytes_per_second = u64::from(rate) * 1_000_000;
         }
@@ -288,6 +292,9 @@ impl Set {
             call::<()>(folder, &request).await?;
         }
         print(&report::settings(&settings))?;
+        if self.failover_after.flatten().is_some() {
+            print(&report::failover_warning())?;
+        }
         too_few_nodes(settings.replicas, status.nodes.len()).map_or(Ok(()), |note| print(&note))
     }
 }

@@ -4,6 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bonsaidb_server::cluster::{Labels, NodeId, Plan, Replicas, Settings, Status};
 
+const NARROW_KEYS: &str = "Ids jump after a failover. A collection whose key has less than 32 bits, or a \
+    `next_value` that does not add one, then refuses documents without an id.";
+
 /// Lines up columns.
 fn table<const N: usize>(headers: [&str; N], rows: impl Iterator<Item = [String; N]>) -> String {
     let rows = std::iter::once(headers.map(str::to_owned))
@@ -62,6 +65,7 @@ pub(super) fn settings(settings: &Settings) -> String {
     let or_never = |text: Option<String>| text.unwrap_or_else(|| "never".to_owned());
     let maintenance = settings.maintenance.map(|hours| format!("{hours} UTC"));
     let replace_after = settings.replace_after.map(|after| time(after.as_secs()));
+    let failover_after = settings.failover_after.map(|after| time(after.as_secs()));
     let megabytes = settings.copy_bytes_per_second / 1_000_000;
     let rows = [
         ("--replicas", settings.replicas.to_string()),
@@ -73,9 +77,17 @@ pub(super) fn settings(settings: &Settings) -> String {
             "--election-timeout",
             format!("{} ms", settings.election_timeout.as_millis()),
         ),
+        ("--failover-after", or_never(failover_after)),
     ];
     let rows = rows.map(|(name, value)| [name.to_owned(), value]);
     table(["SETTING", "VALUE"], rows.into_iter())
+}
+
+pub(super) fn failover_warning() -> String {
+    format!(
+        "\nAn automatic failover loses the writes that the new leader lacks. During a partition both sides may \
+         take writes, and those of the old leader are lost.\n{NARROW_KEYS}"
+    )
 }
 
 pub(super) fn plan(plan: &Plan, status: &Status) -> String {
@@ -233,6 +245,13 @@ pub(super) fn status(status: &Status) -> String {
     if status.voters.len() == 2 && !status.is_changing {
         parts.push("Two nodes vote, so writes need both: add a third one, or choose `cluster mode leader --force`.".to_owned());
     }
+    if let Some(after) = status.settings.failover_after {
+        parts.push(format!(
+            "Leader mode fails over automatically after {}.",
+            time(after.as_secs())
+        ));
+    }
+    parts.extend(status.pending_failovers());
     parts.extend(zone_warning(status));
     for (id, node) in &status.nodes {
         let folders = node.quarantined.iter().map(|folder| folder.display());
@@ -313,6 +332,7 @@ pub(super) fn data_loss(status: &Status) -> String {
         ));
     }
     notes.extend(unreachable(status));
+    notes.push(NARROW_KEYS.to_owned());
     notes.push(
         "Writes that the new leader lacks will be lost, also acknowledged ones. A node that has some keeps them in its folder _lost.\n\
          If the old leader is only partitioned, clients that reach no other node can write there until it learns of the failover. Those writes are lost too."

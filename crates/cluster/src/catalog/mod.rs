@@ -30,6 +30,7 @@ use crate::{Mode, NodeId, Result, Settings};
 pub(crate) const ADMIN_GROUP: u64 = u64::MAX;
 const TABLE: &str = "cluster";
 const MODE: &[u8] = b"mode";
+const JOINED: &[u8] = b"joined";
 const LEASE: &[u8] = b"lease";
 const SETTINGS: &[u8] = b"settings";
 /// The number of writes to the table.
@@ -114,6 +115,7 @@ impl Catalog {
         for (key, value) in table_rows(snapshot)? {
             match (&key[..], key.split_last_chunk()) {
                 (MODE, _) => layout.mode = decode(&value)?,
+                (JOINED, _) => layout.joined = from_row(&value)?,
                 (LEASE, _) => layout.lease = from_row(&value)?,
                 (SETTINGS, _) => layout.settings = from_row(&value)?,
                 (_, Some((NODE, id))) => {
@@ -239,6 +241,7 @@ pub(crate) enum Row {
     Mode(Option<Mode>),
     Settings(Settings),
     Lease(LeaseDuration),
+    Joined(Vec<NodeId>),
     Node(NodeId, Option<NodeRecord>),
     Placement(u64, Option<Placement>),
 }
@@ -265,6 +268,7 @@ impl Row {
         let (key, value) = match self {
             Self::Mode(mode) => (MODE.to_vec(), Some(encode(mode))),
             Self::Settings(settings) => (SETTINGS.to_vec(), Some(to_row(settings))),
+            Self::Joined(nodes) => (JOINED.to_vec(), Some(to_row(nodes))),
             Self::Lease(lease) => (LEASE.to_vec(), Some(to_row(lease))),
             Self::Node(id, record) => (key(NODE, id), record.as_ref().map(to_row)),
             Self::Placement(id, placement) => (key(PLACEMENT, id), placement.as_ref().map(to_row)),

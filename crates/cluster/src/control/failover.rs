@@ -4,6 +4,9 @@
 //! The epoch takes over `_admin` and the databases with the default placement. Other databases continue unchanged, or
 //! start a new [generation](crate::epoch::generation) if they have no quorum.
 //!
+//! An [automatic failover](super::automatic_failover) begins a [provisional](crate::epoch::Epoch::provisional) epoch. A
+//! leader that would lose writes to such an epoch begins a higher one instead of adopting it.
+//!
 //! The node file records the epoch first, with the pending [`Transition`]. No group runs until that is complete.
 
 use std::sync::Arc;
@@ -13,7 +16,7 @@ use tokio::time::{sleep, timeout};
 
 use super::membership::Membership;
 use super::monitor::Monitor;
-use crate::epoch::Lineage;
+use crate::epoch::{EpochId, Lineage};
 use crate::local_node::LocalNode;
 use crate::node_file::Transition;
 use crate::peers::PeerTable;
@@ -22,7 +25,7 @@ use crate::read_index::ReadIndex;
 use crate::registry::{GroupRegistry, LifecycleGuard};
 use crate::replica_files::ReplicaFiles;
 use crate::tasks::{Offload, POLL_INTERVAL};
-use crate::{Error, Result, Status};
+use crate::{Error, NodeId, Result, Status};
 
 /// The wait for a leader, including an election.
 const LEADER_TIMEOUT: Duration = Duration::from_secs(3);
@@ -73,16 +76,7 @@ impl Failover {
         let lineage = self.node.file().state.lineage.clone();
         let status = self.check_failover().await?;
         if status.leader.is_none() {
-            let mut guard = self.groups.lock().await;
-            if self.peers.newest_lineage().id().max(self.node.epoch()) > lineage.id() {
-                return Err(Error::LeaderReachable);
-            }
-            self.enter_epoch(
-                lineage.next(self.node.id),
-                Transition::Bootstrap,
-                &mut guard,
-            )
-            .await?;
+            self.begin_epoch(&lineage, None).await?;
         }
         let without_quorum = status.databases().filter(|name| !status.has_quorum(name));
         let without_quorum = without_quorum.map(str::to_owned).collect::<Vec<_>>();
@@ -104,15 +98,72 @@ impl Failover {
         Ok(())
     }
 
+    /// Begins the epoch after `lineage`, unless a newer one is known. An automatic failover names the lost leader.
+    pub async fn begin_epoch(
+        self: &Arc<Self>,
+        lineage: &Lineage,
+        lost_leader: Option<NodeId>,
+    ) -> Result<()> {
+        let mut guard = self.groups.lock().await;
+        if self.peers.newest_lineage().id().max(self.node.epoch()) > lineage.id() {
+            return Err(Error::LeaderReachable);
+        }
+        let next = lineage.with(self.epoch_after(lineage), lost_leader);
+        self.enter_epoch(next, Transition::Bootstrap, &mut guard)
+            .await
+    }
+
+    fn epoch_after(&self, lineage: &Lineage) -> EpochId {
+        EpochId {
+            number: lineage.id().number + 1,
+            source: self.node.id,
+        }
+    }
+
     /// Adopts the highest epoch that a peer has reported, if it is newer.
     pub async fn adopt_epoch(self: &Arc<Self>, guard: &mut LifecycleGuard) -> Result<()> {
         if self.node.file().state.transition.is_some() {
             self.files.offload(ReplicaFiles::finish_transition).await?;
         }
         let current = self.node.file().state.lineage.clone();
-        let newest = self.peers.newest_lineage();
+        let mut newest = self.peers.newest_lineage();
         if newest.id() <= current.id() {
             return Ok(());
+        }
+        if let Some(replaced) = newest.provisional() {
+            let is_leader = match self.groups.admin() {
+                Ok(admin) => {
+                    admin.group.is_sole_voter() && admin.is_initialized()
+                        || admin.group.is_leading()
+                }
+                // This node is starting.
+                Err(_) => {
+                    replaced == self.node.id
+                        && newest
+                            .0
+                            .iter()
+                            .rev()
+                            .nth(1)
+                            .is_some_and(|one| one.id == current.id())
+                }
+            };
+            let rival = newest.clone();
+            if is_leader
+                && !self
+                    .files
+                    .offload(move |files| files.is_contained_in(&rival))
+                    .await?
+            {
+                tracing::warn!(
+                    "the successor of this node has taken no writes: this node takes over again"
+                );
+                let next = current.with(self.epoch_after(&newest), None);
+                return self.enter_epoch(next, Transition::Bootstrap, guard).await;
+            }
+            if !is_leader && self.groups.holds_lease() {
+                return Ok(()); // The leader decides.
+            }
+            newest.confirm();
         }
         self.enter_epoch(newest, Transition::Adopt(current), guard)
             .await

@@ -9,12 +9,14 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use tokio::time::Instant;
 
+use crate::catalog::ADMIN_GROUP;
 use crate::epoch::Lineage;
 use crate::local_node::LocalNode;
 use crate::member::MemberList;
 use crate::mesh::{Call, Lane, StreamKind, encode};
 use crate::node_file::Members;
 use crate::peers::{Heartbeat, PeerTable};
+use crate::placement::Placement;
 use crate::registry::{GroupRegistry, RunningGroup};
 use crate::replica_files::ReplicaFiles;
 use crate::roster::{Roster, RosterDelta};
@@ -171,7 +173,13 @@ impl Gossip {
 
     /// The status of this node, without its replicas.
     pub fn local_status(&self) -> NodeStatus {
+        let (peers, position) = match self.groups.catalog().layout.settings.failover_after {
+            Some(_) => (self.peers.liveness(), self.position()),
+            None => (BTreeMap::new(), None),
+        };
         NodeStatus {
+            peers,
+            position,
             is_up: true,
             is_eligible: self.groups.is_eligible(),
             has_stuck_log: self.groups.watchdog().is_stuck(),
@@ -182,6 +190,29 @@ impl Gossip {
             quarantined: self.files.quarantine_folders(),
             ..NodeStatus::default()
         }
+    }
+
+    /// The rank of this node as a successor. It has none unless it has all data that a new epoch would take over.
+    fn position(&self) -> Option<(u64, u64)> {
+        let catalog = self.groups.catalog();
+        let has_failed = !self.groups.failed().is_empty();
+        if has_failed
+            || self.groups.watchdog().is_stuck()
+            || catalog.layout.is_leaving(self.node.id)
+        {
+            return None;
+        }
+        let length = |id| {
+            let running = self.groups.group(id).ok()?;
+            let is_complete = running.is_initialized()
+                && !running.is_catching_up()
+                && !running.group.is_terminated();
+            is_complete.then(|| running.group.progress().1.index.as_u64())
+        };
+        let databases = catalog.layout.databases.iter();
+        let following =
+            databases.filter(|(_, database)| database.placement == Placement::default());
+        length(ADMIN_GROUP).zip(following.map(|(id, _)| length(*id)).sum())
     }
 
     /// Refreshes and returns the status of this node's replicas.

@@ -102,7 +102,9 @@ impl Membership {
                     Err(Error::UnknownNode(node))
                 }
                 Change::Admit(node, ref member) => {
-                    members.insert(node, member.clone());
+                    if members.insert(node, member.clone()).is_none() {
+                        self.record_join(node).await?;
+                    }
                     self.reconfigure(&admin, &members, &current).await
                 }
                 Change::Remove(node) => self.remove(&admin, node).await,
@@ -124,6 +126,15 @@ impl Membership {
         let changed = changed.await;
         self.gossip.update_members().await;
         changed.unwrap_or_else(|_| refused("a node is missing or far behind: see `cluster status`"))
+    }
+
+    async fn record_join(&self, node: NodeId) -> Result<()> {
+        let catalog = self.groups.catalog();
+        let joined = &catalog.layout.joined;
+        let row = (!joined.contains(&node)).then(|| Row::Joined([&joined[..], &[node]].concat()));
+        self.placer
+            .write_layout(&catalog, Vec::from_iter(row))
+            .await
     }
 
     /// The live nodes that have caught up. Waits up to a second for new ones.

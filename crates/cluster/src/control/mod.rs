@@ -1,5 +1,6 @@
 //! The control plane: heartbeats, status, membership, placement, failover and reconciliation.
 
+mod automatic_failover;
 mod failover;
 mod gossip;
 mod invitations;
@@ -8,6 +9,7 @@ mod monitor;
 mod placer;
 mod reconciler;
 
+pub(crate) use self::automatic_failover::AutomaticFailover;
 pub(crate) use self::failover::Failover;
 pub(crate) use self::gossip::Gossip;
 pub(crate) use self::invitations::Invitations;

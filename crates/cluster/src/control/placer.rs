@@ -319,6 +319,12 @@ fn apply_layout_change(
             if !(500..=60_000).contains(&settings.election_timeout.as_millis()) {
                 return refused("the election timeout must be from 500 ms to 60 s");
             }
+            if settings
+                .failover_after
+                .is_some_and(|time| time.as_secs() == 0)
+            {
+                return refused("the time before an automatic failover must be at least 1 s");
+            }
             planner.layout.settings = settings.clone();
             return Ok(Some(Row::Settings(settings)));
         }

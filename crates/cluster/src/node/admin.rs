@@ -100,6 +100,10 @@ impl Node {
     /// A database with its own nodes or leader is unaffected while it has a quorum. Otherwise it continues from its
     /// [newest replica](Status::newest_of). If the cluster has a leader, only such databases fail over.
     ///
+    /// The new leader assigns no id that another leader has assigned or will assign, so ids jump. That needs a primary
+    /// key that is generated, like a UUID, or that counts like `usize` or an integer of 32 to 128 bits. Other
+    /// collections then refuse documents without an id.
+    ///
     /// # Errors
     ///
     /// [`Error::LeaderReachable`](crate::Error::LeaderReachable), [`Error::Refused`](crate::Error::Refused) if this node has no data yet, and storage errors.

@@ -11,6 +11,7 @@ use tokio::time::{sleep, sleep_until, timeout};
 
 use super::services::Services;
 use crate::change_signal::IDLE_INTERVAL;
+use crate::control::AutomaticFailover;
 use crate::lease_duration::RENEWAL_PAUSE;
 use crate::registry::{GroupRegistry, RunningGroup};
 use crate::tasks::{Offload, POLL_INTERVAL};
@@ -42,6 +43,11 @@ impl Services {
             let mut guard = services.groups.lock().await;
             services.failover.adopt_epoch(&mut guard).await
         });
+        self.every(
+            AutomaticFailover::INTERVAL,
+            "failing over",
+            |services| async move { services.automatic_failover.tick().await },
+        );
         self.every(SECOND, "starting groups", |services| async move {
             let groups = &services.groups;
             let mut guard = groups.lock().await;

@@ -16,7 +16,9 @@ use tokio::runtime::Handle;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use crate::control::{Failover, Gossip, Invitations, Membership, Monitor, Placer, Reconciler};
+use crate::control::{
+    AutomaticFailover, Failover, Gossip, Invitations, Membership, Monitor, Placer, Reconciler,
+};
 use crate::lease::Leases;
 use crate::local_node::LocalNode;
 use crate::locator::Locator;
@@ -49,6 +51,7 @@ pub(crate) struct Services {
     pub membership: Arc<Membership>,
     pub invitations: Arc<Invitations>,
     pub failover: Arc<Failover>,
+    pub automatic_failover: Arc<AutomaticFailover>,
     pub reconciler: Arc<Reconciler>,
     pub pubsub: Arc<PubSub>,
     pub router: Arc<Router>,
@@ -91,6 +94,8 @@ impl Services {
             &monitor,
             &membership,
         );
+        let automatic_failover =
+            AutomaticFailover::new(&node, &peers, &groups, &monitor, &membership, &failover);
         let reconciler = Reconciler::new(&node, &peers, &files, &groups, &locator, &reads);
         let pubsub = PubSub::new(&node, &peers);
         let router = Router::new(
@@ -110,6 +115,7 @@ impl Services {
             membership,
             invitations,
             failover,
+            automatic_failover,
             reconciler,
             pubsub,
             router,
@@ -185,6 +191,7 @@ impl Services {
         };
         self.node.update_file(|state| {
             (state.members, state.lineage) = (members, lineage);
+            state.lineage.confirm();
             state.transition = Some(Transition::Join);
         })?;
         Arc::clone(&self).start().await?;

@@ -19,6 +19,8 @@ pub(crate) struct Layout {
     pub settings: Settings,
     pub lease: LeaseDuration,
     pub nodes: BTreeMap<NodeId, NodeRecord>,
+    /// All nodes that have ever joined, in order. A position is never reused, since it selects a share of document ids.
+    pub joined: Vec<NodeId>,
     /// The databases by group id. `_admin` is not among them. The map is persistent: a clone takes constant time.
     pub databases: RedBlackTreeMapSync<u64, DatabaseRecord>,
 }

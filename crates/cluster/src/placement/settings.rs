@@ -32,6 +32,23 @@ pub struct Settings {
     /// The silence after which a leader is replaced, from 0.5 to 60 seconds. Defaults to 1.2 seconds. Each node adds four
     /// times the round trip that it measures, and lengthens its other timeouts in proportion.
     pub election_timeout: Duration,
+    /// Turns on automatic failover in [leader mode](crate::Mode::Leader): after the leader has been missing for this
+    /// time, the most advanced reachable node takes over. Defaults to `None`; the minimum is one second.
+    ///
+    /// **It can lose acknowledged writes**, like a [forced failover](crate::Node::force_failover), whose rules for ids
+    /// apply. It also covers each database that has a single voter by its own policy, and never a quorum.
+    ///
+    /// The time runs while all of this holds. [`Status::pending_failovers`](crate::Status::pending_failovers) names
+    /// what does not.
+    ///
+    /// - At least half of all nodes reach each other, and none of them hears the leader.
+    /// - One of them has complete replicas, and has heard the leader since its own start.
+    ///
+    /// The most advanced node has the longest log of `_admin`, and then the most entries in the other databases.
+    ///
+    /// A returning leader steps down, with one exception. If it may have writes that its successor lacks, no client has
+    /// written to the successor, and no node has followed it, the old leader takes over again.
+    pub failover_after: Option<Duration>,
 }
 
 impl Default for Settings {
@@ -43,6 +60,7 @@ impl Default for Settings {
             replace_after: Some(Duration::from_secs(15 * 60)),
             copy_bytes_per_second: 50_000_000,
             election_timeout: ELECTION_TIMEOUT,
+            failover_after: None,
         }
     }
 }

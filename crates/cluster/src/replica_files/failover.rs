@@ -49,7 +49,16 @@ impl ReplicaFiles {
         }
         if epoch.forks.len() == 1 {
             Self::apply_all(&admin)?;
-            epoch.forks.extend(self.database_forks(&lineage)?);
+            let catalog = Catalog::read(&self.node.storage)?;
+            if lineage.first_id().source != self.node.id {
+                let earlier = catalog
+                    .layout
+                    .joined
+                    .iter()
+                    .take_while(|node| **node != self.node.id);
+                epoch.source_number = u32::try_from(1 + earlier.count()).unwrap_or(u32::MAX);
+            }
+            epoch.forks.extend(self.database_forks(&catalog, &lineage)?);
             store(&epoch)?;
         }
         let initial_members = (self.node.members(), [self.node.id].into());
@@ -63,8 +72,7 @@ impl ReplicaFiles {
         Ok(())
     }
 
-    fn database_forks(&self, former: &Lineage) -> Result<BTreeMap<u64, Fork>> {
-        let catalog = Catalog::read(&self.node.storage)?;
+    fn database_forks(&self, catalog: &Catalog, former: &Lineage) -> Result<BTreeMap<u64, Fork>> {
         let ids = catalog.layout.databases.keys();
         let unforked = ids.map(|&id| (id, Fork::unforked(catalog.first_term(former, id))));
         let mut forks = unforked.collect::<BTreeMap<_, _>>();
@@ -82,6 +90,16 @@ impl ReplicaFiles {
     pub fn apply_all(replica: &Replica) -> Result<()> {
         replica.apply(replica.entries().last().index, &apply_remote_entry)?;
         Ok(replica.entries().sync()?)
+    }
+
+    /// Whether the last epoch of `lineage` is sure to have all data of this node.
+    pub fn is_contained_in(&self, lineage: &Lineage) -> Result<bool> {
+        let own = self.node.file().state.lineage.clone();
+        let mut replicas = self.replicas()?.into_iter();
+        Ok(
+            replicas
+                .all(|(id, _, replica)| lineage.extends_log(&own, id, replica.entries().last())),
+        )
     }
 
     /// Quarantines all databases that do not continue unchanged, unless the new epoch has all their data.

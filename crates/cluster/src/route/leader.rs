@@ -94,6 +94,10 @@ pub(crate) async fn execute_as_leader(
             .map_err(retryable);
     };
     let result = commit_write(peers, &replica, write, *is_retry).await;
+    if matches!(result, Ok(Some(_))) && peers.is_provisional() && write.is_of_client(replica.name())
+    {
+        peers.confirm_epoch().await?;
+    }
     // Also after a refusal: the caller is about to read the state that caused it.
     if replica.name() == ADMIN_DATABASE_NAME
         && !result.as_ref().is_err_and(core::Error::is_unavailable)
@@ -186,6 +190,13 @@ async fn commit_write(
 }
 
 impl Write {
+    /// False for what a server also writes when no client reaches it: by background tasks, and to its sessions.
+    fn is_of_client(&self, database: &str) -> bool {
+        self.fencing_token.is_none()
+            && (database == ADMIN_DATABASE_NAME || !database.starts_with('_'))
+            && !is_confirmation(&self.documents.operations)
+    }
+
     fn borrowed(&self, wait: WaitPolicy) -> write::Write<'_> {
         write::Write {
             operations: &self.documents.operations,

@@ -30,6 +30,12 @@ pub(crate) trait Peers: Send + Sync {
     /// Waits until every node has applied this leader's `_admin`, or has lost its lease.
     async fn await_admin_applied(&self) -> Result<()>;
 
+    /// Whether the epoch is [provisional](crate::epoch::Epoch::provisional).
+    fn is_provisional(&self) -> bool;
+
+    /// Ends that state durably.
+    async fn confirm_epoch(&self) -> Result<()>;
+
     /// Waits until this node's replica satisfies the read level. Returns false if it has none.
     async fn catch_up(
         &self,

@@ -5,7 +5,7 @@
 //! belong to the node's. Waits are `unconstrained`, since a blocking caller inside a task never gets a new cooperative budget.
 
 mod backup;
-mod peer_types;
+mod cluster_hooks;
 mod remote;
 mod storage;
 
@@ -233,6 +233,15 @@ impl Peers for Router {
         let applied =
             self.on_runtime(|this| async move { this.leases.await_admin_applied().await });
         applied.await.map_err(core::Error::unavailable)
+    }
+
+    fn is_provisional(&self) -> bool {
+        self.node.is_provisional()
+    }
+
+    async fn confirm_epoch(&self) -> Result<(), core::Error> {
+        let confirmed = self.on_runtime(|this| async move { this.node.confirm_epoch().await });
+        confirmed.await.map_err(core::Error::unavailable)
     }
 
     async fn catch_up(

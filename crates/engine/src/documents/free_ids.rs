@@ -12,7 +12,7 @@ use std::cmp::Ordering;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_store::{Plan, Read};
 
-use super::Collection;
+use super::{Collection, IdShare};
 use crate::{Error, Result};
 
 /// The never-used ids between two consecutive high-water marks.
@@ -33,7 +33,7 @@ impl Gap {
     ) -> Option<Self> {
         let length = match greatest {
             Some(greatest) => distance(greatest, id)?,
-            None => distance(&collection.ids.id_after(None).ok()?, id)?,
+            None => distance(&collection.ids.id_after(None, IdShare::All).ok()?, id)?,
         };
         Some(Self {
             length,
@@ -100,13 +100,14 @@ impl FreeIdCursor {
         &mut self,
         plan: &Plan<'_>,
         collection: &Collection,
+        share: IdShare,
     ) -> Result<Option<DocumentId>> {
         let end = Self {
             wrap_count: self.wrap_count.saturating_add(1),
             id: self.id.clone(),
         };
         loop {
-            match collection.ids.id_after(self.id.clone()) {
+            match collection.ids.id_after(self.id.clone(), share) {
                 // The successor of a user's key type need not be greater.
                 Ok(next) if self.id.as_ref() < Some(&next) => self.id = Some(next),
                 Ok(_) => self.wrap_around(),

@@ -6,14 +6,15 @@
 //! The successor of an id comes from the key type, which may be user code. It runs without a lock, and the reservation
 //! is then a compare-and-swap.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use bonsaidb_core as core;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::key::NextValueError;
 use bonsaidb_core::schema::NextId;
 
+use super::id_share::{IdShare, IntegerKey};
 use crate::sync::Latch;
 use crate::user_code;
 use crate::{Error, Result};
@@ -35,6 +36,8 @@ pub struct IdAllocator {
     unreserved: Latch<Option<DocumentId>>,
     /// Set once the key type is known to have no successors.
     has_no_successors: AtomicBool,
+    /// The encoding of the key type if it is an integer, once a cluster has needed it.
+    integer_key: OnceLock<Option<IntegerKey>>,
 }
 
 core::debug_fields!(self => IdAllocator { last: self.last });
@@ -73,6 +76,7 @@ impl IdAllocator {
             last: Latch::new(None),
             unreserved: Latch::new(None),
             has_no_successors: AtomicBool::new(false),
+            integer_key: OnceLock::new(),
         }
     }
 
@@ -96,20 +100,53 @@ impl IdAllocator {
         }
     }
 
-    /// Returns the next id that the filter accepts, or the first one, whether or not it is in use.
-    pub fn id_after(&self, mut id: Option<DocumentId>) -> Result<DocumentId> {
-        let Some(accepts) = &self.filter else {
+    /// Returns the next id of `share` that the filter accepts, or the first one, whether or not it is in use.
+    pub fn id_after(&self, mut id: Option<DocumentId>, share: IdShare) -> Result<DocumentId> {
+        if self.filter.is_none() && share == IdShare::All {
             return self.next_value(id);
-        };
+        }
+        let key = self.integer_key(share)?;
         for _ in 0..SKIPPED_MAX {
             let next = self.next_value(id)?;
-            if accepts(&next) {
+            let before_run = match key.and_then(|key| Some((key, key.decode(&next)?))) {
+                Some((key, number)) => match share.distance(number, key.period()) {
+                    Some(0) => None,
+                    Some(distance) => key
+                        .encode(number.saturating_add(distance - 1))
+                        .or(Some(next.clone())),
+                    None => break,
+                },
+                None if share.is_fork() => break,
+                None => None,
+            };
+            if before_run.is_none() && self.filter.as_ref().is_none_or(|accepts| accepts(&next)) {
                 return Ok(next);
             }
-            id = Some(next);
+            id = before_run.or(Some(next));
         }
         let text = "this database may assign none of the next values of the primary key: insert the document with an id";
         Err(core::Error::unsupported(text).into())
+    }
+
+    /// Whether `share` has any ids of this key type.
+    pub fn can_assign(&self, share: IdShare) -> Result<bool> {
+        let has_ids = |key: IntegerKey| share.distance(0, key.period()).is_some();
+        Ok(!share.is_fork() || self.integer_key(share)?.is_some_and(has_ids))
+    }
+
+    fn integer_key(&self, share: IdShare) -> Result<Option<IntegerKey>> {
+        if share == IdShare::All {
+            return Ok(None);
+        }
+        if let Some(key) = self.integer_key.get() {
+            return Ok(*key);
+        }
+        let key = match self.next_value(None) {
+            Ok(first) => IntegerKey::detect(&first, |id| self.next_value(Some(id)).ok()),
+            Err(error) if share.is_fork() => return Err(error),
+            Err(_) => None, // A type without a first value may still have successors.
+        };
+        Ok(*self.integer_key.get_or_init(|| key))
     }
 
     fn next_value(&self, id: Option<DocumentId>) -> Result<DocumentId> {
@@ -141,6 +178,7 @@ impl IdAllocator {
         &self,
         reservation: &mut Reservation,
         count: usize,
+        share: IdShare,
         floor: Option<&DocumentId>,
     ) -> Result<DocumentId> {
         if let Some(id) = reservation.next_above(floor) {
@@ -148,7 +186,7 @@ impl IdAllocator {
         }
         loop {
             let last = self.last.lock().clone();
-            let ids = self.ids_after(last.as_ref().max(floor), count)?;
+            let ids = self.ids_after(last.as_ref().max(floor), count, share)?;
             if self.reserve(reservation, last, ids) {
                 break;
             }
@@ -180,11 +218,16 @@ impl IdAllocator {
     }
 
     /// Up to `count` ids, and at least one.
-    fn ids_after(&self, greatest: Option<&DocumentId>, count: usize) -> Result<Vec<DocumentId>> {
+    fn ids_after(
+        &self,
+        greatest: Option<&DocumentId>,
+        count: usize,
+        share: IdShare,
+    ) -> Result<Vec<DocumentId>> {
         let count = count.max(1);
         let mut ids: Vec<DocumentId> = Vec::with_capacity(count);
         while ids.len() < count {
-            match self.id_after(ids.last().or(greatest).cloned()) {
+            match self.id_after(ids.last().or(greatest).cloned(), share) {
                 Ok(id) => ids.push(id),
                 Err(error) if ids.is_empty() => return Err(error),
                 // Earlier pushes report their own errors first.
@@ -219,12 +262,22 @@ mod tests {
         let ids = IdAllocator::new(next_id);
         let id = DocumentId::from_u64;
         let (mut first, mut second) = (Reservation::default(), Reservation::default());
-        assert_eq!(ids.next(&mut first, 2, Some(&id(4))).unwrap(), id(5));
-        assert_eq!(ids.next(&mut second, 1, Some(&id(4))).unwrap(), id(7));
+        assert_eq!(
+            ids.next(&mut first, 2, IdShare::All, Some(&id(4))).unwrap(),
+            id(5)
+        );
+        assert_eq!(
+            ids.next(&mut second, 1, IdShare::All, Some(&id(4)))
+                .unwrap(),
+            id(7)
+        );
         // The first transaction has stored an explicit id, and needs a greater one.
-        assert_eq!(ids.next(&mut first, 1, Some(&id(9))).unwrap(), id(10));
+        assert_eq!(
+            ids.next(&mut first, 1, IdShare::All, Some(&id(9))).unwrap(),
+            id(10)
+        );
         ids.release(first);
-        let next = ids.next(&mut Reservation::default(), 1, Some(&id(4)));
+        let next = ids.next(&mut Reservation::default(), 1, IdShare::All, Some(&id(4)));
         assert_eq!(next.unwrap(), id(8));
     }
 
@@ -232,11 +285,13 @@ mod tests {
     fn the_latest_reservation_is_reused_after_a_failure() {
         let ids = IdAllocator::new(next_id);
         let mut failed = Reservation::default();
-        ids.next(&mut failed, 3, None).unwrap();
-        ids.next(&mut failed, 3, Some(&DocumentId::from_u64(6)))
+        ids.next(&mut failed, 3, IdShare::All, None).unwrap();
+        ids.next(&mut failed, 3, IdShare::All, Some(&DocumentId::from_u64(6)))
             .unwrap();
         ids.release(failed);
-        let next = ids.next(&mut Reservation::default(), 1, None).unwrap();
+        let next = ids
+            .next(&mut Reservation::default(), 1, IdShare::All, None)
+            .unwrap();
         assert_eq!(next, DocumentId::from_u64(0));
     }
     /// Regression: `next_value` ran under the allocator's lock, and deadlocked with a lock of the program.
@@ -247,13 +302,14 @@ mod tests {
 
         fn after_another_push(before: Option<DocumentId>) -> core::Result<DocumentId> {
             if !IS_PUSHED.swap(true, Ordering::Relaxed) {
-                let other = thread::spawn(|| IDS.next(&mut Reservation::default(), 1, None));
+                let other =
+                    thread::spawn(|| IDS.next(&mut Reservation::default(), 1, IdShare::All, None));
                 assert_eq!(other.join().unwrap().unwrap(), DocumentId::from_u64(0));
             }
             next_id(before)
         }
 
-        let next = IDS.next(&mut Reservation::default(), 1, None);
+        let next = IDS.next(&mut Reservation::default(), 1, IdShare::All, None);
         assert_eq!(next.unwrap(), DocumentId::from_u64(1));
     }
 }

@@ -3,12 +3,13 @@
 //!
 //! A new id follows the high-water mark, or fills a [gap](super::free_ids) once no greater id exists.
 
+use bonsaidb_core as core;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_store::{ALL_KEYS, Direction, Plan, Read};
 
-use super::Collection;
 use super::free_ids::{FreeIdCursor, Gap};
 use super::id_allocator::Reservation;
+use super::{Collection, IdShare};
 use crate::Result;
 use crate::tables::first_keys;
 
@@ -21,6 +22,8 @@ pub(crate) struct IdAssigner {
     pushed: usize,
     /// Whether an earlier plan has assigned ids.
     is_retry: bool,
+    /// The share of the reserved ids.
+    share: IdShare,
     attempt: Attempt,
 }
 
@@ -52,17 +55,21 @@ impl IdAssigner {
         collection.ids.release(self.reservation);
     }
 
-    /// The id for the next push.
+    /// The id for the next push. A replicated database passes the function that returns its share.
     pub fn next(
         &mut self,
         plan: &mut Plan<'_>,
         collection: &Collection,
-        is_replicated: bool,
+        replicated: Option<impl FnOnce() -> Result<IdShare>>,
     ) -> Result<DocumentId> {
         if collection.generates_ids {
-            return collection.ids.id_after(None);
+            return collection.ids.id_after(None, IdShare::All);
         }
+        let is_replicated = replicated.is_some();
         if self.pushed == 0 {
+            if let Some(share) = replicated {
+                self.set_share(collection, share()?)?;
+            }
             // Conflict with a concurrent new gap, whose ids would otherwise be assigned twice.
             plan.guard(collection.meta, &collection.gap_key);
         }
@@ -72,7 +79,11 @@ impl IdAssigner {
         let reserved = (self.is_retry && !is_replicated)
             .then(|| collection.ids.next_reserved(&mut self.reservation));
         let next = reserved.flatten().map_or_else(
-            || collection.ids.next(&mut self.reservation, count, greatest),
+            || {
+                collection
+                    .ids
+                    .next(&mut self.reservation, count, self.share, greatest)
+            },
             Ok,
         );
         let id = match next {
@@ -80,8 +91,9 @@ impl IdAssigner {
                 self.attempt.greatest = self.attempt.greatest.take().max(Some(id.clone()));
                 id
             }
-            Err(error) if error.is_id_exhausted() => {
-                let free = self.attempt.next_free(plan, collection)?;
+            // The fallback may repeat ids, and the small share of a fork would reach it early.
+            Err(error) if error.is_id_exhausted() && !self.share.is_fork() => {
+                let free = self.attempt.next_free(plan, collection, self.share)?;
                 free.inspect(|id| collection.ids.record_unreserved(id))
                     .ok_or(error)?
             }
@@ -89,6 +101,21 @@ impl IdAssigner {
         };
         self.pushed += 1;
         Ok(id)
+    }
+
+    fn set_share(&mut self, collection: &Collection, share: IdShare) -> Result<()> {
+        if !collection.ids.can_assign(share)? {
+            let text = format!(
+                "collection `{}` assigns no ids after a forced failover, since the old leader may have assigned \
+                 any value of its primary key: insert the document with an id, or use a key such as `u64`",
+                collection.name
+            );
+            return Err(core::Error::unsupported(text).into());
+        }
+        if std::mem::replace(&mut self.share, share) != share {
+            self.reservation = Reservation::default();
+        }
+        Ok(())
     }
 
     /// Records the id of a new document.
@@ -176,12 +203,13 @@ impl Attempt {
         &mut self,
         plan: &Plan<'_>,
         collection: &Collection,
+        share: IdShare,
     ) -> Result<Option<DocumentId>> {
         let cursor = match &mut self.cursor {
             Some(cursor) => cursor,
             None => self.cursor.insert(FreeIdCursor::read(plan, collection)?),
         };
-        cursor.advance(plan, collection)
+        cursor.advance(plan, collection, share)
     }
 }
 

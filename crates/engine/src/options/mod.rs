@@ -1,12 +1,12 @@
 //! The configuration with which each database's engine is opened, such as compression, log retention and shared thread
 //! pools.
 
-mod peer_types;
+mod cluster_hooks;
 mod persistence;
 
 use std::sync::{Arc, Mutex, Weak};
 
-pub use peer_types::{DroppedFields, PeerTypes};
+pub use cluster_hooks::{ClusterHooks, DroppedFields};
 pub use persistence::{KeyValuePersistence, PersistenceThreshold};
 
 use crate::compression::Compression;
@@ -23,7 +23,7 @@ pub struct EngineOptions {
     /// The ids that the engine may assign; all if `None`.
     pub id_filter: Option<IdFilter>,
     /// The other nodes, while the storage runs as a node of a cluster.
-    pub peer_types: Arc<Mutex<Option<Weak<dyn PeerTypes>>>>,
+    pub cluster_hooks: Arc<Mutex<Option<Weak<dyn ClusterHooks>>>>,
     /// The thread that flushes the key-value stores of all databases.
     pub kv_flusher: Arc<Jobs>,
     /// The thread that wakes sleeping tasks. Its jobs never block.

@@ -160,8 +160,11 @@ impl<'a> CollectionPlanner<'a> {
     /// Assigns the id of a new document.
     #[inline]
     pub fn next_id(&mut self, plan: &mut Plan<'_>) -> Result<DocumentId> {
-        self.ids
-            .next(plan, self.collection, self.context.store.is_replicated())
+        self.ids.next(
+            plan,
+            self.collection,
+            self.context.id_share(self.collection),
+        )
     }
 
     /// Returns the eager views that a write may read or change.

@@ -353,11 +353,9 @@ fn read_by_id(
         Read::NewIds(count) => {
             let mut ids = IdAssigner::default();
             for _ in 0..*count {
-                result.ids.push(ids.next(
-                    plan,
-                    collection,
-                    writer.context.store.is_replicated(),
-                )?);
+                result
+                    .ids
+                    .push(ids.next(plan, collection, writer.context.id_share(collection))?);
             }
         }
         Read::Query(read) => visibility.check_scopes(plan, collection, &read.query)?,

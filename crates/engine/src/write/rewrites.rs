@@ -115,7 +115,7 @@ impl RewriteGuard {
             return Ok(());
         };
         drops.rounds += 1;
-        let peers = lock(&context.options.peer_types)
+        let peers = lock(&context.options.cluster_hooks)
             .as_ref()
             .and_then(Weak::upgrade);
         let peers = peers

@@ -210,7 +210,7 @@ impl StorageConfiguration {
     pub(crate) fn engine_options(&self) -> EngineOptions {
         EngineOptions {
             id_filter: None,
-            peer_types: Arc::default(),
+            cluster_hooks: Arc::default(),
             jobs: Arc::new(Jobs::new(self.workers.worker_count)),
             live_jobs: Arc::new(Jobs::new(2)),
             kv_flusher: Arc::new(Jobs::new(1)),

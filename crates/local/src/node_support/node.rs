@@ -10,7 +10,7 @@ impl Storage {
     /// Attaches the storage to a cluster node, for that node's lifetime.
     #[doc(hidden)]
     pub fn set_cluster(&self, cluster: std::sync::Weak<dyn super::Cluster>) {
-        *crate::sync::lock(&self.registry().options.peer_types) = Some(cluster.clone());
+        *crate::sync::lock(&self.registry().options.cluster_hooks) = Some(cluster.clone());
         *crate::sync::lock(&self.state.cluster) = Some(cluster);
     }
 

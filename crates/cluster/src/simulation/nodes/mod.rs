@@ -12,7 +12,9 @@
 //! 10. A move never leaves fewer replicas than the policy has.
 //! 11. After a forced failover, each acknowledged write is in the database or in a quarantine folder.
 //! 12. No task blocks the runtime of a node while it waits for another task.
+//! 13. No id is assigned twice, also by leaders of different epochs.
 
+mod automatic_failover;
 mod clients;
 mod convergence;
 mod failover;

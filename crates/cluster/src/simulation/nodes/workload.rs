@@ -26,7 +26,7 @@ pub(super) const USERS: usize = 24;
 const GROUP: &str = "staff";
 
 #[derive(Debug, Schema)]
-#[schema(name = "ledger", collections = [Head, Entry])]
+#[schema(name = "ledger", collections = [Head, Entry, Ticket, Seat])]
 pub(super) struct Ledger;
 
 #[derive(Debug, Serialize, Deserialize, Collection)]
@@ -41,6 +41,16 @@ struct Head {
 struct Entry {
     mark: usize,
 }
+
+/// A collection that is empty until a scenario tests its ids.
+#[derive(Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "tickets", primary_key = u32)]
+pub(super) struct Ticket;
+
+/// Its ids are too few to be divided among leaders.
+#[derive(Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "seats", primary_key = u8)]
+pub(super) struct Seat;
 
 /// A state of the head: its mark and its header.
 pub(super) type Version = (usize, Header);

@@ -1,14 +1,17 @@
-//! The request by which a leader tells removed fields from new ones: each other node decodes a document with its own type.
+//! The cluster's implementation of the hooks that a leader's engine calls: for its share of ids, and to tell removed
+//! fields from new ones, for which each other node decodes a document with its own type.
 
-use bonsaidb_core::schema::{SchemaName, versions};
+use bonsaidb_core::admin;
+use bonsaidb_core::schema::{Collection, CollectionName, SchemaName, versions};
 use bonsaidb_core::{Error, NewerDocument, Result};
 use bonsaidb_engine::user_code;
-use bonsaidb_engine::{DroppedFields, PeerTypes};
+use bonsaidb_engine::{ClusterHooks, DroppedFields, IdShare};
 use futures_util::future::try_join_all;
 use tokio::time::Instant;
 
 use super::Router;
 use crate::NodeId;
+use crate::catalog::ADMIN_GROUP;
 use crate::protocol::PeerRequest;
 use crate::route::Peers;
 use crate::tasks::block_on;
@@ -16,7 +19,26 @@ use crate::tasks::block_on;
 /// The most documents in one request.
 const DOCUMENTS_MAX: usize = 256;
 
-impl PeerTypes for Router {
+impl ClusterHooks for Router {
+    fn id_share(&self, database: &str, collection: &CollectionName) -> Result<IdShare> {
+        let catalog = self.groups.catalog();
+        let id = catalog
+            .id(database)
+            .ok_or_else(|| self.unavailable(database))?;
+        // The ids of databases are those of their groups, which have 32 bits. Epochs already keep them apart.
+        if id == ADMIN_GROUP && *collection == admin::Database::collection_name() {
+            return Ok(IdShare::All);
+        }
+        // The catalog may name a generation that the running group is not part of.
+        let running = self.groups.group(id);
+        let term = running.map_or_else(
+            |_| self.node.first_term(&catalog, id),
+            |running| running.floor.term,
+        );
+        let share = self.node.file().state.lineage.id_share(term);
+        share.ok_or_else(|| self.unavailable(database))
+    }
+
     fn confirm_removed(
         &self,
         schema: &SchemaName,
