@@ -435,3 +435,23 @@ async fn async_builders_take_the_same_forms() {
     assert_eq!(score, 101);
     assert!(Post::schema_name().to_string().ends_with("posts"));
 }
+
+/// Regression: these calls needed type annotations.
+#[test]
+fn ranges_of_owned_strings_are_inferred() {
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "words", primary_key = String)]
+    struct Word;
+
+    let db = Database::open::<Word>(StorageConfiguration::default().memory_only()).unwrap();
+    for id in ["a", "b", "c"] {
+        Word.insert_into(&id.to_owned(), &db).unwrap();
+    }
+    let id = str::to_owned;
+    assert_eq!(Word::list(id("a")..=id("b"), &db).count().unwrap(), 2);
+    assert_eq!(Word::list(id("a")..id("b"), &db).count().unwrap(), 1);
+    assert_eq!(Word::list(id("b").., &db).count().unwrap(), 2);
+    assert_eq!(Word::list(..id("b"), &db).count().unwrap(), 1);
+    assert_eq!(Word::list(.., &db).count().unwrap(), 3);
+    assert_eq!(Word::list("b"..="c", &db).count().unwrap(), 2);
+}

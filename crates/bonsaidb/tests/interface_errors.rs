@@ -114,6 +114,55 @@ fn error_chains_repeat_no_message() {
     }
 }
 
+/// Asserts that the message has the cause, and that the chain of sources does not repeat it.
+#[track_caller]
+fn assert_printed_once(error: &dyn StdError, cause: &str) {
+    let texts = report(error);
+    assert_eq!(texts[0].matches(cause).count(), 1, "{texts:#?}");
+    assert_eq!(texts.len(), 1, "{texts:#?}");
+}
+
+/// Regression: `anyhow` printed the message twice, and `Display` lacked the reason of the operating system.
+#[test]
+fn an_error_of_opening_is_printed_once() {
+    let open = |path: &std::path::Path| {
+        Database::open::<()>(StorageConfiguration::new(path).lock_wait(std::time::Duration::ZERO))
+    };
+    let folder = tempfile::tempdir().unwrap();
+    let _first = open(folder.path()).unwrap();
+    assert_printed_once(&open(folder.path()).unwrap_err(), "storage-id");
+
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let error = open(&file.path().join("data")).unwrap_err();
+    assert_printed_once(&error, "os error");
+    assert_printed_once(&CoreError::from(error), "os error");
+}
+
+#[test]
+fn a_wrapped_error_is_printed_once() {
+    use bonsaidb::core::{key::CompositeKeyError, networking, schema::view};
+    use bonsaidb::server::cluster::NodeError;
+    use bonsaidb::transfer::export::ExportError;
+
+    const CAUSE: &str = "the disk is on fire";
+    let io = || io::Error::other(CAUSE);
+    let errors: [&dyn StdError; 7] = [
+        &CompositeKeyError::from(io()),
+        &LocalError::from(view::Error::from(CoreError::other("a", CAUSE))),
+        &bonsaidb::local::vault::LocalVaultKeyStorageError::from(io()),
+        &bonsaidb::client::Error::from(networking::Error::Connect(CAUSE.to_owned())),
+        &bonsaidb::server::Error::from(io()),
+        &NodeError::from(LocalError::from(io())),
+        &ExportError::Write {
+            path: "a".into(),
+            cause: io(),
+        },
+    ];
+    for error in errors {
+        assert_printed_once(error, CAUSE);
+    }
+}
+
 #[test]
 fn local_errors_become_core_errors_without_loss() {
     let not_found = || CoreError::DatabaseNotFound("d".to_owned());

@@ -1,9 +1,10 @@
 //! Tests of the errors for API misuse and edge cases.
 
 use std::borrow::Cow;
+use std::fs;
+use std::path::Path;
 use std::time::Duration;
 
-use bonsaidb::core::ENCRYPTION_ENABLED;
 use bonsaidb::core::Error;
 use bonsaidb::core::connection::{AccessPolicy, Connection, StorageConnection};
 use bonsaidb::core::document::{CollectionDocument, DocumentId, Emit, KeyId};
@@ -118,20 +119,32 @@ impl Collection for Secret {
     }
 }
 
+fn any_file_contains(folder: &Path, text: &[u8]) -> bool {
+    fs::read_dir(folder).unwrap().any(|entry| {
+        let path = entry.unwrap().path();
+        if path.is_dir() {
+            return any_file_contains(&path, text);
+        }
+        // An open storage locks and removes files.
+        fs::read(path).is_ok_and(|bytes| bytes.windows(text.len()).any(|window| window == text))
+    })
+}
+
+/// Stores a document, and returns whether it shows in the files of the open storage and in those of the closed one.
+fn shows_on_disk<C: Collection + 'static>() -> [bool; 2] {
+    const TEXT: &[u8] = b"Quick zephyrs blow";
+    let folder = tempfile::tempdir().unwrap();
+    let db = Database::open::<C>(StorageConfiguration::new(folder.path())).unwrap();
+    db.collection::<C>().push_bytes(TEXT.to_vec()).unwrap();
+    let while_open = any_file_contains(folder.path(), TEXT);
+    drop(db);
+    [while_open, any_file_contains(folder.path(), TEXT)]
+}
+
 #[test]
 fn an_encrypted_collection_is_never_stored_in_plaintext() {
-    let folder = tempfile::tempdir().unwrap();
-    let db = Database::open::<Secret>(configuration(&folder)).unwrap();
-    let secrets = db.collection::<Secret>();
-    let pushed = secrets.push_bytes(b"secret".to_vec());
-    if ENCRYPTION_ENABLED {
-        pushed.unwrap();
-        assert_eq!(secrets.all().count().unwrap(), 1);
-        return;
-    }
-    let error = pushed.unwrap_err();
-    assert!(error.to_string().contains("encrypt"), "{error}");
-    assert!(secrets.all().count().is_err());
+    assert_eq!(shows_on_disk::<Pet>(), [true; 2]);
+    assert_eq!(shows_on_disk::<Secret>(), [false; 2]);
 }
 
 #[derive(Debug, Serialize, Deserialize)]

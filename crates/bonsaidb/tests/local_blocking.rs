@@ -15,7 +15,7 @@ use tempfile::TempDir;
 
 use self::cluster::{Cluster, Role};
 
-mod cluster;
+pub mod cluster;
 
 struct Local {
     cluster: Option<Cluster>,

@@ -125,10 +125,19 @@ pub fn exit_code(error: &anyhow::Error) -> ExitCode {
                 status => from_http_status(status),
             });
         }
-        let error = match cause.downcast_ref() {
+        let local = cause.downcast_ref();
+        #[cfg(feature = "cluster")]
+        let local = match cause.downcast_ref() {
+            Some(bonsaidb_server::cluster::NodeError::Storage(error)) => Some(error),
+            _ => local,
+        };
+        let error = match local {
             Some(local::Error::NameNotFound { .. }) => return Some(NOT_FOUND),
             Some(local::Error::NameTaken { .. }) => return Some(CONFLICT),
-            Some(local::Error::Core(error)) => error,
+            Some(
+                local::Error::Core(error)
+                | local::Error::View(core::schema::view::Error::Core(error)),
+            ) => error,
             Some(error) => return error.folder_in_use().map(|_| UNREACHABLE),
             None => cause.downcast_ref::<core::Error>()?,
         };

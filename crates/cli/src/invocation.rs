@@ -89,17 +89,17 @@ impl Invocation {
     }
 
     /// Connects to the server that has the application's storage open, after opening it has failed with `error`.
+    /// Returns `None` if that server has stopped since: the caller opens the storage again.
     ///
     /// # Errors
     ///
     /// `error` if there is no such server, and those of [`connect`](Self::connect).
     #[boxed]
-    pub async fn connect_after(&self, error: anyhow::Error) -> Result<AsyncClient> {
-        let Some(folder) = folder_in_use(&error) else {
-            return Err(error);
-        };
-        let address = Address::of_folder(folder).await.ok_or(error)?;
-        address.connect(&self.login).await
+    pub async fn connect_after(&self, error: anyhow::Error) -> Result<Option<AsyncClient>> {
+        match find_server(error).await? {
+            Some(address) => address.connect(&self.login).await.map(Some),
+            None => Ok(None),
+        }
     }
 
     /// Runs a command. If a server has the application's storage open, that server runs it.
@@ -149,7 +149,7 @@ impl Invocation {
                 }
             }
         };
-        let Some(folder) = folder_in_use(&error) else {
+        if folder_in_use(&error).is_none() {
             // A server does not open if its own database is lost or damaged, so the plain storage deletes that.
             let restores = matches!(
                 error.downcast_ref(),
@@ -171,10 +171,46 @@ impl Invocation {
                 }
                 return Ok(());
             }
-            return Err(error);
-        };
-        let address = Address::of_folder(folder).await.ok_or(error)?;
-        run_on(Target::connect(address, &self.login).await?, command).await
+        }
+        match find_server(error).await? {
+            Some(address) => run_on(Target::connect(address, &self.login).await?, command).await,
+            None => self.run(command, application).await,
+        }
+    }
+}
+
+/// The reason that a folder was not opened, and its lock not awaited.
+#[derive(Debug)]
+struct ServedFolder(PathBuf);
+
+impl std::fmt::Display for ServedFolder {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "a running server has {} open", self.0.display())
+    }
+}
+
+/// Checks that no server takes commands for a storage. It would not release its lock, and executes the command instead.
+///
+/// # Errors
+///
+/// The error that leads an [`Invocation`] to that server.
+pub async fn check_not_served(storage: &StorageConfiguration) -> Result<()> {
+    match &storage.path {
+        Some(folder) if !storage.memory_only && Address::of_folder(folder).await.is_some() => {
+            Err(anyhow::Error::msg(ServedFolder(folder.clone())))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Returns the server that has caused this error of opening a folder, or `None` if it has stopped since.
+async fn find_server(error: anyhow::Error) -> Result<Option<Address>> {
+    let Some(folder) = folder_in_use(&error) else {
+        return Err(error);
+    };
+    match Address::of_folder(folder).await {
+        None if !error.is::<ServedFolder>() => Err(error),
+        address => Ok(address),
     }
 }
 
@@ -199,6 +235,9 @@ fn replaces_lost_hosted(command: &Command, folder: Option<PathBuf>) -> bool {
 }
 
 fn folder_in_use(error: &anyhow::Error) -> Option<&Path> {
+    if let Some(ServedFolder(folder)) = error.downcast_ref() {
+        return Some(folder);
+    }
     error
         .downcast_ref()
         .and_then(bonsaidb_local::Error::folder_in_use)

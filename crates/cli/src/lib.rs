@@ -36,6 +36,6 @@ pub mod internal {
     pub use bonsaidb_http::HttpExt;
 
     pub use crate::failure::unwrap_backend;
-    pub use crate::invocation::{Application, Invocation, read_certificate};
+    pub use crate::invocation::{Application, Invocation, check_not_served, read_certificate};
     pub use crate::serve::ServeCommand;
 }

@@ -20,7 +20,7 @@ pub enum Error {
     #[error("websocket: {0}")]
     WebSocket(WebSocketError),
     /// The network failed.
-    #[error("{0}")]
+    #[error(transparent)]
     Network(#[from] networking::Error),
     /// The URL has an unknown scheme, or lacks a host or a path.
     #[error(

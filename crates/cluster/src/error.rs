@@ -9,13 +9,13 @@ pub(crate) type Result<T, E = Error> = std::result::Result<T, E>;
 #[non_exhaustive]
 pub enum Error {
     /// The storage failed.
-    #[error("{0}")]
+    #[error(transparent)]
     Storage(#[from] bonsaidb_local::Error),
     /// A database cannot be read or written.
-    #[error("{0}")]
+    #[error(transparent)]
     Store(#[from] bonsaidb_store::Error),
     /// A network or file operation failed.
-    #[error("{0}")]
+    #[error(transparent)]
     Io(#[from] io::Error),
     /// The storage is part of a cluster already.
     #[error(

@@ -12,7 +12,7 @@ use bonsaidb_core::key::{
 };
 
 fn source<E: Error + 'static>(error: &CompositeKeyError) -> Option<&E> {
-    error.source().and_then(|source| source.downcast_ref::<E>())
+    error.get_ref().downcast_ref()
 }
 
 #[test]

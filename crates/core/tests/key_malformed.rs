@@ -4,7 +4,6 @@
 #![allow(deprecated)]
 
 use std::borrow::Cow;
-use std::error::Error;
 use std::io::{self, ErrorKind};
 use std::num::{NonZeroI16, NonZeroIsize, NonZeroU8, NonZeroU64, NonZeroUsize};
 use std::time::{Duration, SystemTime};
@@ -179,8 +178,7 @@ fn decode<K: for<'k> Key<'k>>(bytes: &[u8]) -> Result<K, K::Error> {
 
 /// The kind of the `io::Error` that a composite key wraps.
 fn io_kind(error: &CompositeKeyError) -> ErrorKind {
-    let source = error.source().expect("composite errors have a source");
-    source.downcast_ref::<io::Error>().unwrap().kind()
+    error.get_ref().downcast_ref::<io::Error>().unwrap().kind()
 }
 
 #[test]
@@ -280,7 +278,7 @@ fn composites_report_why_they_fail() {
         assert_eq!(io_kind(&damaged), ErrorKind::InvalidData);
     }
     let not_text = decode::<(String,)>(&[0xff, 0]).unwrap_err();
-    let source = not_text.source().unwrap();
+    let source = not_text.get_ref();
     assert!(source.is::<std::string::FromUtf8Error>());
 }
 

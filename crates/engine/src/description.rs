@@ -4,6 +4,7 @@
 //! A collection's description stays as long as its documents, even if the schema drops it.
 
 use bonsaidb_core as core;
+use bonsaidb_core::document::KeyId;
 use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::schema::reductions::Shape;
 use bonsaidb_core::schema::{CollectionName, Qualified, Schematic, view};
@@ -31,6 +32,13 @@ pub struct Description {
     /// The presentation of a view's values. `None` for plain values.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shape: Option<Shape>,
+    /// Whether the type of a collection names an encryption key.
+    #[serde(
+        default,
+        rename = "encrypted",
+        skip_serializing_if = "std::ops::Not::not"
+    )]
+    pub is_encrypted: bool,
 }
 
 impl Description {
@@ -41,6 +49,7 @@ impl Description {
             document_version: nondefault_version(schematic, &view.collection()),
             newest: None,
             shape: Some(view.value_shape()).filter(|shape| *shape != Shape::Plain),
+            is_encrypted: false,
         }
     }
 
@@ -103,6 +112,9 @@ fn descriptions(schematic: &Schematic) -> impl Iterator<Item = (&CollectionName,
             document_version,
             newest: None,
             shape: None,
+            is_encrypted: schematic
+                .encryption_key_for_collection(name)
+                .is_some_and(|key| *key != KeyId::None),
         };
         Some((name, description))
     })

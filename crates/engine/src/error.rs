@@ -19,11 +19,11 @@ pub(crate) type Result<T, E = Error> = std::result::Result<T, E>;
 #[derive(thiserror::Error, Debug)]
 pub enum Error {
     /// The storage engine failed.
-    #[error("{0}")]
+    #[error(transparent)]
     Store(#[from] store::Error),
     /// A record could not be serialized or deserialized.
     #[error("serialization: {0}")]
-    Serialization(#[from] core::serialization::Error),
+    Serialization(core::serialization::Error),
     /// An internal thread or channel has stopped.
     #[error("a part of the storage has stopped working: open it again")]
     InternalCommunication,
@@ -87,11 +87,11 @@ pub enum Error {
     #[error("too many logins have failed or are waiting; try again in a minute")]
     TooManyLogins,
     /// A view's function failed.
-    #[error("{0}")]
+    #[error(transparent)]
     View(#[from] view::Error),
     /// The vault failed.
     #[cfg(feature = "encryption")]
-    #[error("{0}")]
+    #[error(transparent)]
     Vault(#[from] VaultError),
     /// A collection requires encryption, and this build lacks the feature.
     #[error("the collection is to be encrypted, which requires the feature `encryption`")]
@@ -108,9 +108,9 @@ pub enum Error {
     /// A blocking task panicked or was cancelled.
     #[cfg(feature = "async")]
     #[error("a task did not finish: {0}")]
-    TaskJoin(#[from] tokio::task::JoinError),
+    TaskJoin(tokio::task::JoinError),
     /// A file could not be read or written.
-    #[error("{0}")]
+    #[error(transparent)]
     Io(#[from] io::Error),
     /// A background job failed; every thread that waited for it gets this error.
     #[error("{0}")]
@@ -120,7 +120,7 @@ pub enum Error {
     Backup(Box<dyn core::AnyError>),
     /// A command could not read a password.
     #[error("password: {0}")]
-    CommandLinePassword(#[from] ReadPasswordError),
+    CommandLinePassword(ReadPasswordError),
     /// The backup location is empty.
     #[error(
         "there is no backup in this location: specify the backup's own folder, not a parent or a subfolder"
@@ -350,7 +350,11 @@ pub enum ReadPasswordError {
     PasswordConfirmationFailed,
     /// The terminal failed.
     #[error("the terminal cannot be used: {0}")]
-    Io(#[from] io::Error),
+    Io(io::Error),
+}
+
+bonsaidb_core::impl_from! { for ReadPasswordError:
+    |error: io::Error| Self::Io(error);
 }
 
 impl Error {
@@ -473,6 +477,10 @@ bonsaidb_core::impl_from! { for Error:
     [T] |error: InsertError<T>| Self::Core(error.error);
     #[cfg(feature = "compat")]
     |error: core::transmog_pot::pot::Error| Self::Serialization(serde::de::Error::custom(error));
+    |error: core::serialization::Error| Self::Serialization(error);
+    #[cfg(feature = "async")]
+    |error: tokio::task::JoinError| Self::TaskJoin(error);
+    |error: ReadPasswordError| Self::CommandLinePassword(error);
     |error: InvalidNameError| Self::Core(error.into());
     |error: PermissionDenied| Self::Core(error.into());
     |error: FromUtf8Error| Self::Core(error.into());
@@ -570,8 +578,8 @@ fn store_to_core(error: &store::Error, message: String) -> core::Error {
     core::Error::Storage { kind, message }
 }
 
-/// Formats the message with its chain of sources, and omits redundant ones.
-fn with_sources(error: &dyn std::error::Error) -> String {
+/// Formats the message with the chain of sources that a foreign error may have, and omits redundant ones.
+pub fn with_sources(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();
     let mut cause = error.source();
     while let Some(error) = cause {
@@ -595,7 +603,7 @@ mod tests {
         let cause = Arc::new(store::Error::Io {
             action: "write",
             path: "data.redb".into(),
-            source: io::ErrorKind::StorageFull.into(),
+            cause: io::ErrorKind::StorageFull.into(),
         });
         let database = "garden".to_owned();
         let error = core::Error::from(Error::Store(store::Error::Poisoned { database, cause }));

@@ -68,13 +68,13 @@ pub use documents::IdShare;
 use error::Result;
 #[cfg(feature = "encryption")]
 pub use error::VaultError;
-pub use error::{Error, ReadPasswordError};
+pub use error::{Error, ReadPasswordError, with_sources};
 pub use options::{
     ClusterHooks, DroppedFields, EngineOptions, KeyValuePersistence, PersistenceThreshold,
 };
 
 pub use cursor::Cursor;
 pub use fold::Fold;
-pub use redact::redact;
+pub use redact::{redact, redact_changes};
 
 pub use watch::{Position, Watch};

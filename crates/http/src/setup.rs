@@ -24,7 +24,6 @@ impl Setup {
         }
         let secret = random_secret()?;
         *lock(&self.0) = Some((fingerprint(&secret), Instant::now()));
-        storage.as_blocking().prepare_passwords();
         Ok(Some(secret))
     }
 

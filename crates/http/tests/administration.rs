@@ -250,6 +250,7 @@ async fn a_permission_check_lists_its_grants() {
         "Database.Document",
         "Database.Document.Get",
         "Access.Bypass",
+        "Decrypt",
     ] {
         assert!(names.contains(&json!(name)), "{name}");
     }

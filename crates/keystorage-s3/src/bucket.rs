@@ -50,7 +50,11 @@ impl Bucket {
             let uri = endpoint.parse::<http::Uri>().ok();
             let scheme = uri.as_ref().and_then(http::Uri::scheme_str);
             if !(scheme == Some("https") || (scheme == Some("http") && allows_http)) {
-                return Err(Error::Failed { location: name, source: "the endpoint has to begin with https://, or with http:// if AWS_ALLOW_HTTP is true".into() });
+                let text = "the endpoint has to begin with https://, or with http:// if AWS_ALLOW_HTTP is true";
+                return Err(Error::Failed {
+                    location: name,
+                    cause: text.into(),
+                });
             }
         }
         let is_signed = value(Key::SkipSignature).as_deref() != Some("true");
@@ -66,14 +70,14 @@ impl Bucket {
         let client = client.map_err(|error| Error::new(name.clone(), &name, error))?;
         let thread = RequestThread::start().map_err(|error| Error::Failed {
             location: name.clone(),
-            source: Box::new(error),
+            cause: Box::new(error),
         })?;
         if is_signed {
             let credentials = client.credentials().clone();
             let found = thread.wait(async move { credentials.get_credential().await });
             found.map_err(|error| Error::NoCredentials {
                 bucket: name.clone(),
-                source: Box::new(error),
+                cause: Box::new(error),
             })?;
         }
         Ok(Self {
@@ -102,7 +106,7 @@ impl Bucket {
                 let text = format!("it has {bytes} bytes instead of {bytes_max} at most");
                 return Err(object_store::Error::Generic {
                     store: "S3",
-                    source: text.into(),
+                    cause: text.into(),
                 });
             }
             object.bytes().await.map(Some)
@@ -202,11 +206,11 @@ impl Bucket {
     pub fn damaged(
         &self,
         object: &str,
-        source: impl std::error::Error + Send + Sync + 'static,
+        cause: impl std::error::Error + Send + Sync + 'static,
     ) -> Error {
         Error::Damaged {
             location: self.location(object),
-            source: Box::new(source),
+            cause: Box::new(cause),
         }
     }
 

@@ -2,7 +2,7 @@
 
 use std::error::Error as StdError;
 
-type Source = Box<dyn StdError + Send + Sync>;
+type Cause = Box<dyn StdError + Send + Sync>;
 
 /// A failed S3 operation. Its message names the object, the bucket and the endpoint.
 #[derive(Debug, thiserror::Error)]
@@ -11,13 +11,13 @@ pub enum Error {
     /// No credentials were given, and the standard AWS sources have none.
     #[error(
         "there are no credentials for {bucket}: set `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`, or run `aws configure` ({})",
-        cause(&**source)
+        root_cause(&**cause)
     )]
     NoCredentials {
         /// The bucket.
         bucket: String,
         /// The error of the last credential provider.
-        source: Source,
+        cause: Cause,
     },
     /// The bucket does not exist.
     #[error("there is no {bucket}: create it, or correct its name")]
@@ -28,13 +28,13 @@ pub enum Error {
     /// The credentials are wrong, or lack a permission.
     #[error(
         "{location}: access was refused, check the credentials and their permissions ({})",
-        cause(&**source)
+        root_cause(&**cause)
     )]
     Refused {
         /// The object in question.
         location: String,
         /// The server's response.
-        source: Source,
+        cause: Cause,
     },
     /// A required object is missing.
     #[error("there is no {location}")]
@@ -43,20 +43,20 @@ pub enum Error {
         location: String,
     },
     /// An object is corrupt.
-    #[error("{location} is damaged, restore it from a backup ({})", cause(&**source))]
+    #[error("{location} is damaged, restore it from a backup ({})", root_cause(&**cause))]
     Damaged {
         /// The object in question.
         location: String,
         /// The decoding error.
-        source: Source,
+        cause: Cause,
     },
     /// Any other failure, such as an unreachable endpoint.
-    #[error("{location} cannot be read or written: {}", cause(&**source))]
+    #[error("{location} cannot be read or written: {}", root_cause(&**cause))]
     Failed {
         /// The bucket or object in question.
         location: String,
         /// The underlying error.
-        source: Source,
+        cause: Cause,
     },
 }
 
@@ -69,24 +69,24 @@ impl Error {
             return Self::NoBucket { bucket };
         }
         let is_refused = matches!(error, PermissionDenied { .. } | Unauthenticated { .. });
-        let source = Box::new(error);
+        let cause = Box::new(error);
         if is_refused {
-            Self::Refused { location, source }
+            Self::Refused { location, cause }
         } else {
-            Self::Failed { location, source }
+            Self::Failed { location, cause }
         }
     }
 }
 
 /// Returns whether the bucket is missing. `object_store` exposes S3's error code only as text.
 pub(crate) fn is_missing_bucket(error: &object_store::Error) -> bool {
-    cause(error).starts_with("NoSuchBucket")
+    root_cause(error).starts_with("NoSuchBucket")
 }
 
 /// Returns the root cause of an error. For an S3 response, that is its code and message.
-fn cause(mut error: &(dyn StdError + 'static)) -> String {
-    while let Some(source) = error.source() {
-        error = source;
+fn root_cause(mut error: &(dyn StdError + 'static)) -> String {
+    while let Some(cause) = error.source() {
+        error = cause;
     }
     let text = error.to_string();
     let element = |name: &str| {

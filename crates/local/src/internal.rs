@@ -9,7 +9,7 @@ use bonsaidb_store::{Database, Folder, Options};
 
 pub use crate::backup::lineage::{Lineage, epoch, foreign_backup};
 pub use crate::backup::local_snapshot::{LocalSnapshot, document_value, read_marks};
-pub use crate::backup::location::{AnyBackupLocation, Container, ObjectStore};
+pub use crate::backup::location::{AnyBackupLocation, Container, ObjectStore, location_cause};
 pub use crate::backup::omissions::Omissions;
 pub use crate::backup::restore::restore_all;
 pub use crate::backup::restore_writer::RestoreWriter;

@@ -3,7 +3,10 @@
 use bonsaidb_core as core;
 use bonsaidb_core::connection::HasSession;
 use bonsaidb_core::document::KeyId;
-use bonsaidb_core::permissions::bonsai::{EncryptionKeyAction, encryption_key_resource_name};
+use bonsaidb_core::permissions::bonsai::{
+    DatabaseAction, EncryptionKeyAction, encryption_key_resource_name,
+};
+use bonsaidb_core::request::{Needs, Resource};
 
 use crate::vault::{self, Vault};
 use crate::{Error, Result, Storage};
@@ -17,8 +20,9 @@ impl Storage {
     ///
     /// # Errors
     ///
-    /// [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the handle may encrypt and decrypt with the master key;
-    /// [`Error::Vault`]. The storage and its backups still open then, even if the failed write has emptied the slot of the key.
+    /// [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the handle may encrypt and decrypt with the
+    /// master key, and compact all databases; [`Error::Vault`]. The storage and its backups still open then,
+    /// even if the failed write has emptied the slot of the key.
     pub fn change_vault_key(&self) -> Result<()> {
         Ok(self.vault()?.change_vault_key()?)
     }
@@ -55,6 +59,8 @@ impl Storage {
         for action in [EncryptionKeyAction::Encrypt, EncryptionKeyAction::Decrypt] {
             self.check_permission(encryption_key_resource_name(&KeyId::Master), &action)?;
         }
+        // Every user of an encrypted collection has those two.
+        Needs::action(DatabaseAction::Compact, Resource::Storage).check(self.session(), "")?;
         if self.is_read_only() {
             return Err(bonsaidb_store::Error::ReadOnly.into());
         }

@@ -58,6 +58,7 @@ pub fn unreadable_documents(
             let list = DatabaseAction::Document(DocumentAction::List);
             Needs::action(list, Resource::Collection(collection))
                 .check(storage.session(), database)?;
+            storage.check_stored_key(database, snapshot, collection)?;
             let key = Description::of_collection(snapshot, collection)?.map(|stored| stored.key);
             let skipped = skipped.into_iter();
             documents.extend(skipped.map(|(header, reason)| UnreadableDocument {

@@ -24,15 +24,23 @@ use crate::cluster::{Cluster, admin};
 use crate::control_socket::{self, Listener};
 use crate::half_open::HalfOpen;
 use crate::service::BoxedStream;
+use crate::shutdown::Shutdown;
 
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
+/// The second half of the identity of a probe.
+const PROBE_MARK: u64 = 1;
+/// The response to a probe during a shutdown, instead of a hello. The connection stays open while clients finish.
+const STOPPING: [u8; 8] = *b"stopping";
+/// The longest wait for that, twice the grace period after a signal.
+const STOP_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The listener, which stops when this is dropped.
 #[derive(Debug, Default)]
 pub(crate) struct ControlSocket {
     listener: OnceLock<JoinSet<()>>,
     clients: Arc<Mutex<Option<UnboundedSender<BoxedStream>>>>,
+    shutdown: Arc<OnceLock<Arc<Shutdown>>>,
 }
 
 impl ControlSocket {
@@ -43,6 +51,11 @@ impl ControlSocket {
         receiver
     }
 
+    /// Makes commands wait for the end of this shutdown, once it has begun.
+    pub fn report_shutdown(&self, shutdown: &Arc<Shutdown>) {
+        self.shutdown.get_or_init(|| Arc::clone(shutdown));
+    }
+
     /// Starts the listener, unless it is running.
     pub fn listen(
         &self,
@@ -50,7 +63,7 @@ impl ControlSocket {
         #[cfg(feature = "cluster")] cluster: &Arc<Cluster>,
     ) {
         let (storage, clients) = (storage.clone(), Arc::clone(&self.clients));
-        let path = storage.path().to_owned();
+        let (path, shutdown) = (storage.path().to_owned(), Arc::clone(&self.shutdown));
         #[cfg(feature = "cluster")]
         let cluster = Arc::clone(cluster);
         let serve = move |stream| async move {
@@ -58,6 +71,14 @@ impl ControlSocket {
                 #[cfg(feature = "cluster")]
                 (admin::IDENTITY, stream) => {
                     admin::serve(stream, cluster, storage).await;
+                }
+                (identity, mut stream)
+                    if identity.ends_with(&PROBE_MARK.to_le_bytes())
+                        && shutdown.get().is_some_and(|shutdown| shutdown.has_begun()) =>
+                {
+                    stream.write_all(&STOPPING).await.ok()?;
+                    stream.flush().await.ok()?;
+                    shutdown.get()?.closed().await;
                 }
                 (_, stream) => lock(&clients).as_ref()?.send(stream).ok()?,
             }
@@ -92,7 +113,8 @@ impl ControlSocket {
 
 fn protocol(side: Side) -> Connection {
     // A connection replaces an earlier one with the same identity, so concurrent probes must differ.
-    let identity = (1 << 64 | u128::from(RandomState::new().hash_one(()))).to_le_bytes();
+    let identity =
+        (u128::from(PROBE_MARK) << 64 | u128::from(RandomState::new().hash_one(()))).to_le_bytes();
     Connection::new(side, identity, Limits::new(side), Duration::ZERO)
 }
 
@@ -111,7 +133,8 @@ async fn read_hello(stream: BoxedStream) -> Option<(Identity, BoxedStream)> {
 }
 
 /// Whether the server of `folder` listens and admits ordinary clients. A silent one counts once the connection is
-/// established, so that the command reports a timeout.
+/// established, so that the command reports a timeout. If the server is stopping, this waits until its clients have
+/// finished, and returns false.
 pub async fn admits_clients(folder: &Path) -> bool {
     let Ok(mut stream) = control_socket::connect(folder).await else {
         return false;
@@ -121,7 +144,14 @@ pub async fn admits_clients(folder: &Path) -> bool {
         protocol(Side::Client).transmit(&mut hello);
         stream.write_all(&hello).await?;
         stream.flush().await?;
-        stream.read_u8().await
+        stream.read_u64().await.map(u64::to_be_bytes)
     };
-    !matches!(timeout(PROBE_TIMEOUT, probe).await, Ok(Err(_)))
+    match timeout(PROBE_TIMEOUT, probe).await {
+        Ok(Ok(STOPPING)) => {
+            let _ = timeout(STOP_TIMEOUT, stream.read_u8()).await; // The folder's lock decides from here on.
+            false
+        }
+        Ok(Err(_)) => false,
+        Ok(Ok(_)) | Err(_) => true,
+    }
 }

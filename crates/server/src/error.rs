@@ -19,10 +19,10 @@ pub enum Error {
     /// A WebSocket failed.
     #[cfg(feature = "websockets")]
     #[error("websocket: {0}")]
-    WebSocket(#[from] tungstenite::Error),
+    WebSocket(tungstenite::Error),
     /// A file or a socket failed.
     #[error("io: {0}")]
-    Io(#[from] io::Error),
+    Io(io::Error),
     /// A request failed.
     #[error("request: {0}")]
     Request(Arc<dyn AnyError>),
@@ -132,6 +132,9 @@ convert!(
 );
 
 bonsaidb_core::impl_from! { for Error:
+    #[cfg(feature = "websockets")]
+    |error: tungstenite::Error| Self::WebSocket(error);
+    |error: io::Error| Self::Io(error);
     |error: PermissionDenied| Self::Core(error.into());
     |error: InvalidNameError| Self::Core(error.into());
     [T] |error: InsertError<T>| Self::Core(error.into());
@@ -141,8 +144,7 @@ bonsaidb_core::impl_from! { for Error:
 
 /// Adds the address to a bind error.
 #[cfg(feature = "cli")]
-#[doc(hidden)]
-pub fn with_address(error: Error, address: std::net::SocketAddr) -> Error {
+pub(crate) fn with_address(error: Error, address: std::net::SocketAddr) -> Error {
     match error {
         Error::Io(error) => {
             let mut text = format!("cannot listen on {address}: {error}");

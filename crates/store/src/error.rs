@@ -67,14 +67,14 @@ pub enum Error {
         databases: Vec<String>,
     },
     /// The operating system refused an operation on a file.
-    #[error("cannot {action} {}", path.display())]
+    #[error("cannot {action} {}: {cause}", path.display())]
     Io {
         /// The attempted operation.
         action: &'static str,
         /// The file or folder.
         path: PathBuf,
         /// The underlying error.
-        source: io::Error,
+        cause: io::Error,
     },
     /// The structure of the file of a database is damaged.
     #[error(
@@ -152,24 +152,22 @@ pub enum Error {
     ///
     /// If [the disk was full](Error::is_disk_full), the transaction was rolled back, and can be retried. Otherwise its
     /// outcome is unknown until reopening, though atomic, and later writes fail with [`Error::Poisoned`].
-    #[error("a commit to database `{database}` failed{}", outcome(cause))]
+    #[error("a commit to database `{database}` failed{}: {cause}", outcome(cause))]
     CommitFailed {
         /// The database.
         database: String,
         /// The underlying error.
-        #[source]
         cause: Arc<Error>,
     },
     /// An earlier commit or checkpoint failed, so writes are refused until the store is reopened.
     #[error(
-        "database `{database}` refuses writes since a commit failed{}",
+        "database `{database}` refuses writes since a commit failed{}: {cause}",
         remedy(cause)
     )]
     Poisoned {
         /// The database.
         database: String,
         /// The error of the earlier commit.
-        #[source]
         cause: Arc<Error>,
     },
     /// A thread panicked while it wrote. This is the cause of an [`Error::CommitFailed`] or [`Error::Poisoned`].
@@ -307,13 +305,13 @@ impl Display for KeyGap {
 }
 
 impl Error {
-    /// Returns whether any error in the source chain is a full disk or an exceeded quota.
+    /// Returns whether the root cause is a full disk or an exceeded quota.
     ///
     /// Nothing is lost: free some space and retry. Only [`Error::Poisoned`] needs a reopening. A failed sync never
     /// counts, because its effect is unknown.
     pub fn is_disk_full(&self) -> bool {
         match self {
-            Self::Io { action, source, .. } => *action != SYNC && is_full(source),
+            Self::Io { action, cause, .. } => *action != SYNC && is_full(cause),
             Self::CommitFailed { cause, .. } | Self::Poisoned { cause, .. } => cause.is_disk_full(),
             _ => false,
         }

@@ -205,9 +205,12 @@ fn a_failed_sync_fails_all_waiters() {
     });
     let refused = try_put(&database, table, b"later", b"").unwrap_err();
     assert!(matches!(refused, Error::Poisoned { ref database, .. } if database == "test"));
-    let cause = std::error::Error::source(&refused).unwrap();
-    let cause = std::error::Error::source(cause).unwrap();
-    assert_eq!(cause.to_string(), "the sync failed (simulated)");
+    assert!(
+        refused
+            .to_string()
+            .ends_with(": the sync failed (simulated)"),
+        "{refused}"
+    );
     // Reads of cached data still work.
     let snapshot = database.snapshot().unwrap();
     match snapshot.get(table, b"before") {

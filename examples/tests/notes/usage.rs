@@ -63,7 +63,6 @@ fn the_shell_runs_commands_that_take_no_database() {
 
 #[test]
 fn the_environment_sets_the_log_level() {
-    let folder = Folder::new();
     // The server ends, since its port is taken.
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let address = taken.local_addr().unwrap().to_string();
@@ -72,10 +71,11 @@ fn the_environment_sets_the_log_level() {
         ("warn", false),
         ("warn,bonsaidb_server=info", true),
     ] {
+        let folder = Folder::new();
         let mut serve = folder.command(&["serve", "--http", &address]);
         let output = serve.env("RUST_LOG", levels).output().unwrap();
         let log = String::from_utf8(output.stderr).unwrap();
-        assert_eq!(log.contains("serving over QUIC"), is_logged, "{log}");
+        assert_eq!(log.contains("generated a certificate"), is_logged, "{log}");
     }
 }
 

@@ -55,6 +55,12 @@ pub(crate) fn source(path: &str, text: &str) -> Vec<Finding> {
             "line {line}: use a typed variant instead of `Error::other`"
         ));
     }
+    for at in errors_with_sources(path, &code) {
+        let line = line(&code, at);
+        problems.push(format!(
+            "line {line}: an error has its cause in its message, or is `transparent`: a `source` would be printed twice"
+        ));
+    }
     let findings = problems.into_iter();
     findings
         .map(|problem| Finding::new(path, problem))
@@ -73,6 +79,27 @@ fn untyped_errors(path: &str, code: &str) -> Vec<usize> {
     let calls = code.match_indices("::other(").map(|(at, _)| at);
     calls
         .filter(|&at| !code[..at].ends_with("io::Error"))
+        .collect()
+}
+
+/// Returns the offsets of the `#[error]` attributes of types and variants that have both a message and a source.
+fn errors_with_sources(path: &str, code: &str) -> Vec<usize> {
+    const ATTRIBUTE: &str = "#[error(";
+    if !path.starts_with("crates/") || path.contains("/tests") {
+        return Vec::new();
+    }
+    let has_source = |at: &usize| {
+        let rest = &code[at + ATTRIBUTE.len()..];
+        let ends = [ATTRIBUTE, "}", ");"]
+            .into_iter()
+            .filter_map(|end| rest.find(end));
+        let item = &rest[..ends.min().unwrap_or(rest.len())];
+        let marks = ["#[from]", "#[source]", " source:"];
+        !item.starts_with("transparent") && marks.iter().any(|mark| item.contains(mark))
+    };
+    code.match_indices(ATTRIBUTE)
+        .map(|(at, _)| at)
+        .filter(has_source)
         .collect()
 }
 
@@ -167,6 +194,26 @@ mod tests {
             .into_iter()
             .map(|finding| finding.problem)
             .collect()
+    }
+
+    #[test]
+    fn an_error_with_a_message_has_no_source() {
+        for (text, count) in [
+            (r#"#[error("{0}")] A(#[from] B), #[error("c")] C }"#, 1),
+            (r#"#[error("a: {0}")] struct A(#[source] B);"#, 1),
+            (r#"#[error("a")] A { source: B }"#, 1),
+            (
+                r#"#[error("{0}")] A(B), #[error(transparent)] C(#[from] D) }"#,
+                0,
+            ),
+            (
+                r#"#[error("{cause}")] struct A { cause: B } fn a(b: B, source: C) {}"#,
+                0,
+            ),
+        ] {
+            let found = source("crates/a/src/b.rs", &format!("//! A file.\n{text}"));
+            assert_eq!(found.len(), count, "{text}");
+        }
     }
 
     #[test]

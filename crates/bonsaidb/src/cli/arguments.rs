@@ -107,16 +107,22 @@ async fn connect<Cli: CommandLine>(
     if let Some(client) = invocation.connect().await? {
         return Ok(AnyServerConnection::Networked(client));
     }
-    Ok(
+    loop {
         match cli.open_server().await.map_err(cause::<Cli::Backend>) {
             Ok(server) => {
                 // The command may start listeners of its own.
                 bonsaidb_cli::internal::HttpExt::enable_json_api(&server);
-                AnyServerConnection::Local(invocation.login.apply(server).await?)
+                return Ok(AnyServerConnection::Local(
+                    invocation.login.apply(server).await?,
+                ));
             }
-            Err(error) => AnyServerConnection::Networked(invocation.connect_after(error).await?),
-        },
-    )
+            Err(error) => {
+                if let Some(client) = invocation.connect_after(error).await? {
+                    return Ok(AnyServerConnection::Networked(client));
+                }
+            }
+        }
+    }
 }
 
 /// Unwraps the error of a program's own `open_server`, so that a storage in use is recognized.

@@ -49,16 +49,14 @@ mod arguments;
 
 use std::ffi::OsString;
 use std::fmt::Debug;
-use std::time::Duration;
 
 use anyhow::Context;
-use bonsaidb_cli::internal::unwrap_backend;
+use bonsaidb_cli::internal::{check_not_served, unwrap_backend};
 pub use bonsaidb_cli::{
     BackupsCommand, Command as BuiltinCommand, exit_code, main, main_with, run_binary,
 };
 use bonsaidb_core::async_trait::async_trait;
 use bonsaidb_local::AsyncStorage;
-use bonsaidb_server::internal::admits_clients;
 use bonsaidb_server::{Backend, CustomServer, NoBackend, ServerConfiguration};
 use clap::{Parser, Subcommand};
 
@@ -90,13 +88,8 @@ pub trait CommandLine: Sized + Send + Sync {
 
     /// Opens the server. A program may start services of its own here.
     async fn open_server(&mut self) -> anyhow::Result<CustomServer<Self::Backend>> {
-        let mut configuration = self.configuration().await?;
-        // A running server will not release its lock, and executes the command instead.
-        if let Some(folder) = &configuration.storage.path
-            && admits_clients(folder).await
-        {
-            configuration.storage.lock_wait = Duration::ZERO;
-        }
+        let configuration = self.configuration().await?;
+        check_not_served(&configuration.storage).await?;
         CustomServer::open(configuration)
             .await
             .map_err(unwrap_backend)
@@ -155,6 +148,16 @@ struct Plain<B: Backend>(Option<ServerConfiguration<B>>);
 impl<B: Backend> CommandLine for Plain<B> {
     type Backend = B;
     type Subcommand = NoSubcommand;
+
+    async fn open_server(&mut self) -> anyhow::Result<CustomServer<B>> {
+        // The configuration stays for another attempt.
+        if let Some(configuration) = &self.0 {
+            check_not_served(&configuration.storage).await?;
+        }
+        CustomServer::open(self.configuration().await?)
+            .await
+            .map_err(unwrap_backend)
+    }
 
     async fn configuration(&mut self) -> anyhow::Result<ServerConfiguration<B>> {
         self.0.take().context("the server was opened already")

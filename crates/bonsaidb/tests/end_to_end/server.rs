@@ -4,7 +4,7 @@ use std::fs::{self, File};
 
 use bonsaidb::core::connection::StorageConnection;
 
-use crate::machine::{Machine, output};
+use crate::machine::{Machine, output, wait};
 
 #[test]
 fn a_server_takes_clients_and_commands_and_survives_a_kill() {
@@ -95,5 +95,46 @@ fn a_signal_ends_the_server_and_removes_the_control_socket() {
         output(std::process::Command::new("sh").args(["-c", &kill])).unwrap();
         assert!(server.wait().unwrap().success());
         assert!(!machine.folder.join("_control").exists());
+    }
+}
+
+#[test]
+fn the_ports_that_the_system_chooses_are_logged_and_linked() {
+    let mut machine = Machine::new();
+    let options = ["-l", "--http", "--https", "--console", "--metrics"]
+        .map(|name| format!("{name} 127.0.0.1:0"));
+    machine.spawn(
+        machine
+            .command(&format!("serve {}", options.join(" ")))
+            .env_remove("RUST_LOG"),
+    );
+    let logged = |listener: &str| {
+        wait(|| {
+            let log = fs::read_to_string(machine.home.path().join("log")).unwrap();
+            let line = log
+                .lines()
+                .find(|line| line.contains(&format!("serving {listener} ")));
+            let port = line.and_then(|line| line.rsplit_once(':')?.1.parse::<u16>().ok());
+            port.map(|port| std::net::SocketAddr::from(([127, 0, 0, 1], port)))
+                .ok_or(log)
+        })
+    };
+    for listener in ["over HTTP", "over HTTPS", "the console", "metrics"] {
+        std::net::TcpStream::connect(logged(listener)).unwrap();
+    }
+    let link = fs::read_to_string(machine.folder.join("first_administrator.txt")).unwrap();
+    assert!(
+        link.starts_with(&format!("http://{}/", logged("the console"))),
+        "{link}"
+    );
+    for (scheme, address) in [
+        ("ws", logged("over HTTP")),
+        ("bonsaidb", logged("over QUIC")),
+    ] {
+        let mut ping = machine.binary();
+        ping.arg(format!("{scheme}://{address}"))
+            .arg("-c")
+            .arg(machine.folder.join("pinned-certificate.der"));
+        output(ping.arg("ping")).unwrap();
     }
 }

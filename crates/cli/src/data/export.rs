@@ -71,8 +71,8 @@ impl Export {
             (None, Some(folder)) => with_progress(export).write_folder(format, folder),
             (None, None) => {
                 return match export.write_stream(format, io::stdout()) {
-                    Err(ExportError::Write { source, .. })
-                        if source.kind() == io::ErrorKind::BrokenPipe =>
+                    Err(ExportError::Write { cause, .. })
+                        if cause.kind() == io::ErrorKind::BrokenPipe =>
                     {
                         Ok(())
                     }

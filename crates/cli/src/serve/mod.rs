@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use bonsaidb_core::async_trait::async_trait;
 use bonsaidb_http::{Http, HttpExt, TrustedProxies, parse_origin};
-use bonsaidb_server::cli::serve::{Extension, Serve, Task, parse_address, with_address};
+use bonsaidb_server::cli::serve::{Extension, Serve, Task, TcpPort, parse_address};
 use bonsaidb_server::internal::AnyTcpService;
 use bonsaidb_server::{Error, Server};
 #[cfg(feature = "cluster")]
@@ -147,18 +147,22 @@ impl Extension for Options {
                 eprintln!("The application is at {}/", public_origin(serve, server));
             }
         }
+        let (service, console_port) = match &mut console {
+            Console::On => (service.with_console(), None),
+            Console::Off => (service, None),
+            Console::At(address) => (service, Some(TcpPort::resolve(address)?)),
+        };
         let announce = || console.announce(serve, server);
         server.state().retry_until_available(announce).await?;
 
-        let (service, console_address) = match console {
-            Console::On => (service.with_console(), None),
-            Console::Off => (service, None),
-            Console::At(address) => (service, Some(address)),
-        };
-        let (server, metrics, backups) = (server.clone(), self.metrics, self.backups.clone());
+        let metrics = self
+            .metrics
+            .map(|mut address| TcpPort::resolve(&mut address))
+            .transpose()?;
+        let (server, backups) = (server.clone(), self.backups.clone());
         let task = async move {
             tokio::try_join!(
-                listen(&server, "the console", console_address, http.with_console()),
+                listen(&server, "the console", console_port, http.with_console()),
                 listen(&server, "metrics", metrics, server.http().for_metrics()),
                 backups.run(&server),
                 tasks,
@@ -189,13 +193,12 @@ impl Extension for Options {
 async fn listen(
     server: &Server,
     name: &str,
-    address: Option<SocketAddr>,
+    port: Option<TcpPort>,
     http: Http,
 ) -> Result<(), Error> {
-    let Some(address) = address else {
+    let Some(port) = port else {
         return Ok(());
     };
-    tracing::info!(%address, "serving {name} over HTTP");
-    let result = server.listen_for_tcp_on(address, http).await;
-    result.map_err(|error| with_address(error, address))
+    let purpose = format!("serving {name} over HTTP");
+    port.listen(&purpose, server, Arc::new(http), false).await
 }

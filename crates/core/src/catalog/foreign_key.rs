@@ -75,7 +75,8 @@ impl ForeignKey {
 
 impl Schematic {
     /// Returns the foreign keys that a deletion from `collection` can reach, directly or through cascades.
-    fn foreign_keys_reached_from<'a>(
+    #[doc(hidden)]
+    pub fn foreign_keys_reached_from<'a>(
         &'a self,
         collection: &'a CollectionName,
     ) -> Vec<&'a ForeignKey> {

@@ -24,6 +24,7 @@ pub struct Schematic {
     pub name: SchemaName,
     collection_types: HashSet<TypeId>,
     collections: BTreeMap<CollectionName, CollectionDefinition>,
+    has_encryption_keys: bool,
     view_types: BTreeMap<TypeId, ViewName>,
     views: BTreeMap<ViewName, Box<dyn Serialized>>,
     /// Each collection's views in definition order. The collection may not be defined yet, since one
@@ -84,6 +85,8 @@ pub struct DescribedCollection {
     pub layout: KeyLayout,
     pub format: Option<&'static str>,
     pub version: u16,
+    /// Whether its type names an encryption key.
+    pub is_encrypted: bool,
 }
 
 /// Returns the id after this one, or the first.
@@ -120,6 +123,7 @@ impl Schematic {
         collections: Vec<DescribedCollection>,
         views: Vec<Box<dyn Serialized>>,
     ) -> Self {
+        let has_encryption_keys = collections.iter().any(|described| described.is_encrypted);
         let collections = collections.into_iter().map(|described| {
             let definition = CollectionDefinition {
                 key: KeyDescription::Other(Cow::Owned(described.layout.to_string())),
@@ -127,7 +131,7 @@ impl Schematic {
                 layout: described.layout,
                 format: described.format,
                 version: described.version,
-                encryption_key: None,
+                encryption_key: described.is_encrypted.then_some(KeyId::Master),
                 next_id: |_| {
                     Err(Error::unsupported(
                         "assigning new ids requires the application's types",
@@ -146,6 +150,7 @@ impl Schematic {
         });
         let mut schematic = Self::empty(name);
         schematic.collections = collections.collect();
+        schematic.has_encryption_keys = has_encryption_keys;
         for view in views {
             schematic.insert_view(view);
         }
@@ -159,6 +164,7 @@ impl Schematic {
         Self {
             collection_types: self.collection_types.clone(),
             collections: self.collections.clone(),
+            has_encryption_keys: self.has_encryption_keys,
             upgrades: self.upgrades.clone(),
             #[cfg(feature = "access")]
             policies: self.policies.clone(),
@@ -176,6 +182,7 @@ impl Schematic {
                 layout,
                 format: None,
                 version: 1,
+                is_encrypted: false,
             };
             self.collections.extend(
                 Self::described(self.name.clone(), vec![collection], Vec::new()).collections,
@@ -267,6 +274,7 @@ impl Schematic {
         if self.collections.contains_key(&name) {
             return Err(Error::CollectionAlreadyDefined);
         }
+        self.has_encryption_keys |= definition.encryption_key.is_some();
         self.collections.insert(name, definition);
         self.collection_types.insert(type_id);
         (of.define_views)(self)
@@ -344,6 +352,7 @@ impl Schematic {
             name,
             collection_types: HashSet::new(),
             collections: BTreeMap::new(),
+            has_encryption_keys: false,
             view_types: BTreeMap::new(),
             views: BTreeMap::new(),
             views_by_collection: BTreeMap::new(),
@@ -571,6 +580,12 @@ impl Schematic {
     ) -> impl Iterator<Item = &'a dyn Serialized> + use<'a> {
         self.views_in_collection(collection)
             .filter(|view| view.update_policy().is_eager())
+    }
+
+    /// Returns whether any collection names an encryption key.
+    #[doc(hidden)]
+    pub const fn has_encryption_keys(&self) -> bool {
+        self.has_encryption_keys
     }
 
     /// Returns the key a collection is encrypted with, if it is.

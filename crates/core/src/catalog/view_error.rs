@@ -9,7 +9,7 @@ pub enum Error {
     #[error("a key of a view cannot be encoded or decoded: {0}")]
     KeySerialization(Box<dyn AnyError>),
     /// Anything else.
-    #[error("{0}")]
+    #[error(transparent)]
     Core(#[from] crate::Error),
 }
 

@@ -50,6 +50,8 @@ pub enum Resource<'a> {
     Storage,
     /// The database.
     Database,
+    /// The change feed of one collection, or of all. It has the name of the database.
+    Changes(Option<&'a CollectionName>),
     /// A database by name, which need not exist.
     DatabaseNamed(&'a str),
     /// A user by id; 0 for an unknown user.
@@ -74,11 +76,53 @@ pub enum Resource<'a> {
     KeyNamed(Option<&'a str>, &'a str),
 }
 
+/// The use that an operation makes of stored documents, including their ids and index entries.
+#[derive(Clone, Copy, Debug)]
+pub enum DataUse<'a> {
+    /// It reads a collection.
+    Read(&'a CollectionName),
+    /// It reads all collections.
+    ReadAll,
+    /// It stores documents.
+    Write(&'a CollectionName),
+    /// It deletes documents.
+    Delete(&'a CollectionName),
+}
+
+type CheckUse<'a> = &'a dyn Fn(DataUse<'_>) -> Result<()>;
+
 impl<'a> Resource<'a> {
+    /// Passes each use of documents that `action` on this resource makes to `check`.
+    fn check_uses(self, action: BonsaiAction, check: CheckUse<'_>) -> Result<()> {
+        use DatabaseAction::{Compact, Document, View};
+        use DocumentAction::{Delete, Insert, Overwrite, Update};
+        let collection = match self {
+            Self::Collection(collection)
+            | Self::Document(collection, _)
+            | Self::AllDocuments(collection)
+            | Self::Changes(Some(collection)) => collection,
+            Self::View(view) => &view.collection,
+            Self::Changes(None) => return check(DataUse::ReadAll),
+            _ => return Ok(()),
+        };
+        match action {
+            BonsaiAction::Database(Compact) => Ok(()),
+            BonsaiAction::Database(Document(Insert | Update | Overwrite)) => {
+                check(DataUse::Write(collection))
+            }
+            BonsaiAction::Database(Document(Delete)) => check(DataUse::Delete(collection)),
+            BonsaiAction::Database(View(ViewAction::DeleteDocs)) => {
+                check(DataUse::Read(collection))?;
+                check(DataUse::Delete(collection))
+            }
+            _ => check(DataUse::Read(collection)),
+        }
+    }
+
     fn name(self, database: &'a str) -> ResourceName<'a> {
         match self {
             Self::Storage => bonsaidb_resource_name(),
-            Self::Database => database_resource_name(database),
+            Self::Database | Self::Changes(_) => database_resource_name(database),
             Self::DatabaseNamed(name) => database_resource_name(name),
             Self::User(id) => user_resource_name(id),
             Self::Collection(collection) => collection_resource_name(database, collection),
@@ -140,11 +184,23 @@ impl<'a> Needs<'a> {
     ///
     /// [`Error::PermissionDenied`](crate::Error::PermissionDenied) of the first action that is not allowed.
     pub fn check(self, session: Option<&Session>, database: &str) -> Result<()> {
-        let Some(session) = session else {
-            return Ok(());
-        };
+        session.map_or(Ok(()), |session| self.check_with(session, database, None))
+    }
+
+    /// Like [`check`](Self::check), and each use of documents must also pass `check_use`.
+    ///
+    /// # Errors
+    ///
+    /// Those of `check` and of `check_use`.
+    pub fn check_with(
+        self,
+        session: &Session,
+        database: &str,
+        check_use: Option<CheckUse<'_>>,
+    ) -> Result<()> {
         let check = |action, resource: Resource<'_>| {
-            session.check_permission(resource.name(database), &action)
+            session.check_permission(resource.name(database), &action)?;
+            check_use.map_or(Ok(()), |check| resource.check_uses(action, check))
         };
         let document = |action| BonsaiAction::Database(DatabaseAction::Document(action));
         match self {
@@ -195,7 +251,7 @@ impl<'a> Needs<'a> {
                     })
             }
             Self::TransactionWithKeys(transaction, keys) => {
-                Self::Transaction(transaction).check(Some(session), database)?;
+                Self::Transaction(transaction).check_with(session, database, check_use)?;
                 Self::Keys(keys).check(Some(session), database)
             }
             Self::Transaction(transaction) => {

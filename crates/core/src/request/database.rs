@@ -115,7 +115,7 @@ impl Request {
         let key_value =
             |resource| Needs::action(KeyValue(KeyValueAction::ExecuteOperation), resource);
         let transactions =
-            |action| Needs::action(DatabaseAction::Transaction(action), Resource::Database);
+            |action, resource| Needs::action(DatabaseAction::Transaction(action), resource);
         match self {
             Self::Transaction(transaction) => Needs::Transaction(transaction),
             Self::TransactionWithKeys(transaction, keys) => {
@@ -152,10 +152,16 @@ impl Request {
             Self::KeyExpiration(namespace, key) => {
                 key_value(Resource::KeyNamed(namespace.as_deref(), key))
             }
-            Self::ListTransactions(..) | Self::FollowTransactions { .. } => {
-                transactions(TransactionAction::ListExecuted)
+            Self::ListTransactions(..) => {
+                transactions(TransactionAction::ListExecuted, Resource::Changes(None))
             }
-            Self::LastTransactionId => transactions(TransactionAction::GetLastId),
+            Self::FollowTransactions { collection, .. } => transactions(
+                TransactionAction::ListExecuted,
+                Resource::Changes(collection.as_ref()),
+            ),
+            Self::LastTransactionId => {
+                transactions(TransactionAction::GetLastId, Resource::Database)
+            }
             Self::Watch(watch) => Needs::action(
                 Document(DocumentAction::List),
                 Resource::Collection(&watch.collection),

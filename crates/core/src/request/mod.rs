@@ -27,5 +27,5 @@ pub use service::AsyncService;
 pub use service::{PAGE_BYTES, Service};
 pub use storage::StorageRequest;
 
-pub use crate::permissions::needs::{Needs, Resource};
+pub use crate::permissions::needs::{DataUse, Needs, Resource};
 pub use watch::WatchRequest;

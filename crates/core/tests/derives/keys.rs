@@ -1,7 +1,6 @@
 //! Tests of `#[derive(Key)]`: encoding, decoding and type descriptions.
 
 use std::borrow::Cow;
-use std::error::Error;
 use std::fmt::Debug;
 use std::marker::PhantomData;
 
@@ -164,8 +163,7 @@ fn plain_enums_are_their_discriminants() {
 #[test]
 fn unknown_discriminants_are_invalid_data() {
     let kind = |error: CompositeKeyError| {
-        let source: Option<&(dyn Error + 'static)> = error.source();
-        let source = source.and_then(|source| source.downcast_ref::<std::io::Error>());
+        let source = error.get_ref().downcast_ref::<std::io::Error>();
         source.map(std::io::Error::kind)
     };
     let expected = Some(std::io::ErrorKind::InvalidData);

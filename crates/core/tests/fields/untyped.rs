@@ -105,6 +105,7 @@ fn a_document_of_an_earlier_version_is_unreadable() {
         layout: bonsaidb_core::key::KeyLayout::Uuid,
         format: Some("pot"),
         version: 2,
+        is_encrypted: false,
     };
     let schematic = Schematic::described(SchemaName::private("a"), vec![collection], Vec::new());
     let filter = "renamed != 1".parse().unwrap();

@@ -19,7 +19,7 @@ use super::{Access, Policy};
 use crate::limits::{Budget, PageCapacity};
 use crate::rules::{Actor, Rights, confine_view_query};
 use crate::scope::unknown_scope;
-use crate::{Cursor, Error, Result};
+use crate::{Cursor, Error, Result, redact_changes};
 
 pub(super) struct Restricted<'a> {
     access: &'a Access<'a>,
@@ -59,7 +59,12 @@ impl<'a> Restricted<'a> {
             Request::Explain(query, _) if query.search.is_some() => self.require_whole(&query.collection, "explain a search of")?,
             Request::Explain(query, aggregation) => return find(query, &|query| Request::Explain(query, aggregation.clone())),
             Request::IdCounter(collection) => self.require_whole(collection, "read the id counter of")?,
-            Request::FollowTransactions { collection: Some(collection), .. } => self.require_whole(collection, "follow the changes of")?,
+            Request::FollowTransactions { collection: Some(collection), .. } => {
+                self.require_whole(collection, "follow the changes of")?;
+                let mut feed = self.access.dispatch(request)?;
+                redact_changes(&mut feed, &|name| self.rights.read_rules(name).is_none());
+                return Ok(feed);
+            }
             Request::FollowTransactions { .. } | Request::ListTransactions(..) => {
                 let mut all = self.access.engine.schematic.collections();
                 all.try_for_each(|collection| self.require_whole(collection, "follow the changes of"))?;

@@ -51,6 +51,7 @@ pub fn collection(name: CollectionName, snapshot: &Snapshot) -> Result<Described
     Ok(DescribedCollection {
         layout: layout(description.as_ref(), &name),
         format: format(description.as_ref()),
+        is_encrypted: description.as_ref().is_some_and(|of| of.is_encrypted),
         version: description.and_then(|of| of.document_version).unwrap_or(1),
         name,
     })

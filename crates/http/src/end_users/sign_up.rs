@@ -19,7 +19,9 @@ use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::filter::DisplayPath;
 use bonsaidb_core::permissions::Permissions;
 use bonsaidb_core::permissions::Statement;
-use bonsaidb_core::permissions::bonsai::{BonsaiAction, DatabaseAction, DocumentAction};
+use bonsaidb_core::permissions::bonsai::{
+    BonsaiAction, DatabaseAction, DocumentAction, EncryptionKeyAction,
+};
 use bonsaidb_core::schema::{
     Collection, Schematic, SerializedCollection, SerializedView, ViewName,
 };
@@ -234,6 +236,7 @@ impl EndUsers {
         let own = Permissions::from(
             Statement::for_any()
                 .allowing(&insert)
+                .allowing(&EncryptionKeyAction::Encrypt)
                 .allowing(&AccessAction::CreateProfile),
         );
         let as_user = storage.assume_session(Session {

@@ -51,9 +51,7 @@ pub async fn list(context: RequestContext<'_>, query: &mut Query) -> Result<Resp
     }
     let prefix = text_key(&search);
     let end = format!("{prefix}{}", char::MAX);
-    let from = |start: String| {
-        ByText::entries_async(&admin).with_key_range::<String, _>(start..end.clone())
-    };
+    let from = |start: String| ByText::entries_async(&admin).with_key_range(start..end.clone());
     // The token of a page is its first key.
     let start = after.unwrap_or_else(|| prefix.clone());
     if !(&prefix..&end).contains(&&start) {

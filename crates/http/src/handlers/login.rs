@@ -39,6 +39,11 @@ pub async fn whoami(context: RequestContext<'_>, _: &mut Query) -> Result<Respon
     {
         whoami["first"] = json!(true);
     }
+    let may_sign_up = context.access.end_users.is_some() && whoami["id"].is_null();
+    if may_sign_up || whoami["first"] == true {
+        // A page asks this before it shows its form, so the calibration runs while the visitor types.
+        context.storage.as_blocking().prepare_passwords();
+    }
     Ok(Response::json(200, &whoami)?)
 }
 

@@ -52,6 +52,6 @@ pub async fn actions(_: RequestContext<'_>, _: &mut Query) -> Result<Response> {
         }
     }
     names.push(bonsaidb_local::list_end_users_action().to_string());
-    names.push("Access.Bypass".to_owned());
+    names.extend(["Access.Bypass", "Encrypt", "Decrypt"].map(str::to_owned));
     Ok(Response::json(200, &names)?)
 }

@@ -125,7 +125,6 @@ impl Http {
             Arc::new(EndUsers::new(Arc::clone(&self.server.state), database, settings).await?);
         let set = self.state.end_users.set(Arc::clone(&end_users));
         set.map_err(|_| Error::invalid_request("sign-up is enabled already"))?;
-        self.server.state.storage.as_blocking().prepare_passwords();
         end_users.start_recovery().await;
         end_users.start_audits();
         Ok(())

@@ -145,3 +145,42 @@ async fn a_websocket_takes_passwords_only_where_http_does() {
         }
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_login_takes_back_only_its_own_typos() {
+    let fixture = Fixture::new().await;
+    let http = fixture.server.http();
+    let log_in = async |name: &str, password: &str| {
+        let credentials = json!({"username": name, "password": password});
+        request_to(&http, &Method::POST, "/api/login")
+            .body(&credentials)
+            .send()
+            .await
+            .status
+    };
+    for _ in 0..12 {
+        assert_eq!(log_in("ada", "typo").await, 401);
+        assert_eq!(log_in("ada", "secret").await, 200);
+    }
+    for victim in 0..10 {
+        assert_eq!(log_in("ada", "secret").await, 200);
+        assert_eq!(log_in(&format!("user {victim}"), "guessed").await, 401);
+    }
+    assert_eq!(log_in("another", "guessed").await, 429);
+}
+
+/// Regression: a server without users spent seconds on it at each start.
+#[tokio::test(flavor = "multi_thread")]
+async fn hashing_is_calibrated_when_the_setup_page_opens() {
+    for is_opened in [false, true] {
+        let fixture = Fixture::new().await;
+        fixture.server.delete_user("ada").await.unwrap();
+        let http = fixture.server.http();
+        assert!(http.begin_setup().await.unwrap().is_some());
+        if is_opened {
+            request_to(&http, &Method::GET, "/api/login").send().await;
+        }
+        let is_first_call = fixture.server.as_blocking().prepare_passwords();
+        assert_eq!(is_first_call, !is_opened);
+    }
+}

@@ -326,15 +326,24 @@ impl<L: BackupLocation + ?Sized> ObjectStore for Erased<'_, L> {
 
 /// An error of a location, with the operation that failed.
 #[derive(Debug, thiserror::Error)]
-#[error("{operation}: {source}")]
+#[error("{operation}: {}", bonsaidb_engine::with_sources(&**cause))]
 struct LocationError {
     operation: String,
-    source: Box<dyn std::error::Error + Send + Sync>,
+    cause: Box<dyn std::error::Error + Send + Sync>,
+}
+
+/// Returns the reason for which an operation on a location has failed, if it has the type `E`.
+pub fn location_cause<E: AnyError>(error: &Error) -> Option<&E> {
+    let Error::Backup(error) = error else {
+        return None;
+    };
+    let error: &dyn std::error::Error = &**error;
+    error.downcast_ref::<LocationError>()?.cause.downcast_ref()
 }
 
 fn failed(operation: &str, source: impl AnyError) -> Error {
     Error::Backup(Box::new(LocationError {
         operation: operation.to_owned(),
-        source: Box::new(source),
+        cause: Box::new(source),
     }))
 }

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use bonsaidb_core as core;
 use bonsaidb_core::connection::{HasSession, StorageConnection};
 use bonsaidb_core::permissions::bonsai::{
-    DatabaseAction, DocumentAction, KeyValueAction, ServerAction,
+    DatabaseAction, DocumentAction, EncryptionKeyAction, KeyValueAction, ServerAction,
 };
 use bonsaidb_core::request::{Needs, Resource};
 use bonsaidb_core::schema::{SchemaName, Schematic};
@@ -107,9 +107,15 @@ pub(super) fn select<T>(
             }
         }
         check(storage, &collections, name)?;
+        let check_keys = |action| {
+            let restored = collections.collections();
+            storage.check_backup_keys(name, &schematic, restored, database.is_encrypted, action)
+        };
+        check_keys(EncryptionKeyAction::Encrypt)?;
         if *name != stored_name {
             // Otherwise a new name would grant access to the data.
             super::source::check_readable(storage, &stored_name, collections.collections())?;
+            check_keys(EncryptionKeyAction::Decrypt)?;
         }
         match listed.iter().find(|listed| listed.name == *name) {
             Some(_) if options.replaces && database.check_complete().is_err() => {

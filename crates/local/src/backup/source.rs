@@ -11,6 +11,7 @@ use std::ops::Deref;
 use bonsaidb_core as core;
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::connection::{self, HasSession, ReadLevel, StorageConnection};
+use bonsaidb_core::permissions::bonsai::EncryptionKeyAction::Decrypt;
 use bonsaidb_core::permissions::bonsai::{DatabaseAction, DocumentAction, KeyValueAction};
 use bonsaidb_core::request::{Needs, Resource};
 use bonsaidb_core::schema::CollectionName;
@@ -83,6 +84,13 @@ impl Source {
                 .registry()
                 .schema_of(catalog_name(&database.name), &database.schema)?;
             check_readable(storage, &database.name, schematic.collections())?;
+            storage.check_backup_keys(
+                &database.name,
+                &schematic,
+                schematic.collections(),
+                false,
+                Decrypt,
+            )?;
         }
         Ok((databases, elsewhere))
     }
@@ -216,6 +224,20 @@ impl Source {
             return Err(core::Error::DatabaseNotFound(listed.name.clone()).into());
         }
         check_readable(&self.storage, &info.name, info.collections.keys())?;
+        if self.storage.session().is_some() {
+            let schematic = self
+                .storage
+                .registry()
+                .schema_of(catalog_name(&info.name), &info.schema)?;
+            let stored = info.collections.keys();
+            self.storage.check_backup_keys(
+                &info.name,
+                &schematic,
+                stored,
+                info.is_encrypted,
+                Decrypt,
+            )?;
+        }
         Ok(self)
     }
 

@@ -68,6 +68,8 @@ pub trait Builder: Sized {
         /// Sets [`StorageConfiguration::default_encryption_key`].
         #[cfg(feature = "encryption")]
         fn default_encryption_key(key: KeyId) { storage_mut().default_encryption_key = Some(key) }
+        /// Sets [`StorageConfiguration::check_key_permissions`].
+        fn check_key_permissions(checks: bool) { storage_mut().check_key_permissions = checks }
         /// Sets [`Tasks::worker_count`](crate::config::Tasks::worker_count).
         fn tasks_worker_count(worker_count: usize) { storage_mut().workers.worker_count = worker_count }
         /// Sets [`Tasks::parallelization`](crate::config::Tasks::parallelization).

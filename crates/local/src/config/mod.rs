@@ -114,6 +114,9 @@ pub struct StorageConfiguration {
     /// damage: repair the database without this option first.
     #[cfg(feature = "encryption")]
     pub default_encryption_key: Option<KeyId>,
+    /// Whether sessions need an [`EncryptionKeyAction`](bonsaidb_core::permissions::bonsai::EncryptionKeyAction)
+    /// to use a collection that names an encryption key. The default is true; BonsaiDb 0.5 never checked.
+    pub check_key_permissions: bool,
     /// The numbers of background threads.
     pub workers: Tasks,
     /// The options of views.
@@ -273,6 +276,7 @@ impl Default for StorageConfiguration {
             vault_key_storage: None,
             #[cfg(feature = "encryption")]
             default_encryption_key: None,
+            check_key_permissions: true,
             workers: Tasks::for_this_machine(),
             views: Views::default(),
             transactions_kept: 1_000_000,

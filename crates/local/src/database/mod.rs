@@ -1,5 +1,6 @@
 //! [`Database`]: the blocking API of one embedded database, for its documents, views, key-value store and pub/sub.
 
+mod key_permissions;
 mod operator;
 mod pubsub;
 mod routing;
@@ -106,13 +107,18 @@ impl Database {
         }
     }
 
-    /// Fails unless the session has these permissions.
+    /// Fails unless the session has these permissions, and those for the encryption keys that they involve.
     #[doc(hidden)] // for the cluster
     pub fn check(&self, needs: Needs<'_>) -> Result<(), bonsaidb_core::Error> {
         let session = self.session();
         #[cfg(feature = "access")]
         self.check_bypass(session)?;
-        needs.check(session, self.name())
+        match session {
+            Some(session) if self.state.schematic.has_encryption_keys() => {
+                needs.check_with(session, self.name(), Some(&|data| self.check_keys(data)))
+            }
+            _ => needs.check(session, self.name()),
+        }
     }
 
     /// Returns the expiration time of a key-value entry: `None` if it has none, or does not exist.

@@ -5,6 +5,8 @@
 //! 2. The failures of an account delay only the addresses that have failed on it. That slows distributed brute-force
 //!    attacks.
 //! 3. An address that has failed too often, on whatever accounts, is refused for a while.
+//! 4. A success takes back the failures of its pair, and no others: an attacker may own an account, too.
+//! 5. All counts decay with the same half-life, so a success never takes back more than its pair still contributes.
 //!
 //! Unknown usernames are counted too. Logins without an address form one pair for each account.
 
@@ -26,10 +28,10 @@ const FIRST_DELAY: Duration = Duration::from_millis(250);
 const DELAY_MAX: Duration = Duration::from_secs(30);
 /// The longest queueing delay of a pair, and the longest block of an address.
 const WAIT_MAX: Duration = Duration::from_secs(60);
-/// The idle time after which failures expire.
-const FAILURE_TTL: Duration = Duration::from_secs(15 * 60);
+/// The time in which a count halves. An address that keeps guessing gets about one attempt in each [`WAIT_MAX`].
+const HALF_LIFE: Duration = Duration::from_secs(10 * 60);
 /// The most counters in memory.
-const COUNTERS_MAX: usize = 30_000;
+const COUNTERS_MAX: usize = 40_000;
 
 /// The account of a login.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -44,6 +46,8 @@ enum Key {
     Account(Account),
     Address(IpAddr),
     Pair(Account, Option<IpAddr>),
+    /// The part of an address's count that is due to one account. Unlike the pair, it outlasts a password change.
+    Share(Account, IpAddr),
 }
 
 #[derive(Debug, Default)]
@@ -51,11 +55,27 @@ pub struct LoginLimiter(Latch<HashMap<Key, Failures>>);
 
 #[derive(Debug)]
 struct Failures {
-    count: u32,
+    /// The decayed number of failures at the time `decayed_at`.
+    weight: f64,
+    decayed_at: Instant,
     /// The number of attempts in flight.
     in_flight: u32,
     /// The due time of the last attempt, or the time of the last failure.
     last: Instant,
+}
+
+impl Failures {
+    fn decay(&mut self, now: Instant) -> &mut Self {
+        let elapsed = now.saturating_duration_since(self.decayed_at);
+        self.weight *= (-elapsed.div_duration_f64(HALF_LIFE)).exp2();
+        self.decayed_at += elapsed;
+        self
+    }
+
+    #[allow(clippy::cast_possible_truncation, clippy::cast_sign_loss)] // The cast saturates.
+    fn count(&self) -> u32 {
+        self.weight.round() as u32
+    }
 }
 
 impl LoginLimiter {
@@ -67,25 +87,25 @@ impl LoginLimiter {
         now: Instant,
     ) -> Result<Instant> {
         let mut counters = self.0.lock();
-        if counters.len() + 3 > COUNTERS_MAX {
+        if counters.len() + 4 > COUNTERS_MAX {
             evict(&mut counters, now);
         }
         if let Some(address) = address {
             let failures = counter(&mut counters, Key::Address(address), now);
             let lockout = failures
-                .count
+                .count()
                 .checked_sub(BLOCK_ADDRESS_AFTER)
                 .map(|excess| backoff(Duration::from_secs(1), excess).min(WAIT_MAX));
             if lockout.is_some_and(|lockout| now < failures.last + lockout) {
                 return Err(Error::TooManyLogins);
             }
         }
-        let of_account = counter(&mut counters, Key::Account(account), now).count;
+        let of_account = counter(&mut counters, Key::Account(account), now).count();
         let pair = counter(&mut counters, Key::Pair(account, address), now);
-        let count = if pair.count == 0 {
+        let count = if pair.count() == 0 {
             0
         } else {
-            pair.count.max(of_account)
+            pair.count().max(of_account)
         };
         let delay = count
             .checked_sub(DELAY_AFTER)
@@ -101,7 +121,7 @@ impl LoginLimiter {
         Ok(due)
     }
 
-    /// Registers the outcome of an attempt. A success clears its pair alone: an attacker may own an account, too.
+    /// Registers the outcome of an attempt.
     pub fn end(
         &self,
         account: Account,
@@ -110,35 +130,46 @@ impl LoginLimiter {
         now: Instant,
     ) {
         let mut counters = self.0.lock();
-        if let Some(pair) = counters.get_mut(&Key::Pair(account, address)) {
-            pair.in_flight = pair.in_flight.saturating_sub(1);
-            pair.count = if has_succeeded {
-                0
-            } else {
-                pair.count.saturating_add(1)
-            };
-        }
-        if let Some(address) = address.filter(|_| !has_succeeded) {
-            for key in [Key::Account(account), Key::Address(address)] {
+        let pair = counter(&mut counters, Key::Pair(account, address), now);
+        pair.in_flight = pair.in_flight.saturating_sub(1);
+        let of_pair = pair.weight;
+        pair.weight = if has_succeeded { 0.0 } else { of_pair + 1.0 };
+        let Some(address) = address else {
+            return;
+        };
+        let (totals, share) = (
+            [Key::Account(account), Key::Address(address)],
+            Key::Share(account, address),
+        );
+        if has_succeeded {
+            let share = counters
+                .remove(&share)
+                .map_or(0.0, |mut share| share.decay(now).weight);
+            for (key, refund) in totals.into_iter().zip([of_pair, share]) {
                 let failures = counter(&mut counters, key, now);
-                (failures.count, failures.last) = (failures.count.saturating_add(1), now);
+                failures.weight = (failures.weight - refund).max(0.0);
+            }
+        } else {
+            for key in totals.into_iter().chain([share]) {
+                let failures = counter(&mut counters, key, now);
+                (failures.weight, failures.last) = (failures.weight + 1.0, now);
             }
         }
     }
 
-    /// Returns the number of recent failures of an address.
+    /// Returns the number of recent failures of an address, as of its last attempt.
     pub fn failures_of(&self, address: IpAddr) -> u32 {
         self.0
             .lock()
             .get(&Key::Address(address))
-            .map_or(0, |failures| failures.count)
+            .map_or(0, Failures::count)
     }
 
     /// Resets the failures of an account, after a password change.
     pub fn reset(&self, account: Account) {
         for (key, failures) in self.0.lock().iter_mut() {
             if matches!(key, Key::Account(one) | Key::Pair(one, _) if *one == account) {
-                failures.count = 0;
+                failures.weight = 0.0;
             }
         }
     }
@@ -146,30 +177,21 @@ impl LoginLimiter {
 
 fn counter(counters: &mut HashMap<Key, Failures>, key: Key, now: Instant) -> &mut Failures {
     let failures = counters.entry(key).or_insert(Failures {
-        count: 0,
+        weight: 0.0,
+        decayed_at: now,
         in_flight: 0,
         last: now,
     });
-    if now > failures.last + FAILURE_TTL {
-        failures.count = 0;
-    }
-    failures
+    failures.decay(now)
 }
 
 /// Removes the half of the counters that matters least, so that a scan is rare.
 fn evict(counters: &mut HashMap<Key, Failures>, now: Instant) {
-    let weight = |failures: &Failures| {
-        (
-            now < failures.last + FAILURE_TTL,
-            failures.count,
-            failures.last,
-        )
-    };
     let mut keys = counters
-        .iter()
-        .map(|(key, failures)| (weight(failures), *key))
+        .iter_mut()
+        .map(|(key, failures)| ((failures.decay(now).count(), failures.last), *key))
         .collect::<Vec<_>>();
-    keys.sort_unstable_by_key(|(weight, _)| *weight);
+    keys.sort_unstable_by_key(|(rank, _)| *rank);
     for (_, key) in &keys[..keys.len() / 2] {
         counters.remove(key);
     }
@@ -224,10 +246,7 @@ mod tests {
         for _ in 0..20 {
             wait(ADA, later);
         }
-        assert_eq!(
-            wait(ADA, later + 2 * WAIT_MAX + FAILURE_TTL),
-            Some(Duration::ZERO)
-        );
+        assert_eq!(wait(ADA, later + 2 * HALF_LIFE), Some(Duration::ZERO));
     }
 
     #[test]
@@ -256,6 +275,79 @@ mod tests {
             fail(&attempts, ADA, guesser, now + Duration::from_secs(2)),
             None
         );
+    }
+
+    fn succeed(attempts: &LoginLimiter, account: Account, address: IpAddr, now: Instant) {
+        attempts.begin(account, Some(address), now).unwrap();
+        attempts.end(account, Some(address), true, now);
+    }
+
+    #[test]
+    fn a_success_takes_back_typos_also_after_a_password_change() {
+        let (attempts, now, office) = (LoginLimiter::default(), Instant::now(), address(1));
+        for round in 0..100 {
+            let user = Account::User(round % 4);
+            for _ in 0..3 {
+                assert_eq!(
+                    fail(&attempts, user, Some(office), now),
+                    Some(Duration::ZERO)
+                );
+            }
+            if user == ADA {
+                attempts.reset(user);
+            }
+            succeed(&attempts, user, office, now);
+            assert_eq!(attempts.failures_of(office), 0);
+        }
+    }
+
+    #[test]
+    fn a_success_takes_back_no_other_failures() {
+        let (attempts, start) = (LoginLimiter::default(), Instant::now());
+        let (own, attacker) = (Account::User(2), address(1));
+        // These failures have mostly decayed by the time of the attack, and are no credit for it.
+        for _ in 0..8 {
+            fail(&attempts, own, Some(attacker), start).unwrap();
+        }
+        let now = start + 3 * HALF_LIFE;
+        for _ in 0..8 {
+            fail(&attempts, ADA, Some(attacker), now).unwrap();
+            fail(&attempts, own, Some(address(2)), now).unwrap();
+        }
+        for _ in 0..2 {
+            succeed(&attempts, own, attacker, now);
+            succeed(&attempts, ADA, address(3), now);
+            assert_eq!(
+                [1, 2].map(|last| attempts.failures_of(address(last))),
+                [8, 8]
+            );
+        }
+        // The account has kept its count as well.
+        fail(&attempts, ADA, Some(address(4)), now).unwrap();
+        assert_eq!(
+            fail(&attempts, ADA, Some(address(4)), now),
+            Some(16 * FIRST_DELAY)
+        );
+    }
+
+    #[test]
+    fn mistyped_names_decay_without_a_pause() {
+        let (attempts, mut now, office) = (LoginLimiter::default(), Instant::now(), address(1));
+        for name in 0..500 {
+            now += Duration::from_secs(120);
+            fail(&attempts, Account::Unknown(name), Some(office), now).unwrap();
+            succeed(&attempts, ADA, office, now);
+        }
+    }
+
+    #[test]
+    fn a_persistent_attacker_gets_about_one_guess_a_minute() {
+        let (attempts, start) = (LoginLimiter::default(), Instant::now());
+        let guesses = (0..10 * 3600).filter_map(|second| {
+            let now = start + Duration::from_secs(second);
+            fail(&attempts, Account::Unknown(second), Some(address(1)), now)
+        });
+        assert!((600..700).contains(&guesses.count()));
     }
 
     #[test]

@@ -3,6 +3,7 @@
 mod limiter;
 
 use std::net::IpAddr;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
@@ -43,6 +44,7 @@ pub struct Passwords {
     configuration: ArgonConfiguration,
     /// The calibrated parameters.
     calibrated: OnceLock<Params>,
+    is_prepared: AtomicBool,
     pub attempts: LoginLimiter,
 }
 
@@ -62,6 +64,7 @@ impl Passwords {
             suspect_jobs: Jobs::lifo(1),
             configuration,
             calibrated: OnceLock::new(),
+            is_prepared: AtomicBool::new(false),
             attempts: LoginLimiter::default(),
         }
     }
@@ -171,11 +174,15 @@ impl Passwords {
         self.suspect_jobs.stop();
     }
 
-    /// Calibrates in the background, so that the first password need not wait for it.
-    pub fn prepare(self: &Arc<Self>) {
+    /// Calibrates in the background, so that the first password need not wait for it. Returns false if repeated.
+    pub fn prepare(self: &Arc<Self>) -> bool {
+        if self.is_prepared.swap(true, Ordering::Relaxed) {
+            return false;
+        }
         let this = Arc::clone(self);
         // Setting a password reports any error.
         self.jobs.spawn(move || drop(this.params()));
+        true
     }
 
     fn params(&self) -> Result<Params> {

@@ -10,7 +10,7 @@ use async_trait::async_trait;
 use bonsaidb_core::connection::{HasSession, Page, Pages, Selection, Session};
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::permissions::bonsai::{DocumentAction, SCAN_BUDGET, database_resource_name};
-use bonsaidb_core::request::{Needs, Request, Response, Service};
+use bonsaidb_core::request::{DataUse, Needs, Request, Response, Service};
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::{Error, Result};
 #[cfg(feature = "async")]
@@ -51,13 +51,18 @@ impl AsyncService for AsyncAuthorize<'_> {
         #[only(async)]
         let routed = (database.is_distributed() && request.effect() == Effect::Read)
             .then(|| Box::new(request.clone()));
-        let response = inner.call(request).await;
+        let mut response = inner.call(request).await;
         #[only(async)]
         if let Some(request) = routed {
             database.inspect(*request, check).await?;
         }
         if let (Some(collection), Ok(Response::Page(page))) = (&view_collection, &response) {
             check_documents(database, collection, page)?;
+        }
+        if let Ok(feed @ Response::Changes(_)) = &mut response {
+            bonsaidb_engine::redact_changes(feed, &|name| {
+                database.check_keys(DataUse::Read(name)).is_ok()
+            });
         }
         response.map_err(|error| redact(database, error))
     }

@@ -73,10 +73,11 @@ impl Storage {
     }
 
     /// Calibrates password hashing in the background, which would otherwise delay the first password by seconds.
-    #[doc(hidden)] // for servers that invite the first administrator
+    /// Only the first call does so, and returns true.
+    #[doc(hidden)] // for servers that expect a new password
     #[cfg(feature = "password-hashing")]
-    pub fn prepare_passwords(&self) {
-        self.state.auth.passwords.prepare();
+    pub fn prepare_passwords(&self) -> bool {
+        self.state.auth.passwords.prepare()
     }
 
     /// Creates the first user, with all permissions, and returns its id; or `None` if there are users already. End users do not count.

@@ -22,7 +22,7 @@ pub struct LocalVaultKeyStorage {
 #[non_exhaustive]
 pub enum LocalVaultKeyStorageError {
     /// The file could not be read or written.
-    #[error("{0}")]
+    #[error(transparent)]
     Io(#[from] io::Error),
     /// The key could not be turned into bytes.
     #[error("{0}")]

@@ -110,10 +110,7 @@ impl Damage {
 
     /// The damage that caused `error`, if any.
     pub fn of(error: &Error) -> Option<&Self> {
-        let Error::Backup(error) = error else {
-            return None;
-        };
-        error.source()?.downcast_ref()
+        bonsaidb_local::internal::location_cause(error)
     }
 }
 

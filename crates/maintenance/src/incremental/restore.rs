@@ -201,7 +201,7 @@ fn source<T>(database: &StoredDatabase, until: Option<u64>, contents: T) -> Rest
 
 #[derive(Debug, thiserror::Error)]
 #[error("database `{0}`: {1}. `RestoreOptions::only` selects other databases")]
-struct UnreadableDatabase(String, #[source] Error);
+struct UnreadableDatabase(String, Error);
 
 fn fill(
     archive: Archive<'_>,

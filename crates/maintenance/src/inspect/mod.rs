@@ -326,6 +326,8 @@ impl Inspection {
         }
         let list = DatabaseAction::Document(DocumentAction::List);
         self.check(Needs::action(list, Resource::Collection(collection)))?;
+        self.storage
+            .check_stored_key(&self.name, &self.snapshot, collection)?;
         let table = self
             .snapshot
             .find_table(&table_name(collection), Scope::Replicated)
@@ -373,6 +375,8 @@ impl Inspection {
         }
         let query = DatabaseAction::View(ViewAction::Query);
         self.check(Needs::action(query, Resource::View(view)))?;
+        self.storage
+            .check_stored_key(&self.name, &self.snapshot, &view.collection)?;
         let mut views = stored_views(&self.snapshot)?.into_iter();
         let view = views
             .find(|stored| stored.name == *view)

@@ -9,6 +9,7 @@ mod redirect;
 pub mod serve;
 #[cfg(feature = "cluster")]
 mod startup;
+mod tcp_port;
 
 use bonsaidb_local::cli::StorageCommand;
 use clap::Parser;

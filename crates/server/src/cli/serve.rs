@@ -15,9 +15,11 @@ use tokio::time::sleep;
 
 use super::log::Log;
 use super::redirect::Redirect;
+#[doc(hidden)]
+pub use super::tcp_port::TcpPort;
 use crate::backend::BackendResult;
 use crate::certificates::Origin;
-pub use crate::error::with_address;
+use crate::error::with_address;
 use crate::service::{AnyTcpService, BoxedStream};
 use crate::{
     Backend, BonsaiListenConfig, CustomServer, NoBackend, Result, Server, TcpService,
@@ -212,9 +214,8 @@ impl Serve {
             BonsaiListenConfig::default().reuse_address(self.reuse_address.unwrap_or_default());
         quic.address.set_port(default_port(server));
         quic.address = self.listen_on.unwrap_or(quic.address);
-        tracing::info!(address = %quic.address, "serving over QUIC");
         open_control_socket(server);
-        let address = self.http_address(default_port(server));
+        let mut address = self.http_address(default_port(server));
         let is_unbound = self.domain().is_none();
         #[cfg(feature = "cluster")]
         let is_unbound = is_unbound && !server.state().startup.is_bound(address);
@@ -223,16 +224,28 @@ impl Serve {
 
             bind_tcp([address]).map_err(|error| with_address(error.into(), address))?;
         }
+        let mut resolved = self.for_backend::<NoBackend>();
+        let http = match (self.domain().is_some(), &mut resolved.http_port) {
+            (_, Some(address)) => TcpPort::resolve(address)?,
+            (true, None) => TcpPort::resolve(&mut (Ipv6Addr::UNSPECIFIED, 80).into())?,
+            (false, None) => TcpPort::resolve(&mut address)?,
+        };
+        resolved.https_port = self.https();
+        let secure = resolved
+            .https_port
+            .as_mut()
+            .map(TcpPort::resolve)
+            .transpose()?;
         let mut extension: Task = Box::pin(async { Ok(()) });
         if let Some(options) = &self.extension {
-            let (fallback, task) = options.start(self, server).await?;
+            let (fallback, task) = options.start(&resolved, server).await?;
             (service, extension) = (Arc::new(Chain(service, fallback)), task);
         }
         let serving = async {
             tokio::try_join!(
                 self.listen_quic(server, quic),
-                self.listen_http(server, service.clone()),
-                self.listen_https(server, service),
+                resolved.listen_http(server, http, service.clone()),
+                listen_https(server, secure, service),
                 extension,
                 close_control_socket(server),
                 server.listen_for_shutdown()
@@ -308,28 +321,34 @@ impl Serve {
         server.listen_on(address).await
     }
 
-    async fn listen_http(&self, server: &Server, service: Arc<dyn AnyTcpService>) -> Result<()> {
+    async fn listen_http(
+        &self,
+        server: &Server,
+        port: TcpPort,
+        service: Arc<dyn AnyTcpService>,
+    ) -> Result<()> {
         if let (Some(domain), Some(https)) = (self.domain(), self.https()) {
-            let every = || (Ipv6Addr::UNSPECIFIED, 80).into();
-            let address = self.http_port.unwrap_or_else(every);
-            tracing::info!(%address, "redirecting from HTTP to HTTPS");
-            let redirect = Redirect::new(domain, https.port());
-            let listened = server.listen_for_tcp_on(address, redirect).await;
-            return listened.map_err(|error| with_address(error, address));
+            let redirect = Arc::new(Redirect::new(domain, https.port()));
+            return port
+                .listen("redirecting from HTTP to HTTPS", server, redirect, false)
+                .await;
         }
-        let address = self.http_address(default_port(server));
-        tracing::info!(%address, "serving over HTTP");
-        let listened = server.listen_for_streams_on(address, service, false).await;
-        listened.map_err(|error| with_address(error, address))
+        port.listen("serving over HTTP", server, service, false)
+            .await
     }
+}
 
-    async fn listen_https(&self, server: &Server, service: Arc<dyn AnyTcpService>) -> Result<()> {
-        let Some(address) = self.https() else {
-            return Ok(());
-        };
-        tracing::info!(%address, "serving over HTTPS");
-        let listened = server.listen_for_streams_on(address, service, true).await;
-        listened.map_err(|error| with_address(error, address))
+async fn listen_https(
+    server: &Server,
+    port: Option<TcpPort>,
+    service: Arc<dyn AnyTcpService>,
+) -> Result<()> {
+    match port {
+        Some(port) => {
+            port.listen("serving over HTTPS", server, service, true)
+                .await
+        }
+        None => Ok(()),
     }
 }
 
@@ -350,6 +369,7 @@ fn open_control_socket(server: &Server) {
     if server.as_blocking().is_memory_only() {
         return;
     }
+    state.control.report_shutdown(&state.shutdown);
     let unlimited = Statement::allow_all_for_any_resource().with(SCAN_BUDGET, u64::MAX);
     if !state.has_external_vault_key
         && let Some(owner) = server.with_effective_permissions(unlimited.into())

@@ -34,6 +34,8 @@ impl StartupPlan for Serve {
                 service: Arc::clone(&service),
             }));
         }
+        // Nobody could find a port that the system chooses before `serve` has logged it.
+        endpoints.retain(|endpoint| endpoint.address.port() != 0);
         endpoints
     }
 }

@@ -37,6 +37,8 @@ pub(crate) async fn listen(server: &ServerHandle, config: BonsaiListenConfig) ->
     };
     let endpoint = endpoint(server, config, &*secret)
         .map_err(|error| Error::quic(format!("cannot listen on {}: {error}", config.address)))?;
+    let address = endpoint.local_addr()?;
+    tracing::info!(%address, "serving over QUIC");
     let half_open = HalfOpen::default();
     loop {
         let incoming = tokio::select! {

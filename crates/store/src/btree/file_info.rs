@@ -30,20 +30,20 @@ impl FileInfo {
         }
     }
 
-    pub(super) fn io(&self, action: &'static str, source: io::Error) -> Error {
+    pub(super) fn io(&self, action: &'static str, cause: io::Error) -> Error {
         Error::Io {
             action,
             path: self.path.clone(),
-            source,
+            cause,
         }
     }
 
     /// Wraps a write error. A full disk is retryable; anything else is fatal.
-    pub(super) fn write_failed(&self, source: io::Error) -> Error {
-        if !is_full(&source) {
-            return self.io("write", source);
+    pub(super) fn write_failed(&self, cause: io::Error) -> Error {
+        if !is_full(&cause) {
+            return self.io("write", cause);
         }
-        Error::commit_failed(&self.database, &Arc::new(self.io("write", source)))
+        Error::commit_failed(&self.database, &Arc::new(self.io("write", cause)))
     }
 
     pub(crate) fn corrupted(&self, detail: impl Into<String>) -> Error {

@@ -39,7 +39,7 @@ impl SpillFile {
         let (length, checksum) = (block.len() as u64, crc32fast::hash(block));
         let bytes = [&length.to_le_bytes()[..], &checksum.to_le_bytes(), block].concat();
         let written = self.file.write(self.end, &bytes);
-        written.map_err(|source| self.error("write", source))?;
+        written.map_err(|cause| self.error("write", cause))?;
         self.end += bytes.len() as u64;
         Ok(())
     }
@@ -51,7 +51,7 @@ impl SpillFile {
     /// [`Error::Io`], also if the block does not match its checksum.
     pub fn read(&self, offset: u64, block: &mut Vec<u8>) -> Result<u64> {
         self.read_checked(offset, block)
-            .map_err(|source| self.error("read", source))
+            .map_err(|cause| self.error("read", cause))
     }
 
     fn read_checked(&self, offset: u64, block: &mut Vec<u8>) -> io::Result<u64> {
@@ -68,12 +68,12 @@ impl SpillFile {
         Ok(start + length)
     }
 
-    fn error(&self, action: &'static str, source: io::Error) -> Error {
+    fn error(&self, action: &'static str, cause: io::Error) -> Error {
         let path = self.path.clone();
         Error::Io {
             action,
             path,
-            source,
+            cause,
         }
     }
 }
@@ -90,10 +90,10 @@ impl DatabaseFiles {
             let file = self.folder.anonymous_file(&self.subfolder);
             (file, self.folder.locate(&self.subfolder))
         };
-        let file = file.map_err(|source| Error::Io {
+        let file = file.map_err(|cause| Error::Io {
             action: "create a temporary file in",
             path: path.clone(),
-            source,
+            cause,
         })?;
         let file = self.init_encryption(&self.subfolder, file, self.is_encrypted())?;
         Ok(SpillFile { file, path, end: 0 })

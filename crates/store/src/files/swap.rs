@@ -60,7 +60,7 @@ impl DatabaseFiles {
         // The database's name may belong to an unrelated file.
         let missing = [io::ErrorKind::NotFound, io::ErrorKind::NotADirectory];
         match self.open_file(name, mode) {
-            Err(Error::Io { source, .. }) if missing.contains(&source.kind()) => Ok(None),
+            Err(Error::Io { cause, .. }) if missing.contains(&cause.kind()) => Ok(None),
             file => file.map(Some),
         }
     }

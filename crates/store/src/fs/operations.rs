@@ -87,24 +87,24 @@ impl dyn Folder {
     }
 
     /// Adds the action and the full path to an I/O error.
-    pub(crate) fn error(&self, action: &'static str, path: &str, source: io::Error) -> Error {
+    pub(crate) fn error(&self, action: &'static str, path: &str, cause: io::Error) -> Error {
         Error::Io {
             action,
             path: self.locate(path),
-            source,
+            cause,
         }
     }
 
     /// Like [`Folder::list`], with the store's error type.
     pub(crate) fn names(&self, path: &str) -> Result<Vec<String>> {
         self.list(path)
-            .map_err(|source| self.error("list", path, source))
+            .map_err(|cause| self.error("list", path, cause))
     }
 
     /// Like [`Folder::exists`], with the store's error type.
     pub(crate) fn has(&self, path: &str) -> Result<bool> {
         self.exists(path)
-            .map_err(|source| self.error("look for", path, source))
+            .map_err(|cause| self.error("look for", path, cause))
     }
 
     /// Returns the path of the database file in the folder `database`, if there is one.
@@ -125,7 +125,7 @@ impl dyn Folder {
     /// Like [`Folder::sync`], with the store's error type.
     pub(crate) fn sync_folder(&self, path: &str) -> Result<()> {
         self.sync(path)
-            .map_err(|source| self.error(SYNC, path, source))
+            .map_err(|cause| self.error(SYNC, path, cause))
     }
 }
 

@@ -33,7 +33,7 @@ impl dyn Folder {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
             // A new name may need space.
             Err(error) if is_full(&error) => self.unlink(path),
-            Err(source) => Err(self.error("remove", path, source)),
+            Err(cause) => Err(self.error("remove", path, cause)),
         }
     }
 
@@ -41,7 +41,7 @@ impl dyn Folder {
     pub(crate) fn unlink(&self, path: &str) -> Result<()> {
         match self.remove(path) {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
-            removed => removed.map_err(|source| self.error("remove", path, source)),
+            removed => removed.map_err(|cause| self.error("remove", path, cause)),
         }
     }
 
@@ -59,7 +59,7 @@ impl dyn Folder {
     /// Like `empty_trash`, but leaves files that are in use.
     pub(crate) fn empty_idle_trash(&self, folder: &str) -> Result<()> {
         match self.empty_trash(folder) {
-            Err(Error::Io { source, .. }) if is_busy(&source) => Ok(()),
+            Err(Error::Io { cause, .. }) if is_busy(&cause) => Ok(()),
             emptied => emptied,
         }
     }

@@ -14,12 +14,12 @@ pub enum ExportError {
     #[error("{} exists: choose another name, or replace it with `overwrite`", .0.display())]
     Exists(PathBuf),
     /// The output could not be written.
-    #[error("cannot write {}: {source}", path.display())]
+    #[error("cannot write {}: {cause}", path.display())]
     Write {
         /// The file or folder. It is `-` for a stream.
         path: PathBuf,
         /// The cause.
-        source: io::Error,
+        cause: io::Error,
     },
     /// A stream holds one collection, and the export has this many.
     #[error(
@@ -43,8 +43,8 @@ pub type Result<T, E = ExportError> = std::result::Result<T, E>;
 
 /// Returns a function that adds `path` to an error.
 pub fn writing(path: &Path) -> impl Fn(io::Error) -> ExportError + Copy {
-    |source| ExportError::Write {
+    |cause| ExportError::Write {
         path: path.to_owned(),
-        source,
+        cause,
     }
 }

@@ -42,6 +42,7 @@ impl<'a> Untyped<'a> {
             layout: typed.collection_key_layout(name).unwrap().clone(),
             format: typed.collection_format_name(name),
             version: typed.collection_version(name).unwrap(),
+            is_encrypted: false,
         });
         Self(
             database,

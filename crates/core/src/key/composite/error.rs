@@ -6,16 +6,19 @@ use std::num::TryFromIntError;
 use crate::AnyError;
 
 /// A composite key could not be encoded or decoded.
-///
-/// [`source`](std::error::Error::source) is the error that was wrapped.
 #[derive(thiserror::Error, Debug)]
 #[error("composite key: {0}")]
-pub struct CompositeKeyError(#[source] Box<dyn std::error::Error + Send + Sync>);
+pub struct CompositeKeyError(Box<dyn std::error::Error + Send + Sync>);
 
 impl CompositeKeyError {
     /// Wraps `error`.
     pub fn new<E: AnyError>(error: E) -> Self {
         Self(Box::new(error))
+    }
+
+    /// Returns the error that was wrapped.
+    pub fn get_ref(&self) -> &(dyn std::error::Error + Send + Sync + 'static) {
+        &*self.0
     }
 }
 

@@ -206,13 +206,10 @@ where
     }
 }
 
+/// Owned bounds are compared as their own type. A free choice needs an annotation: a `String` borrows as two types.
 macro_rules! impl_from_owned_range {
     ($($range:ty $(where $bound:path)?),+ $(,)?) => {$(
-        impl<TOwned, TBorrowed> From<$range> for RangeRef<'_, TOwned, TBorrowed>
-        where
-            TBorrowed: PartialEq,
-            TOwned: Borrow<TBorrowed> + PartialEq<TBorrowed> $(+ $bound)?,
-        {
+        impl<TOwned: PartialEq $(+ $bound)?> From<$range> for RangeRef<'_, TOwned> {
             fn from(range: $range) -> Self {
                 Self::owned(Range::from(range))
             }

@@ -127,6 +127,20 @@ pub enum KeyValueAction {
 }
 
 /// A use of an encryption key. Checked against [`encryption_key_resource_name`].
+///
+/// For a collection that names a key, a session needs these beside the actions on its documents and views:
+///
+/// | operation | needs |
+/// |---|---|
+/// | any read, also of ids, counts, index entries or attachments; a live query, an export, a backup | `Decrypt` |
+/// | the list of transactions, and the change feed. That of one other collection omits its changes | `Decrypt` |
+/// | an insert, update, overwrite or deletion; a restore | `Encrypt` |
+/// | a deletion in another collection, if the schema lets it cascade to this one or clear its references | `Encrypt` |
+/// | a write that reads: a field update, a write by filter or by view, an upload, a restore under a new name | both |
+///
+/// Access rules grant both for the documents that they allow, but not to a session that bypasses them. The built-in
+/// collections need neither, nor does one that is encrypted only by the storage's default key. Backups and restores of
+/// an encrypted database assume the master key for a collection that the schema lacks.
 #[derive(Action, Serialize, Deserialize, Clone, Copy, Debug)]
 pub enum EncryptionKeyAction {
     /// Encrypting with the key.

@@ -30,7 +30,7 @@
 //! assert_eq!(people().with_key_prefix("a").query()?.len(), 2);
 //!
 //! // The last two of a range, with their documents.
-//! let range = people().with_key_range::<String, _>("b".to_owned()..);
+//! let range = people().with_key_range("b".to_owned()..);
 //! for mapping in &range.descending().limit(2).query_with_collection_docs()? {
 //!     println!("{}: {:?}", mapping.key, mapping.document);
 //! }

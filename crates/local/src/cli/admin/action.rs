@@ -1,6 +1,7 @@
 //! The spelling check of an action name in a new permission. It only warns, since programs have actions of their own.
 
 use bonsaidb_core::permissions::bonsai::BonsaiAction;
+use bonsaidb_core::permissions::bonsai::EncryptionKeyAction::{Decrypt, Encrypt};
 use bonsaidb_core::permissions::{Action, ActionName};
 
 use crate::auth::staff::list_end_users_action;
@@ -8,10 +9,12 @@ use crate::auth::staff::list_end_users_action;
 /// Warns if an action is nearly a built-in one.
 pub(super) fn check_spelling(action: &ActionName) {
     let bypass = ActionName(vec!["Access".into(), "Bypass".into()]);
-    let builtins = BonsaiAction::EVERY
-        .iter()
-        .map(Action::name)
-        .chain([bypass, list_end_users_action()]);
+    let builtins = BonsaiAction::EVERY.iter().map(Action::name).chain([
+        bypass,
+        list_end_users_action(),
+        Encrypt.name(),
+        Decrypt.name(),
+    ]);
     let prefixes = builtins.map(|mut name| {
         name.0.truncate(action.0.len());
         name.to_string()
