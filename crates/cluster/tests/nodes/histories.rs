@@ -74,8 +74,8 @@ fn a_forced_failover_invalidates_the_lost_positions() {
 
 #[test]
 fn positions_outlast_a_leader_and_handles_outlast_a_restore() {
-    let (machines, backup) = (cluster::<2>(Mode::Quorum), tempdir().unwrap());
-    let [first, second] = &machines;
+    let (machines, backup) = (cluster::<3>(Mode::Quorum), tempdir().unwrap());
+    let [first, second, _] = &machines;
     first.move_notes(&[first]);
     first.push(0..2);
     first.storage.backup(backup.path()).unwrap();
@@ -102,7 +102,7 @@ fn positions_outlast_a_leader_and_handles_outlast_a_restore() {
     for (notes, number) in handles.iter().zip(2..) {
         note(number).push_into(notes).unwrap();
     }
-    second.expect(0..4);
+    second.expect(0..5);
     handles[0].publish(&"topic", &()).unwrap();
     subscriber.receiver().receive().unwrap();
 }
