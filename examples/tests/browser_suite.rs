@@ -6,7 +6,7 @@ use std::time::Duration;
 use bonsaidb_browser::{Chromium, Host, pages};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "needs Chromium, and pages that `.ci/ignored` compiles"]
+#[ignore = "slow: needs Chromium, and pages that `.ci/ignored` compiles"]
 async fn the_suites_pass_in_a_browser() {
     let pages = pages();
     let filter = std::env::var("BONSAIDB_ONLY").unwrap_or_default();

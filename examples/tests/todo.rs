@@ -34,7 +34,7 @@ const TASKS: &str = "[...document.querySelectorAll('li')].map(item => \
 const STATUS: &str = "document.querySelector('#status').textContent";
 
 #[tokio::test]
-#[ignore = "needs Chromium, and the page that `.ci/ignored` compiles"]
+#[ignore = "slow: needs Chromium, and the page that `.ci/ignored` compiles"]
 async fn two_tabs_show_the_same_list() -> anyhow::Result<()> {
     let pages = pages();
     let data = tempfile::tempdir()?;

@@ -237,6 +237,7 @@ async fn a_replica_serves_apis_json_and_metrics() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: waits for the timeouts of a real cluster"]
 async fn a_client_of_the_new_epoch_does_not_write_to_the_old_leader() {
     let mut old = TestNode::new(None).await;
     let mut new = TestNode::new(Some(&old)).await;
@@ -275,6 +276,7 @@ async fn a_client_follows_an_automatic_failover() {
 
 /// Regression: the server read its certificate without a leader, and exited with that error.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: waits for the timeouts of a real cluster"]
 async fn a_server_that_begins_to_listen_without_a_leader_waits_for_one() {
     let first = TestNode::new(None).await;
     let mut others = [

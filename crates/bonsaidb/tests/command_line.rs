@@ -505,6 +505,7 @@ mod cluster {
 }
 
 #[test]
+#[ignore = "slow: waits for the connect timeout"]
 fn a_login_to_an_unreachable_server_names_the_address() {
     // No QUIC server responds, so the command waits for its whole timeout.
     let silent = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();

@@ -116,26 +116,32 @@ mod strict {
     bonsaidb_testkit::durability!(blocking, crate::local_blocking::Local::strict());
 }
 
-mod leader {
-    use super::{Local, Role};
-
-    bonsaidb_testkit::conformance!(blocking_by_topic, Local::in_cluster(Role::Leader));
-}
-
+// The writes of a follower also pass through a leader.
 mod follower {
     use super::{Local, Role};
 
     bonsaidb_testkit::conformance!(blocking_by_topic, Local::in_cluster(Role::Follower));
 }
 
-mod elsewhere {
-    use super::{Local, Role};
-
-    bonsaidb_testkit::conformance!(blocking_by_topic, Local::in_cluster(Role::Elsewhere));
+#[test]
+fn the_sample_passes_in_the_other_roles() {
+    for role in [Role::Leader, Role::Learner, Role::Elsewhere] {
+        println!("role {role:?}");
+        let fixture = Local::in_cluster(role);
+        bonsaidb_testkit::sample!(inline, fixture);
+    }
 }
 
-mod learner {
-    use super::{Local, Role};
+#[test]
+#[ignore = "slow: repeats the suite of the follower"]
+fn the_suite_passes_on_a_leader() {
+    let fixture = Local::in_cluster(Role::Leader);
+    bonsaidb_testkit::conformance!(inline, fixture);
+}
 
-    bonsaidb_testkit::sample!(blocking_by_topic, Local::in_cluster(Role::Learner));
+#[test]
+#[ignore = "slow: repeats the suite of the follower"]
+fn the_suite_passes_on_a_node_without_a_replica() {
+    let fixture = Local::in_cluster(Role::Elsewhere);
+    bonsaidb_testkit::conformance!(inline, fixture);
 }

@@ -116,6 +116,7 @@ fn idle_connections_do_not_lock_out_other_clients() {
 }
 
 #[tokio::test]
+#[ignore = "slow: hashes many passwords"]
 async fn a_login_flood_does_not_delay_authenticated_clients() {
     let folder = tempfile::tempdir().unwrap();
     let mut configuration = permissive_configuration(&folder);

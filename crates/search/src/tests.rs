@@ -127,6 +127,7 @@ fn a_phrase_with_a_prefix_costs_the_sum_of_its_parts() {
 }
 
 #[test]
+#[ignore = "slow: searches three times for each byte of a segment"]
 fn no_corrupt_byte_causes_a_panic() {
     with_snapshot(|snapshot| {
         let (intact, mut errors) = (build(0..160), 0);

@@ -41,6 +41,7 @@ fn a_task_restarts_after_failures_and_ends_with_the_server() {
 }
 
 #[test]
+#[ignore = "slow: waits for the timeouts of a real cluster"]
 fn a_task_follows_the_leader() {
     let mut nodes = Node::serving(probe()).into_cluster();
     assert!(

@@ -21,7 +21,7 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 #[must_use]
 pub fn pages() -> PathBuf {
     let pages = std::env::var_os("BONSAIDB_PAGES");
-    PathBuf::from(pages.expect("BONSAIDB_PAGES is not set: run this test by `.ci/ignored`"))
+    PathBuf::from(pages.expect("BONSAIDB_PAGES is not set: run this test by `.ci/ignored --slow`"))
 }
 
 /// A browser. It ends when it is dropped.

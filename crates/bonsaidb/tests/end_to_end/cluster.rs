@@ -94,6 +94,7 @@ fn get_with(
 }
 
 #[test]
+#[ignore = "slow: waits for the timeouts of a real cluster"]
 fn a_node_without_a_leader_serves_health_checks_and_metrics() {
     let (mut nodes, token) = three_nodes();
     nodes.iter_mut().for_each(Machine::kill);

@@ -12,7 +12,7 @@ use bonsaidb::local::{Database, Storage};
 use bonsaidb::server::cluster::{Labels, Mode, Node, NodeId, PlacementPolicy, SelectNodes};
 
 /// The role of the tested node for every database that a test creates.
-#[derive(Clone, Copy, PartialEq)]
+#[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Role {
     /// The leader of three voters.
     Leader,

@@ -68,6 +68,7 @@ fn forwarded_requests_reveal_nothing() {
 }
 
 #[test]
+#[ignore = "slow: runs a long history on two clusters"]
 fn shards_on_another_node_reveal_nothing() {
     compare_worlds::<Sharded>(Route::Forwarded);
 }

@@ -283,6 +283,7 @@ fn a_backup_keeps_a_database_that_moves_and_drops_one_that_is_deleted() {
 }
 
 #[test]
+#[ignore = "slow: waits for the timeouts of a real cluster"]
 fn databases_without_a_quorum_are_named_by_the_backup_and_by_its_restore() {
     let [a, mut b] = cluster(Mode::Leader);
     a.move_away(&[&b]);

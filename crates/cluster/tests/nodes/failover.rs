@@ -114,6 +114,7 @@ fn replicas_without_divergent_writes_keep_their_data() {
 }
 
 #[test]
+#[ignore = "slow: waits for the timeouts of a real cluster"]
 fn one_of_two_promoted_nodes_steps_down() {
     let [mut old, mut low, mut high] = cluster(Mode::Quorum);
     if low.node().id() > high.node().id() {
@@ -164,6 +165,7 @@ fn one_database_fails_over_while_the_cluster_continues() {
 }
 
 #[test]
+#[ignore = "slow: waits for the timeouts of a real cluster"]
 fn a_new_epoch_keeps_databases_that_the_promoted_node_lacks() {
     for is_led_by_old in [false, true] {
         let [mut old, mut new, holder] = cluster(Mode::Leader);

@@ -94,6 +94,7 @@ fn a_leaderless_replica_serves_only_weaker_read_levels() {
 }
 
 #[test]
+#[ignore = "slow: waits for the timeouts of a real cluster"]
 fn a_leader_without_a_quorum_reports_no_conflict() {
     let [leader, second, third] = cluster(Mode::Quorum);
     leader.push([0]);

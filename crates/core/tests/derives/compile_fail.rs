@@ -8,7 +8,7 @@ use std::process::Command;
 const PINNED: &str = "rustc 1.95.";
 
 #[test]
-#[ignore = "needs rustc 1.95, whose layout of messages it compares"]
+#[ignore = "slow: needs rustc 1.95, whose layout of messages it compares"]
 fn diagnostics_match_the_expected_output() {
     let rustc = std::env::var_os("RUSTC").unwrap_or_else(|| "rustc".into());
     let version = Command::new(rustc).arg("--version").output();

@@ -68,7 +68,7 @@ fn note(number: u32) -> Note {
 }
 
 #[test]
-#[ignore = "writes 100 MB"]
+#[ignore = "slow: writes 100 MB"]
 fn memory_follows_the_budget() {
     process::isolated(|| {
         let report = |step| {
@@ -99,7 +99,7 @@ fn memory_follows_the_budget() {
 }
 
 #[test]
-#[ignore = "waits for a minute"]
+#[ignore = "slow: waits for a minute"]
 fn an_idle_database_wakes_only_for_expiry() {
     process::isolated(|| {
         let folder = tempfile::tempdir().unwrap();

@@ -70,13 +70,13 @@ fn build_and_search(batches: u64, documents: u64, words: usize) {
 }
 
 #[test]
-#[ignore = "indexes 500,000 different words"]
+#[ignore = "slow: indexes 500,000 different words"]
 fn many_documents_keep_to_the_budget() {
     process::isolated(|| build_and_search(100, 100, 50));
 }
 
 #[test]
-#[ignore = "indexes 500,000 different words"]
+#[ignore = "slow: indexes 500,000 different words"]
 fn large_documents_keep_to_the_budget() {
     process::isolated(|| build_and_search(10, 1, 50_000));
 }

@@ -8,9 +8,12 @@ use crate::hosted::{HOSTED, Hosted};
 
 /// Returns a store, and a handle from a password login.
 async fn open() -> (SessionStore, AsyncStorage) {
-    let configuration = StorageConfiguration::default()
+    let mut configuration = StorageConfiguration::default()
         .memory_only()
         .authenticated_permissions(bonsaidb_core::permissions::Permissions::allow_all());
+    // Without the seconds of calibration.
+    configuration.argon.params =
+        bonsaidb_local::config::ArgonParams::Params(bonsaidb_local::argon2::ParamsBuilder::new());
     let storage = AsyncStorage::open(configuration.with_schema::<Hosted>().unwrap())
         .await
         .unwrap();

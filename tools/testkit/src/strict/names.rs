@@ -48,6 +48,9 @@ impl Names {
 
 /// Removes the differences that NTFS or APFS ignore: case and Unicode normalization.
 fn fold(path: &str) -> String {
+    if path.is_ascii() {
+        return path.to_ascii_lowercase();
+    }
     path.to_uppercase().to_lowercase().nfd().collect()
 }
 

@@ -63,11 +63,14 @@ macro_rules! behaviour_tests {
         #[test]
         fn $topic() {
             let fixture = $fixture;
-            $(
-                println!("behaviour {}", stringify!($name));
-                $crate::suite::$topic::blocking::$name(&fixture);
-            )*
+            $crate::behaviour_tests! { inline, fixture, $topic, $($name)* }
         }
+    };
+    (inline, $fixture:expr, $topic:ident, $($name:ident)*) => {
+        $(
+            println!("behaviour {}", stringify!($name));
+            $crate::suite::$topic::blocking::$name(&$fixture);
+        )*
     };
     (asynchronous, $fixture:expr, $topic:ident, $($name:ident)*) => {
         mod $topic {
@@ -94,7 +97,7 @@ macro_rules! behaviour_tests {
 /// `conformance!(asynchronous, ..)`. Each test evaluates the expression, in a nested module, to create its fixture.
 ///
 /// For a fixture that is expensive to start, `blocking_by_topic` makes one test of each topic. Its behaviours share the fixture, which
-/// must be empty again each time it is opened.
+/// must be empty again each time it is opened. `inline` runs all behaviours on such a fixture, within the calling test.
 ///
 /// Where there is no test harness, `conformance!(listed, tests)` pushes the name of each test and a function to a list.
 /// The function takes a fixture.

@@ -82,6 +82,7 @@ async fn each_request_may_go_to_another_node() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: waits for the timeouts of a real cluster"]
 async fn the_followers_resolve_the_sign_up_of_a_lost_leader() {
     for step in STEPS {
         let (faulty, breakpoints) = Breakpoints::new(Duration::MAX);
