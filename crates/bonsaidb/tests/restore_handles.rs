@@ -182,4 +182,9 @@ fn a_live_query_keeps_its_timeout_and_ends_with_an_abandoned_restore() {
         || drop(storage.abandon_restores().unwrap()),
     );
     assert!(matches!(ended, Err(Error::DatabaseNotFound(_))));
+
+    // A later database of that name is another one.
+    create(&storage, 1);
+    let read = Note::get(&1, &db);
+    assert!(matches!(read, Err(Error::DatabaseNotFound(_))));
 }

@@ -106,7 +106,7 @@ impl Bucket {
                 let text = format!("it has {bytes} bytes instead of {bytes_max} at most");
                 return Err(object_store::Error::Generic {
                     store: "S3",
-                    cause: text.into(),
+                    source: text.into(),
                 });
             }
             object.bytes().await.map(Some)

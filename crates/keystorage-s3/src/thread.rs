@@ -51,7 +51,7 @@ impl RequestThread {
         response.recv().unwrap_or_else(|error| {
             Err(Error::Generic {
                 store: "S3",
-                cause: Box::new(error),
+                source: Box::new(error),
             })
         })
     }

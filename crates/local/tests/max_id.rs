@@ -79,7 +79,7 @@ fn no_id_is_assigned_twice_while_the_last_one_is_taken() {
         let ids = thread::scope(|scope| {
             let threads = [(); THREADS].map(|()| scope.spawn(push_and_delete));
             begin.wait();
-            while db.last_transaction_id().unwrap() < Some(20) {}
+            while db.list_executed_transactions(None, Some(20)).unwrap().len() < 20 {}
             insert_and_delete(u64::MAX, &db);
             threads.map(|thread| thread.join().unwrap()).concat()
         });

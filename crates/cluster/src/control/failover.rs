@@ -147,6 +147,10 @@ impl Failover {
                             .is_some_and(|one| one.id == current.id())
                 }
             };
+            if is_leader {
+                // No write may be acknowledged after the comparison of the logs.
+                self.groups.stop_groups(guard).await;
+            }
             let rival = newest.clone();
             if is_leader
                 && !self

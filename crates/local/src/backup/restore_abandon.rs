@@ -39,6 +39,11 @@ impl Storage {
             self,
             entries.keys().map(|name| journal::operation(name, None)),
         )?;
+        for name in entries.keys() {
+            if !self.catalog().contains(name)? {
+                self.registry().relays.remove(name);
+            }
+        }
         Ok(entries.into_keys().collect())
     }
 }
