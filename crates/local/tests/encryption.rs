@@ -186,6 +186,7 @@ fn only_the_master_key_is_supported() {
         refused.contains("vault") && refused.contains("`own`"),
         "{refused}"
     );
+    Odd::get(&1, &db).unwrap_err();
     let key = KeyId::Id(Cow::Borrowed("own"));
     let configuration = StorageConfiguration::new(folder.path().join("other"));
     let refused = Storage::open(configuration.default_encryption_key(key)).unwrap_err();

@@ -3,6 +3,8 @@
 //! Rustdoc compiles all of them into one program, and runs each in a process of its own.
 
 pub mod bugs;
+#[cfg(test)]
+mod settings;
 
 use std::net::TcpStream;
 use std::thread;
@@ -75,6 +77,7 @@ chapters! {
     Reduce "reduce.md"
     References "references.md"
     Server "server.md"
+    Settings "settings.md"
     Transactions "transactions.md"
     ViewUpdates "view-updates.md"
     Views "views.md"

@@ -11,6 +11,7 @@ pub enum KeyId {
     None,
     /// The storage's master key.
     Master,
-    /// A named key.
+    /// A named key. It is reserved: a collection with one refuses reads and writes, and a storage with one as its
+    /// default does not open.
     Id(Cow<'static, str>),
 }
