@@ -160,8 +160,8 @@ def incremental(folder, number=None):
             layout, value = database["collections"].get(container.decode()), next(versions)[1]
             if layout and value is not None:
                 value = Input(value)
-                if database.get("has_revisions"):
-                    value.varint()
+                require(database.get("has_revisions"), "unknown format")
+                value.varint()
                 yield database["name"], container.decode(), key(id, layout, False), value.read()
 
 
@@ -205,7 +205,7 @@ def full(root):
     found = (f"{schema}/{name}" for schema in entries(root) if "." in schema for name in entries(root, schema))
     lines = listed.read_text().splitlines() if listed.exists() else list(found)
     require(any("/" in line for line in lines), "there is no finished backup")
-    require(not lines[0].startswith("format ") or lines[0] == "format 2" and "end" in lines, "unknown format")
+    require(not listed.exists() or lines[0] == "format 2" and "end" in lines, "unknown format")
     prefix = "_next-" if "staged" in lines else ""
     inventories = dict(line.split()[1:] for line in lines if line.startswith("inventory "))
     for schema, database in (line.split("/") for line in lines if "/" in line):

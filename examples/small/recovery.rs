@@ -50,7 +50,7 @@ fn damage_and_recover(folder: &Path) -> Result<(), Box<dyn Error>> {
     drop(kitchen);
     storage.close()?;
 
-    let file = folder.join("kitchen/data.redb");
+    let file = folder.join("kitchen/data.btree");
     damage(&file, "Soup 500", 20)?;
     println!("A few bytes are damaged, and all else can be used:");
     let storage = Storage::open(configuration(folder)?)?;

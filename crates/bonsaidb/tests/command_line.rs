@@ -615,7 +615,7 @@ fn the_servers_own_database_can_be_deleted_once_it_is_lost() {
     let folder = tempfile::tempdir().unwrap();
     let delete = |name| error(folder.path(), &["delete-database", name], "");
     assert!(delete("_hosted").contains("no database"));
-    std::fs::remove_file(folder.path().join("db.bonsaidb/_hosted/data.redb")).unwrap();
+    std::fs::remove_file(folder.path().join("db.bonsaidb/_hosted/data.btree")).unwrap();
     assert!(delete("other").contains("_hosted is missing"));
     lines(folder.path(), &["delete-database", "_hosted"], "");
     assert!(delete("other").contains("no database `other`"));

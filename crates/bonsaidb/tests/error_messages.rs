@@ -388,8 +388,8 @@ fn files(page: &mut Page, folder: &Path) {
     const FILES: [&str; 4] = [
         "storage-id",
         "master-keys",
-        "_admin/data.redb",
-        "garden/data.redb",
+        "_admin/data.btree",
+        "garden/data.btree",
     ];
     page.section("Files");
     let storage = folder.join("storage");
@@ -429,12 +429,12 @@ fn files(page: &mut Page, folder: &Path) {
         fs::rename(storage.join("orchard"), &garden).unwrap();
         orchard
     });
-    let mut bytes = fs::read(garden.join("data.redb")).unwrap();
+    let mut bytes = fs::read(garden.join("data.btree")).unwrap();
     bytes[..200].fill(b'?');
-    fs::write(garden.join("data.redb"), &bytes).unwrap();
+    fs::write(garden.join("data.btree"), &bytes).unwrap();
     page.record("The file of a database was overwritten.", open(&storage));
     bytes.fill(b'?');
-    fs::write(garden.join("data.redb"), bytes).unwrap();
+    fs::write(garden.join("data.btree"), bytes).unwrap();
     page.record(
         "Recovery found no data in that file.",
         bonsaidb::maintenance::recover_database(StorageConfiguration::new(&storage), "garden"),
@@ -683,6 +683,10 @@ fn rare_errors(page: &mut Page) {
         (
             "The folder is one of the published BonsaiDb 0.5.",
             Local::PublishedFormat { path: path() }.into(),
+        ),
+        (
+            "The folder is one of an earlier preview of 0.6.",
+            Local::OlderFormat { path: path() }.into(),
         ),
         (
             "A view is behind in a storage that is open read-only.",

@@ -75,7 +75,7 @@ fn reserved_file_names_are_invalid_database_names() {
     let folder = tempfile::tempdir().unwrap();
     let open = || Storage::open(configuration(&folder).with_schema::<Number>().unwrap()).unwrap();
     let storage = open();
-    for name in ["storage-id", "server-id", "Master-Keys", "vault-keys"] {
+    for name in ["storage-id", "Master-Keys", "vault-keys"] {
         let refused = storage.create_database::<Number>(name, false).unwrap_err();
         assert!(
             matches!(&refused, Error::InvalidDatabaseName(refused) if refused == name),
@@ -83,7 +83,7 @@ fn reserved_file_names_are_invalid_database_names() {
         );
     }
     storage
-        .create_database::<Number>("server-id2", false)
+        .create_database::<Number>("storage-id2", false)
         .unwrap();
     drop(storage);
     assert_eq!(open().list_databases().unwrap().len(), 2);

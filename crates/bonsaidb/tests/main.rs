@@ -27,6 +27,7 @@ mod login_typos;
 mod non_interference;
 mod older_state;
 mod own_error_type;
+mod preview;
 mod process_exit;
 mod program_bank;
 mod program_blog;

@@ -12,7 +12,7 @@ use bonsaidb_core::boxed;
 use bonsaidb_core::connection::AsyncStorageConnection;
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_local::config::StorageConfiguration;
-use bonsaidb_local::vfs::{DiskFolder, Folder};
+use bonsaidb_local::vfs::{DATA_FILE, DiskFolder, Folder};
 use bonsaidb_server::{HOSTED, Server};
 
 use crate::backups::BackupsCommand;
@@ -227,7 +227,7 @@ fn replaces_lost_hosted(command: &Command, folder: Option<PathBuf>) -> bool {
     };
     let is_lost = |folder: PathBuf| {
         matches!(
-            DiskFolder::new(folder.join(HOSTED)).exists("data.redb"),
+            DiskFolder::new(folder.join(HOSTED)).exists(DATA_FILE),
             Ok(false)
         )
     };

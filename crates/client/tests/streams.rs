@@ -147,7 +147,7 @@ async fn a_stream_continues_after_a_damaged_document() {
 
     // Opening waits until the storage is closed.
     drop(open().await);
-    let file = folder.path().join("server/notes/data.redb");
+    let file = folder.path().join("server/notes/data.btree");
     let mut bytes = std::fs::read(&file).unwrap();
     for at in 0..bytes.len() {
         if bytes[at..].starts_with(b"note 142 ") {

@@ -25,8 +25,6 @@ const FILE_NAME: &str = "cluster-node";
 const MAGIC: &[u8] = b"bonsaidb-node/3\n";
 /// The magic bytes of a file whose private key is encrypted.
 const MAGIC_SEALED: &[u8] = b"bonsaidb-node/4\n";
-/// The previous format, which lacks `left`. An appended zero decodes as an empty map.
-const MAGIC_V2: &[u8] = b"bonsaidb-node/2\n";
 /// The whole content of the file in a quarantine folder.
 const QUARANTINE_MARKER: &[u8] = b"set aside\n";
 
@@ -180,11 +178,10 @@ impl NodeFile {
         let stored = bytes
             .strip_prefix(MAGIC)
             .or(bytes.strip_prefix(MAGIC_SEALED))
-            .or(bytes.strip_prefix(MAGIC_V2))
             .and_then(|rest| rest.split_at_checked(SHA256_OUTPUT_LEN));
         let stored = stored.filter(|(hash, stored)| digest(&SHA256, stored).as_ref() == *hash);
-        let Some(Ok(((certificate, key), state))) = stored
-            .map(|(_, stored)| decode::<((Vec<u8>, Vec<u8>), NodeState)>(&[stored, &[0]].concat()))
+        let Some(Ok(((certificate, key), state))) =
+            stored.map(|(_, stored)| decode::<((Vec<u8>, Vec<u8>), NodeState)>(stored))
         else {
             return Err(unusable("is damaged, or of another version"));
         };
@@ -300,27 +297,22 @@ mod tests {
     }
 
     #[test]
-    fn files_of_formats_2_and_3_open_and_get_their_key_encrypted() {
+    fn a_plain_file_opens_and_gets_its_key_encrypted() {
         let folder = tempfile::tempdir().unwrap();
         let storage = Storage::open(StorageConfiguration::new(folder.path())).unwrap();
         let (path, identity) = (folder.path().join(FILE_NAME), Identity::generate().unwrap());
-        // The address; no members, removed nodes, epochs or transition; group 7.
-        let state = b"\x03a:1\0\0\0\0\0\0\0\x01\x07";
-        for (format, left) in [
-            (b"bonsaidb-node/2\n", vec![]),
-            (b"bonsaidb-node/3\n", vec![0]),
-        ] {
-            let stored = [encode(&identity.to_bytes()).unwrap(), state.to_vec(), left].concat();
-            let bytes = [&format[..], digest(&SHA256, &stored).as_ref(), &stored].concat();
-            fs::write(&path, bytes).unwrap();
-            let read = || NodeFile::read(&storage).unwrap().unwrap();
-            read().encrypt_key(&storage).unwrap();
-            assert!(fs::read(&path).unwrap().starts_with(MAGIC_SEALED));
-            let file = read();
-            assert_eq!(file.identity.to_bytes(), identity.to_bytes());
-            assert_eq!(file.state.address, "a:1");
-            assert_eq!(file.state.groups, BTreeSet::from([7]));
-            assert!(file.state.left.is_empty());
-        }
+        // The address; no members, removed nodes, epochs or transition; group 7; no group left.
+        let state = b"\x03a:1\0\0\0\0\0\0\0\x01\x07\0";
+        let stored = [encode(&identity.to_bytes()).unwrap(), state.to_vec()].concat();
+        let bytes = [MAGIC, digest(&SHA256, &stored).as_ref(), &stored].concat();
+        fs::write(&path, bytes).unwrap();
+        let read = || NodeFile::read(&storage).unwrap().unwrap();
+        read().encrypt_key(&storage).unwrap();
+        assert!(fs::read(&path).unwrap().starts_with(MAGIC_SEALED));
+        let file = read();
+        assert_eq!(file.identity.to_bytes(), identity.to_bytes());
+        assert_eq!(file.state.address, "a:1");
+        assert_eq!(file.state.groups, BTreeSet::from([7]));
+        assert!(file.state.left.is_empty());
     }
 }

@@ -66,8 +66,7 @@ impl Description {
         }
     }
 
-    /// Reads a description. Returns `None` if an earlier version wrote none, or a later version wrote one that does not
-    /// parse.
+    /// Reads a description. Returns `None` if it is missing or does not parse.
     pub fn read(reader: &impl Read, table: TableId, row: &[u8]) -> Result<Option<Self>> {
         let stored = reader.get(table, row)?;
         Ok(stored.and_then(|json| serde_json::from_slice(&json).ok()))

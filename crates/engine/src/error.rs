@@ -163,7 +163,7 @@ pub enum Error {
     #[error(
         "the backup of database `{database}` has documents of `{collection}`, which the schema lacks: add that collection to the \
          schema, or leave it out with `RestoreOptions::skip_unknown_collections`. A restore into a new database keeps them, \
-         unless the backup is of 0.5 or a preview"
+         unless the backup is of 0.5"
     )]
     UnknownCollectionInBackup {
         /// The database.
@@ -257,6 +257,16 @@ pub enum Error {
         path.display()
     )]
     PublishedFormat {
+        /// The folder of the storage.
+        path: PathBuf,
+    },
+    /// The folder has the format of an earlier preview of 0.6, which this version does not read. It is left unchanged.
+    #[error(
+        "{} has an earlier format, which this version does not read: make an incremental backup (`backups add`) with \
+         the version that wrote it, but at least commit 5e431dfc, and restore that into a new folder",
+        path.display()
+    )]
+    OlderFormat {
         /// The folder of the storage.
         path: PathBuf,
     },
@@ -533,6 +543,7 @@ fn to_core(error: &Error) -> core::Error {
         Error::CompressionDisabled { .. }
         | Error::UnknownSchema { .. }
         | Error::PublishedFormat { .. }
+        | Error::OlderFormat { .. }
         | Error::UnknownCollectionInBackup { .. }
         | Error::ChangedPrimaryKey { .. } => StorageErrorKind::Incompatible,
         Error::OutdatedView { .. } => StorageErrorKind::ReadOnly,
@@ -569,7 +580,7 @@ fn store_to_core(error: &store::Error, message: String) -> core::Error {
         | E::Lost { .. }
         | E::MissingLog { .. }
         | E::OtherDatabase { .. } => StorageErrorKind::Damaged,
-        E::NewerFormat { .. } => StorageErrorKind::Incompatible,
+        E::OtherFormat { .. } => StorageErrorKind::Incompatible,
         E::InUse { .. } => StorageErrorKind::Locked,
         E::ReadOnly => StorageErrorKind::ReadOnly,
         E::Closed | E::Forked => StorageErrorKind::Closed,
@@ -602,7 +613,7 @@ mod tests {
     fn a_poisoned_database_is_not_reported_as_a_full_disk() {
         let cause = Arc::new(store::Error::Io {
             action: "write",
-            path: "data.redb".into(),
+            path: "data.btree".into(),
             cause: io::ErrorKind::StorageFull.into(),
         });
         let database = "garden".to_owned();

@@ -11,13 +11,12 @@ pub const ELSEWHERE_FILE: &str = "_elsewhere";
 pub(crate) const LINEAGE_FILE: &str = "backup-lineage";
 
 /// The names of other files in a storage's folder.
-const RESERVED_NAMES: [&str; 11] = [
+const RESERVED_NAMES: [&str; 10] = [
     ELSEWHERE_FILE,
     "_cluster",
     "_lost",
     "cluster-node",
     "storage-id",
-    "server-id",
     "master-keys",
     "vault-keys",
     "pinned-certificate.der",
@@ -43,8 +42,8 @@ pub(crate) fn is_database_name(name: &str) -> bool {
         && bytes.all(|byte| byte.is_ascii_alphanumeric() || byte == b'.' || byte == b'-')
 }
 
-/// Fails if a new database would take the name of a file that the storage may write later. Earlier versions allowed
-/// these names, so existing databases keep them.
+/// Fails if a new database would take the name of a file that the storage may write later. A backup of 0.5 may have
+/// such a database, which is restored under another name.
 pub(crate) fn check_new_name(name: &str) -> Result<()> {
     let lower = name.to_ascii_lowercase();
     let file = lower.strip_suffix(".new").unwrap_or(&lower);

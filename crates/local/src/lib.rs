@@ -100,7 +100,7 @@ pub use bonsaidb_engine::{Error, Position, UnknownItem};
 /// The virtual file system, for the files of the server and the command line.
 #[doc(hidden)]
 pub mod vfs {
-    pub use bonsaidb_store::{DiskFolder, Folder, OpenMode, platform};
+    pub use bonsaidb_store::{DATA_FILE, DiskFolder, Folder, OpenMode, platform};
 }
 pub use database::{Database, DatabaseNonBlocking, Subscriber};
 #[cfg(feature = "async")]

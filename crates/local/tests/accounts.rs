@@ -190,53 +190,6 @@ fn an_assumed_identity_ends_with_the_right_to_assume_it() {
 
 #[cfg(feature = "token-authentication")]
 #[test]
-fn earlier_tokens_are_converted_and_keep_working() {
-    use bonsaidb_core::admin::AuthenticationToken;
-    use bonsaidb_core::connection::{IdentityId, LowLevelConnection};
-    use bonsaidb_core::schema::Collection;
-    use bonsaidb_core::transaction::Transaction;
-    use bonsaidb_core::transmog::Format;
-
-    const SECRET: &str = "a secret of an earlier version";
-    let folder = tempfile::tempdir().unwrap();
-    let has_secret = |storage: &Storage| {
-        AuthenticationToken::get(&1, &storage.admin())
-            .unwrap()
-            .unwrap()
-            .contents
-            .token
-            .as_str()
-            == SECRET
-    };
-    let storage = open(&folder);
-    let identity = IdentityId::User(storage.create_user("ada").unwrap());
-    let token = AuthenticationToken {
-        identity,
-        token: SECRET.into(),
-        created_at: bonsaidb_core::key::time::TimestampAsNanoseconds::now(),
-    };
-    let bytes = AuthenticationToken::format().serialize(&token).unwrap();
-    storage
-        .admin()
-        .apply_transaction(Transaction::insert(
-            AuthenticationToken::collection_name(),
-            None,
-            bytes,
-        ))
-        .unwrap();
-    assert!(has_secret(&storage));
-    storage.close().unwrap();
-
-    let storage = open(&folder);
-    storage
-        .authenticate_with_token(1, &SECRET.into())
-        .map(drop)
-        .unwrap();
-    assert!(!has_secret(&storage));
-}
-
-#[cfg(feature = "token-authentication")]
-#[test]
 fn a_subscription_ends_with_its_token() {
     use std::time::Duration;
 

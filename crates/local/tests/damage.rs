@@ -41,7 +41,7 @@ fn a_damaged_document_and_a_lost_database_are_named() {
     assert_eq!(Note::all(&first).query().unwrap().len(), 500);
 
     // Cached pages are still intact.
-    let file = folder.path().join("first/data.redb");
+    let file = folder.path().join("first/data.btree");
     let mut bytes = fs::read(&file).unwrap();
     for at in 0..bytes.len() {
         if bytes[at..].starts_with(b"note 042 ") {
@@ -51,7 +51,7 @@ fn a_damaged_document_and_a_lost_database_are_named() {
     fs::write(&file, bytes).unwrap();
     // Windows may keep the name of an open file that is removed.
     fs::rename(
-        folder.path().join("second/data.redb"),
+        folder.path().join("second/data.btree"),
         folder.path().join("lost"),
     )
     .unwrap();

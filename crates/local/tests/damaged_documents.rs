@@ -102,7 +102,7 @@ fn damaged_notes<const VIEW: u8>(use_before: impl FnOnce(&Database)) -> TempDir 
 }
 
 fn damage(folder: &Path, text: &str) {
-    let file = folder.join("default/data.redb");
+    let file = folder.join("default/data.btree");
     let mut bytes = fs::read(&file).unwrap();
     let offsets = bytes.windows(text.len());
     let offsets = offsets

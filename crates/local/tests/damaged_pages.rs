@@ -17,7 +17,7 @@ use tempfile::TempDir;
 
 const COUNT: u64 = 1_200;
 const PAGE_BYTES: usize = 4_096;
-const FILE: &str = "storage/work/data.redb";
+const FILE: &str = "storage/work/data.btree";
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Collection)]
 #[collection(name = "notes")]

@@ -56,19 +56,6 @@ fn devices_and_trailing_dots_work_on_every_system() {
     check_and_delete(&open(DiskFolder::new(folder.path())));
 }
 
-#[test]
-fn unescaped_folders_of_earlier_versions_keep_working() {
-    let disk = FaultyFolder::new(0);
-    fill(&open(disk.clone()));
-    for name in &NAMES[1..] {
-        disk.create_folder(name).unwrap();
-        disk.rename(&format!("+{name}+/data.redb"), &format!("{name}/data.redb"))
-            .unwrap();
-        disk.remove_folder(&format!("+{name}+")).unwrap();
-    }
-    check_and_delete(&open(disk));
-}
-
 /// Regression: such a database made backups or key rotations fail.
 #[test]
 fn files_that_the_storage_writes_later_are_reserved() {

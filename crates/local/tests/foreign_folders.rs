@@ -81,7 +81,7 @@ fn a_v05_folder_is_rejected_and_unchanged() {
     }
 }
 
-/// Regression: without `_admin/data.redb`, the storage was taken for one of 0.5.
+/// Regression: without `_admin/data.btree`, the storage was taken for one of 0.5.
 #[test]
 fn old_files_do_not_block_the_recovery_of_an_interrupted_swap() {
     let folder = tempfile::tempdir().unwrap();
@@ -90,6 +90,6 @@ fn old_files_do_not_block_the_recovery_of_an_interrupted_swap() {
     open();
     fs::create_dir(path("old")).unwrap();
     fs::write(path("old/kv.nebari"), "").unwrap();
-    fs::rename(path("_admin/data.redb"), path("_admin/data.redb.next")).unwrap();
+    fs::rename(path("_admin/data.btree"), path("_admin/data.btree.next")).unwrap();
     open();
 }

@@ -104,7 +104,7 @@ fn a_view_build_succeeds_after_space_is_freed() {
     let db = open(&disk, &folder);
     Item::push_all((0..MANY_ITEMS).map(Item), &db).unwrap();
     disk.set_faults(Faults {
-        full_files: Some("data.redb"),
+        full_files: Some("data.btree"),
         ..Faults::default()
     });
     let refused = db.view::<Lazy>().query();
@@ -125,7 +125,7 @@ fn documents_are_deleted_while_the_file_of_the_database_cannot_be_written() {
     let db = open(&disk, &folder);
     Item::push_all((0..ITEMS).map(Item), &db).unwrap();
     disk.set_faults(Faults {
-        full_files: Some("data.redb"),
+        full_files: Some("data.btree"),
         ..Faults::default()
     });
     let error = db.compact().unwrap_err();

@@ -1,16 +1,9 @@
-//! Golden-file tests: storages of earlier formats open, keep their data, and accept writes.
+//! Golden-file tests: storages of the current format open, keep their data, and accept writes.
 //!
-//! Each file in `tests/golden` is an archive of a storage folder in one format version: either closed cleanly, or with
-//! WAL records to replay. This command writes the fixtures of the current build, named by `BONSAIDB_GOLDEN`:
-//!
-//! ```sh
-//! BONSAIDB_GOLDEN=vN cargo test -p bonsaidb-local golden::the_current_format
-//! ```
+//! One was closed cleanly, and one has WAL records to replay. [`bonsaidb_testkit::golden`] says how to write them.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::path::Path;
 use std::time::{Duration, SystemTime};
 
 use bonsaidb_core::Error;
@@ -27,23 +20,9 @@ use bonsaidb_core::schema::{
 use bonsaidb_core::transaction::{Operation, OperationResult, Transaction, WriteToken};
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_local::{Database, Storage};
-use bonsaidb_testkit::disk::{Faults, FaultyFolder};
-use bonsaidb_testkit::golden::{contents, pack, unpack};
-use bonsaidb_testkit::seeds::fault_points;
+use bonsaidb_testkit::golden::{contents, pack, read_or_write, unpack};
 use serde::{Deserialize, Serialize};
 
-/// The versions that have fixtures.
-const VERSIONS: [&str; 7] = ["v1", "v2", "v3", "v4", "v5", "v6", "v7"];
-/// The versions whose fixtures have an encrypted `_admin`.
-const ENCRYPTED: &[&str] = if cfg!(feature = "encryption") {
-    &["v7-encrypted", "v8-encrypted", "v9-encrypted"]
-} else {
-    &[]
-};
-/// The number of early versions without key-value entries.
-const WITHOUT_KEYS: usize = 4;
-/// The number of early versions without idempotency records, or with checksums specific to their build.
-const WITHOUT_OUTCOMES: usize = 6;
 const LIST: BonsaiAction = BonsaiAction::Server(ServerAction::ListDatabases);
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Collection)]
@@ -340,17 +319,13 @@ fn check_views(shop: &Database, items: &BTreeMap<u64, Item>) {
     }
 }
 
-/// Opens a storage that this version has written, and uses it as any other.
-fn check_and_use(folder: &Path, version: usize) {
+/// Opens a storage, and uses it as any other.
+fn check_and_use(folder: &Path) {
     for round in 0..3 {
         let storage = Storage::open(configuration(folder)).unwrap();
         check(&storage, round);
-        if version >= WITHOUT_KEYS {
-            check_keys(&storage);
-        }
-        if version >= WITHOUT_OUTCOMES {
-            check_outcomes(&storage);
-        }
+        check_keys(&storage);
+        check_outcomes(&storage);
         let shop = storage.database::<Shop>("shop").unwrap();
         let taken = Item::insert(&5_000, item(1), &shop).unwrap_err();
         assert!(matches!(taken.error, Error::UniqueKeyViolation { .. }));
@@ -364,129 +339,45 @@ fn check_and_use(folder: &Path, version: usize) {
     check(&Storage::open(read_only).unwrap(), 3);
 }
 
-pub(crate) fn golden(name: &str) -> PathBuf {
-    let tests = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden");
-    tests.join(format!("{name}.golden"))
+pub(crate) fn golden(name: &str, make: impl FnOnce() -> Vec<u8>) -> Vec<u8> {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden");
+    read_or_write(&folder.join(format!("{name}.golden")), make)
 }
 
-/// Creates the storages for the fixtures, and passes each to `take` with its name.
-fn make(mut take: impl FnMut(&str, &Path)) {
-    let folder = tempfile::tempdir().unwrap();
-    let storage = Storage::open(configuration(folder.path())).unwrap();
-    fill(&storage);
-    drop(storage);
-    take("closed", folder.path());
-    let folder = tempfile::tempdir().unwrap();
-    let small = configuration(folder.path()).log_segment_bytes(12_000);
-    let storage = Storage::open(small).unwrap();
+/// Returns the archive of a closed and a crashed storage.
+fn make() -> Vec<u8> {
+    let (folder, scratch) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    fill(&Storage::open(configuration(&folder.path().join("closed"))).unwrap());
+    let storage = Storage::open(configuration(scratch.path()).log_segment_bytes(12_000)).unwrap();
     fill(&storage);
     // A copy of the open storage simulates a crash.
-    let copy = tempfile::tempdir().unwrap();
-    bonsaidb_testkit::disk::copy_folder(folder.path(), copy.path()).unwrap();
-    take("crashed", copy.path());
+    bonsaidb_testkit::disk::copy_folder(scratch.path(), &folder.path().join("crashed")).unwrap();
+    let (packed, copy) = (pack(folder.path()), tempfile::tempdir().unwrap());
+    unpack(&packed, copy.path());
+    assert!(contents(copy.path()) == contents(folder.path()));
+    packed
 }
 
-#[test]
-fn storages_of_every_format_version_open_with_their_data() {
-    for (number, version) in VERSIONS.iter().chain(ENCRYPTED).enumerate() {
-        for state in ["closed", "crashed"] {
-            let name = format!("{version}-{state}");
-            let packed = fs::read(golden(&name)).unwrap();
-            let folder = tempfile::tempdir().unwrap();
-            unpack(&packed, folder.path());
-            eprintln!("{name}");
-            check_and_use(folder.path(), number);
-        }
-    }
-}
-
-#[test]
-fn a_conversion_continues_after_a_power_loss() {
+fn check_archive(packed: &[u8]) {
+    assert!(packed.len() < 400_000, "{} bytes", packed.len());
     let folder = tempfile::tempdir().unwrap();
-    unpack(&fs::read(golden("v7-crashed")).unwrap(), folder.path());
-    let open = |disk: &FaultyFolder| open_on(disk, folder.path());
-    let convert = |storage: &Storage| storage.database::<Shop>("shop")?.compact();
-    for sync in fault_points(1.., 3) {
-        let disk = copy_to_disk(folder.path(), sync);
-        disk.set_faults(Faults {
-            power_off_at_sync: Some(sync),
-            ..Faults::default()
+    unpack(packed, folder.path());
+    for state in ["closed", "crashed"] {
+        let storage = folder.path().join(state);
+        let has_records = contents(&storage).iter().any(|(name, content)| {
+            name.starts_with("_log/0") && content[96..].iter().any(|byte| *byte != 0)
         });
-        let is_done = open(&disk).is_ok_and(|storage| convert(&storage).is_ok());
-        assert!(is_done || disk.is_off());
-        let disk = disk.restart(sync);
-        let storage = open(&disk).unwrap();
-        check(&storage, 0);
-        convert(&storage).unwrap();
-        check(&storage, 0);
-        let file = disk.content("shop/data.redb").unwrap();
-        let names = String::from_utf8_lossy(&file).matches("amount").count();
-        assert!(
-            names < items().len(),
-            "{names} copies of a name after sync {sync}"
-        );
-        if is_done {
-            break;
-        }
+        assert_eq!(has_records, state == "crashed");
+        check_and_use(&storage);
     }
 }
 
-/// Regression: the first commit truncated the page that redb's header pointed to.
 #[test]
-fn a_conversion_whose_write_fails_loses_nothing() {
-    let folder = tempfile::tempdir().unwrap();
-    unpack(&fs::read(golden("v5-closed")).unwrap(), folder.path());
-    for call in 1.. {
-        let disk = copy_to_disk(folder.path(), call);
-        disk.set_faults(Faults {
-            error_at_call: Some(call),
-            ..Faults::default()
-        });
-        drop(open_on(&disk, folder.path()).map(|storage| storage.database::<Notes>("notes")));
-        let is_done = disk.failed_call().is_none();
-        disk.set_faults(Faults::default());
-        check(&open_on(&disk, folder.path()).unwrap(), 0);
-        if is_done {
-            break;
-        }
-    }
+fn stored_folders_open_with_their_data() {
+    check_archive(&golden("storages", make));
 }
 
-fn copy_to_disk(folder: &Path, seed: u64) -> FaultyFolder {
-    let disk = FaultyFolder::new(seed);
-    for (name, content) in contents(folder) {
-        disk.set_content(&name, content);
-    }
-    disk
-}
-
-fn open_on(disk: &FaultyFolder, folder: &Path) -> Result<Storage, bonsaidb_local::Error> {
-    Storage::open(configuration(folder).on_folder(Arc::new(disk.clone())))
-}
-
-/// Fixtures from this build pass the same checks, and packing them is lossless.
 #[test]
-fn the_current_format_has_the_expected_contents() {
-    make(|name, folder| {
-        let packed = pack(folder);
-        assert!(packed.len() < 400_000, "{name}: {} bytes", packed.len());
-        let copy = tempfile::tempdir().unwrap();
-        unpack(&packed, copy.path());
-        for (name, content) in contents(folder) {
-            assert!(fs::read(copy.path().join(name)).unwrap() == content);
-        }
-        let records = contents(copy.path()).into_iter();
-        let logged = records.filter(|(name, content)| {
-            name.starts_with("_log/")
-                && !name.ends_with("journal")
-                && content[96..].iter().any(|byte| *byte != 0)
-        });
-        assert_eq!(logged.count() > 0, name == "crashed");
-        check_and_use(copy.path(), VERSIONS.len());
-        if let Ok(version) = std::env::var("BONSAIDB_GOLDEN") {
-            let path = golden(&format!("{version}-{name}"));
-            assert!(!path.exists(), "a fixture is never changed");
-            fs::write(path, packed).unwrap();
-        }
-    });
+fn new_folders_pass_the_same_checks() {
+    check_archive(&make());
 }

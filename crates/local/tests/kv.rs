@@ -237,7 +237,7 @@ fn a_damaged_key_can_be_set_and_deleted() {
         expiring.execute().unwrap();
     }
     db.storage().close().unwrap();
-    let file = folder.path().join("default/data.redb");
+    let file = folder.path().join("default/data.btree");
     let mut bytes = fs::read(&file).unwrap();
     for at in 0..bytes.len() {
         if bytes[at..].starts_with(b"the value") {

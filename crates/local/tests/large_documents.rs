@@ -100,7 +100,7 @@ fn documents_of_all_lengths_replace_each_other() {
     check(&db, &BTreeMap::new());
     // No chunks remain.
     db.compact().unwrap();
-    let file = folder.path().join("default").join("data.redb");
+    let file = folder.path().join("default").join("data.btree");
     let length = file.metadata().unwrap().len();
     assert!(length < 2_000_000, "{length}");
 }

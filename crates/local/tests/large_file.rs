@@ -62,7 +62,7 @@ fn a_file_above_4_gib_is_written_reopened_compacted_and_verified() {
     let folder = tempfile::tempdir().unwrap();
     let open = || Database::open::<Photo>(StorageConfiguration::new(folder.path())).unwrap();
     let length = || {
-        fs::metadata(folder.path().join("default/data.redb"))
+        fs::metadata(folder.path().join("default/data.btree"))
             .unwrap()
             .len()
     };

@@ -80,7 +80,7 @@ fn a_storage_without_its_catalog_is_not_treated_as_new() {
         if whole_folder {
             fs::remove_dir_all(&admin).unwrap();
         } else {
-            fs::remove_file(admin.join("data.redb")).unwrap();
+            fs::remove_file(admin.join("data.btree")).unwrap();
         }
         for configuration in [configuration(), configuration().read_only()] {
             let error = Database::open::<Note>(configuration).unwrap_err();
@@ -107,7 +107,7 @@ fn a_storage_without_its_catalog_is_not_treated_as_new() {
 #[test]
 fn a_database_missing_from_an_older_catalog_is_not_replaced() {
     let folder = tempfile::tempdir().unwrap();
-    let admin = folder.path().join("_admin/data.redb");
+    let admin = folder.path().join("_admin/data.btree");
     let storage = open(folder.path()).unwrap();
     storage.close().unwrap();
     let older = fs::read(&admin).unwrap();
@@ -141,7 +141,7 @@ fn a_crashed_storage_does_not_open_without_its_wal() {
     let vault_key = format!("vault-keys/{}", db.storage().unique_id());
     let keys = ["master-keys", &vault_key].into_iter();
     let keys = keys.filter(|_| cfg!(feature = "encryption"));
-    let files = ["storage-id", "_admin/data.redb", "default/data.redb"].into_iter();
+    let files = ["storage-id", "_admin/data.btree", "default/data.btree"].into_iter();
     for file in files.chain(keys) {
         let to = copy.path().join(file);
         fs::create_dir_all(to.parent().unwrap()).unwrap();
@@ -193,7 +193,7 @@ fn a_crashed_storage_does_not_open_with_an_emptied_wal() {
 /// Regression: a start without the file treated the database as deleted, and dropped its WAL records.
 #[test]
 fn a_file_that_is_put_back_after_a_crash_gets_its_last_writes() {
-    for lost in ["notes", "notes/data.redb", "_admin"] {
+    for lost in ["notes", "notes/data.btree", "_admin"] {
         let (folder, away) = (crashed(), tempfile::tempdir().unwrap());
         let (place, away) = (folder.path().join(lost), away.path().join("away"));
         fs::rename(&place, &away).unwrap();
@@ -240,14 +240,14 @@ fn crashed_with_a_former_file() -> (tempfile::TempDir, Vec<u8>) {
     let db = storage.create_database::<Note>("notes", false).unwrap();
     Note.push_into(&db).unwrap();
     storage.close().unwrap();
-    let former = fs::read(folder.path().join("notes/data.redb")).unwrap();
+    let former = fs::read(folder.path().join("notes/data.btree")).unwrap();
 
     let storage = open(folder.path()).unwrap();
     storage.delete_database("notes").unwrap();
     let db = storage.create_database::<Note>("notes", false).unwrap();
     Note::push_all([Note, Note, Note], &db).unwrap();
     copy_folder(folder.path(), crashed.path()).unwrap();
-    let file = crashed.path().join("notes/data.redb");
+    let file = crashed.path().join("notes/data.btree");
     let right = fs::read(&file).unwrap();
     fs::write(&file, former).unwrap();
     (crashed, right)
@@ -263,7 +263,7 @@ fn a_stale_file_is_rejected_while_the_wal_has_writes_of_its_successor() {
         let error = storage.database::<Note>("notes").unwrap_err().to_string();
         assert!(error.contains("replaced by older ones"), "{error}");
     }
-    fs::write(folder.path().join("notes/data.redb"), right).unwrap();
+    fs::write(folder.path().join("notes/data.btree"), right).unwrap();
     assert_eq!(count(&open(folder.path()).unwrap(), "notes"), 3);
 }
 

@@ -57,7 +57,7 @@ fn idle_databases_are_closed_and_their_handles_stay_valid() {
             let view = database.view::<Notes>().with_key(&number);
             assert_eq!(view.query_with_docs().unwrap().len(), round + 1);
             // Trimming in the background keeps a few open for a moment.
-            assert!(folder.open_files(".redb") <= 3 * OPEN_MAX);
+            assert!(folder.open_files(".btree") <= 3 * OPEN_MAX);
         }
     }
     let view = databases[5].view::<Notes>();

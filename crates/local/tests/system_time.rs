@@ -1,10 +1,7 @@
 //! Times that Linux has stored to the nanosecond, on a system whose `SystemTime` may be coarser. Only Windows has one.
-//!
-//! With `BONSAIDB_GOLDEN` set, a missing golden file is written.
 
 use std::path::Path;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
-use std::{env, fs};
 
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::find::Findable;
@@ -14,6 +11,8 @@ use bonsaidb_local::Database;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_testkit::golden::{pack, unpack};
 use serde::{Deserialize, Serialize};
+
+use crate::golden::golden;
 
 const EVENTS: u64 = 300;
 /// The only event with nanoseconds, which the sampling of indexes misses.
@@ -40,7 +39,7 @@ fn open(folder: &Path) -> Database {
     Database::open::<Event>(StorageConfiguration::new(folder)).unwrap()
 }
 
-fn write_golden(path: &Path) {
+fn make() -> Vec<u8> {
     let folder = tempfile::tempdir().unwrap();
     let db = open(folder.path());
     for time in (0..EVENTS).map(|number| UNIX_EPOCH + since_epoch(number)) {
@@ -60,17 +59,13 @@ fn write_golden(path: &Path) {
         );
     }
     drop(db);
-    fs::write(path, pack(folder.path())).unwrap();
+    pack(folder.path())
 }
 
 #[test]
-fn a_document_is_found_by_the_time_that_was_read_from_it() {
-    let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/v11-nanoseconds.golden");
-    if env::var_os("BONSAIDB_GOLDEN").is_some() && !golden.exists() {
-        write_golden(&golden);
-    }
+fn a_golden_document_is_found_by_the_time_that_was_read_from_it() {
     let folder = tempfile::tempdir().unwrap();
-    unpack(&fs::read(golden).unwrap(), folder.path());
+    unpack(&golden("nanoseconds", make), folder.path());
     let db = open(folder.path());
     let (mut indexed, mut scanned) = (0, 0);
     for event in Event::all(&db).query().unwrap() {

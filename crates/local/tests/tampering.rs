@@ -20,7 +20,7 @@ const BLOCK_BYTES: usize = 4096;
 /// cannot detect.
 const HEADER_BLOCKS: usize = 17;
 
-const FILE: &str = "letters/data.redb";
+const FILE: &str = "letters/data.btree";
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Collection)]
 #[collection(name = "letters", encryption_key = Some(KeyId::Master))]

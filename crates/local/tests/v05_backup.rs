@@ -7,7 +7,7 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use bonsaidb_core::admin::{PermissionGroup, Role, User};
+use bonsaidb_core::admin::{AuthenticationToken, PermissionGroup, Role, User};
 use bonsaidb_core::connection::{SensitiveString, StorageConnection};
 use bonsaidb_core::key::Key;
 use bonsaidb_core::key::time::TimestampAsSeconds;
@@ -263,4 +263,24 @@ fn times_of_expiration_are_kept() {
 #[derive(Deserialize)]
 struct Stored {
     expiration: Option<Timestamp>,
+}
+
+#[test]
+fn a_token_is_stored_without_its_secret_and_keeps_working() {
+    let (backup, folder) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    unpack(backup.path());
+    let storage = open(folder.path());
+    storage.restore(&backup.path().to_owned()).unwrap();
+    let token = AuthenticationToken::all(&storage.admin())
+        .query()
+        .unwrap()
+        .remove(0);
+    // A later revision would mean that the WAL has had the secret.
+    assert!(!token.contents.has_secret() && token.header.revision.id == 0);
+    let secret = "Q-o0Y#oHyYK5CDNHjrh49TLI4d8#hzci".into();
+    drop(
+        storage
+            .authenticate_with_token(token.header.id, &secret)
+            .unwrap(),
+    );
 }

@@ -46,7 +46,7 @@ impl Fixture {
     /// Closes the storage, corrupts each occurrence of a text, and reopens it.
     fn damage(&self, storage: Storage, text: &str) -> Storage {
         storage.close().unwrap();
-        damage(&self.path("one").join("work/data.redb"), text);
+        damage(&self.path("one").join("work/data.btree"), text);
         self.open()
     }
 
@@ -290,7 +290,7 @@ fn a_database_whose_file_is_lost_stays_in_the_backups() {
     write(&storage, "a", "first");
     fixture.repository(&storage).add().unwrap();
     storage.close().unwrap();
-    fs::remove_file(fixture.path("one/work/data.redb")).unwrap();
+    fs::remove_file(fixture.path("one/work/data.btree")).unwrap();
     let storage = fixture.open();
     let repository = fixture.repository(&storage);
     first(repository.add());
@@ -306,7 +306,7 @@ fn a_copy_that_was_carried_forward_replaces_no_database() {
     for is_full in [false, true] {
         let fixture = Fixture::new(false);
         let [file, aside, full] =
-            ["one/work/data.redb", "aside", "full"].map(|name| fixture.path(name));
+            ["one/work/data.btree", "aside", "full"].map(|name| fixture.path(name));
         let back_up = |storage: &Storage| {
             if is_full {
                 storage.backup(&full)

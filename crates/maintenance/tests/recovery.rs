@@ -173,7 +173,7 @@ fn an_intact_file_loses_no_documents() {
     for damaged in [0..0, 0..4_096, 0..64, 64..192, 192..320] {
         let copied = tempfile::tempdir().unwrap();
         copy_folder(folder.path(), copied.path()).unwrap();
-        let file = copied.path().join("diary/data.redb");
+        let file = copied.path().join("diary/data.btree");
         damage(&file, |bytes| bytes[damaged.clone()].fill(0x55));
         let recovered = recover(copied.path(), &expected);
         assert!(!recovered.is_uncertain);
@@ -181,7 +181,7 @@ fn an_intact_file_loses_no_documents() {
         assert_eq!(collection.documents, expected.len() as u64, "{damaged:?}");
         assert_eq!((collection.lost_count, recovered.keys), (0, KEYS));
         assert_eq!((collection.gaps.len(), recovered.orphaned_rows), (0, 0));
-        assert!(recovered.damaged_file.ends_with("diary/data.redb.damaged"));
+        assert!(recovered.damaged_file.ends_with("diary/data.btree.damaged"));
         assert_eq!(first_executed(copied.path()), first);
     }
 }
@@ -210,12 +210,12 @@ fn recover_without_names(folder: &Path, file: &Path) {
 #[test]
 fn random_damage_loses_only_the_damaged_data() {
     let (folder, expected) = filled();
-    let names = pages_with_names(&folder.path().join("diary/data.redb"));
+    let names = pages_with_names(&folder.path().join("diary/data.btree"));
     with_seeds(2, |seed| {
         let mut random = Random::new(seed);
         let copied = tempfile::tempdir().unwrap();
         copy_folder(folder.path(), copied.path()).unwrap();
-        let file = copied.path().join("diary/data.redb");
+        let file = copied.path().join("diary/data.btree");
         damage(&file, |bytes| {
             for _ in 0..=random.below(3) {
                 let start = random.below(bytes.len());
@@ -245,7 +245,7 @@ fn encrypted_databases_are_recovered_if_their_key_is_intact() {
     for damaged in [0..4_096, 0..32_768, 60_000..62_000, 65_536..69_632] {
         let copied = tempfile::tempdir().unwrap();
         copy_folder(folder.path(), copied.path()).unwrap();
-        let file = copied.path().join("diary/data.redb");
+        let file = copied.path().join("diary/data.btree");
         assert!(is_encrypted(&file));
         damage(&file, |bytes| bytes[damaged.clone()].fill(0x55));
         if damaged.end <= 65_536 {
@@ -267,7 +267,7 @@ fn encrypted_databases_are_recovered_if_their_key_is_intact() {
         assert_eq!(saved, expected.len() as u64, "{damaged:?}");
         assert!(is_encrypted(&file));
     }
-    let file = folder.path().join("diary/data.redb");
+    let file = folder.path().join("diary/data.btree");
     for (damaged, reason) in [
         (12..120, "is encrypted, and cannot be read"),
         (0..120, "nothing can be salvaged"),
@@ -292,7 +292,7 @@ fn compressed_databases_are_recovered() {
 
     let (folder, expected) =
         filled_with(|folder| configuration(folder).default_compression(Compression::Lz4));
-    damage(&folder.path().join("diary/data.redb"), |bytes| {
+    damage(&folder.path().join("diary/data.btree"), |bytes| {
         bytes[..4_096].fill(0x55);
     });
     let recovered = recover(folder.path(), &expected);
@@ -362,7 +362,7 @@ fn change_feeds_see_a_gap_if_documents_are_lost() {
     stream.next().unwrap().unwrap();
     let token = stream.token();
     storage.close().unwrap();
-    damage_note(&folder.path().join("diary/data.redb"), 600);
+    damage_note(&folder.path().join("diary/data.btree"), 600);
     bonsaidb_maintenance::recover_database(configuration(folder.path()), "diary").unwrap();
     let storage = Storage::open(configuration(folder.path())).unwrap();
     let db = storage.database::<Note>("diary").unwrap();
@@ -390,7 +390,7 @@ fn the_wal_is_replayed_after_a_recovery() {
     copy_folder(folder.path(), crashed.path()).unwrap();
     let last = db.last_transaction_id().unwrap().unwrap();
     storage.close().unwrap();
-    let file = crashed.path().join("diary/data.redb");
+    let file = crashed.path().join("diary/data.btree");
     damage_note(&file, 600);
     let recovered = recover(crashed.path(), &expected);
     let collection = &recovered.collections[0];
@@ -405,7 +405,7 @@ fn the_wal_is_replayed_after_a_recovery() {
 #[test]
 fn the_admin_database_can_be_recovered() {
     let (folder, expected) = filled();
-    let file = folder.path().join("_admin/data.redb");
+    let file = folder.path().join("_admin/data.btree");
     // With encryption, the pages of `_admin` start after the key header.
     let start = if cfg!(feature = "encryption") {
         65_536
@@ -424,14 +424,14 @@ fn the_admin_database_can_be_recovered() {
 #[test]
 fn a_database_can_be_recovered_again() {
     let (folder, expected) = filled();
-    let names = ["data.redb.damaged", "data.redb.damaged-2"];
+    let names = ["data.btree.damaged", "data.btree.damaged-2"];
     for name in names {
         let recovered = recover(folder.path(), &expected);
         assert!(recovered.damaged_file.ends_with(name));
     }
     // As a crash leaves it between the two renames.
     let file = |name| folder.path().join("diary").join(name);
-    fs::rename(file("data.redb"), file("data.redb.new")).unwrap();
+    fs::rename(file("data.btree"), file("data.btree.new")).unwrap();
     let recovered = recover(folder.path(), &expected);
     assert!(recovered.damaged_file.ends_with(names[1]));
     let missing = bonsaidb_maintenance::recover_database(configuration(folder.path()), "missing");

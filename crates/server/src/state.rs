@@ -156,8 +156,11 @@ impl ServerState {
             shutdown: Arc::default(),
             storage,
         });
+        #[cfg(feature = "encryption")]
         if node.is_some() {
-            state.upgrade_storage();
+            // A standalone storage does this while it opens. A node needs a leader for it.
+            let storage = state.storage.to_blocking();
+            tokio::task::spawn_blocking(move || storage.encrypt_databases());
         }
         Ok(state)
     }
@@ -225,19 +228,6 @@ impl ServerState {
             .map(|node| node.track_queued_write(database, bytes)));
         #[cfg(not(feature = "cluster"))]
         Ok(())
-    }
-
-    /// Runs in the background the migrations that a standalone storage runs while opening. A node needs a leader for
-    /// them.
-    fn upgrade_storage(&self) {
-        let storage = self.storage.to_blocking();
-        tokio::task::spawn_blocking(move || {
-            if let Err(error) = storage.convert_tokens() {
-                tracing::warn!(%error, "tokens of an earlier version may still be stored with their secrets");
-            }
-            #[cfg(feature = "encryption")]
-            storage.encrypt_databases();
-        });
     }
 
     /// Opens the databases of a single server in the background, which starts the builds of their indexes.

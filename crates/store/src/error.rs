@@ -137,14 +137,14 @@ pub enum Error {
         /// The reason.
         detail: String,
     },
-    /// The file was written by a later version of this crate.
-    #[error("{} has format {found}, and this version reads up to {supported}: use the one that wrote it, or a later one", path.display())]
-    NewerFormat {
+    /// The file was written by another version of this crate.
+    #[error("{} has format {found}, and this version reads {supported}: use the one that wrote it", path.display())]
+    OtherFormat {
         /// The file.
         path: PathBuf,
         /// The format of the file.
         found: u32,
-        /// The latest format this version reads.
+        /// The format that this version reads.
         supported: u32,
     },
     /// Writing or syncing the transaction failed, or it was refused because memtables are full and cannot be

@@ -89,7 +89,8 @@ pub use self::encryption::{DecryptError, MasterKeys, find_encrypted};
 pub use self::error::{Error, KeyGap};
 pub use self::files::SpillFile;
 pub use self::fs::{
-    Backing, DiskFolder, EntryKind, FileCursor, Folder, MemoryFolder, OpenMode, retry_while_busy,
+    Backing, DATA_FILE, DiskFolder, EntryKind, FileCursor, Folder, MemoryFolder, OpenMode,
+    database_folder, retry_while_busy,
 };
 pub use self::histogram::{Durations, Histogram};
 pub use self::ids::{LogIndex, Scope, Sequence, TableId};
@@ -99,6 +100,7 @@ pub use self::lock::Lock;
 pub use self::maintenance::import::Import;
 pub use self::maintenance::verify::{Problem, Verification};
 pub use self::memory::{MemoryBudget, Reservation, Usage};
+pub use self::metadata::{FORMAT, check_format};
 pub use self::mvcc::{Entries, Probe, Read, Snapshot};
 pub use self::options::Options;
 pub use self::platform::is_portable_name;

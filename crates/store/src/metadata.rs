@@ -1,11 +1,30 @@
 //! The metadata rows of a database file: its format, name and WAL position.
 
+use std::path::Path;
+
+use crate::error::{Error, Result};
 use crate::ids::{Progress, StreamId, TableId, WalTime};
 use crate::write_set::Writes;
 
-/// The file format that this crate writes. Format 1 has no WAL position. In format 2 every write set had an index. Up
-/// to format 3, redb wrote the pages.
-pub(crate) const FORMAT: u32 = 4;
+/// The format of a storage's folder, and the only one that is read. Raise it when any crate changes what it stores
+/// there. Database files, WAL segments and the file with the storage's id all record it.
+pub const FORMAT: u32 = 5;
+
+/// Checks the format that a file or folder has recorded.
+///
+/// # Errors
+///
+/// [`Error::OtherFormat`], unless it is [`FORMAT`].
+pub fn check_format(path: &Path, found: u32) -> Result<()> {
+    if found == FORMAT {
+        return Ok(());
+    }
+    Err(Error::OtherFormat {
+        path: path.to_owned(),
+        found,
+        supported: FORMAT,
+    })
+}
 
 /// Row of the meta table with the format: 4 bytes, big-endian.
 pub(crate) const FORMAT_KEY: &[u8] = b"format";
@@ -18,7 +37,7 @@ pub(crate) const SEQUENCE_KEY: &[u8] = b"applied";
 /// of it in this file: 8 bytes each, big-endian.
 pub(crate) const WAL_POSITION_KEY: &[u8] = b"log";
 
-/// Row of the meta table with the name of the database. Files of earlier versions may have none.
+/// Row of the meta table with the name of the database.
 pub(crate) const NAME_KEY: &[u8] = b"name";
 
 /// Row of the node-local meta table with the file's first stream, and the WAL segment and group at its creation: 8
@@ -68,10 +87,6 @@ pub(crate) fn decode_wal_position(position: &[u8]) -> Option<[u64; 3]> {
     let (numbers, []) = position.as_chunks::<8>() else {
         return None;
     };
-    let position = match *numbers {
-        [stream, index] => [stream, index, index],
-        [stream, records, index] => [stream, records, index],
-        _ => return None,
-    };
+    let position = <[[u8; 8]; 3]>::try_from(numbers).ok()?;
     Some(position.map(u64::from_be_bytes))
 }

@@ -1,7 +1,7 @@
 //! Recovery of a database: reads the metadata in its file, and replays its WAL records into a memtable.
 //!
-//! Unless the store is read-only, recovery also writes: it removes temporary files, syncs the file header, upgrades
-//! the metadata of an older format, and detaches the file from a WAL whose loss the options accept.
+//! Unless the store is read-only, recovery also writes: it removes temporary files, syncs the file header, and
+//! detaches the file from a WAL whose loss the options accept.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,8 +13,8 @@ use crate::files::DatabaseFiles;
 use crate::ids::{Progress, Scope, StreamId, TableId, WalTime};
 use crate::memtable::Memtable;
 use crate::metadata::{
-    CREATED_KEY, FORMAT, FORMAT_KEY, NAME_KEY, RAFT_LOG_KEY, SEQUENCE_KEY, WAL_POSITION_KEY,
-    decode_wal_position, progress_rows,
+    CREATED_KEY, FORMAT_KEY, NAME_KEY, RAFT_LOG_KEY, SEQUENCE_KEY, WAL_POSITION_KEY, check_format,
+    decode_wal_position,
 };
 use crate::mvcc::{FileVersion, Version};
 use crate::options::Options;
@@ -74,8 +74,8 @@ fn load(
     };
     let loaded = StoredMetadata::from_rows(&bootstrap)?;
     let name = &btree.info.database;
-    let is_named = check_name(&bootstrap, name)?;
-    let stream = loaded.stream.unwrap_or_else(StreamId::random);
+    check_name(&bootstrap, name)?;
+    let stream = loaded.stream;
     if let Some(wal) = wal
         && let Some(created) = created_at(&bootstrap, stream)?
         && wal.has_successor(name, stream, created)
@@ -83,28 +83,19 @@ fn load(
         // The WAL would mistake the writes of the later database for those of a deleted one, and drop them.
         return Err(btree.info.missing_wal());
     }
-    let is_current = loaded.format == FORMAT && is_named;
     if let Some(wal) = wal
         && !read_only
-        && (btree.is_dirty() || !is_current)
+        && btree.is_dirty()
     {
         // A file that is dirty needs a WAL, also after the next crash.
         wal.create()
             .map_err(|cause| Error::commit_failed(name, &cause))?;
     }
     let records = wal.and_then(|wal| wal.recovered(stream));
-    if !read_only && is_current && (btree.is_dirty() || records.is_some()) {
+    if !read_only && (btree.is_dirty() || records.is_some()) {
         btree.sync_header()?;
     }
-    let rows = if read_only || is_current {
-        btree.tree()?
-    } else {
-        // Upgrade the metadata of an older file.
-        let mut writes = progress_rows(stream, loaded.progress);
-        writes.put(TableId::META, NAME_KEY, name.as_bytes());
-        btree.write(&writes)?
-    };
-    let stored = FileVersion::new(rows, Arc::clone(btree), loaded.progress);
+    let stored = FileVersion::new(btree.tree()?, Arc::clone(btree), loaded.progress);
     let mut published = Version {
         stored: Arc::new(stored),
         progress: loaded.progress,
@@ -153,14 +144,14 @@ pub(crate) fn detach_from_wal(btree: &BTreeFile) -> Result<()> {
 }
 
 /// Refuses a file that belongs to a database of another name: its folder was renamed or copied, or has
-/// several names. Returns whether the file has a name.
-fn check_name(published: &Version, name: &str) -> Result<bool> {
+/// several names.
+fn check_name(published: &Version, name: &str) -> Result<()> {
     match published.row(TableId::META, NAME_KEY)? {
         Some(found) if *found != *name.as_bytes() => Err(Error::OtherDatabase {
             path: published.info().path.clone(),
             database: String::from_utf8_lossy(&found).into_owned(),
         }),
-        found => Ok(found.is_some()),
+        _ => Ok(()),
     }
 }
 
@@ -219,10 +210,8 @@ fn replay(
 
 /// The decoded system rows of a database.
 pub(crate) struct StoredMetadata {
-    format: u32,
     pub(crate) progress: Progress,
-    /// `None` in format 1.
-    pub(crate) stream: Option<StreamId>,
+    pub(crate) stream: StreamId,
     /// The stream of the Raft log and the initial hard state, if the database is replicated.
     pub(crate) raft_log: Option<(StreamId, Vec<u8>)>,
     pub(crate) catalog: Catalog,
@@ -239,22 +228,15 @@ impl StoredMetadata {
 
         let format = meta(FORMAT_KEY)?.ok_or_else(|| corrupted("it has no format"))?;
         let format = number(&format).map_err(|_| corrupted("its format is unreadable"))?;
-        if format > FORMAT {
-            return Err(Error::NewerFormat {
-                path: info.path.clone(),
-                found: format,
-                supported: FORMAT,
-            });
-        }
+        check_format(&info.path, format)?;
         let sequence = match meta(SEQUENCE_KEY)? {
             Some(bytes) => long(&bytes).map_err(|_| corrupted("its sequence is unreadable"))?,
             None => 0,
         };
         let position = meta(WAL_POSITION_KEY)?.map(|position| decode_wal_position(&position));
         let (stream, records, index) = match position {
-            Some(Some([stream, records, index])) => (Some(StreamId(stream)), records, index),
+            Some(Some([stream, records, index])) => (StreamId(stream), records, index),
             Some(None) => return Err(corrupted("its WAL position is unreadable")),
-            None if format == 1 => (None, 0, 0),
             None => return Err(corrupted("it has no WAL position")),
         };
         let raft_log = published.row(TableId::NODE_META, RAFT_LOG_KEY)?;
@@ -285,11 +267,50 @@ impl StoredMetadata {
         }
         let catalog = Catalog::load(scopes, dropped).map_err(|detail| info.corrupted(detail))?;
         Ok(Self {
-            format,
             progress: Progress::new(records, index, sequence),
             stream,
             raft_log,
             catalog,
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{FORMAT, Folder, MemoryBudget, MemoryFolder, Store};
+
+    #[test]
+    fn a_file_of_another_format_is_refused_by_name() {
+        for format in [FORMAT - 1, FORMAT + 1] {
+            let folder: Arc<dyn Folder> = Arc::new(MemoryFolder::new());
+            let open = || Store::open(Arc::clone(&folder), Options::default()).unwrap();
+            let store = open();
+            store.database("test").unwrap();
+            store.close().unwrap();
+            let files = DatabaseFiles::new(
+                Arc::clone(&folder),
+                "test",
+                MemoryBudget::new(1 << 20),
+                None,
+            );
+            let mut writes = Writes::default();
+            writes.put(TableId::META, FORMAT_KEY, &format.to_be_bytes());
+            files.open(false).unwrap().write(&writes).unwrap();
+
+            let error = open().database("test").unwrap_err();
+            let Error::OtherFormat {
+                path,
+                found,
+                supported,
+            } = error
+            else {
+                panic!("{error:?}");
+            };
+            assert_eq!(
+                (path, found, supported),
+                (files.data_path(), format, FORMAT)
+            );
+        }
     }
 }

@@ -123,11 +123,11 @@ impl Registry {
         slots.iter().filter_map(|slot| lock(slot).clone()).collect()
     }
 
-    pub(crate) fn files(&self, name: &str) -> Result<DatabaseFiles> {
+    pub(crate) fn files(&self, name: &str) -> DatabaseFiles {
         let (folder, memory) = (Arc::clone(&self.folder), Arc::clone(&self.open.memory));
-        let mut files = DatabaseFiles::new(folder, name, memory, self.options.master_keys.clone())?;
+        let mut files = DatabaseFiles::new(folder, name, memory, self.options.master_keys.clone());
         files.swap_lock = Arc::clone(&self.swap_lock);
-        Ok(files)
+        files
     }
 
     pub(crate) fn slot(&self, name: &str) -> Result<Arc<Slot>> {
@@ -139,7 +139,7 @@ impl Registry {
 
     pub(crate) fn open_database(&self, name: &str) -> Result<Arc<Instance>> {
         Instance::open(
-            self.files(name)?,
+            self.files(name),
             self.wal.as_ref(),
             &self.options,
             &self.open,

@@ -38,7 +38,7 @@ impl Store {
     /// # Errors
     ///
     /// [`Error::Io`] when the folder cannot be created or the WAL cannot be read,
-    /// [`Error::MissingLog`], [`Error::NewerFormat`] or [`Error::Corrupted`].
+    /// [`Error::MissingLog`], [`Error::OtherFormat`] or [`Error::Corrupted`].
     pub fn open(folder: Arc<dyn Folder>, options: Options) -> Result<Self> {
         let registry = Arc::new(Registry::open(folder, options)?);
         let store = Self { registry };
@@ -57,7 +57,7 @@ impl Store {
         }
         let mut databases = Vec::new();
         for name in self.databases()? {
-            match self.registry.files(&name)?.needs_wal() {
+            match self.registry.files(&name).needs_wal() {
                 Ok(true) => databases.push(name),
                 // The file may need the WAL, and be readable later or with other keys.
                 Err(error @ (Error::Io { .. } | Error::Encrypted { .. })) => return Err(error),
@@ -80,7 +80,7 @@ impl Store {
             return wal.rotate().map(drop).map_err(failed);
         }
         for name in &databases {
-            let btree = self.registry.files(name)?.open(false)?;
+            let btree = self.registry.files(name).open(false)?;
             detach_from_wal(&btree)?;
             btree.close(false, true)?;
         }
@@ -160,10 +160,11 @@ impl Store {
             all_are_open &= match self.database_exists(&name) {
                 Ok(true) => self.database(&name).is_ok(),
                 // An unfinished deletion or salvage may still need the WAL.
-                Ok(false) => self.registry.files(&name).is_ok_and(|files| {
+                Ok(false) => {
+                    let files = self.registry.files(&name);
                     matches!(files.is_being_deleted(), Ok(false))
                         && matches!(files.is_being_salvaged(), Ok(false))
-                }),
+                }
                 Err(_) => false,
             };
         }
@@ -175,7 +176,7 @@ impl Store {
     /// # Errors
     ///
     /// [`Error::Closed`], [`Error::InvalidName`], [`Error::DatabaseNotFound`] in a read-only
-    /// store, [`Error::NewerFormat`], [`Error::Corrupted`] or [`Error::Io`].
+    /// store, [`Error::OtherFormat`], [`Error::Corrupted`] or [`Error::Io`].
     pub fn database(&self, name: &str) -> Result<Database> {
         self.database_or_create(name, false, |_| Ok(()))
     }
@@ -219,7 +220,7 @@ impl Store {
     pub fn database_exists(&self, name: &str) -> Result<bool> {
         self.registry.check_open()?;
         check_name(name)?;
-        self.registry.files(name)?.has_data_file()
+        self.registry.files(name).has_data_file()
     }
 
     /// Returns whether a database has a file that is not encrypted. Reads its first bytes, without opening the database.
@@ -229,7 +230,7 @@ impl Store {
     /// Those of [`database_exists`](Self::database_exists).
     #[cfg(feature = "encryption")]
     pub fn is_plain_database(&self, name: &str) -> Result<bool> {
-        Ok(self.database_exists(name)? && self.registry.files(name)?.has_plain_file()?)
+        Ok(self.database_exists(name)? && self.registry.files(name).has_plain_file()?)
     }
 
     /// Returns the names of all databases, sorted. Scans every folder.
@@ -319,7 +320,7 @@ impl Store {
         }
         let wal = self.registry.wal.as_ref();
         let is_undecided = || wal.is_some_and(|wal| wal.has_failed());
-        let closed = self.registry.files(name)?;
+        let closed = self.registry.files(name);
         let files = slot.as_ref().map_or(&closed, |inner| &inner.files);
         files.delete(unregister, is_undecided)?;
         if let Some(inner) = slot.take() {
@@ -347,7 +348,7 @@ impl Store {
         self.registry.check_writable()?;
         let mut was_any = false;
         for name in self.registry.folder.database_names()? {
-            let files = self.registry.files(&name)?;
+            let files = self.registry.files(&name);
             // The name may be that of a file, or of a foreign folder. Opening a database tries again.
             let _ = self.registry.folder.empty_trash(&files.subfolder);
             if !files.is_being_deleted()? {
@@ -435,11 +436,7 @@ impl Store {
     fn database_statistics(&self, name: String) -> DatabaseStatistics {
         let mut statistics = DatabaseStatistics {
             // A concurrently deleted database has no file.
-            file_bytes: self
-                .registry
-                .files(&name)
-                .and_then(|files| files.bytes())
-                .unwrap_or_default(),
+            file_bytes: self.registry.files(&name).bytes().unwrap_or_default(),
             name,
             ..DatabaseStatistics::default()
         };
@@ -465,12 +462,12 @@ fn create<E: From<Error>>(
     let options = Options::default();
     let memory = MemoryBudget::new(options.memory_bytes);
     let rows = initial_rows(name, registry.wal().map(Wal::now).unwrap_or_default());
-    let files = DatabaseFiles::new(Arc::clone(&folder), name, memory, None)?;
+    let files = DatabaseFiles::new(Arc::clone(&folder), name, memory, None);
     files.create_file(DATA_FILE, false)?.write(&rows)?;
     files.close(false, true)?;
     let store = Store::open(Arc::clone(&folder), options)?;
     fill(&store.database(name)?)?;
     store.close()?;
     let made = files.open_file(DATA_FILE, OpenMode::Read)?;
-    Ok(registry.files(name)?.create(&*made, is_encrypted)?)
+    Ok(registry.files(name).create(&*made, is_encrypted)?)
 }

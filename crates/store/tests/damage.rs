@@ -11,7 +11,7 @@ use bonsaidb_testkit::seeds::fault_points;
 
 use crate::support::{ALL, Content, content, open_in, put, with_seeds};
 
-const FILE: &str = "test/data.redb";
+const FILE: &str = "test/data.btree";
 
 fn key(number: u32) -> Vec<u8> {
     format!("key {number:05}").into_bytes()
@@ -220,7 +220,7 @@ fn truncated_empty_and_foreign_files_are_errors() {
             matches!(error, Error::Corrupted { .. } | Error::Io { .. }),
             "{error:?}"
         );
-        assert!(error.to_string().contains("data.redb"), "{error}");
+        assert!(error.to_string().contains("data.btree"), "{error}");
         assert_eq!(folder.content(FILE).unwrap().len(), found.len());
     }
     for cut in (4_097..bytes.len()).step_by(bytes.len() / 60) {
@@ -277,29 +277,6 @@ fn a_damaged_value_is_named_and_the_others_are_read() {
 }
 
 #[test]
-fn a_file_of_a_newer_format_is_refused_by_name() {
-    let folder = tempfile::tempdir().unwrap();
-    let disk = || Arc::new(bonsaidb_store::DiskFolder::new(folder.path()));
-    let (store, _) = open_in(&disk()).unwrap();
-    store.close().unwrap();
-    crate::redb_files::write(
-        folder.path(),
-        [(0, b"format".to_vec(), 5_u32.to_be_bytes().to_vec())],
-    );
-    let error = open_in(&disk()).unwrap_err();
-    let Error::NewerFormat {
-        path,
-        found,
-        supported,
-    } = error
-    else {
-        panic!("{error:?}");
-    };
-    assert_eq!((found, supported), (5, 4));
-    assert_eq!(path, folder.path().join(FILE));
-}
-
-#[test]
 fn temporary_files_are_removed_after_a_crash() {
     use bonsaidb_store::Folder;
     let folder = Arc::new(MemoryFolder::new());
@@ -307,17 +284,13 @@ fn temporary_files_are_removed_after_a_crash() {
     // Once when the database is created, once when it is there already.
     for _ in 0..2 {
         stores.clear();
-        for leftover in [
-            "test/data.redb.new",
-            "test/data.redb.compact",
-            "test/data.redb.spill",
-        ] {
+        for leftover in ["test/data.btree.new", "test/data.btree.compact"] {
             let file = folder.open(leftover, OpenMode::Create).unwrap();
             file.write(0, b"half").unwrap();
         }
         stores.push(open_in(&folder).unwrap());
-        assert_eq!(folder.list("test").unwrap(), ["data.redb"]);
+        assert_eq!(folder.list("test").unwrap(), ["data.btree"]);
     }
     stores[0].1.compact().unwrap();
-    assert_eq!(folder.list("test").unwrap(), ["data.redb"]);
+    assert_eq!(folder.list("test").unwrap(), ["data.btree"]);
 }

@@ -10,7 +10,7 @@ use bonsaidb_testkit::seeds::{effort, fault_points};
 
 use crate::support::{ALL, Content, KeyRange, content, open_with, put, small, with_keys};
 
-const FILE: &str = "test/data.redb";
+const FILE: &str = "test/data.btree";
 const PAGE_BYTES: usize = 4_096;
 const COUNT: u32 = 1_400;
 

@@ -191,7 +191,7 @@ fn a_power_loss_after_reopening_from_a_failed_sync_loses_nothing() {
             break;
         };
         if !failed.action.contains("sync")
-            || failed.path.is_none_or(|path| !path.ends_with("data.redb"))
+            || failed.path.is_none_or(|path| !path.ends_with("data.btree"))
         {
             continue;
         }

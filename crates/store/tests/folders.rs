@@ -51,14 +51,17 @@ fn a_renamed_or_copied_folder_is_detected() {
         store.close().unwrap();
         table
     };
-    let content = folder.content("test/data.redb").unwrap();
-    folder.set_content("copy/data.redb", content);
+    let content = folder.content("test/data.btree").unwrap();
+    folder.set_content("copy/data.btree", content);
     for options in [small(), small().read_only(true)] {
         let store = Store::open(Arc::clone(&folder) as Arc<dyn Folder>, options).unwrap();
         let error = store.database("copy").unwrap_err();
         let text = error.to_string();
         assert!(matches!(error, Error::OtherDatabase { database, .. } if database == "test"));
-        assert!(text.replace('\\', "/").contains("copy/data.redb"), "{text}");
+        assert!(
+            text.replace('\\', "/").contains("copy/data.btree"),
+            "{text}"
+        );
         let database = store.database("test").unwrap();
         assert_eq!(get(&database, table, b"a").as_deref(), Some(&b"1"[..]));
         store.close().unwrap();
@@ -74,12 +77,12 @@ fn removing_an_open_file_is_reported_and_its_wal_is_kept() {
     let folder = Arc::new(DiskFolder::new(temporary.path()));
     let (store, database) = open_in(&folder).unwrap();
     let table = database.table("things").unwrap();
-    let file = temporary.path().join("test/data.redb");
+    let file = temporary.path().join("test/data.btree");
     let before = std::fs::read(&file).unwrap();
     std::fs::remove_file(&file).unwrap();
     put(&database, table, b"a", b"1");
     let error = format!("{:?}", store.close().unwrap_err());
-    assert!(error.contains("test/data.redb"), "{error}");
+    assert!(error.contains("test/data.btree"), "{error}");
     drop((database, store));
 
     std::fs::write(&file, before).unwrap();
@@ -97,7 +100,7 @@ fn a_failed_catalog_update_cancels_the_deletion() {
     assert!(matches!(refused, Err(Error::Closed)));
     assert_eq!(get(&database, table, b"a").as_deref(), Some(&b"1"[..]));
     put(&database, table, b"b", b"2");
-    assert_eq!(folder.list("test").unwrap(), ["data.redb"]);
+    assert_eq!(folder.list("test").unwrap(), ["data.btree"]);
     store
         .delete_listed_database("test", || Ok::<_, Error>(()))
         .unwrap();

@@ -8,7 +8,7 @@ use bonsaidb_testkit::disk::{Faults, FaultyFolder};
 
 use crate::support::{content, get, open_in, open_with, put, small, try_put, with_seeds};
 
-const DATA: &str = "data.redb";
+const DATA: &str = "data.btree";
 
 fn fill(folder: &FaultyFolder, full_files: Option<&'static str>) {
     folder.set_faults(Faults {
@@ -179,7 +179,7 @@ fn compaction_without_room_leaves_the_old_file_in_use() {
     let table = database.table("things").unwrap();
     put_many(&database, table, 1);
     database.compact().unwrap();
-    fill(&folder, Some("data.redb.compact"));
+    fill(&folder, Some("data.btree.compact"));
     is_refused(&database.compact().unwrap_err());
     assert!(folder.files().iter().all(|name| !name.ends_with("compact")));
     put_many(&database, table, 2);

@@ -251,7 +251,7 @@ fn the_first_write_a_suspended_file_and_back_pressure_would_block() {
     assert!(database.submit_would_block());
     put(&database, table, b"", b"");
     let _open = OpenOnDrop(&folder);
-    folder.close_for("data.redb");
+    folder.close_for("data.btree");
     // With the checkpoint held back, a missed warning would hang.
     let keys = (0..=255).take_while(|_| !database.submit_would_block());
     let written = keys.map(|key| put(&database, table, &[key], &[0; 100]));

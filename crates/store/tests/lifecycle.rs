@@ -230,7 +230,7 @@ fn the_lock_is_held_until_the_first_close_completes() {
     let table = database.table("things").unwrap();
     put(&database, table, b"a", b"1");
     thread::scope(|scope| {
-        folder.close_for(".redb");
+        folder.close_for(".btree");
         let _open = OpenOnDrop(&folder);
         scope.spawn(|| store.close().unwrap());
         folder.wait_until_held();

@@ -19,7 +19,6 @@ mod opening;
 mod power_loss;
 mod probes;
 mod read_only;
-mod redb_files;
 mod replicas;
 mod sharing_violations;
 mod simulated_disk;

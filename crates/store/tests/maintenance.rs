@@ -13,7 +13,7 @@ use bonsaidb_testkit::seeds::fault_points;
 
 use crate::support::{ALL, content, entries, get, open, open_in, put, try_put};
 
-const FILE: &str = "test/data.redb";
+const FILE: &str = "test/data.btree";
 
 fn fill(database: &Database, table: TableId, rows: u32) {
     database
@@ -282,7 +282,7 @@ fn a_transaction_during_compaction_keeps_its_index() {
             .unwrap();
         thread::scope(|scope| {
             let compacted = scope.spawn(|| database.compact());
-            while !compacted.is_finished() && !folder.exists("test/data.redb.compact").unwrap() {
+            while !compacted.is_finished() && !folder.exists("test/data.btree.compact").unwrap() {
                 thread::yield_now();
             }
             let index = put(&database, table, b"a", b"");

@@ -34,7 +34,7 @@ fn handles_stay_valid_while_files_are_evicted_and_reopened() {
             put(database, *table, &[round], &[round]);
             assert_eq!(content(database, *table).len(), usize::from(round) + 1);
         }
-        assert!(folder.open_files(".redb") <= SEEN_MAX, "{round}");
+        assert!(folder.open_files(".btree") <= SEEN_MAX, "{round}");
     }
     store.close().unwrap();
     let store = open(&Arc::new(folder.restart(0)));
@@ -66,7 +66,7 @@ fn a_snapshot_keeps_its_database_open_and_its_state() {
     for other in &others {
         other.table("others").unwrap();
     }
-    assert!(folder.open_files(".redb") <= SEEN_MAX);
+    assert!(folder.open_files(".btree") <= SEEN_MAX);
     assert_eq!(get(&database, table, b"a").as_deref(), Some(&b"2"[..]));
 }
 
@@ -116,7 +116,7 @@ fn imports_do_not_keep_files_open() {
         rows.put(table, |key| key.push(b'a'), |value| value.push(b'1'));
         assert_eq!(database.import(&mut rows).unwrap(), None);
     }
-    assert!(folder.open_files(".redb") <= SEEN_MAX);
+    assert!(folder.open_files(".btree") <= SEEN_MAX);
 }
 
 /// Any operation may race with the suspension of its database.

@@ -41,7 +41,7 @@ fn closing_leaks_no_space() {
     let folder = Arc::new(FaultyFolder::new(0));
     let lengths = (0..60).map(|number| {
         put_and_close(&folder, &vec![number; 300_000]);
-        folder.content("test/data.redb").unwrap().len()
+        folder.content("test/data.btree").unwrap().len()
     });
     let lengths = lengths.collect::<Vec<_>>();
     let early = lengths[..10].iter().max();

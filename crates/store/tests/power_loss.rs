@@ -316,7 +316,7 @@ fn recovery_works_after_a_power_loss_at_every_sync() {
 /// The test must detect ignored syncs: of all files, of only the WAL, or of only the database files.
 #[test]
 fn the_test_detects_a_disk_that_ignores_syncs() {
-    for end in ["", ".log", "/data.redb"] {
+    for end in ["", ".log", "/data.btree"] {
         let found_out = (0..20).filter(|seed| is_detected(*seed, end)).count();
         assert!(found_out > 2, "{found_out} of 20 with files in {end:?}");
     }

@@ -69,7 +69,7 @@ fn a_read_only_folder_is_read_and_left_as_it_is() {
         for folder in ["test", "_log"] {
             fs::create_dir_all(copy.join(folder)).unwrap();
         }
-        for file in ["lock", "test/data.redb", LOG_FILE] {
+        for file in ["lock", "test/data.btree", LOG_FILE] {
             fs::copy(root.join(file), copy.join(file)).unwrap();
         }
         store.close().unwrap();
@@ -105,7 +105,7 @@ fn every_way_of_writing_is_refused() {
         database.table("things").unwrap();
         store.close().unwrap();
     }
-    let before = folder.content("test/data.redb").unwrap();
+    let before = folder.content("test/data.btree").unwrap();
     let options = Options::default().read_only(true);
     let store = Store::open(Arc::clone(&folder) as Arc<dyn Folder>, options).unwrap();
     let database = store.database("test").unwrap();
@@ -132,8 +132,8 @@ fn every_way_of_writing_is_refused() {
     assert!(!store.database_exists("other").unwrap());
     assert!(store.database_exists("test").unwrap());
     store.close().unwrap();
-    assert_eq!(folder.content("test/data.redb").unwrap(), before);
-    assert_eq!(folder.files(), [LOG_FILE, "test/data.redb"]);
+    assert_eq!(folder.content("test/data.btree").unwrap(), before);
+    assert_eq!(folder.files(), [LOG_FILE, "test/data.btree"]);
 }
 
 #[test]
@@ -156,7 +156,7 @@ fn crash_recovery_works_read_only() {
             }
         }
         let found = Arc::new(folder.restart(seed));
-        let before = found.content("test/data.redb").unwrap();
+        let before = found.content("test/data.btree").unwrap();
         let options = small().read_only(true);
         let store = Store::open(Arc::clone(&found) as Arc<dyn Folder>, options).unwrap();
         let database = store.database("test").unwrap();
@@ -166,6 +166,6 @@ fn crash_recovery_works_read_only() {
         store.close().unwrap();
         let counts = found.counts();
         assert_eq!((counts.bytes, counts.syncs), (0, 0));
-        assert_eq!(found.content("test/data.redb").unwrap(), before);
+        assert_eq!(found.content("test/data.btree").unwrap(), before);
     }
 }

@@ -11,8 +11,8 @@ use bonsaidb_testkit::strict::{Sharing, StrictFolder};
 
 use crate::support::{get, open_with, put, small, try_put, with_seeds};
 
-const FILE: &str = "test/data.redb";
-const NEXT: &str = "test/data.redb.next";
+const FILE: &str = "test/data.btree";
+const NEXT: &str = "test/data.btree.next";
 const FIRST_SEGMENT: &str = "_log/0000000000000001.log";
 const SECRET: &[u8] = b"a value to search for";
 
@@ -70,7 +70,7 @@ impl Fixture {
             assert_eq!(get(&database, self.table, key).unwrap(), SECRET);
             assert!(database.verify().unwrap().is_sound());
         }
-        assert_eq!(disk.list("test").unwrap(), ["data.redb"]);
+        assert_eq!(disk.list("test").unwrap(), ["data.btree"]);
         !before.contains(&FILE.to_owned())
     }
 
@@ -96,14 +96,14 @@ fn snapshots_outlive_compactions() {
             assert_eq!(snapshot.get(it.table, b"round").unwrap().unwrap(), [round]);
         }
         it.assert_usable();
-        assert_eq!(it.folder.list("test").unwrap(), ["data.redb"]);
+        assert_eq!(it.folder.list("test").unwrap(), ["data.btree"]);
     });
 }
 
 /// Regression: a refused rename poisoned the database.
 #[test]
 fn a_refused_rename_fails_the_compaction_alone() {
-    for held in ["test/data.redb.compact", FILE, NEXT] {
+    for held in ["test/data.btree.compact", FILE, NEXT] {
         let it = Fixture::new();
         let hold = it.folder.hold(held);
         for _ in 0..2 {
@@ -116,7 +116,7 @@ fn a_refused_rename_fails_the_compaction_alone() {
         }
         drop(hold);
         it.database.compact().unwrap();
-        assert_eq!(it.folder.list("test").unwrap(), ["data.redb"]);
+        assert_eq!(it.folder.list("test").unwrap(), ["data.btree"]);
     }
 }
 
@@ -210,7 +210,7 @@ fn a_cancelled_compaction_frees_the_name_of_its_file() {
     let it = Fixture::new();
     let _hold = it
         .folder
-        .hold_sharing("test/data.redb.compact", Sharing::All);
+        .hold_sharing("test/data.btree.compact", Sharing::All);
     it.database
         .compact_with(&mut |_| ControlFlow::Break(()))
         .unwrap_err();
@@ -292,7 +292,7 @@ fn a_repeated_encryption_removes_the_plaintext_in_an_escaped_folder() {
         .replace_file("+aux+/removed-0123456789abcdef.tmp", SECRET)
         .unwrap();
     database.encrypt().unwrap();
-    assert_eq!(folder.list("+aux+").unwrap(), ["data.redb"]);
+    assert_eq!(folder.list("+aux+").unwrap(), ["data.btree"]);
 }
 
 /// The old snapshot delays the delete, so a loss of power always brings the plaintext back.

@@ -209,13 +209,13 @@ fn wal_corruption_is_an_error_or_harmless() {
                         error,
                         Error::Corrupted { .. }
                             | Error::CorruptedLog { .. }
-                            | Error::NewerFormat { .. }
+                            | Error::OtherFormat { .. }
                             | Error::MissingLog { .. }
                     ),
                     "{error:?}"
                 );
                 assert!(
-                    error.to_string().contains("_log") || error.to_string().contains("data.redb")
+                    error.to_string().contains("_log") || error.to_string().contains("data.btree")
                 );
                 "an error".to_owned()
             }
@@ -452,7 +452,7 @@ fn writers_wait_for_a_checkpoint_only_when_memory_is_full() {
     let store = Store::open(Arc::clone(&folder) as Arc<dyn Folder>, options).unwrap();
     let database = store.database("test").unwrap();
     let table = database.table("things").unwrap();
-    folder.close_for("data.redb");
+    folder.close_for("data.btree");
     let written = AtomicU32::new(0);
     thread::scope(|scope| {
         let _open = OpenOnDrop(&folder);
@@ -487,7 +487,7 @@ fn writers_do_not_wait_for_the_checkpoint_of_a_large_transaction() {
     open_in(&folder).unwrap().0.close().unwrap();
     let (store, database) = open_with(&folder, small().memtable_bytes_max(40_000)).unwrap();
     let table = database.table("things").unwrap();
-    folder.close_for("data.redb");
+    folder.close_for("data.btree");
     let (sender, receiver) = mpsc::channel();
     thread::scope(|scope| {
         let _open = OpenOnDrop(&folder);

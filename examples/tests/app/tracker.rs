@@ -288,7 +288,7 @@ fn a_restore_warns_if_it_separates_accounts_from_profiles() {
     Account::sign_up(&node, "ada");
     node.kill();
     node.run("backups add saved").unwrap();
-    std::fs::remove_file(node.home.path().join("tracker.bonsaidb/_hosted/data.redb")).unwrap();
+    std::fs::remove_file(node.home.path().join("tracker.bonsaidb/_hosted/data.btree")).unwrap();
     for (options, warns) in [
         ("--only _hosted --replace", false),
         ("--only tracker --replace", true),

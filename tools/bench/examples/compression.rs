@@ -151,7 +151,7 @@ fn measure(documents: &[Vec<u8>], copies: usize, is_compressed: bool) -> Outcome
     }
     measured.insert = started.elapsed();
     database.compact()?;
-    let file = folder.path().join("default/data.redb");
+    let file = folder.path().join("default/data.btree");
     measured.file_bytes = fs::metadata(file)?.blocks() * 512;
 
     let name = Document::collection_name();

@@ -1,4 +1,10 @@
-//! Golden files: archives of folders that earlier builds wrote. A golden file is never changed or removed.
+//! Golden files: archives of folders that an earlier build wrote. They show that a format has not changed by accident.
+//!
+//! After a deliberate change, raise [`bonsaidb_store::FORMAT`], and write them again on 64-bit Linux:
+//!
+//! ```sh
+//! WRITE_GOLDEN=1 cargo test -p bonsaidb-local -p bonsaidb-maintenance golden
+//! ```
 //!
 //! An archive is a list of files: the length of the name, 2 bytes; the name; the length of the content, 8; then pieces
 //! of the content that are not zeros, each with its offset, 8, and its length, 4; an offset of `ffffffffffffffff` ends
@@ -13,6 +19,17 @@ use bonsaidb_store::DiskFolder;
 /// Returns the files of a folder on disk, by their relative paths.
 pub fn contents(folder: &Path) -> BTreeMap<String, Vec<u8>> {
     crate::files::contents(&DiskFolder::new(folder))
+}
+
+/// Reads a golden file. With `WRITE_GOLDEN` set, it first replaces the file with the archive that `make` returns.
+///
+/// The calling test has `golden` in its name, and is the only one with that word that reads this file.
+pub fn read_or_write(path: &Path, make: impl FnOnce() -> Vec<u8>) -> Vec<u8> {
+    if std::env::var_os("WRITE_GOLDEN").is_some() {
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, make()).unwrap();
+    }
+    fs::read(path).unwrap()
 }
 
 const PIECE_BYTES: usize = 64;

@@ -179,7 +179,7 @@ async fn status(folder: &Path) -> Result<Status, Error> {
     request.or_else(|_| refuse("the server of this folder does not respond: is it paused?"))?
 }
 
-/// Describes a restore that is running or was interrupted. A server of an earlier version knows of none.
+/// Describes a restore that is running or was interrupted.
 async fn unfinished_restore(folder: &Path) -> Option<String> {
     let databases = call::<Vec<String>>(folder, &AdminRequest::UnfinishedRestores)
         .await

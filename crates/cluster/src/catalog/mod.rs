@@ -285,12 +285,9 @@ fn table_rows(snapshot: &Snapshot) -> Result<Vec<(Vec<u8>, Vec<u8>)>> {
     Ok(rows.collect::<Result<_, _>>()?)
 }
 
-/// Returns bytes that change with each row. Earlier programs wrote no `VERSION`, so their rows stand for themselves.
+/// Returns bytes that change with each row.
 fn table_version(snapshot: &Snapshot) -> Result<Vec<u8>> {
-    match bonsaidb_engine::tables::read_row(snapshot, TABLE, VERSION)? {
-        Some(version) => Ok(version),
-        None => Ok(encode(&table_rows(snapshot)?)?),
-    }
+    Ok(bonsaidb_engine::tables::read_row(snapshot, TABLE, VERSION)?.unwrap_or_default())
 }
 
 /// Encodes with field names, so that later versions can add fields.

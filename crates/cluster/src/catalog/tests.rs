@@ -94,7 +94,7 @@ fn invalid_names_and_later_spellings_are_hidden() {
 }
 
 #[test]
-fn a_change_of_the_layout_is_seen_with_and_without_a_version() {
+fn a_change_of_the_layout_is_seen() {
     let mut follower = Follower::new();
     let id = follower.create("notes");
     for leader in 1..=4 {
@@ -103,14 +103,7 @@ fn a_change_of_the_layout_is_seen_with_and_without_a_version() {
             ..Placement::default()
         };
         let rows = [Row::Placement(id, Some(placement))];
-        follower.write(|plan| {
-            if leader > 2 {
-                return Row::write_all(&rows, plan);
-            }
-            let (table, (key, value)) = (plan.table(TABLE, Scope::Replicated)?, rows[0].encode()?);
-            plan.put(table, key, value.unwrap());
-            Ok(())
-        });
+        follower.write(|plan| Row::write_all(&rows, plan));
         follower.update();
         assert_eq!(follower.catalog.placement(id).unwrap().leader, Some(leader));
         assert_eq!(follower.update(), 0);

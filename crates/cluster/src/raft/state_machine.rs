@@ -264,7 +264,7 @@ mod tests {
                 .unwrap();
             replica.entries().sync().unwrap();
             machine.handle.store.replicate("other", None).unwrap();
-            assert_eq!(folder.open_files("data.redb"), 1);
+            assert_eq!(folder.open_files("data.btree"), 1);
             folder.set_faults(Faults {
                 error_at_call: Some(1),
                 ..Faults::default()

@@ -4,14 +4,15 @@
 use std::io::{self, BufWriter, Write};
 use std::path::PathBuf;
 
-use bonsaidb_store::{EntryKind, FileCursor, Folder, OpenMode, RaftSnapshotMeta, Replica};
+use bonsaidb_store::{
+    DATA_FILE, EntryKind, FileCursor, Folder, OpenMode, RaftSnapshotMeta, Replica, database_folder,
+};
 
 use super::ReplicaFiles;
 use crate::Result;
 use crate::node_file::mark_as_quarantined;
 
 const LOST: &str = "_lost";
-const DATA_FILE: &str = "data.redb";
 /// The files that a storage needs apart from its id and its databases.
 const KEY_FILES: [&str; 2] = ["master-keys", "vault-keys"];
 /// The file with the transactions that the new epoch lacks.
@@ -51,7 +52,7 @@ impl ReplicaFiles {
         let (files, folder) = (self.node.store().folder(), format!("{LOST}/{name}"));
         files.create_folder(&folder)?;
         // The lock may forbid reading the original.
-        let id = self.node.storage.unique_id().as_u64().to_string();
+        let id = self.node.storage.unique_id().file_content();
         files.replace_file(&format!("{folder}/storage-id"), id.as_bytes())?;
         for file in KEY_FILES {
             copy(files, file, &format!("{folder}/{file}"))?;
@@ -83,7 +84,7 @@ impl ReplicaFiles {
         self.node.store().replicate(name, None)?;
         self.node.store().replica(name)?.complete_file()?;
         let files = self.node.store().folder();
-        let subfolder = files.database_folder(name)?;
+        let subfolder = database_folder(name);
         let (source, parent) = (
             format!("{subfolder}/{DATA_FILE}"),
             format!("{folder}/{subfolder}"),

@@ -120,7 +120,7 @@ impl Machine {
     /// Restarts the node with a bit flipped in each occurrence of these texts in `notes`.
     fn damage(&mut self, texts: &[&str]) {
         self.kill();
-        let file = self.path().join("notes/data.redb");
+        let file = self.path().join("notes/data.btree");
         let mut bytes = std::fs::read(&file).unwrap();
         for at in 0..bytes.len() {
             if texts

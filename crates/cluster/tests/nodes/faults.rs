@@ -139,7 +139,7 @@ fn a_snapshot_on_a_full_disk_is_reported() {
     let disk = Arc::new(FaultyFolder::new(1));
     let second = Machine::with(|configuration| configuration.on_folder(Arc::clone(&disk) as _));
     disk.set_faults(Faults {
-        full_files: Some("notes/data.redb.copy"),
+        full_files: Some("notes/data.btree.copy"),
         ..Faults::default()
     });
     let error = run(second.join(&first).node().wait_for_data())

@@ -17,7 +17,7 @@ pub struct TransactionsAfter {
     /// The id of the newest transaction. If it equals the requested id, there is nothing new.
     pub newest: u64,
     /// The time at which the database was created, by a restore or otherwise, in microseconds since 1970. Its
-    /// transaction ids start there, so no two histories share an id. It is 0 for a database of an earlier format.
+    /// transaction ids start there, so no two histories share an id. It is 0 if damage has destroyed it.
     pub epoch: u64,
     /// Whether the requested id is before the epoch, or one that this database has skipped.
     pub is_other_history: bool,

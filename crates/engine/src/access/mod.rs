@@ -476,7 +476,6 @@ impl<'a> Access<'a> {
             CompactionTarget::KeyValue => self.engine.key_value.flush()?,
             CompactionTarget::Collection(name) => _ = self.engine.collection(name)?,
         }
-        self.engine.housekeeper.convert()?;
         self.engine.housekeeper.compact()
     }
 }

@@ -10,7 +10,7 @@ use crate::{Error, Result};
 /// The row of the meta table with the name of the schema.
 const SCHEMA_KEY: &[u8] = b"schema";
 
-/// Returns the name of the schema that last opened the database. Files of earlier versions lack it.
+/// Returns the name of the schema that last opened the database. A salvaged file may lack it.
 pub fn stored_schema(snapshot: &Snapshot, database: &str) -> Result<Option<SchemaName>> {
     let Some(name) = read_row(snapshot, META_TABLE, SCHEMA_KEY)? else {
         return Ok(None);

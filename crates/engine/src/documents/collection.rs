@@ -21,37 +21,16 @@ use crate::compression::Compression;
 use crate::documents::Packing;
 use crate::documents::changes::{self, ChangePosition};
 use crate::documents::field_names::{FieldNames, field_names_table};
-use crate::tables::{
-    ABSENT, META_TABLE, change_log_table, drop_tables, has_rows, id_keys, overflow_table,
-    table_name,
-};
+use crate::tables::{ABSENT, META_TABLE, change_log_table, id_keys, overflow_table, table_name};
 use crate::user_code;
 
-/// The name prefix of the change logs of earlier versions.
-const LEGACY_CHANGES_PREFIX: &str = "changes/";
-
-/// Creates the missing collection tables of one scope, and drops obsolete change logs.
+/// Creates the missing collection tables of one scope.
 pub fn update(plan: &mut Plan<'_>, schematic: &Schematic, scope: Scope) -> Result<()> {
     let names: &[fn(&CollectionName) -> String] = match scope {
         Scope::Replicated => &[table_name, overflow_table, field_names_table],
         Scope::Node => &[change_log_table],
     };
     for collection in schematic.collections() {
-        let tables = [
-            META_TABLE,
-            &table_name(collection),
-            &field_names_table(collection),
-        ]
-        .map(|name| plan.find_table(name, scope));
-        if let [Some(meta), Some(documents), None] = tables
-            && has_rows(plan, documents).unwrap_or(true)
-        {
-            plan.put(
-                meta,
-                super::convert::unconverted_key(collection),
-                Vec::new(),
-            );
-        }
         for name in names {
             plan.table(&name(collection), scope)?;
         }
@@ -60,8 +39,7 @@ pub fn update(plan: &mut Plan<'_>, schematic: &Schematic, scope: Scope) -> Resul
             super::natural_ids::update(plan, schematic, collection)?;
         }
     }
-    let is_legacy = |name: &str, _| name.starts_with(LEGACY_CHANGES_PREFIX);
-    drop_tables(plan, scope, is_legacy)
+    Ok(())
 }
 
 /// A collection of an open database.

@@ -197,10 +197,10 @@ mod tests {
         };
         store.transact(separate).unwrap();
         drop(store);
-        let mut file = disk.content("db/data.redb").unwrap();
+        let mut file = disk.content("db/data.btree").unwrap();
         let is_of_copy = |page: &&mut [u8]| page.windows(11).any(|bytes| bytes == b"a neighbour");
         file.chunks_mut(4_096).find(is_of_copy).unwrap().fill(0);
-        disk.set_content("db/data.redb", file);
+        disk.set_content("db/data.btree", file);
 
         let store = open();
         let names = FieldNames::new(&collection, |name| {

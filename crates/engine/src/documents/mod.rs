@@ -2,7 +2,6 @@
 
 pub mod changes;
 mod collection;
-mod convert;
 mod downgrade;
 mod expiry_index;
 mod field_names;

@@ -79,13 +79,6 @@ pub(crate) fn pack_stripped(
     bytes
 }
 
-/// Whether a row has inline contents with field names.
-pub(crate) fn has_names(bytes: &[u8]) -> bool {
-    bytes
-        .first()
-        .is_some_and(|form| form & (INLINE | STRIPPED) == INLINE)
-}
-
 fn join(form: u8, revision: Revision, length: &[u8], contents: &[u8]) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(HEADER_BYTES + length.len() + contents.len());
     bytes.push(form);

@@ -1,4 +1,4 @@
-//! The background work of a database: index builds, format upgrades, log truncation, and compaction when idle.
+//! The background work of a database: index builds, log truncation, and compaction when idle.
 
 mod trim;
 
@@ -99,7 +99,7 @@ impl Housekeeper {
         this
     }
 
-    /// Starts the index builds and conversions that are due after opening.
+    /// Starts the index builds that are due after opening.
     pub fn start(self: &Arc<Self>) {
         let (context, options) = (&self.context, &self.context.options);
         if !options.read_only && self.is_large().unwrap_or(false) {
@@ -111,7 +111,7 @@ impl Housekeeper {
         let mut indexes = self.indexes.iter().cloned().collect::<Vec<_>>();
         indexes
             .retain(|index| !options.read_only && index.needs_long_build(context).unwrap_or(false));
-        if indexes.is_empty() && !self.needs_conversion() {
+        if indexes.is_empty() {
             return;
         }
         // Eager indexes go first, because writes wait for them.
@@ -123,8 +123,6 @@ impl Housekeeper {
             for index in indexes {
                 this.build(&*index);
             }
-            this.context
-                .warn_if_failed("converting documents", this.convert_and_compact());
         });
     }
 
@@ -244,46 +242,6 @@ impl Housekeeper {
         })?;
         // The old file stays for as long as a snapshot reads it.
         self.indexes.release_before(u64::MAX);
-        Ok(())
-    }
-
-    fn needs_conversion(&self) -> bool {
-        let (store, mut collections) = (&self.context.store, self.context.collections.values());
-        store.takes_writes()
-            && !self.context.is_outdated()
-            && collections.any(|collection| matches!(collection.is_converted(store), Ok(false)))
-    }
-
-    /// Converts the documents of earlier versions. Its progress is reported as that of a compaction.
-    pub fn convert(&self) -> Result<()> {
-        if !self.needs_conversion() {
-            return Ok(());
-        }
-        tracing::info!(db.namespace = %self.context.name, "converting documents to the current format");
-        let (store, listener) = (&self.context.store, &self.context.options.compaction);
-        listener.track(&self.context.name, |progress| {
-            let mut count = 0;
-            for collection in self.context.collections.values() {
-                while !collection.is_converted(store)? {
-                    self.context.check_open()?;
-                    let (converted, _) =
-                        store.transact(|plan| collection.convert_batch(store, plan))?;
-                    count += converted;
-                    if progress(count).is_break() {
-                        return Err(bonsaidb_store::Error::Cancelled.into());
-                    }
-                }
-            }
-            Ok::<_, Error>(())
-        })
-    }
-
-    fn convert_and_compact(&self) -> Result<()> {
-        let was_needed = self.needs_conversion();
-        self.convert()?;
-        if was_needed && self.is_large()? {
-            self.compact()?;
-        }
         Ok(())
     }
 }

@@ -21,7 +21,7 @@ pub fn begin(plan: &mut Plan<'_>, meta: TableId) {
     plan.skip_sequence_to(Sequence::from(epoch));
 }
 
-/// Returns the epoch, or 0 for a database of an earlier format. A damaged row counts as none, so that documents stay readable.
+/// Returns the epoch, or 0 if the row is lost. A damaged row counts as none, so that documents stay readable.
 pub fn read(reader: &impl Read, meta: TableId) -> Result<u64> {
     if meta == ABSENT {
         return Ok(0);

@@ -2,7 +2,7 @@
 //!
 //! Documents: `03` ‖ collection count, varint ‖ their table ids, 4 bytes little-endian each ‖ for each document:
 //! collection position × 2 + 1, plus 1 if deleted, varint ‖ id length, varint ‖ id. A *run*, `00` ‖ count (varint),
-//! repeats the last change for that many consecutive ids. The older format `01` has no runs, and omits the + 1.
+//! repeats the last change for that many consecutive ids.
 //!
 //! Key-value entries: `02` ‖ for each: row key length × 2, plus 1 if deleted, varint ‖ row key.
 //!
@@ -34,7 +34,6 @@ pub const TRANSACTIONS_TABLE: &str = "transactions";
 
 /// A record of changed documents.
 const DOCUMENTS: u8 = 3;
-const WITHOUT_RUNS: u8 = 1;
 /// The longest run, which bounds the expansion of a record when it is decoded.
 const RUN_MAX: u64 = 16_383;
 
@@ -171,9 +170,7 @@ fn collections(snapshot: &Snapshot) -> HashMap<TableId, CollectionName> {
 /// Decodes a record.
 fn changes(record: &[u8], collections: &HashMap<TableId, CollectionName>) -> Result<Changes> {
     let changes = match record.split_first() {
-        Some((&(DOCUMENTS | WITHOUT_RUNS), _)) => {
-            decode(record, collections).map(Changes::Documents)
-        }
+        Some((&DOCUMENTS, _)) => decode(record, collections).map(Changes::Documents),
         Some((&KEYS, keys)) => decode_keys(keys).map(Changes::Keys),
         _ => None,
     };
@@ -214,8 +211,7 @@ fn decode(bytes: &[u8], collections: &HashMap<TableId, CollectionName>) -> Optio
 }
 
 fn decode_documents(bytes: &[u8]) -> Option<(Vec<TableId>, Vec<ChangedDocument>)> {
-    let (format, mut rest) = bytes.split_first()?;
-
+    let mut rest = bytes.strip_prefix(&[DOCUMENTS])?;
     let count = varint::split(&mut rest)?;
     let mut tables = Vec::new();
     for _ in 0..count {
@@ -225,8 +221,7 @@ fn decode_documents(bytes: &[u8]) -> Option<(Vec<TableId>, Vec<ChangedDocument>)
     }
     let mut documents = Vec::new();
     while !rest.is_empty() {
-        let Some(position) = varint::split(&mut rest)?.checked_sub((*format == DOCUMENTS).into())
-        else {
+        let Some(position) = varint::split(&mut rest)?.checked_sub(1) else {
             for _ in 0..varint::split(&mut rest).filter(|run| *run <= RUN_MAX)? {
                 let last: &ChangedDocument = documents.last()?;
                 documents.push(ChangedDocument {

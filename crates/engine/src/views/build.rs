@@ -62,7 +62,7 @@ impl Indexer<'_> {
         self.write_state(&batch.next, |plan| {
             let mut changes = EntryWriter::new(self.index, plan)?;
             if has_stale_rows {
-                changes.rewrites = batch.next.format != super::state::EntryFormat::Revalidating;
+                changes.rewrites = !batch.next.is_revalidating;
                 changes.stale_from = batch.next.cursor.scan_from.as_deref();
                 changes.replace_all(plan, &mapped)
             } else {

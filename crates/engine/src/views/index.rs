@@ -113,7 +113,7 @@ impl Tables {
         })
     }
 
-    /// Finds the tables of an index. A read-only storage may lack those that an earlier version did not make.
+    /// Finds the tables of an index. A replica may lack the node-local ones, and a salvaged file any.
     pub fn find(snapshot: &Snapshot, view: &ViewName, state: &State) -> Option<Self> {
         let find =
             |kind: TableRole| snapshot.find_table(&kind.name(view, state), kind.scope(state));

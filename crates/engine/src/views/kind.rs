@@ -52,9 +52,8 @@ impl IndexKind for MapReduce {
             let (states, key) = (states.unwrap_or(ABSENT), State::key(&name));
             let state = State::read(snapshot, states, &key)?;
             let is_new = state.as_ref().is_some_and(|state| {
-                !state.format.is_outdated(view.kind())
-                    && (state.cursor.scan_from.as_ref().is_some_and(Vec::is_empty)
-                        || has_rows(snapshot, collection.documents).is_ok_and(|any| !any))
+                state.cursor.scan_from.as_ref().is_some_and(Vec::is_empty)
+                    || has_rows(snapshot, collection.documents).is_ok_and(|any| !any)
             });
             let tables = match state {
                 Some(state)

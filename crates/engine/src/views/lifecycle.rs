@@ -29,9 +29,7 @@ impl Index for ViewIndex {
         let snapshot = context.store.snapshot()?;
         let state = self.state(&snapshot)?;
         Ok((context.store.takes_writes() || !self.policy.is_eager())
-            && state.is_some_and(|state| {
-                state.cursor.scan_from.is_some() || state.format.is_outdated(self.kind)
-            })
+            && state.is_some_and(|state| state.cursor.scan_from.is_some())
             && !has_at_most(&snapshot, self.documents(context)?, BULK_LOAD_MIN)?)
     }
 

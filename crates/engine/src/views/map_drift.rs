@@ -13,7 +13,6 @@ use bonsaidb_store::{Direction, Read, Snapshot, TableId};
 use crate::Result;
 use crate::tables::first_keys;
 use crate::views::entry::{self, Layout};
-use crate::views::state::EntryFormat;
 use crate::views::update::Indexer;
 use crate::views::{State, StoredView};
 
@@ -34,12 +33,11 @@ impl Indexer<'_> {
             return Ok(false);
         }
         let (snapshot, state) = self.read_state()?;
-        let is_stale = (state.format.is_outdated(index.kind) && !context.options.read_only)
-            || self.sample_differs(&snapshot, &state)?;
+        let is_stale = self.sample_differs(&snapshot, &state)?;
         if is_stale {
-            tracing::info!(view = %index.name, "the index has an earlier format or differs from its map function: it is rebuilt");
+            tracing::info!(view = %index.name, "the index differs from its map function: it is rebuilt");
             let state = State {
-                format: EntryFormat::Current,
+                is_revalidating: false,
                 ..state.rescan(&snapshot)
             };
             self.write_state(&state, |_| Ok(()))?;

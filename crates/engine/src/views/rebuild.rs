@@ -11,7 +11,6 @@ use crate::tables::{has_at_most, has_rows};
 use crate::views::State;
 use crate::views::build::BULK_LOAD_MIN;
 use crate::views::index::Tables;
-use crate::views::state::EntryFormat;
 use crate::views::update::Indexer;
 
 impl Indexer<'_> {
@@ -26,7 +25,7 @@ impl Indexer<'_> {
     pub fn rebuild(&mut self, mut state: State) -> Result<()> {
         let (index, store) = (self.index, &self.context.store);
         let before = index.tables()?;
-        state.format = EntryFormat::Current;
+        state.is_revalidating = false;
         state.generation = state.generation.wrapping_add(1);
         let tables = store.derive(|plan| Tables::create(plan, &index.name, &state))?;
         let rebuilt = self.fill(tables, state).and_then(|state| {

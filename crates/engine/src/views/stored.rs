@@ -25,7 +25,7 @@ pub struct StoredView {
     pub name: ViewName,
     /// The version, policy and cursor.
     pub state: State,
-    /// The key type and value format, unless an earlier version wrote the view.
+    /// The key type and value format, unless its row is lost.
     pub description: Option<Description>,
 }
 

@@ -18,7 +18,6 @@ use crate::description::{Description, view_row};
 use crate::documents::changes::ChangePosition;
 use crate::index::IndexProgress;
 use crate::tables::{drop_tables, has_rows, scan, table_name};
-use crate::views::state::EntryFormat;
 use crate::views::{EAGER_VIEWS_TABLE, LAZY_VIEWS_TABLE, State};
 
 /// The role of one of a view's five tables.
@@ -116,13 +115,12 @@ impl ViewDefinition {
                     ..self.description.clone()
                 };
                 if self.updates_in_place
-                    && state.format == EntryFormat::Current
                     && state.cursor.scan_from.is_none()
                     && with_old_version.matches_stored(plan, states, &row)?
                 {
                     return Ok(State {
                         cursor: IndexProgress::restart(plan.index()),
-                        format: EntryFormat::Revalidating,
+                        is_revalidating: true,
                         ..state
                     });
                 }
@@ -148,7 +146,7 @@ impl ViewDefinition {
                 scan_from: has_documents.then(Vec::new),
                 next_change: ChangePosition::after(plan.index()),
             },
-            format: EntryFormat::Current,
+            is_revalidating: false,
         })
     }
 }

@@ -123,8 +123,7 @@ impl<'a> Indexer<'a> {
             let collection = self.collection;
             let may_rebuild = std::mem::take(&mut is_first);
             if let Some(from) = &state.cursor.scan_from {
-                let may_rebuild =
-                    may_rebuild && state.format != super::state::EntryFormat::Revalidating;
+                let may_rebuild = may_rebuild && !state.is_revalidating;
                 if may_rebuild && from.is_empty() && self.needs_shadow_build(&snapshot)? {
                     drop(snapshot); // The snapshot would pin disk space.
                     self.rebuild(state)?;

@@ -25,7 +25,7 @@ pub(super) struct EntryWriter<'a> {
     /// The number of rows added to the dirty log.
     dirty_count: u64,
     counts: Counts,
-    /// Whether entries may have an old format, so that unchanged ones are compared too.
+    /// Whether entries may be wrong or missing, so that those of unchanged keys are compared too.
     pub rewrites: bool,
     /// During an in-place rebuild of a unique view, the first id whose entries may be obsolete.
     pub stale_from: Option<&'a [u8]>,

@@ -23,7 +23,7 @@ use crate::{Error, Result};
 
 const CONTAINER: &str = "_backup";
 const NAME: &str = "databases";
-/// The format of full backups. Format 1 has no such line, no inventories, and legacy file names.
+/// The format of full backups.
 const FORMAT: u32 = 2;
 
 /// A database of a backup.
@@ -127,20 +127,23 @@ impl<'a> DatabaseList<'a> {
         Ok(manifest)
     }
 
-    /// Loads the list, or returns `None` if it is damaged. A later format is an error.
+    /// Loads the list, or returns `None` if it is damaged. Another format is an error.
     fn load(&self) -> Result<Option<Manifest>> {
         let object = self.objects.load(self.at(), NAME)?;
         let text = String::from_utf8_lossy(&object);
         let format = text
             .lines()
             .find_map(|line| line.strip_prefix("format ")?.parse::<u32>().ok());
-        match format {
-        Some(format) if format > FORMAT => Err(self.invalid(&format!(
-            "the backup has format {format}, and this version reads up to {FORMAT}: use the one that wrote it, or a later one"
-        ))),
-        Some(_) if !text.lines().any(|line| line == "end") => Ok(None),
-        _ => Ok(parse(&text)),
-    }
+        let manifest = parse(&text);
+        // The list of an unfinished backup is empty, and an operator may write one by hand.
+        let needs_format = |list: &Manifest| !list.databases.is_empty() && !list.is_unchecked;
+        match format.or_else(|| manifest.as_ref().is_some_and(needs_format).then_some(1)) {
+            None => Ok(manifest),
+            Some(FORMAT) => Ok(manifest.filter(|_| text.lines().any(|line| line == "end"))),
+            Some(other) => Err(self.invalid(&format!(
+                "the backup has format {other}, and this version reads {FORMAT}: use the one that wrote it"
+            ))),
+        }
     }
 
     fn invalid(&self, text: &str) -> Error {

@@ -30,8 +30,8 @@ pub(super) fn portable(name: &str) -> String {
     )
 }
 
-/// Returns the file name that earlier versions wrote, which followed only the rules of Linux.
-pub(super) fn legacy(name: &str) -> String {
+/// Returns the file name that 0.5 wrote: the name itself. One that it could not write stays escaped, so it is no path.
+pub(super) fn v05(name: &str) -> String {
     escape(
         name,
         name != "." && name != ".." && !name.contains(['/', '\0']),
@@ -54,7 +54,8 @@ pub(super) fn sidecar(file: &str) -> Option<String> {
     (hash.len() == 64).then(|| format!("{file}-name"))
 }
 
-/// Decodes a portable or legacy file name, given the content of its sidecar. Returns `None` for a foreign file.
+/// Decodes a portable file name or one of 0.5, given the content of its sidecar.
+/// Returns `None` for a foreign file.
 pub(super) fn decode(file: &str, sidecar: Option<Vec<u8>>) -> Option<String> {
     let Some(digits) = file.strip_prefix(HEX_PREFIX) else {
         return Some(file.to_owned());

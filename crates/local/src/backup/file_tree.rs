@@ -1,11 +1,11 @@
 //! The layout of backup objects as files, `SCHEMA/DATABASE/CONTAINER/OBJECT`, which folders and buckets share.
 //!
-//! Objects are written under [portable] paths. Those under [legacy] paths are listed and read too, until a portable
-//! file supersedes them. Foreign files are left alone.
+//! Objects are written under [portable] paths. Those under [the paths of 0.5](v05) are listed and read too, until
+//! a portable file supersedes them. Foreign files are left alone.
 
 use std::collections::{BTreeSet, HashSet};
 
-use super::file_name::{decode, legacy, portable, sidecar};
+use super::file_name::{decode, portable, sidecar, v05};
 
 /// A tree of files. Paths have `/` between their parts, and the empty path is the root.
 ///
@@ -40,11 +40,10 @@ pub trait FileTree {
 
     fn load_object(&self, names: &[&str]) -> Result<Vec<u8>, Self::Error> {
         let current = path(names, portable);
-        self.read(&current)
-            .or_else(|error| match path(names, legacy) {
-                former if former == current => Err(error),
-                former => self.read(&former).map_err(|_| error),
-            })
+        self.read(&current).or_else(|error| match path(names, v05) {
+            former if former == current => Err(error),
+            former => self.read(&former).map_err(|_| error),
+        })
     }
 
     /// Returns the unescaped names of the subfolders.
@@ -56,7 +55,7 @@ pub trait FileTree {
         list(self, container, Self::files)
     }
 
-    /// Removes the objects that are not kept, superseded legacy files, and files whose sidecar a crash has lost.
+    /// Removes the objects that are not kept, superseded files of 0.5, and files whose sidecar a crash has lost.
     fn retain_objects(
         &self,
         container: &[&str],
@@ -65,10 +64,10 @@ pub trait FileTree {
         let mut current = None;
         for folder in spellings(self, container)? {
             let files = HashSet::<String>::from_iter(self.files(&folder)?);
-            let is_legacy_folder = current.is_some();
+            let is_v05_folder = current.is_some();
             let is_superseded = |file: &str, name: &str| {
                 let successor = portable(name);
-                (is_legacy_folder || successor != file)
+                (is_v05_folder || successor != file)
                     && current.as_ref().unwrap_or(&files).contains(&successor)
             };
             let mut obsolete = Vec::new();
@@ -86,7 +85,7 @@ pub trait FileTree {
             if !obsolete.is_empty() {
                 self.remove(&folder, obsolete)?;
             }
-            if is_legacy_folder {
+            if is_v05_folder {
                 self.prune(&folder);
             }
             current = Some(files);
@@ -107,17 +106,17 @@ fn path(names: &[&str], spell: fn(&str) -> String) -> String {
     files.collect::<Vec<_>>().join("/")
 }
 
-/// Returns the portable path of a folder, and then its legacy path if that differs and exists.
+/// Returns the portable path of a folder, and then its path in 0.5 if that differs and exists.
 fn spellings<T: FileTree + ?Sized>(tree: &T, names: &[&str]) -> Result<Vec<String>, T::Error> {
-    let (current, former) = (path(names, portable), path(names, legacy));
+    let (current, former) = (path(names, portable), path(names, v05));
     if current == former {
         return Ok(vec![current]);
     }
     // Only a listing tells `Notes` from `notes`, which belongs to another collection.
     for (depth, name) in names.iter().enumerate() {
         if !tree
-            .folders(&path(&names[..depth], legacy))?
-            .contains(&legacy(name))
+            .folders(&path(&names[..depth], v05))?
+            .contains(&v05(name))
         {
             return Ok(vec![current]);
         }

@@ -120,7 +120,7 @@ fn remove_staged(
             database,
             name,
         };
-        // The layouts name the unknown collections too. Format 1, and the copy of a damaged database, have none.
+        // The layouts name the unknown collections too. The copy of a damaged database has none.
         let layouts = objects.load(at, state::LAYOUTS).unwrap_or_default();
         let layouts = serde_json::from_slice::<state::Layouts>(&layouts).unwrap_or_default();
         let mut collections = layouts.into_keys().collect::<BTreeSet<_>>();
@@ -146,7 +146,7 @@ impl Writer<'_> {
         let source = self.source;
         let container = container_name(state::CONTAINER, self.is_staged);
         let at = source.container(&container);
-        // Without an inventory, files may have legacy names: writing `bob` could then replace the file `Bob`, and keep
+        // Without an inventory, files may have 0.5's names: writing `bob` could then replace the file `Bob`, and keep
         // its name. So those are all removed first, but for the last good copies of damaged data.
         let reuses_files = self.objects.contains(at, inventory::NAME).unwrap_or(false);
         let mut layouts = BTreeMap::new();
@@ -168,7 +168,7 @@ impl Writer<'_> {
         }
         let object = std::mem::take(&mut self.inventory).finish(self.omissions.count() > 0);
         self.objects.store(at, inventory::NAME, &object)?;
-        // This also removes superseded legacy files.
+        // This also removes superseded files of 0.5.
         self.objects.retain(at, &|name| {
             name != state::PLACEMENT || source.placement.is_some()
         })?;

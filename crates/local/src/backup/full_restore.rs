@@ -3,10 +3,13 @@
 use std::collections::BTreeMap;
 use std::io;
 
+use bonsaidb_core::admin::AuthenticationToken;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::hex;
 use bonsaidb_core::schema::upgrade::Upgrade;
-use bonsaidb_core::schema::{CollectionName, Qualified, SchemaName, Schematic};
+use bonsaidb_core::schema::{
+    Collection, CollectionName, Qualified, SchemaName, Schematic, SerializedCollection,
+};
 use serde::de::DeserializeOwned;
 
 use super::compat_v05::{self, KEYS};
@@ -172,7 +175,15 @@ impl DatabaseReader<'_> {
                 continue;
             };
             let parse = |name: &str| compat_v05::document_id(layout, name);
-            self.load(&encoded, parse, |id, name, contents| {
+            let has_secrets =
+                self.backup.is_v05 && *collection == AuthenticationToken::collection_name();
+            self.load(&encoded, parse, |id, name, mut contents| {
+                if has_secrets {
+                    // Serializing replaces the secret with its verifier, so that it never reaches the disk.
+                    contents = AuthenticationToken::deserialize(&contents)
+                        .and_then(|token| AuthenticationToken::serialize(&token))
+                        .map_err(|error| self.container(&encoded).error(name, error))?;
+                }
                 let revision = state.revisions.get(&key_of(&encoded, name.as_bytes()));
                 writer.add(
                     collection,
@@ -335,12 +346,6 @@ impl DatabaseReader<'_> {
             state = state::decode(&object).ok_or_else(damaged)?;
             Ok(())
         })?;
-        // A backup of format 1 names only the documents that were updated.
-        if is_checked && self.backup.inventories.is_empty() {
-            for key in state.revisions.keys() {
-                self.inventory.expect(key, None);
-            }
-        }
         Ok(state)
     }
 

@@ -51,8 +51,8 @@ impl InventoryBuilder {
 /// The objects that a restore expects. The default expects none, and accepts all.
 #[derive(Default)]
 pub(super) struct Inventory {
-    /// The checksums, where they are known, by container and name.
-    objects: BTreeMap<String, BTreeMap<String, Option<Checksum>>>,
+    /// The checksums by container and name.
+    objects: BTreeMap<String, BTreeMap<String, Checksum>>,
     /// Whether other objects are foreign, or left from an earlier backup.
     pub is_complete: bool,
 }
@@ -67,17 +67,14 @@ impl Inventory {
         let mut key = Vec::new();
         while !rest.is_empty() {
             let checksum = changeset::decode_next(&mut rest, &mut key)??;
-            inventory.expect(&key, Some(checksum.try_into().ok()?))?;
+            let (container, name) = split_key(&key)?;
+            let objects = inventory.objects.entry(container.to_owned()).or_default();
+            objects.insert(
+                str::from_utf8(name).ok()?.to_owned(),
+                checksum.try_into().ok()?,
+            );
         }
         Some(inventory)
-    }
-
-    /// Adds the object with this [key](key_of). Returns `None` if that is invalid.
-    pub fn expect(&mut self, key: &[u8], checksum: Option<Checksum>) -> Option<()> {
-        let (container, name) = split_key(key)?;
-        let objects = self.objects.entry(container.to_owned()).or_default();
-        objects.insert(str::from_utf8(name).ok()?.to_owned(), checksum);
-        Some(())
     }
 
     /// Returns the containers that have expected objects.
@@ -100,14 +97,14 @@ impl Inventory {
     /// Checks the content of an object. Returns false for an unlisted metadata file of macOS.
     pub fn verify(&self, container: &str, name: &str, object: &[u8]) -> Result<bool, Mismatch> {
         match self.entry(container, name) {
-            Some(Some(expected)) if *expected != checksum(object) => Err(CHANGED),
+            Some(expected) if *expected != checksum(object) => Err(CHANGED),
             Some(_) => Ok(true),
             None if name == ".DS_Store" => Ok(!object.starts_with(b"\0\0\0\x01Bud1")),
             None => Ok(!(name.starts_with("._") && object.starts_with(b"\0\x05\x16\x07"))), // AppleDouble, RFC 1740
         }
     }
 
-    fn entry(&self, container: &str, name: &str) -> Option<&Option<Checksum>> {
+    fn entry(&self, container: &str, name: &str) -> Option<&Checksum> {
         self.objects.get(container)?.get(name)
     }
 }

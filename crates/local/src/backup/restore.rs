@@ -327,10 +327,6 @@ impl<T> Restore<'_, T> {
         let mut writer = self.writer(Target::Live(&database));
         writer.begin_with(documents, keys);
         let copied = self.write(writer, None, fill)?;
-        #[cfg(feature = "token-authentication")]
-        if name == ADMIN_DATABASE_NAME {
-            storage.convert_tokens()?;
-        }
         self.report(copied);
         Ok(())
     }

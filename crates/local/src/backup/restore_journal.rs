@@ -66,15 +66,11 @@ impl Entry {
         Value::Bytes(serde_json::json!(self).to_string().into_bytes().into())
     }
 
-    /// Earlier versions stored only the identity, or nothing.
     fn decode(value: &Value) -> Self {
         let Value::Bytes(bytes) = value else {
             return Self::default();
         };
-        serde_json::from_slice(bytes).unwrap_or_else(|_| Self {
-            restored: String::from_utf8(bytes.to_vec()).ok(),
-            ..Self::default()
-        })
+        serde_json::from_slice(bytes).unwrap_or_default()
     }
 }
 

@@ -96,7 +96,7 @@ impl<H: Host> Catalog<'_, H> {
         for part in &parts {
             let database = store.database(part)?;
             if !is_unfinished(&database)? && holds_documents(&database)? {
-                let path = self.registry.database_path(part)?;
+                let path = self.registry.database_path(part);
                 return Err(Error::UnlistedDatabase { path });
             }
         }

@@ -95,7 +95,7 @@ impl<H: Host> Catalog<'_, H> {
         if self.registry.store.database_exists(name)? {
             return Ok(());
         }
-        let path = self.registry.database_path(name)?;
+        let path = self.registry.database_path(name);
         Err(Error::MissingDatabase { path })
     }
 

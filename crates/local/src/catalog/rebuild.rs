@@ -54,7 +54,7 @@ fn insert_by_part(
 ) -> Result<()> {
     let (store, path) = (
         &catalog.registry.store,
-        catalog.registry.database_path(name)?,
+        catalog.registry.database_path(name),
     );
     let skip = |error| if holds_documents { Err(error) } else { Ok(()) };
     let base_name = shards::name::base_name(name);
@@ -106,8 +106,8 @@ pub(super) fn holds_documents(database: &Database) -> Result<bool> {
     Ok(false)
 }
 
-/// Returns the stored schema name of a database. For an older file without one, returns the only schema that has all
-/// its collections, if any.
+/// Returns the stored schema name of a database. For a salvaged file without one, returns the only schema that has
+/// all its collections, if any.
 pub(super) fn schema_of(
     database: &Database,
     schemas: &[Arc<Schematic>],

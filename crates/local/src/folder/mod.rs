@@ -11,13 +11,15 @@ use std::sync::Arc;
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 #[cfg(feature = "encryption")]
 use bonsaidb_core::document::KeyId;
-use bonsaidb_store::{DiskFolder, Folder, Lock, MemoryFolder, OpenMode, Options};
+use bonsaidb_store::{
+    DiskFolder, FORMAT, Folder, Lock, MemoryFolder, OpenMode, Options, check_format,
+};
 
 use crate::config::StorageConfiguration;
 use crate::encryption_policy::EncryptionPolicy;
 use crate::{Error, Result};
 
-use crate::storage_id::StorageId;
+use crate::storage_id::{ID_FILE, StorageId};
 #[cfg(feature = "encryption")]
 use crate::vault::Vault;
 
@@ -49,7 +51,7 @@ impl LockedFolder {
             None if configuration.memory_only => Arc::new(MemoryFolder::new()),
             None => Arc::new(DiskFolder::new(&path)),
         };
-        refuse_v05(&*folder)?;
+        refuse_former_files(&*folder)?;
         let (lock, id) = if configuration.memory_only {
             (
                 None,
@@ -115,15 +117,14 @@ fn headroom(memory_bytes: usize) -> usize {
     (10 << 20).clamp(memory_bytes / 4, memory_bytes / 3)
 }
 
-/// Creates the folder unless it is only read, locks it, and returns the id of its storage.
+/// Creates the folder unless it is only read, locks it, checks its format, and returns the id of its storage.
 fn lock_folder(
     folder: &dyn Folder,
     path: &Path,
     configuration: &StorageConfiguration,
 ) -> Result<(Lock, StorageId)> {
     let in_folder = |error: io::Error| Error::io_at(path, &error);
-    let name = StorageId::file(folder).map_err(in_folder)?;
-    let (id_file, read_only) = (folder.locate(name), configuration.read_only);
+    let (id_file, read_only) = (folder.locate(ID_FILE), configuration.read_only);
     let at = |error: io::Error| Error::io_at(&id_file, &error);
     let has = |name| folder.exists(name).map_err(in_folder);
     let has_data = || Ok::<_, Error>(has(ADMIN_DATABASE_NAME)? || has("master-keys")?);
@@ -136,17 +137,26 @@ fn lock_folder(
     };
     if !read_only {
         folder.create_folder("").map_err(in_folder)?;
-    } else if let Err(error) = folder.open(name, OpenMode::Read) {
+    } else if let Err(error) = folder.open(ID_FILE, OpenMode::Read) {
         let is_lost = error.kind() == io::ErrorKind::NotFound && has_data()?;
         return Err(if is_lost { lost() } else { at(error) });
     }
     #[cfg(feature = "async")]
     closing::wait_until_closed(path);
-    let lock = Lock::acquire(folder, name, configuration.lock_wait, read_only)?;
+    let lock = Lock::acquire(folder, ID_FILE, configuration.lock_wait, read_only)?;
     let file = lock.file().ok_or_else(lost)?;
     let given = configuration.unique_id.map(StorageId::from);
     let id = match StorageId::read(file) {
-        Ok(Some(stored)) => given.unwrap_or(stored),
+        Ok(Some((_, Some(..FORMAT)))) => {
+            return Err(Error::OlderFormat {
+                path: path.to_owned(),
+            });
+        }
+        Ok(Some((stored, format))) => {
+            // The WAL and each database record the format too, so this file may lack it.
+            check_format(path, format.unwrap_or(FORMAT))?;
+            given.unwrap_or(stored)
+        }
         // Only the operator restores a lost id, even a known one: the file was the lock, so another process may still have the storage open.
         Ok(None) if has_data()? => given.ok_or_else(lost)?,
         Ok(None) => {
@@ -182,8 +192,9 @@ fn encryption(_: &StorageConfiguration) -> Result<EncryptionPolicy> {
     Ok(EncryptionPolicy::Never)
 }
 
-/// Refuses a folder of BonsaiDb 0.5, which would otherwise look empty.
-fn refuse_v05(folder: &dyn Folder) -> Result<()> {
+/// Refuses a folder of BonsaiDb 0.5, or of a format before 5. Its `storage-id` has no format, and its databases have
+/// other file names, so it would look empty.
+fn refuse_former_files(folder: &dyn Folder) -> Result<()> {
     let path = folder.locate("");
     let at = |error| Error::io_at(&path, &error);
     if folder.find_data_file(ADMIN_DATABASE_NAME)?.is_some() {
@@ -195,6 +206,9 @@ fn refuse_v05(folder: &dyn Folder) -> Result<()> {
         let files = folder.list(&name).unwrap_or_default();
         if files.iter().any(is_v05_file) {
             return Err(Error::PublishedFormat { path });
+        }
+        if files.iter().any(|file| file.starts_with("data.redb")) {
+            return Err(Error::OlderFormat { path });
         }
     }
     Ok(())

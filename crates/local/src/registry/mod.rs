@@ -108,8 +108,8 @@ impl Registry {
     }
 
     /// Returns the folder of a database, for messages.
-    pub fn database_path(&self, name: &str) -> Result<PathBuf> {
-        Ok(self.path.join(self.store.folder().database_folder(name)?))
+    pub fn database_path(&self, name: &str) -> PathBuf {
+        self.path.join(bonsaidb_store::database_folder(name))
     }
 
     pub fn schemas(&self) -> Vec<Arc<Schematic>> {

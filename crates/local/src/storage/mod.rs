@@ -99,7 +99,8 @@ impl Storage {
     ///
     /// [`Error::Store`](crate::Error::Store) if the storage is in use or its files cannot be read, [`Error::Io`](crate::Error::Io),
     /// [`Error::InvalidStorageId`](crate::Error::InvalidStorageId); [`Error::MissingList`](crate::Error::MissingList) if there are databases without the one that
-    /// lists them, see [`recover`](Self::recover); [`Error::PublishedFormat`](crate::Error::PublishedFormat).
+    /// lists them, see [`recover`](Self::recover); [`Error::PublishedFormat`](crate::Error::PublishedFormat) and
+    /// [`Error::OlderFormat`](crate::Error::OlderFormat).
     pub fn open(configuration: StorageConfiguration) -> Result<Self> {
         Self::open_with(configuration, false)
     }
@@ -123,28 +124,13 @@ impl Storage {
         let storage = Self::of(&StorageState::open(configuration, may_lack_catalog)?);
         if !storage.is_read_only() {
             storage.catalog().recover_from_crash()?;
-            // A cluster node cannot write yet, and does these steps later.
+            // A cluster node cannot write yet, and does this later.
+            #[cfg(feature = "encryption")]
             if !storage.registry().admin().store.is_replicated() {
-                #[cfg(feature = "token-authentication")]
-                if let Err(error) = storage.convert_tokens() {
-                    tracing::warn!(%error, "tokens of an earlier version are still stored with their secrets");
-                }
-                #[cfg(feature = "encryption")]
                 storage.encrypt_databases();
             }
         }
         Ok(storage)
-    }
-
-    /// Replaces the secrets of tokens from earlier versions with their verifiers.
-    ///
-    /// # Errors
-    ///
-    /// Those of reading and writing the administration database.
-    #[doc(hidden)] // for cluster nodes, which cannot write while they open
-    #[cfg(feature = "token-authentication")]
-    pub fn convert_tokens(&self) -> core::Result<()> {
-        crate::auth::login::token::convert_tokens(&self.accounts())
     }
 
     /// Encrypts the plaintext databases that require encryption, and logs failures.

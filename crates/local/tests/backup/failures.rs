@@ -137,7 +137,7 @@ fn damaged_data_is_skipped_and_reported() {
     drop(db);
     storage.close().unwrap();
 
-    let file = path.join("work/data.redb");
+    let file = path.join("work/data.btree");
     let mut bytes = std::fs::read(&file).unwrap();
     for mark in [&b"DAMAGED-NOTE"[..], b"DAMAGED-VALUE"] {
         let locations = 0..bytes.len() - mark.len();
@@ -177,7 +177,7 @@ fn an_unopenable_database_does_not_stop_the_backup_of_others() {
     note("after").push_into(&db).unwrap();
     drop(db);
     storage.close().unwrap();
-    std::fs::remove_file(path.join("a/data.redb")).unwrap();
+    std::fs::remove_file(path.join("a/data.btree")).unwrap();
 
     let storage = open(&path);
     let error = storage.backup(&backup).unwrap_err();

@@ -109,7 +109,7 @@ fn hostile_ids_and_keys_are_restored() {
 }
 
 /// Writes a backup as 0.5 did, restores it, adds `bob`, and replaces the backup.
-fn replace_legacy_backup(folder: impl Folder, database: &str, ids: &[&str]) {
+fn replace_v05_backup(folder: impl Folder, database: &str, ids: &[&str]) {
     let location = FolderLocation(Arc::new(folder));
     let tags = format!("private.office/{database}/private.tags");
     location.0.create_folder(&tags).unwrap();
@@ -146,14 +146,14 @@ fn replace_legacy_backup(folder: impl Folder, database: &str, ids: &[&str]) {
 }
 
 #[test]
-fn legacy_file_names_are_read_and_replaced() {
+fn v05_file_names_are_read_and_replaced() {
     let ids = ["BOB", "Bob", "Inc.", &"X".repeat(200), "a?", "a\\b", "aux"];
     for database in ["work", "Work"] {
         // Only Linux can hold these names.
         if cfg!(target_os = "linux") {
             let folder = tempfile::tempdir().unwrap();
-            replace_legacy_backup(DiskFolder::new(folder.path()), database, &ids);
+            replace_v05_backup(DiskFolder::new(folder.path()), database, &ids);
         }
-        replace_legacy_backup(StrictFolder::new(MemoryFolder::new()), database, &["Bob"]);
+        replace_v05_backup(StrictFolder::new(MemoryFolder::new()), database, &["Bob"]);
     }
 }

@@ -251,7 +251,7 @@ fn backups_are_plaintext_and_restores_follow_the_configuration() {
     assert_eq!(texts(&db), [&*secret.contents.text]);
     drop(db);
     other.close().unwrap();
-    let stored = std::fs::read(folder.path().join("other/work/data.redb")).unwrap();
+    let stored = std::fs::read(folder.path().join("other/work/data.btree")).unwrap();
     assert!(!stored.windows(8).any(|bytes| bytes == b"a secret"));
 }
 

@@ -13,12 +13,8 @@ use bonsaidb_testkit::seeds::with_seeds;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Ticket, TicketByProject, TicketByReference, Unindexed, file_bytes, open, push, ticket,
-    wait_until,
+    Ticket, TicketByProject, TicketByReference, Unindexed, open, push, ticket, wait_until,
 };
-use bonsaidb_testkit::golden::unpack;
-
-use crate::golden::golden;
 
 fn check(db: &Database, random: &mut Random) {
     let documents = Ticket::all(db).query().unwrap();
@@ -289,29 +285,4 @@ fn a_server_builds_indexes_before_the_first_request() {
     let storage = Storage::open(configuration.with_schema::<Ticket>().unwrap()).unwrap();
     storage.open_databases(|| false);
     wait_until(|| progress.try_recv() == Ok(true));
-}
-
-/// The fixture has the tickets 0 to 1,099 with both indexes. Then ticket 1 went to project 2, and ticket 2 was deleted.
-#[test]
-fn indexes_of_the_format_with_revisions_answer_before_and_after_their_conversion() {
-    let (folder, random) = (tempfile::tempdir().unwrap(), &mut Random::new(0));
-    unpack(&std::fs::read(golden("v8-indexes")).unwrap(), folder.path());
-    let (mut expected, before): (Vec<_>, _) =
-        ((0..1_100).map(ticket).collect(), file_bytes(folder.path()));
-    expected[1].project = 2;
-    expected.remove(2);
-    for round in 0..2 {
-        let db = open::<Ticket>(folder.path());
-        let taken = ticket(5).push_into(&db).unwrap_err().error;
-        assert!(matches!(taken, Error::UniqueKeyViolation { .. }));
-        let mut changed = Ticket::get(&1, &db).unwrap().unwrap();
-        changed.contents.long_description = format!("round {round}");
-        changed.update(&db).unwrap();
-        expected[0] = changed.contents;
-        assert_eq!(super::tickets(&db), expected);
-        check(&db, random);
-        db.compact().unwrap();
-        assert_eq!(db.verify().unwrap().len(), 0);
-    }
-    assert!(file_bytes(folder.path()) < before / 2);
 }

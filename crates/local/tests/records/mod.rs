@@ -65,7 +65,7 @@ fn tickets(db: &Database) -> Vec<Ticket> {
 }
 
 fn data_file(folder: &Path) -> PathBuf {
-    folder.join("default/data.redb")
+    folder.join("default/data.btree")
 }
 
 fn file_bytes(folder: &Path) -> u64 {

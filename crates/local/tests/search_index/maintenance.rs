@@ -81,7 +81,7 @@ fn recovery_removes_lost_documents_from_the_index() {
     model.apply(&db, &writes).unwrap();
     refresh::<ByTeam>(&db);
     drop(db);
-    let path = folder.path().join("default/data.redb");
+    let path = folder.path().join("default/data.btree");
     let mut bytes = std::fs::read(&path).unwrap();
     while let Some(offset) = bytes.windows(4).position(|bytes| bytes == b"LOST") {
         bytes[offset] = 0;

@@ -60,8 +60,8 @@ pub(super) fn add(
         archive,
         dedup: DedupWriter::new(archive)?,
         repository: match &last {
-            Some(last) if !last.repository.is_empty() => last.repository.clone(),
-            _ => marks::random()?,
+            Some(last) => last.repository.clone(),
+            None => marks::random()?,
         },
         has_same_key: last.as_ref().is_some_and(|last| last.key == key),
     };
@@ -115,7 +115,7 @@ pub(super) fn add(
         number: claim.number,
         repository: writer.repository,
         storage: storage.unique_id().to_string(),
-        epoch: Some(internal::epoch(storage)),
+        epoch: internal::epoch(storage),
         is_recorded: false,
         made_at_ms: retention::now_ms(),
         key,
@@ -181,7 +181,6 @@ impl BackupWriter<'_> {
         };
         let base = ancestor.filter(|ancestor| {
             self.has_same_key
-                && ancestor.has_revisions
                 && are_complete
                 && ancestor.schema == info.schema
                 && ancestor.collections == collections
@@ -220,7 +219,7 @@ impl BackupWriter<'_> {
             collections,
             runs,
             has_revisions: true,
-            is_encrypted: Some(info.is_encrypted),
+            is_encrypted: info.is_encrypted,
             counters: info.counters.clone(),
             placement: source.placement.clone(),
             is_stale: info.is_stale,
@@ -290,7 +289,7 @@ impl BackupWriter<'_> {
 
     /// Rewrites a database of the last backup with the current key.
     fn reencrypt(&mut self, last: &StoredDatabase) -> Result<StoredDatabase> {
-        let mut merged = MergeReader::of(self.archive, &last.runs, last.has_revisions)?;
+        let mut merged = MergeReader::of(self.archive, &last.runs)?;
         let mut run = RunWriter::new(&mut self.dedup);
         while let Some((key, state)) = merged.next()? {
             if let State::Value(value) = state {
@@ -299,7 +298,6 @@ impl BackupWriter<'_> {
         }
         Ok(StoredDatabase {
             runs: run.finish(last.transaction)?.into_iter().collect(),
-            has_revisions: true,
             history: None,
             mark: None,
             damaged: None,

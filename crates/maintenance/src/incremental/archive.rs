@@ -91,8 +91,8 @@ pub(super) enum Damage {
     Corrupt,
     #[error("it is missing")]
     Missing,
-    #[error("a later version has written it")]
-    NewerFormat,
+    #[error("another version has written it")]
+    OtherFormat,
     #[error(
         "it is encrypted, and its vault key was not found: use a new folder, with the `vault_key_storage` of the storage that was backed up"
     )]
@@ -245,7 +245,7 @@ fn decode(keys: &Keyring, name: ObjectId, object: &[u8]) -> Result<Vec<u8>> {
         return Err(object_error(Damage::Corrupt));
     };
     if flags & !(COMPRESSED | ENCRYPTED) != 0 {
-        return Err(object_error(Damage::NewerFormat));
+        return Err(object_error(Damage::OtherFormat));
     }
     let is_encrypted = flags & ENCRYPTED != 0;
     let mut content = if is_encrypted {

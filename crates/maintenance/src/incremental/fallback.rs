@@ -17,7 +17,6 @@ use crate::Result;
 pub(super) struct Fallback<'a> {
     archive: Archive<'a>,
     runs: Vec<Run>,
-    has_revisions: bool,
     /// Their primary key layouts, by encoded collection name.
     collections: BTreeMap<String, KeyLayout>,
     /// Opened by the first lookup.
@@ -32,7 +31,6 @@ impl<'a> Fallback<'a> {
             archive,
             runs: last.map_or(Vec::new(), |last| last.runs[reused..].to_vec()),
             collections: last.map_or(BTreeMap::new(), |last| last.collections.clone()),
-            has_revisions: last.is_some_and(|last| last.has_revisions),
             merged: None,
             next: None,
         }
@@ -68,11 +66,9 @@ impl<'a> Fallback<'a> {
     fn advance(&mut self, key: &[u8]) -> Result<()> {
         let merged = match &mut self.merged {
             Some(merged) => merged,
-            None => self.merged.insert(MergeReader::of(
-                self.archive,
-                &self.runs,
-                self.has_revisions,
-            )?),
+            None => self
+                .merged
+                .insert(MergeReader::of(self.archive, &self.runs)?),
         };
         while self.next.as_ref().is_none_or(|next| *next.0 < *key) {
             self.next = merged.next()?;

@@ -20,16 +20,13 @@ use crate::Result;
 pub(super) struct Manifest {
     pub number: u32,
     /// The random id of the repository.
-    #[serde(default, rename = "series")]
+    #[serde(rename = "series")]
     pub repository: String,
     /// The id of the source storage.
-    #[serde(default)]
     pub storage: String,
     /// The epoch of that storage.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub epoch: Option<u64>,
+    pub epoch: u64,
     /// Whether the storage recorded the backup in its lineage. It cannot if it is read-only or its disk is full.
-    #[serde(default)]
     pub is_recorded: bool,
     /// In milliseconds since 1970.
     pub made_at_ms: u64,
@@ -54,14 +51,11 @@ pub(super) struct StoredDatabase {
     pub collections: BTreeMap<String, KeyLayout>,
     /// The runs, oldest first. Merging them gives the contents of the database.
     pub runs: Vec<Run>,
-    /// Whether document values begin with their revision number, as a varint.
-    #[serde(default)]
+    /// Whether document values begin with their revision number, as a varint. Other backups are refused.
     pub has_revisions: bool,
-    /// Whether its file was encrypted. Earlier formats do not record it.
-    #[serde(default)]
-    pub is_encrypted: Option<bool>,
+    /// Whether its file was encrypted.
+    pub is_encrypted: bool,
     /// The id counters of the collections.
-    #[serde(default)]
     pub counters: Vec<IdCounters>,
     /// The last included transaction.
     pub transaction: u64,
@@ -101,10 +95,14 @@ impl Manifest {
     pub fn load(archive: Archive<'_>, number: u32) -> Result<Self> {
         let name = archive.manifest(number)?;
         let manifest = serde_json::from_slice::<Self>(&archive.load(name)?);
-        // The hash matched, so a parse error means a newer format.
-        let mut manifest = manifest.map_err(|_| object_error(name, Damage::NewerFormat))?;
-        for database in &mut manifest.databases {
-            database.is_encrypted.get_or_insert(manifest.key.is_some());
+        // The hash matched, so a parse error means another format.
+        let manifest = manifest.map_err(|_| object_error(name, Damage::OtherFormat))?;
+        if !manifest
+            .databases
+            .iter()
+            .all(|database| database.has_revisions)
+        {
+            return Err(object_error(name, Damage::OtherFormat));
         }
         if manifest.number != number {
             return Err(object_error(name, Damage::Corrupt)); // Two references were swapped.
@@ -128,12 +126,9 @@ impl Manifest {
         self.databases.iter().flat_map(StoredDatabase::all_runs)
     }
 
-    /// Whether this storage made the backup, in any of its states. Earlier formats lack these fields.
+    /// Whether this storage made the backup, in any of its states.
     pub fn is_made_by(&self, storage: &Storage) -> bool {
-        (self.storage.is_empty() || self.storage == storage.unique_id().to_string())
-            && self
-                .epoch
-                .is_none_or(|epoch| epoch == internal::epoch(storage))
+        self.storage == storage.unique_id().to_string() && self.epoch == internal::epoch(storage)
     }
 
     pub fn made_at(&self) -> SystemTime {

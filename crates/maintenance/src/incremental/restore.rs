@@ -192,7 +192,7 @@ fn source<T>(database: &StoredDatabase, until: Option<u64>, contents: T) -> Rest
     RestoreSource {
         schema: database.schema.clone(),
         name: database.name.clone(),
-        is_encrypted: database.is_encrypted == Some(true),
+        is_encrypted: database.is_encrypted,
         placement: database.placement.clone(),
         version: until.unwrap_or(database.transaction).to_string(),
         contents,

@@ -181,7 +181,7 @@ struct Layer<'a> {
     reader: RunReader<'a>,
     /// For a history run: the target transaction, and the last key returned.
     until: Option<(u64, Vec<u8>)>,
-    /// Whether its documents have revision numbers. Those of history and of earlier formats are given 0.
+    /// Whether its documents have revision numbers. Those of history are given 0.
     has_revisions: bool,
     next: Option<Row>,
 }
@@ -230,22 +230,21 @@ impl<'a> MergeReader<'a> {
         let history = database.history.iter().flat_map(|history| &history.runs);
         let history = history.rev().map(|run| (run, until));
         let layers = runs.chain(history.filter(|(_, until)| until.is_some()));
-        Self::of_layers(archive, layers, database.has_revisions)
+        Self::of_layers(archive, layers)
     }
 
     /// Reads some runs of a database.
-    pub fn of(archive: Archive<'a>, runs: &[Run], has_revisions: bool) -> Result<Self> {
-        Self::of_layers(archive, runs.iter().map(|run| (run, None)), has_revisions)
+    pub fn of(archive: Archive<'a>, runs: &[Run]) -> Result<Self> {
+        Self::of_layers(archive, runs.iter().map(|run| (run, None)))
     }
 
     fn of_layers<'b>(
         archive: Archive<'a>,
         layers: impl Iterator<Item = (&'b Run, Option<u64>)>,
-        has_revisions: bool,
     ) -> Result<Self> {
         let layers = layers.map(|(run, until)| {
             let mut layer = Layer {
-                has_revisions: has_revisions && until.is_none(),
+                has_revisions: until.is_none(),
                 reader: RunReader::new(archive, run)?,
                 until: until.map(|transaction| (transaction, Vec::new())),
                 next: None,

@@ -1,12 +1,8 @@
-//! Golden-file tests of the promises in `docs/reference/compatibility.md`. Older storages are in `bonsaidb-local`.
+//! Golden-file tests of the promises in `docs/reference/compatibility.md`.
 //!
-//! Each version has one archive, with the folders that [`make`] writes. This command adds that of the current build:
-//!
-//! ```sh
-//! BONSAIDB_GOLDEN=vN cargo test -p bonsaidb-maintenance compatibility::the_current_format
-//! ```
+//! The archive has the folders that [`make`] writes. [`bonsaidb_testkit::golden`] says how to write it again.
 
-mod later_formats;
+mod other_formats;
 mod python_reader;
 mod sample;
 
@@ -21,21 +17,18 @@ use bonsaidb_local::vault::LocalVaultKeyStorage;
 use bonsaidb_local::{RestoreOptions, Storage};
 use bonsaidb_maintenance::IncrementalBackups;
 use bonsaidb_testkit::disk::copy_folder;
-use bonsaidb_testkit::golden::{pack, unpack};
+use bonsaidb_testkit::golden::{pack, read_or_write, unpack};
 use tempfile::TempDir;
 
 use self::sample::{Library, Loan, check, check_and_use, configuration, fill, open};
 
-/// The versions that have archives. The full backup of `v10` has neither checksums nor portable file names.
-const VERSIONS: [&str; 2] = ["v10", "v11"];
-
-fn archive(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/golden/{name}.golden"))
+fn archive() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/library.golden")
 }
 
-fn unpacked(name: &str) -> TempDir {
+fn unpacked() -> TempDir {
     let folder = tempfile::tempdir().unwrap();
-    unpack(&fs::read(archive(name)).unwrap(), folder.path());
+    unpack(&fs::read(archive()).unwrap(), folder.path());
     folder
 }
 
@@ -98,33 +91,16 @@ fn check_all(folder: &Path) {
 }
 
 #[test]
-fn storages_and_backups_of_every_version_are_read_and_continued() {
-    for version in VERSIONS {
-        eprintln!("{version}");
-        check_all(unpacked(version).path());
-    }
-}
-
-#[test]
-fn the_current_format_has_the_expected_contents() {
-    let folder = make();
-    let packed = pack(folder.path());
+fn golden_storages_and_backups_are_read_and_continued() {
+    let folder = tempfile::tempdir().unwrap();
+    unpack(
+        &read_or_write(&archive(), || pack(make().path())),
+        folder.path(),
+    );
     check_all(folder.path());
-    if let Ok(version) = std::env::var("BONSAIDB_GOLDEN") {
-        assert!(
-            !archive(&version).exists(),
-            "a golden file is never changed"
-        );
-        fs::write(archive(&version), packed).unwrap();
-    }
 }
 
-/// A file system that ignores case drops one of two files. Format 1 shows that only for an updated document.
 #[test]
-fn a_full_backup_of_format_1_that_has_lost_an_updated_document_is_refused() {
-    let folder = unpacked("v10");
-    let at = |name| folder.path().join(name);
-    fs::remove_file(at("full/private.library/Town/private.loans/7$1")).unwrap();
-    let error = open(&at("new")).restore(&at("full")).unwrap_err();
-    assert!(error.to_string().contains("it is missing"), "{error}");
+fn new_storages_and_backups_pass_the_same_checks() {
+    check_all(make().path());
 }

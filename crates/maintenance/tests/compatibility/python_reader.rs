@@ -12,7 +12,7 @@ use bonsaidb_testkit::golden::unpack_listing;
 use serde_json::{Value, json};
 
 use super::sample::open;
-use super::{VERSIONS, make, unpacked};
+use super::{make, unpacked};
 
 /// Returns the documents that the reader prints, or its error.
 fn read(backup: &Path, number: Option<&str>) -> Result<Vec<Value>, String> {
@@ -57,18 +57,10 @@ fn stored(folder: &Path) -> Vec<Value> {
 #[test]
 #[cfg_attr(windows, ignore = "Wine has no Python")]
 fn it_lists_what_the_storage_has() {
-    let golden = VERSIONS.map(|version| (version, unpacked(version)));
-    for (version, folder) in golden.into_iter().chain([("current", make())]) {
+    for (version, folder) in [("golden", unpacked()), ("new", make())] {
         let at = |name| folder.path().join(name);
         for kind in ["full", "incremental"] {
-            let mut both = [read(&at(kind), None).unwrap(), stored(&at("closed"))];
-            if (version, kind) == ("v10", "full") {
-                // It does not record the types of ids.
-                for document in both.iter_mut().flatten() {
-                    document["id"].take();
-                }
-            }
-            let [found, expected] = both;
+            let [found, expected] = [read(&at(kind), None).unwrap(), stored(&at("closed"))];
             assert!(
                 found.len() == expected.len() && found.len() > 45,
                 "{version} {kind}"
@@ -126,7 +118,7 @@ fn it_reads_a_backup_of_version_0_5() {
 #[test]
 #[cfg_attr(windows, ignore = "Wine has no Python")]
 fn it_notices_changed_and_lost_files() {
-    let folder = unpacked("v11");
+    let folder = unpacked();
     let backup = folder.path().join("full");
     let user = backup.join("khonsulabs.bonsaidb-admin/_admin/khonsulabs.user/7$1");
     fs::write(&user, "other").unwrap();

@@ -1,6 +1,4 @@
 //! The contents of the golden files: a schema with each feature that leaves a trace on disk, and its data.
-//!
-//! The files never change, so neither may the data. A later feature gets a database of its own.
 
 use std::collections::BTreeMap;
 use std::path::Path;

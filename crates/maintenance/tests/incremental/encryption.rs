@@ -152,7 +152,7 @@ fn a_lost_database_of_a_plain_backup_is_encrypted_in_the_next_one() {
         .unwrap();
     drop(db);
     storage.close().unwrap();
-    fs::remove_file(folder.path().join("one/work/data.redb")).unwrap();
+    fs::remove_file(folder.path().join("one/work/data.btree")).unwrap();
 
     let storage = open();
     let repository = IncrementalBackups::new(&storage, backups.clone());

@@ -1,17 +1,12 @@
 //! The header of a database file: two slots for B+ tree roots, a bit that switches between them to commit atomically,
 //! and the flag for an unclean shutdown.
 //!
-//! A commit is written to the spare slot, and takes effect once one bit is flipped. Up to format 3 the files were
-//! redb's, whose header has the same layout. Its slots are read as well, so such a file is converted by its first
-//! commit.
+//! A commit is written to the spare slot, and takes effect once one bit is flipped.
 
-use super::leaf::Leaf;
 use super::page::{PageRef, checksum};
-use super::page_file::read_page;
 use crate::fs::Backing;
 
 const MAGIC: [u8; 9] = *b"BonsaiDb\n";
-const REDB_MAGIC: [u8; 9] = *b"redb\x1a\n\xa9\r\n";
 const FLAGS: usize = 9;
 const SECOND_SLOT: u8 = 1;
 const DIRTY: u8 = 2;
@@ -19,14 +14,11 @@ const ALWAYS_SET: u8 = 4;
 const SLOTS: usize = 64;
 pub(super) const SLOT_BYTES: usize = 128;
 /// The first byte of a slot.
-const NATIVE_SLOT: u8 = 0x80;
-const REDB_SLOT: u8 = 3;
+const SLOT_TAG: u8 = 0x80;
 
 /// Returns whether these are the first bytes of a database file.
 pub(crate) fn has_header(start: &[u8]) -> bool {
-    [MAGIC, REDB_MAGIC]
-        .iter()
-        .any(|magic| start.starts_with(&magic[..8]))
+    start.starts_with(&MAGIC[..8])
 }
 
 /// One committed state of a file.
@@ -45,7 +37,7 @@ pub(super) struct Commit {
 impl Commit {
     pub fn encode(&self) -> [u8; SLOT_BYTES] {
         let mut slot = [0; SLOT_BYTES];
-        slot[0] = NATIVE_SLOT;
+        slot[0] = SLOT_TAG;
         for (flag, at, page) in [(1, 8, self.root), (2, 40, self.free_list)] {
             if let Some(page) = page {
                 slot[flag] = 1;
@@ -61,7 +53,7 @@ impl Commit {
         slot
     }
 
-    /// Decodes a slot in our format or redb's. Returns `None` if it is damaged.
+    /// Decodes a slot. Returns `None` if it is damaged.
     pub fn decode(slot: &[u8; SLOT_BYTES]) -> Option<Self> {
         let page = |flag: usize, at: usize| PageRef::read(&slot[at..]).filter(|_| slot[flag] != 0);
         (slot[112..] == checksum(&slot[..112])).then_some(Self {
@@ -70,26 +62,6 @@ impl Commit {
             rows: u64_at(slot, 32)?,
             free_list: page(2, 40),
             blocks: u64_at(slot, 64)?,
-        })
-    }
-
-    /// In a slot of redb, the root is a leaf that describes the table `rows`.
-    fn resolve_legacy(self, file: &dyn Backing) -> Option<Self> {
-        let tables = self.root?;
-        let page = read_page(file, tables.extent(), None)
-            .ok()
-            .filter(|page| tables.matches(page))?;
-        let (_, table) = Leaf::new(&page)
-            .rows()
-            .flatten()
-            .find(|(name, _)| name == b"rows")?;
-        let root = PageRef::read(table.get(10..)?).filter(|_| table[9] != 0);
-        Some(Self {
-            root,
-            rows: u64_at(table, 1)?,
-            free_list: None,
-            blocks: 0,
-            ..self
         })
     }
 }
@@ -153,17 +125,9 @@ impl Header {
         SLOTS + usize::from(self.0[FLAGS] & SECOND_SLOT) * SLOT_BYTES
     }
 
-    pub fn is_legacy(&self) -> bool {
-        self.0[self.slot_start()] == REDB_SLOT
-    }
-
     /// Returns the current commit, unless it is damaged.
-    pub fn commit(&self, file: &dyn Backing) -> Option<Commit> {
+    pub fn commit(&self) -> Option<Commit> {
         let slot = self.0[self.slot_start()..].first_chunk()?;
-        match slot[0] {
-            NATIVE_SLOT => Commit::decode(slot),
-            REDB_SLOT => Commit::decode(slot)?.resolve_legacy(file),
-            _ => None,
-        }
+        Commit::decode(slot).filter(|_| slot[0] == SLOT_TAG)
     }
 }

@@ -1,7 +1,7 @@
 //! Uncompressed B+ tree leaf pages. Each row has its own checksum, so that corruption usually loses only one row.
 //!
 //! A leaf has the prefix that its keys share, the ends of all keys and values, the rest of the keys, and the values. A *wide* leaf has no
-//! prefix, and ends of 4 bytes instead of 2: it holds a single row, or is of an earlier format.
+//! prefix, and ends of 4 bytes instead of 2: it holds a single row.
 
 use super::packed::common_prefix;
 use super::page::{BLOCK_BYTES, LEAF, WIDE_LEAF, partition, push_number, u16_at, u32_at};

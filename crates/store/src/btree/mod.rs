@@ -144,7 +144,7 @@ impl BTreeFile {
         Ok(Arc::clone(&lock(&self.writer).tree))
     }
 
-    /// Returns the row with the file's WAL position. Files of format 1 have none.
+    /// Returns the row with the file's WAL position.
     pub(crate) fn wal_position(&self) -> Result<Option<Vec<u8>>> {
         self.tree()?
             .get(&to_row_key(TableId::META, WAL_POSITION_KEY))

@@ -44,14 +44,12 @@ impl PageRef {
         Some(Self::decode(*number, *rest.first_chunk()?))
     }
 
-    /// A page number has 40 bits for the block, and 19 for further blocks. Earlier formats have an exponent in the top 5 bits instead,
-    /// by which the size and the lowest 20 bits are scaled.
+    /// A page number has 40 bits for the block, and 19 for further blocks.
     fn decode(number: [u8; 8], checksum: Checksum) -> Self {
         let number = u64::from_le_bytes(number);
-        let order = number >> 59;
         Self {
-            block: 1 + (number & 0xff_fff0_0000) + ((number << order) & 0xf_ffff),
-            blocks: (1 << order) + ((number >> 40) & 0x7_ffff),
+            block: 1 + (number & 0xff_ffff_ffff),
+            blocks: 1 + ((number >> 40) & 0x7_ffff),
             checksum,
         }
     }

@@ -140,7 +140,7 @@ impl<'f> Scan<'f> {
         let was_closed = header.is_valid() && !header.is_dirty();
         let mut commits = [header, header.flipped()]
             .iter()
-            .filter_map(|header| header.commit(file))
+            .filter_map(Header::commit)
             .collect::<Vec<_>>();
         if was_closed || !header.is_valid() {
             // Otherwise the last commit may be torn, which the flags indicate.
@@ -155,7 +155,7 @@ impl<'f> Scan<'f> {
         };
         let free_list = scan.commit.and_then(|commit| commit.free_list);
         scan.free = free_list.and_then(|at| FreeList::decode(&scan.read_intact(at)?));
-        if commits.len() < 2 && !(header.is_valid() && header.commit(file).is_some()) {
+        if commits.len() < 2 && !(header.is_valid() && header.commit().is_some()) {
             scan.find_last_commit();
         }
         Some(scan)

@@ -55,16 +55,16 @@ impl Writer {
             _ if length < offset_of(1) => return Err(corrupted("it is truncated")),
             _ => Header::read(&*backing).map_err(|source| info.io("read", source))?,
         };
-        let commit = header.commit(&*backing).filter(|_| header.is_valid());
+        let commit = header.commit().filter(|_| header.is_valid());
         let commit = commit.ok_or_else(|| corrupted("its header is damaged"))?;
         if length < offset_of(commit.blocks) {
             return Err(corrupted("it is truncated"));
         }
-        if let Some(spare) = header.flipped().commit(&*backing)
+        if let Some(spare) = header.flipped().commit()
             && spare.number > commit.number
         {
             // In an open file, it is a commit that a crash has interrupted.
-            if !header.is_dirty() && spare.free_list.is_some() {
+            if !header.is_dirty() {
                 return Err(corrupted("its header is damaged"));
             }
             header = header.with_spare(&commit);
@@ -135,11 +135,6 @@ impl Writer {
         let file = Arc::clone(&self.tree.file);
         let backing = &*file.backing()?;
         self.mark_dirty(backing, true)?;
-        if self.header.is_legacy() {
-            // Its slot needs a page outside of the tree, which counts as free.
-            let commit = self.tree.commit;
-            self.activate(backing, &commit, true)?;
-        }
         let before = self.free()?.clone();
         self.retired.retain(|(tree, _)| tree.strong_count() > 0);
         let writable = self

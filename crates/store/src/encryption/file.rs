@@ -6,11 +6,11 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use super::header::Header;
+use super::header::{HEADER_BYTES, Header};
 use super::keys::MasterKeys;
 use super::xts::{BLOCK_BYTES, Xts};
 use crate::error::Result;
-use crate::fs::{Backing, Folder, OpenMode};
+use crate::fs::{Backing, Folder, OpenMode, database_folder};
 
 /// The maximum size of one encrypted write.
 const CHUNK_BYTES: usize = 1 << 20;
@@ -19,7 +19,6 @@ const CHUNK_BYTES: usize = 1 << 20;
 pub(super) struct EncryptedFile {
     file: Arc<dyn Backing>,
     key: Xts,
-    header_bytes: u64,
 }
 
 impl Debug for EncryptedFile {
@@ -57,13 +56,12 @@ impl EncryptedFile {
         Self {
             file,
             key: Xts::new(&header.key),
-            header_bytes: header.bytes(),
         }
     }
 
     /// Reads whole blocks, and decrypts them.
     fn read_blocks(&self, offset: u64, blocks: &mut [u8]) -> io::Result<()> {
-        self.file.read(self.header_bytes + offset, blocks)?;
+        self.file.read(HEADER_BYTES + offset, blocks)?;
         self.key.decrypt(offset, blocks);
         Ok(())
     }
@@ -87,7 +85,7 @@ fn blocks_around(offset: u64, count: usize) -> (u64, usize, usize) {
 /// Lengths are multiples of a block.
 impl Backing for EncryptedFile {
     fn length(&self) -> io::Result<u64> {
-        Ok(self.file.length()?.saturating_sub(self.header_bytes))
+        Ok(self.file.length()?.saturating_sub(HEADER_BYTES))
     }
 
     fn read(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
@@ -103,7 +101,7 @@ impl Backing for EncryptedFile {
 
     fn will_need(&self, bytes: std::ops::Range<u64>) {
         self.file
-            .will_need(self.header_bytes + bytes.start..self.header_bytes + bytes.end);
+            .will_need(HEADER_BYTES + bytes.start..HEADER_BYTES + bytes.end);
     }
 
     fn write(&self, offset: u64, bytes: &[u8]) -> io::Result<()> {
@@ -120,7 +118,7 @@ impl Backing for EncryptedFile {
             }
             blocks[before..before + chunk.len()].copy_from_slice(chunk);
             self.key.encrypt(start, &mut blocks);
-            self.file.write(self.header_bytes + start, &blocks)?;
+            self.file.write(HEADER_BYTES + start, &blocks)?;
             at += chunk.len() as u64;
         }
         Ok(())
@@ -128,7 +126,7 @@ impl Backing for EncryptedFile {
 
     fn resize(&self, length: u64) -> io::Result<()> {
         let length = length.next_multiple_of(BLOCK_BYTES as u64);
-        self.file.resize(self.header_bytes + length)
+        self.file.resize(HEADER_BYTES + length)
     }
 
     fn sync(&self) -> io::Result<()> {
@@ -150,7 +148,7 @@ pub fn find_encrypted(
     wanted: impl Fn(&str) -> bool,
 ) -> Result<Option<PathBuf>> {
     for name in folder.database_names()?.iter().filter(|name| wanted(name)) {
-        let Some(path) = folder.find_data_file(&folder.database_folder(name)?)? else {
+        let Some(path) = folder.find_data_file(&database_folder(name))? else {
             continue;
         };
         let is_encrypted = folder

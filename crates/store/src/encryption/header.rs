@@ -8,8 +8,6 @@
 //! The data key is random, and wrapped with a master key. Its two slots are far enough apart that local disk damage
 //! leaves one. Each has its own sector, and can be rewrapped at any time.
 //!
-//! Files of format 1 have both within the first 4096 bytes. Compaction upgrades them to format 2.
-//!
 //! Invariants:
 //! 1. At least one slot has the key, intact and durable. If both do, it is the same key.
 
@@ -22,36 +20,10 @@ use super::xts::KEY_BYTES;
 use super::{HEADER_OFFSETS, MAGIC, OVERHEAD_BYTES, START_BYTES, format_of};
 use crate::fs::Backing;
 
-/// The offsets of one header format.
-#[derive(Debug)]
-struct Layout {
-    format: u32,
-    /// The header's length: whole pages, to preserve alignment.
-    bytes: u64,
-    /// The sectors with the key.
-    slots: [u64; 2],
-    /// The offset of the key in a slot. Format 2 has the magic and the format before it.
-    key_offset: usize,
-}
-
-const LAYOUTS: [Layout; 2] = [
-    Layout {
-        format: 1,
-        bytes: 4096,
-        slots: [512, 1024],
-        key_offset: 0,
-    },
-    LAYOUT,
-];
-
-/// The layout of new files.
-const LAYOUT: Layout = Layout {
-    format: 2,
-    bytes: 64 << 10,
-    slots: HEADER_OFFSETS,
-    key_offset: START_BYTES,
-};
-
+/// The format of the header itself.
+const FORMAT: u32 = 2;
+/// The header's length: whole pages, to preserve alignment.
+pub(super) const HEADER_BYTES: u64 = 64 << 10;
 const SECTOR_BYTES: usize = 512;
 const WRAPPED_BYTES: usize = KEY_BYTES + OVERHEAD_BYTES;
 /// The associated data of a wrapped key.
@@ -61,7 +33,6 @@ type Key = Zeroizing<[u8; KEY_BYTES]>;
 
 /// The header of one file.
 pub(super) struct Header {
-    layout: &'static Layout,
     pub key: Key,
     /// The slot that the key was read from.
     slot: usize,
@@ -76,12 +47,8 @@ impl Header {
     pub fn create(keys: &MasterKeys, file: &dyn Backing) -> io::Result<Self> {
         let mut key = Zeroizing::new([0; KEY_BYTES]);
         fill_randomly(&mut *key)?;
-        let header = Self {
-            layout: &LAYOUT,
-            key,
-            slot: 0,
-        };
-        file.resize(header.bytes())?;
+        let header = Self { key, slot: 0 };
+        file.resize(HEADER_BYTES)?;
         for slot in [0, 1] {
             header.write(keys, file, slot)?;
         }
@@ -91,32 +58,20 @@ impl Header {
     /// Reads the header of an encrypted file, of which the beginning may be lost.
     pub fn read(keys: &MasterKeys, file: &dyn Backing) -> io::Result<Self> {
         // A key that decrypts proves the format.
-        for layout in &LAYOUTS {
-            for slot in [0, 1] {
-                if let Ok(key) = layout.read_key(keys, file, slot) {
-                    return Ok(Self { layout, key, slot });
-                }
+        for slot in [0, 1] {
+            if let Ok(key) = read_key(keys, file, slot) {
+                return Ok(Self { key, slot });
             }
         }
-        let format = format_of(file)?;
-        let layout = LAYOUTS.iter().find(|layout| Some(layout.format) == format);
-        let layout = layout.ok_or_else(|| invalid("a later version of this program wrote it"))?;
-        let key = layout.read_key(keys, file, 0)?;
-        Ok(Self {
-            layout,
-            key,
-            slot: 0,
-        })
-    }
-
-    /// Returns the header's length.
-    pub fn bytes(&self) -> u64 {
-        self.layout.bytes
+        if format_of(file)? != Some(FORMAT) {
+            return Err(invalid("another version of this program wrote it"));
+        }
+        read_key(keys, file, 0).map(|key| Self { key, slot: 0 })
     }
 
     /// Returns whether both slots have the key.
     pub fn is_intact(&self, keys: &MasterKeys, file: &dyn Backing) -> bool {
-        let other = self.layout.read_key(keys, file, 1 - self.slot);
+        let other = read_key(keys, file, 1 - self.slot);
         other.is_ok_and(|other| other == self.key)
     }
 
@@ -135,24 +90,20 @@ impl Header {
         wrapped.extend_from_slice(&*self.key);
         keys.encrypt(ASSOCIATED, &mut wrapped, 0);
         let mut sector = [0; SECTOR_BYTES];
-        let (start, rest) = sector.split_at_mut(self.layout.key_offset);
-        if !start.is_empty() {
-            start[..MAGIC.len()].copy_from_slice(MAGIC);
-            start[MAGIC.len()..].copy_from_slice(&self.layout.format.to_le_bytes());
-        }
+        let (start, rest) = sector.split_at_mut(START_BYTES);
+        start[..MAGIC.len()].copy_from_slice(MAGIC);
+        start[MAGIC.len()..].copy_from_slice(&FORMAT.to_le_bytes());
         rest[..WRAPPED_BYTES].copy_from_slice(&wrapped);
-        file.write(self.layout.slots[slot], &sector)
+        file.write(HEADER_OFFSETS[slot], &sector)
     }
 }
 
-impl Layout {
-    fn read_key(&self, keys: &MasterKeys, file: &dyn Backing, slot: usize) -> io::Result<Key> {
-        let mut wrapped = [0; WRAPPED_BYTES];
-        file.read(self.slots[slot] + self.key_offset as u64, &mut wrapped)?;
-        let found = keys.decrypt(ASSOCIATED, &wrapped).map(Zeroizing::new);
-        let found = found.map_err(|reason| invalid(reason.to_string()))?;
-        let mut key = Zeroizing::new([0; KEY_BYTES]);
-        key.copy_from_slice(&found);
-        Ok(key)
-    }
+fn read_key(keys: &MasterKeys, file: &dyn Backing, slot: usize) -> io::Result<Key> {
+    let mut wrapped = [0; WRAPPED_BYTES];
+    file.read(HEADER_OFFSETS[slot] + START_BYTES as u64, &mut wrapped)?;
+    let found = keys.decrypt(ASSOCIATED, &wrapped).map(Zeroizing::new);
+    let found = found.map_err(|reason| invalid(reason.to_string()))?;
+    let mut key = Zeroizing::new([0; KEY_BYTES]);
+    key.copy_from_slice(&found);
+    Ok(key)
 }

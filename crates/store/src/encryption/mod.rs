@@ -40,7 +40,7 @@ use crate::fs::Backing;
 const MAGIC: &[u8; 8] = b"BonsaiEn";
 /// The length of the magic and the header format.
 const START_BYTES: usize = MAGIC.len() + 4;
-/// The offsets of the header's copies. Format 1 has the magic only at the first.
+/// The offsets of the header's copies.
 const HEADER_OFFSETS: [u64; 2] = [0, 60 << 10];
 
 /// The ciphertext overhead: key number, nonce and tag.

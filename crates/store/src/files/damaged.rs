@@ -11,7 +11,7 @@ use crate::error::{Error, Result};
 use crate::fs::{Backing, DATA_FILE, OpenMode};
 
 /// The name of a replaced damaged file. Later ones get a numeric suffix.
-const DAMAGED_FILE: &str = "data.redb.damaged";
+const DAMAGED_FILE: &str = "data.btree.damaged";
 
 impl DatabaseFiles {
     /// Returns whether a crash interrupted the swap between its two renames.

@@ -3,7 +3,7 @@
 //! Invariants:
 //! 1. A file is written under a temporary name, and renamed only when complete and durable.
 //! 2. Every open B+ tree file is listed here.
-//! 3. Only this crate's temporary names are removed. `data.redb` is renamed before its deletion.
+//! 3. Only this crate's temporary names are removed. `data.btree` is renamed before its deletion.
 //! 4. The replacement of an encrypted file is encrypted.
 //! 5. No file is renamed over one that this crate has open.
 
@@ -24,21 +24,19 @@ pub(crate) use self::swap::SwapError;
 use crate::btree::{BTreeFile, FileInfo, was_closed};
 use crate::encryption::MasterKeys;
 use crate::error::{Error, Result};
-use crate::fs::{Backing, DATA_FILE, Folder, OpenMode, parent};
+use crate::fs::{Backing, DATA_FILE, Folder, OpenMode, database_folder, parent};
 use crate::memory::MemoryBudget;
 use crate::sync::lock;
 
 /// A database that is being created.
-pub(crate) const NEW_FILE: &str = "data.redb.new";
+pub(crate) const NEW_FILE: &str = "data.btree.new";
 /// A database that is being compacted.
-pub(crate) const COMPACT_FILE: &str = "data.redb.compact";
+pub(crate) const COMPACT_FILE: &str = "data.btree.compact";
 /// An incomplete Raft snapshot.
-pub(crate) const SNAPSHOT_FILE: &str = "data.redb.copy";
+pub(crate) const SNAPSHOT_FILE: &str = "data.btree.copy";
 /// A database that is being deleted.
-const DELETED_FILE: &str = "data.redb.deleted";
+const DELETED_FILE: &str = "data.btree.deleted";
 
-/// An empty [`SpillFile`] that a crash of an earlier version has left.
-const SPILL_FILE: &str = "data.redb.spill";
 /// The buffer size for copying.
 const CHUNK_BYTES: usize = 16 << 10;
 
@@ -66,9 +64,9 @@ impl DatabaseFiles {
         database: &str,
         memory: Arc<MemoryBudget>,
         keys: Option<MasterKeys>,
-    ) -> Result<Self> {
-        Ok(Self {
-            subfolder: folder.database_folder(database)?,
+    ) -> Self {
+        Self {
+            subfolder: database_folder(database),
             folder,
             database: database.to_owned(),
             memory,
@@ -77,7 +75,7 @@ impl DatabaseFiles {
             btrees: Mutex::new(Vec::new()),
             is_deleted: Mutex::new(false),
             swap_lock: Arc::default(),
-        })
+        }
     }
 
     fn path(&self, file: &str) -> String {
@@ -129,7 +127,7 @@ impl DatabaseFiles {
         if self.io("read", &path, was_closed(&*file))? {
             return Ok(false);
         }
-        Ok(self.open(true)?.wal_position()?.is_some())
+        self.open(true).map(|_| true) // The flag of a damaged header says nothing.
     }
 
     /// Opens the file, which must exist.
@@ -215,7 +213,7 @@ impl DatabaseFiles {
     /// Settles an interrupted swap, and removes temporary files that cannot be resumed.
     pub(crate) fn remove_temp_files(&self) -> Result<()> {
         self.settle_swap()?;
-        for leftover in [NEW_FILE, COMPACT_FILE, DELETED_FILE, SPILL_FILE] {
+        for leftover in [NEW_FILE, COMPACT_FILE, DELETED_FILE] {
             self.remove_if_exists(leftover)?;
         }
         self.folder.empty_idle_trash(&self.subfolder)

@@ -2,12 +2,12 @@
 //!
 //! Windows cannot always rename over an open file, so all systems take these steps, each of them durably:
 //!
-//! 1. The complete replacement is renamed to `data.redb.next`.
-//! 2. `data.redb` is renamed to trash. This is the commit point.
-//! 3. `data.redb.next` is renamed to `data.redb`.
+//! 1. The complete replacement is renamed to `data.btree.next`.
+//! 2. `data.btree` is renamed to trash. This is the commit point.
+//! 3. `data.btree.next` is renamed to `data.btree`.
 //! 4. The trash is removed.
 //!
-//! The file of a database is `data.redb`, or `data.redb.next` while that is missing. So the database is usable after
+//! The file of a database is `data.btree`, or `data.btree.next` while that is missing. So the database is usable after
 //! each step, and a read-only store has nothing to repair.
 
 use std::io;

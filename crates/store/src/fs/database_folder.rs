@@ -24,24 +24,16 @@ pub(crate) fn check_name(name: &str) -> Result<()> {
     }
 }
 
-impl dyn Folder {
-    /// Returns the path of a database's folder, which need not exist.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Io`].
-    pub fn database_folder(&self, name: &str) -> Result<String> {
-        // Earlier versions escaped no name. Only a listing tells `inc.` from `inc` on every file system.
-        let is_plain = is_portable_name(name)
-            || name.len() + 2 > NAME_BYTES_MAX
-            || self.names("")?.iter().any(|entry| entry == name);
-        Ok(if is_plain {
-            name.to_owned()
-        } else {
-            format!("+{name}+")
-        })
+/// Returns the path of a database's folder, which need not exist.
+pub fn database_folder(name: &str) -> String {
+    if is_portable_name(name) || name.len() + 2 > NAME_BYTES_MAX {
+        name.to_owned()
+    } else {
+        format!("+{name}+")
     }
+}
 
+impl dyn Folder {
     /// Returns the names of the databases that the entries of this folder may belong to.
     pub(crate) fn database_names(&self) -> Result<Vec<String>> {
         let mut names = Vec::new();

@@ -21,6 +21,7 @@ use std::sync::Arc;
 
 pub use self::cursor::FileCursor;
 pub(crate) use self::database_folder::check_name;
+pub use self::database_folder::database_folder;
 pub use self::disk::DiskFolder;
 pub(crate) use self::incremental::IncrementalSync;
 pub use self::memory::MemoryFolder;
@@ -281,7 +282,7 @@ pub(crate) fn parent(path: &str) -> &str {
 pub(crate) const WAL_FOLDER: &str = "_log";
 
 /// The file of a database.
-pub(crate) const DATA_FILE: &str = "data.redb";
+pub const DATA_FILE: &str = "data.btree";
 
 /// The complete replacement of [`DATA_FILE`]. It is the file of the database while that one is missing.
-pub(crate) const NEXT_FILE: &str = "data.redb.next";
+pub(crate) const NEXT_FILE: &str = "data.btree.next";

@@ -52,7 +52,7 @@ pub(crate) fn renew_keys(store: &Registry) -> Result<()> {
         let slot = store.slot(&name)?;
         let slot = lock(&slot);
         let Some(inner) = slot.clone() else {
-            store.files(&name)?.renew_keys()?;
+            store.files(&name).renew_keys()?;
             continue;
         };
         drop(slot);

@@ -168,7 +168,7 @@ impl Store {
         }
         let mut receiver = SnapshotReceiver {
             state,
-            files: self.registry.files(name)?,
+            files: self.registry.files(name),
             last_entry: raft_log.last(),
             raft_log,
             target: None,

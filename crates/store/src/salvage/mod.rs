@@ -20,7 +20,7 @@ use crate::fs::Folder;
 use crate::fs::check_name;
 use crate::ids::TableId;
 use crate::memory::MemoryBudget;
-use crate::metadata::FORMAT;
+use crate::metadata::check_format;
 use crate::options::Options;
 use crate::rows::{split_row_key, to_row_key};
 use crate::store::Store;
@@ -103,7 +103,7 @@ pub type IsNewer<'a> = &'a dyn Fn(&[u8], &[u8]) -> bool;
 ///
 /// [`Error::CorruptedLog`] or [`Error::MissingLog`] if the store cannot be opened anyway, [`Error::DatabaseNotFound`]
 /// without a file, and [`Error::Lost`] without a readable catalog. Also [`Error::OtherDatabase`], [`Error::Encrypted`],
-/// [`Error::NewerFormat`] and [`Error::Io`]. Nothing has changed then.
+/// [`Error::OtherFormat`] and [`Error::Io`]. Nothing has changed then.
 pub fn salvage(
     folder: &Arc<dyn Folder>,
     database: &str,
@@ -115,7 +115,7 @@ pub fn salvage(
     let has_wal = Store::open(Arc::clone(folder), options.to_read_only())?.has_wal();
     let memory = MemoryBudget::new(options.memory_bytes);
     let keys = options.master_keys.clone();
-    let files = DatabaseFiles::new(Arc::clone(folder), database, memory, keys)?;
+    let files = DatabaseFiles::new(Arc::clone(folder), database, memory, keys);
     let damaged = files.open_damaged()?;
 
     let path = files.data_path();
@@ -184,13 +184,7 @@ impl<'a> Salvage<'a> {
         let Some(found) = self.system_rows.format() else {
             return Err(Error::Lost { path });
         };
-        if found > FORMAT {
-            return Err(Error::NewerFormat {
-                path,
-                found,
-                supported: FORMAT,
-            });
-        }
+        check_format(&path, found)?;
         if let Some(other) = self.system_rows.database()
             && other != files.database
         {

@@ -121,7 +121,7 @@ fn entries(folder: &Arc<dyn Folder>) -> Entries {
 fn salvaged(bytes: &[u8]) -> (Salvaged, Entries) {
     let folder = folder_with(bytes);
     let salvaged = salvage(&folder, DATABASE, &Options::default(), &|_, _| false, MARK).unwrap();
-    let kept = folder.exists(&format!("{DATABASE}/data.redb.damaged"));
+    let kept = folder.exists(&format!("{DATABASE}/data.btree.damaged"));
     assert!(kept.unwrap());
     (salvaged, entries(&folder))
 }

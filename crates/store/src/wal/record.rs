@@ -15,12 +15,9 @@
 //!
 //! In an encrypted database the writes are encrypted. The header, except for the total length, is the associated data.
 //! The length of the replicated part refers to the plaintext.
-//!
-//! Segments of format 1 have records without parts, in which every write set has an index.
 
 use std::sync::Arc;
 
-use super::segment::Format;
 use crate::encryption::{MasterKeys, OVERHEAD_BYTES as ENCRYPTION_BYTES};
 use crate::ids::{Progress, Scope, StreamId, TableId};
 use crate::value::WriteValue;
@@ -241,14 +238,7 @@ pub(super) fn announce(stream: StreamId, name: &str, last: u64, buffer: &mut Vec
 }
 
 /// Decodes the next record of a group. Returns `None` if it is malformed or of an unknown kind.
-pub(super) fn take(format: Format, content: &mut &[u8]) -> Option<Record> {
-    match format {
-        Format::One => decode_v1(content),
-        Format::Two => decode_v2(content),
-    }
-}
-
-fn decode_v2(content: &mut &[u8]) -> Option<Record> {
+pub(super) fn take(content: &mut &[u8]) -> Option<Record> {
     let associated = *content.first_chunk()?;
     let [stream, records, index, kind, sequence, replicated, length] = take_numbers(content)?;
     let content = take_slice(length, content)?;
@@ -266,20 +256,6 @@ fn decode_v2(content: &mut &[u8]) -> Option<Record> {
         term,
         content: content.to_vec(),
         associated: is_encrypted.then_some(associated),
-    })
-}
-
-/// Decodes a record of format 1, where only announcements have no index.
-fn decode_v1(content: &mut &[u8]) -> Option<Record> {
-    let [stream, index, _, sequence, length] = take_numbers(content)?;
-    let content = take_slice(length, content)?;
-    Some(Record {
-        stream: StreamId(stream),
-        progress: Progress::new(index, index, sequence),
-        kind: if index == 0 { ANNOUNCEMENT } else { WRITES },
-        term: 0,
-        content: content.to_vec(),
-        associated: None,
     })
 }
 
@@ -378,7 +354,7 @@ mod tests {
         }
         let mut rest = buffer.as_slice();
         for records in 5..7 {
-            let record = take(Format::Two, &mut rest).unwrap();
+            let record = take(&mut rest).unwrap();
             assert_eq!(record.stream, StreamId(9));
             assert_eq!(record.progress, progress(records));
             let expected = [
@@ -391,7 +367,7 @@ mod tests {
         }
         assert!(rest.is_empty());
         for length in 0..buffer.len() / 2 {
-            assert!(take(Format::Two, &mut &buffer[..length]).is_none());
+            assert!(take(&mut &buffer[..length]).is_none());
         }
         for cut in 1..9 {
             let record = Record {
@@ -416,7 +392,7 @@ mod tests {
         }
         let mut buffer = Vec::new();
         encode(1, &writes, false, &mut buffer);
-        let record = take(Format::Two, &mut buffer.as_slice()).unwrap();
+        let record = take(&mut buffer.as_slice()).unwrap();
         let expected = (0..7).map(|key| (vec![0, 0, 0, 20, key], Some(value(key))));
         assert!(rows(&record).unwrap().into_iter().eq(expected));
     }
@@ -436,28 +412,11 @@ mod tests {
     }
 
     #[test]
-    fn records_of_the_former_format_are_read() {
-        let mut buffer = Vec::new();
-        for number in [9, 5, 0, 4_u64, 9] {
-            buffer.extend_from_slice(&number.to_le_bytes());
-        }
-        buffer.extend_from_slice(b"\x14\0\0\0\x03key\0");
-        let record = take(Format::One, &mut buffer.as_slice()).unwrap();
-        let expected = Progress {
-            records: 5,
-            index: LogIndex::from(5),
-            sequence: Sequence::from(4),
-        };
-        assert_eq!(record.progress, expected);
-        assert_eq!(rows(&record).unwrap(), [(b"\0\0\0\x14key".to_vec(), None)]);
-    }
-
-    #[test]
     fn a_record_of_an_unknown_kind_is_refused() {
         let mut buffer = Vec::new();
         encode(1, &writes(), false, &mut buffer);
         buffer[31] = 7;
-        assert!(take(Format::Two, &mut buffer.as_slice()).is_none());
+        assert!(take(&mut buffer.as_slice()).is_none());
     }
 
     #[test]
@@ -466,10 +425,10 @@ mod tests {
         announce(StreamId(9), "n\u{e4}me", 4, &mut buffer);
         encode(1, &Writes::default(), false, &mut buffer);
         let mut rest = buffer.as_slice();
-        let announced = take(Format::Two, &mut rest).unwrap();
+        let announced = take(&mut rest).unwrap();
         assert_eq!(announced.stream, StreamId(9));
         assert_eq!(announced.announced(), Some(("n\u{e4}me".to_owned(), 4)));
-        assert_eq!(take(Format::Two, &mut rest).unwrap().announced(), None);
+        assert_eq!(take(&mut rest).unwrap().announced(), None);
         assert!(rest.is_empty());
     }
 }

@@ -9,12 +9,11 @@ use std::sync::Arc;
 
 use super::frame::{FRAGMENT_BYTES_MAX, FRAME_BYTES, Frame, OVERHEAD_BYTES};
 use super::record::{self, Record};
-use super::segment::{
-    DecodedHeader, FORMAT, Format, HEADER_BYTES, Header, Position, id_of, path_of,
-};
+use super::segment::{DecodedHeader, HEADER_BYTES, Header, Position, id_of, path_of};
 use crate::error::{Error, Result};
 use crate::fs::{Backing, Folder, OpenMode, WAL_FOLDER};
 use crate::ids::{StreamId, WalTime};
+use crate::metadata::FORMAT;
 
 /// The size of the read buffer.
 const WINDOW_BYTES: usize = 1 << 20;
@@ -129,7 +128,7 @@ fn open(folder: &Arc<dyn Folder>, id: u64) -> Result<Option<Segment>> {
             }
             Ok(Some(Segment { header, reader }))
         }
-        DecodedHeader::Newer(found) => Err(Error::NewerFormat {
+        DecodedHeader::OtherFormat(found) => Err(Error::OtherFormat {
             path: folder.locate(&path),
             found,
             supported: FORMAT,
@@ -221,19 +220,19 @@ impl Replay<'_> {
         if frame.is_last {
             self.at.group += 1;
             self.fragment = Some(0);
-            self.finish_group(frame.group, segment.header.format)?;
+            self.finish_group(frame.group)?;
         } else if is_counted {
             self.fragment = Some(frame.fragment + 1);
         }
         Ok(true)
     }
 
-    fn finish_group(&mut self, group: u64, format: Format) -> Result<()> {
+    fn finish_group(&mut self, group: u64) -> Result<()> {
         let content = std::mem::take(&mut self.content);
         let touched = std::mem::take(&mut self.touched);
         let mut rest = content.as_slice();
         while !rest.is_empty() {
-            let Some(record) = record::take(format, &mut rest) else {
+            let Some(record) = record::take(&mut rest) else {
                 return Err(self.corrupted("a record is unreadable"));
             };
             let announced = record.announced();

@@ -10,22 +10,13 @@ use std::ops::Range;
 
 use crate::environment;
 use crate::fs::WAL_FOLDER;
+use crate::metadata::FORMAT;
 use crate::rows::seeded_crc;
 
 pub(super) const HEADER_BYTES: usize = 96;
 /// A segment grows in multiples of this size.
 pub(super) const STEP_BYTES: u64 = 1 << 20;
 const MAGIC: &[u8; 8] = b"BonsaiLg";
-
-/// The record format of a segment.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Format {
-    One = 1,
-    Two = 2,
-}
-
-/// The format of the WAL this crate writes.
-pub(super) const FORMAT: u32 = Format::Two as u32;
 
 const CHECKED_BYTES: usize = HEADER_BYTES - 4;
 /// The forward link. It is written later and has its own checksum; the header's checksum treats it as zeros.
@@ -46,7 +37,6 @@ pub(super) struct Position {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Header {
     pub(super) id: u64,
-    pub(super) format: Format,
     pub(super) salt: [u8; 16],
     /// The end of the previous segment.
     pub(super) before: Position,
@@ -60,7 +50,7 @@ pub(super) struct Header {
 #[derive(Debug)]
 pub(super) enum DecodedHeader {
     Header(Header),
-    Newer(u32),
+    OtherFormat(u32),
     Unreadable,
 }
 
@@ -72,7 +62,6 @@ impl Header {
         }
         Self {
             id,
-            format: Format::Two,
             salt,
             before,
             length,
@@ -105,8 +94,8 @@ impl Header {
     pub(super) fn encode(&self) -> [u8; HEADER_BYTES] {
         let mut bytes = [0; HEADER_BYTES];
         bytes[..8].copy_from_slice(MAGIC);
-        bytes[8..12].copy_from_slice(&(self.format as u32).to_le_bytes());
-        // 12: flags, none so far; 13 to 15: zero.
+        bytes[8..12].copy_from_slice(&FORMAT.to_le_bytes());
+        // 12 to 15: zero.
         bytes[16..24].copy_from_slice(&self.id.to_le_bytes());
         bytes[24..40].copy_from_slice(&self.salt);
         bytes[40..48].copy_from_slice(&self.before.segment.to_le_bytes());
@@ -139,14 +128,11 @@ impl Header {
         if &bytes[..8] != MAGIC || !is_intact || number(16) != id {
             return DecodedHeader::Unreadable;
         }
-        let format = match (short(8), bytes[12]) {
-            (1, 0) => Format::One,
-            (2, 0) => Format::Two,
-            (found, _) => return DecodedHeader::Newer(found.max(FORMAT + 1)),
-        };
+        if short(8) != FORMAT {
+            return DecodedHeader::OtherFormat(short(8));
+        }
         DecodedHeader::Header(Self {
             id,
-            format,
             salt: std::array::from_fn(|i| bytes[24 + i]),
             before: Position {
                 segment: number(40),

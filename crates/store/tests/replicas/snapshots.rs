@@ -12,7 +12,7 @@ use bonsaidb_testkit::strict::StrictFolder;
 use super::{RunningNode, append_empty, local_effects, marks, send_snapshot, single_node};
 use crate::support::{open_with, small};
 
-const FILE: &str = "test/data.redb.copy";
+const FILE: &str = "test/data.btree.copy";
 
 fn hash(bytes: &[u8]) -> [u8; 32] {
     let mut hash = [0; 32];
@@ -203,7 +203,7 @@ fn an_old_snapshot_counts_as_a_reader_of_the_replica() {
 fn a_refused_rename_fails_the_install_alone() {
     let folder = Arc::new(StrictFolder::new(FaultyFolder::new(0)).without_retries());
     let (source, up) = (source(3), single_node(&folder, 2));
-    for held in [FILE, "test/data.redb"] {
+    for held in [FILE, "test/data.btree"] {
         let _hold = folder.hold(held);
         send_snapshot(&source.replica, &up.store).unwrap_err();
         set(&up, 0..1, Some(2));
@@ -212,7 +212,7 @@ fn a_refused_rename_fails_the_install_alone() {
     let _old = up.database.snapshot().unwrap();
     send_snapshot(&source.replica, &up.store).unwrap();
     assert_equal(&source, &RunningNode::of(up.store));
-    assert_eq!(folder.list("test").unwrap(), ["data.redb"]);
+    assert_eq!(folder.list("test").unwrap(), ["data.btree"]);
 }
 
 #[test]
@@ -248,7 +248,10 @@ fn a_copy_of_a_completed_file_opens_without_the_wal() {
     let up = single_node(&folder, 2);
     up.replica.complete_file().unwrap();
     copy.create_folder("test").unwrap();
-    copy.set_content("test/data.redb", folder.content("test/data.redb").unwrap());
+    copy.set_content(
+        "test/data.btree",
+        folder.content("test/data.btree").unwrap(),
+    );
     let (_store, database) = open_with(&copy, small().read_only(true)).unwrap();
     assert_eq!(marks(&database, "marks"), [0, 1]);
 }
@@ -258,9 +261,9 @@ fn a_copy_of_a_completed_file_opens_without_the_wal() {
 fn a_completed_file_has_its_usual_name() {
     let folder = Arc::new(StrictFolder::new(FaultyFolder::new(0)).without_retries());
     let up = single_node(&folder, 2);
-    let hold = folder.hold("test/data.redb.next");
+    let hold = folder.hold("test/data.btree.next");
     up.database.compact().unwrap_err();
     drop(hold);
     up.replica.complete_file().unwrap();
-    assert_eq!(folder.list("test").unwrap(), ["data.redb"]);
+    assert_eq!(folder.list("test").unwrap(), ["data.btree"]);
 }

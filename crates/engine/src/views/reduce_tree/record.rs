@@ -19,10 +19,6 @@ pub(super) const META: [u8; 1] = [0];
 const FORMAT: u8 = 2;
 /// The format of a [counted](super::counts) tree.
 const COUNTED: u8 = 3;
-/// The old format with an unnumbered dirty log for lazy views. Such a tree is rebuilt.
-const FORMAT_WITHOUT_NUMBERS: u8 = 1;
-/// The old phase of a partly built tree, followed by its cursor. Such a tree is rebuilt.
-const BUILDING: u8 = 1;
 /// Set in the first byte of a record whose value is not stored.
 const OVERSIZED: u8 = 0x80;
 const INNER: u8 = 0x80;
@@ -125,23 +121,16 @@ impl Meta {
 
     /// Reads a meta row, or returns `None` if it is damaged.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
-        let (&[format @ (FORMAT | COUNTED | FORMAT_WITHOUT_NUMBERS), phase], rest) =
-            bytes.split_first_chunk()?
-        else {
+        let (&[format @ (FORMAT | COUNTED), phase], rest) = bytes.split_first_chunk()? else {
             return None;
         };
         let (seed, rest) = rest.split_first_chunk()?;
         let (&[first_bits, upper_bits], mut rest) = rest.split_first_chunk()?;
         let heavy_min = varint::split(&mut rest)?;
         let value_bytes_max = varint::split(&mut rest)?;
-        let (applied, mut rest) = rest.split_first_chunk()?;
+        let (applied, rest) = rest.split_first_chunk()?;
         let phase = match phase {
             0 => Phase::Stale,
-            BUILDING => {
-                varint::split_bytes(&mut rest)?;
-                Phase::Stale
-            }
-            2 if format == FORMAT_WITHOUT_NUMBERS => Phase::Stale,
             2 => Phase::Complete,
             _ => return None,
         };
@@ -264,10 +253,7 @@ mod tests {
                     root,
                 };
                 let bytes = meta.encode();
-                assert_eq!(Meta::decode(&bytes), Some(meta.clone()));
-                let before = Meta::decode(&[&[FORMAT_WITHOUT_NUMBERS], &bytes[1..]].concat());
-                let phase = Phase::Stale;
-                assert_eq!(before, Some(Meta { phase, ..meta }));
+                assert_eq!(Meta::decode(&bytes), Some(meta));
                 assert_eq!(Meta::decode(&bytes[..28]), None);
                 assert_eq!(Meta::decode(&[&[9], &bytes[1..]].concat()), None);
             }

@@ -92,19 +92,3 @@ pub fn verify_response(
         Proof::of_token(*id, &token),
     ))
 }
-
-/// Replaces the secrets of stored tokens with their verifiers. Earlier versions and their backups have such tokens.
-pub fn convert_tokens(accounts: &Accounts<'_, impl Host>) -> core::Result<()> {
-    let admin = accounts.host.internal_admin();
-    let mut tokens = AuthenticationToken::all(&admin).query()?;
-    tokens.retain(|token| token.contents.has_secret());
-    for token in &mut tokens {
-        token.update(&admin)?;
-    }
-    // Free pages and the WAL still hold the secrets.
-    if tokens.is_empty() {
-        Ok(())
-    } else {
-        core::connection::Connection::compact(&admin)
-    }
-}

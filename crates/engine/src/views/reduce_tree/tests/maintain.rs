@@ -367,42 +367,6 @@ fn reduce_tree(database: &Database, maintainer: &TreeMaintainer<'_>) -> Rows {
     rows.unwrap().map(Result::unwrap).collect()
 }
 
-/// In the old format, the rows of the dirty log had no numbers.
-#[test]
-fn a_reduce_tree_of_the_previous_format_is_rebuilt() {
-    let mut random = Random::new(11);
-    let database = memory();
-    let view = Reducing::new(concatenation);
-    let maintainer = maintainer(&view, tables(&database, "view", false), false);
-    let mut model = Model::new();
-    write(
-        &database,
-        &maintainer,
-        &mut model,
-        &changes(&mut random, 200),
-    )
-    .unwrap();
-    catch_up(&database, &maintainer).unwrap();
-    let tables = maintainer.dirty_log.tables;
-    let age = |plan: &mut Plan<'_>| {
-        let meta = plan.get(tables.reduce_tree, &META)?.unwrap();
-        plan.put(
-            tables.reduce_tree,
-            META.to_vec(),
-            [&[1], &meta[1..]].concat(),
-        );
-        plan.put(tables.dirty_log, b"k\0id".to_vec(), Vec::new());
-        plan.put(tables.dirty_log, b"longer key\0id".to_vec(), Vec::new());
-        Ok::<_, Error>(())
-    };
-    database.derive(age).unwrap();
-    let changes = changes(&mut random, 20);
-    write(&database, &maintainer, &mut model, &changes).unwrap();
-    catch_up(&database, &maintainer).unwrap();
-    verify(&database, &maintainer, &model, &view, &mut random, "aged");
-    assert_eq!(rows(&database, &maintainer)[1], 0);
-}
-
 /// After a power loss at any disk call, entries, dirty log and tree agree.
 #[test]
 fn after_a_power_loss_the_reduce_tree_is_brought_up_to_date() {
