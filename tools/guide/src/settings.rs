@@ -200,6 +200,7 @@ fn defaults() -> Vec<(&'static str, String)> {
         replace_after: |delay| delay.map(time).unwrap_or_default(),
         copy_bytes_per_second: number,
         election_timeout: time,
+        failover_after: option,
     };
     [storage, server, listener, cluster].concat()
 }
