@@ -70,7 +70,10 @@ fn commands_refuse_them_and_name_the_way_over() {
             "backups restore saved/node",
             "serve --listen-on 127.0.0.1:0 --http 127.0.0.1:0",
         ] {
-            let arguments = Vec::from_iter([name].into_iter().chain(command.split(' ')));
+            let arguments = [name]
+                .into_iter()
+                .chain(command.split(' '))
+                .collect::<Vec<_>>();
             let error = error(all.path(), &arguments, "");
             assert!(
                 error.contains("make an incremental backup"),
