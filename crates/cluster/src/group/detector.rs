@@ -277,7 +277,7 @@ impl Detector {
         self.progress_at = self.now().checked_sub(age).unwrap_or(self.progress_at);
     }
 
-    /// Records that a quorum has acknowledged an append, which may be empty.
+    /// Records a commit, or the acknowledgement of an idle log by a quorum.
     pub fn record_progress(&mut self) {
         self.progress_at = self.now();
         self.end_elections();

@@ -1,4 +1,4 @@
-//! The heartbeats of a Raft leader. They bypass openraft, whose own wait for the follower's sync and for each other.
+//! The heartbeats of a Raft leader. They bypass openraft, whose own wait for each other.
 //! Several are in flight at once, so their rate does not depend on the round trip, and each response measures it.
 
 use std::collections::{BTreeMap, VecDeque};
@@ -18,7 +18,7 @@ use crate::{NodeId, lock};
 /// A stream with this many unanswered heartbeats is replaced.
 const IN_FLIGHT_MAX: usize = 100;
 /// The interval of openraft's empty appends. They tell a restarted follower the commit index, depose a stale leader, and
-/// prove that logs can be written.
+/// prove that the followers run.
 const EMPTY_APPEND_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The heartbeats of one term. Dropping it ends them.

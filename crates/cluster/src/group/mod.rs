@@ -199,7 +199,10 @@ impl Group {
         let may_campaign = || self.leadership.may_campaign();
         let probe = |probe| self.leadership.serve_probe(probe);
         let Leadership {
-            activity, floor, ..
+            activity,
+            watchdog,
+            floor,
+            ..
         } = &*self.leadership;
         let served = async {
             match kind {
@@ -207,7 +210,18 @@ impl Group {
                 StreamKind::Raft(_) => {
                     raft::serve_appends(&self.raft, activity, Box::new(stream)).await
                 }
-                _ => raft::serve(&self.raft, activity, *floor, may_campaign, probe, stream).await,
+                _ => {
+                    raft::serve(
+                        &self.raft,
+                        activity,
+                        watchdog,
+                        *floor,
+                        may_campaign,
+                        probe,
+                        stream,
+                    )
+                    .await
+                }
             }
         };
         tokio::select! {

@@ -5,7 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::ServerState;
+use openraft::alias::{LogIdOf, SerdeInstantOf};
 use openraft::async_runtime::WatchReceiver;
+use openraft::metrics::RaftDataMetrics;
 use tokio::time::{Instant, sleep_until};
 
 use super::election::Candidacy;
@@ -13,17 +15,36 @@ use super::heartbeat::Heartbeats;
 use super::leader_log::{LeaderLog, Loss};
 use super::leadership::{Leadership, ServerView};
 use crate::lock;
+use crate::raft::Types;
 use crate::timing::TICK;
 
 /// The interval right after an election: openraft refuses the barrier until a quorum has acknowledged the new leader.
 const FIRST_TICK: Duration = Duration::from_millis(5);
+
+/// The state of a leader's log at the last tick.
+#[derive(Default)]
+struct Progress {
+    committed: Option<LogIdOf<Types>>,
+    acknowledged_at: Option<SerdeInstantOf<Types>>,
+}
+
+impl Progress {
+    /// Returns whether the log has made progress since. An acknowledgement alone counts only while no entry waits,
+    /// since a follower whose sync hangs still answers empty appends.
+    fn advance(&mut self, data: &RaftDataMetrics<Types>) -> bool {
+        let has_commit = self.committed != data.cluster_committed;
+        let has_ack = self.acknowledged_at != data.last_quorum_acked;
+        (self.committed, self.acknowledged_at) = (data.cluster_committed, data.last_quorum_acked);
+        self.acknowledged_at.is_some() && (has_commit || has_ack && self.committed == data.last_log)
+    }
+}
 
 impl Leadership {
     /// Runs until the group terminates.
     pub async fn run_ticker(self: Arc<Self>, mut log: LeaderLog) {
         let (mut updates, data) = (self.raft.server_metrics(), self.raft.data_metrics());
         let (mut heartbeats, mut candidacy) = (Heartbeats::default(), Candidacy::default());
-        let (mut elected, mut acknowledged) = (None, None);
+        let (mut elected, mut progress) = (None, Progress::default());
         while !self.is_terminated() {
             if self.try_quiesce() {
                 (heartbeats, candidacy) = Default::default();
@@ -34,7 +55,7 @@ impl Leadership {
             if is_leader != elected.is_some() {
                 self.activity.touch();
             }
-            let latest = data.borrow_watched().last_quorum_acked;
+            let has_progress = progress.advance(&data.borrow_watched());
             {
                 let mut detector = lock(&self.detector);
                 let voter_sets = server.membership_config.membership().get_joint_config();
@@ -43,7 +64,7 @@ impl Leadership {
                 if is_sole_voter || is_leader && elected.is_none() {
                     detector.assume_quorum();
                 }
-                if std::mem::replace(&mut acknowledged, latest) != latest && latest.is_some() {
+                if has_progress {
                     detector.record_progress();
                 }
                 // The followers would commit without this node, until its memtable is full.

@@ -25,7 +25,7 @@ use super::pacing::Follower;
 use super::pipeline::Session;
 use super::state_machine::SnapshotData;
 use super::transport::{MessageStream, Transport};
-use super::{Activity, Pacing, Probe, Raft, SnapshotTransfer, Types, Vote, entry_id};
+use super::{Activity, Pacing, Probe, Raft, SnapshotTransfer, SyncWatchdog, Types, Vote, entry_id};
 use crate::mesh::{StreamKind, decode, encode};
 use crate::timing::Timing;
 use crate::{Member, NodeId};
@@ -274,6 +274,7 @@ impl From<TransferResult> for TransferLeaderResponse<Types> {
 pub(crate) async fn serve<F: Future<Output = bool>>(
     raft: &Raft,
     activity: &Activity,
+    watchdog: &SyncWatchdog,
     floor: EntryId,
     may_campaign: impl Fn() -> bool,
     serve_probe: impl Fn(Probe) -> F,
@@ -289,6 +290,10 @@ pub(crate) async fn serve<F: Future<Output = bool>>(
         let response = match request {
             Request::Vote(request) if entry_id(request.last_log_id.as_ref()) < floor => {
                 return Err(io::Error::other("the candidate lacks committed entries"));
+            }
+            // The leader would count this node as healthy, keep entries for it, and might make it a voter.
+            Request::Append(_) if watchdog.is_stuck() => {
+                return Err(io::Error::other("the sync of the log hangs"));
             }
             Request::Append(request) => {
                 let appended = raft.append_entries(request).await;
