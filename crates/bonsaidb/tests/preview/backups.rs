@@ -60,7 +60,7 @@ fn check_documents(db: &Database) {
         db.view::<DaysByTitle>().with_key("Moss").reduce().unwrap(),
         34
     );
-    assert_eq!(Loan::search(db, "pine").count().unwrap(), 1);
+    assert_eq!(Loan::search(db, "pines").count().unwrap(), 1);
 }
 
 fn check_keys_and_files(db: &Database) {
