@@ -164,9 +164,6 @@ fn check_requests(owner: &Database) {
         Label::find(&db(may)).include(|l| l.secret).documents()
     });
     needs(READ, |may| {
-        db(may).transact(|tx| tx.get::<Secret>(&1).map(drop))
-    });
-    needs(READ, |may| {
         Export::of_collections(&db(may), &[Secret::collection_name()])?
             .write_stream(TextFormat::Csv, Vec::new())
     });
@@ -199,6 +196,9 @@ fn check_unsharded_requests(owner: &Database) {
     });
     needs(BOTH, |may| {
         db(may).transact(|tx| Secret::find(tx).update(|s| s.level.increment(1)))
+    });
+    needs(READ, |may| {
+        db(may).transact(|tx| tx.get::<Secret>(&1).map(drop))
     });
     // It cascades to folders, which clears remarks.
     needs(WRITE, |may| Label::find(&db(may)).delete());

@@ -17,6 +17,7 @@ fn a_node_that_cannot_read_the_layout_has_no_lease() {
     let damaged = admin.transact(|plan| {
         let table = plan.table("cluster", Scope::Replicated)?;
         plan.put(table, b"settings".to_vec(), b"damaged".to_vec());
+        plan.put(table, b"version".to_vec(), vec![100]); // So the table is read again.
         Ok::<_, bonsaidb_store::Error>(())
     });
     damaged.unwrap();
