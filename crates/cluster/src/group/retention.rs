@@ -77,6 +77,10 @@ impl Group {
             .before_last(retention.spare_bytes)
             .max(released)
             .as_u64();
+        // A transfer may begin before the first acknowledgement of a follower that has returned.
+        if let Some(sent) = self.snapshots.oldest_outgoing() {
+            last = last.min(sent.max(entries.before_last(retention.responsive_bytes).as_u64()));
+        }
         let ack_ages = self.ack_ages();
         for (node, matched) in self.match_indexes() {
             if matched >= last {

@@ -46,6 +46,8 @@ pub(crate) struct SnapshotTransfer {
     superseded: Notify,
     /// Owned by the incoming transfer.
     progress: Mutex<Weak<Progress>>,
+    /// The last index of each snapshot that is being sent.
+    outgoing: Mutex<Vec<Weak<u64>>>,
 }
 
 struct Progress {
@@ -72,6 +74,7 @@ impl SnapshotTransfer {
             throttle,
             superseded: Notify::new(),
             progress: Mutex::default(),
+            outgoing: Mutex::default(),
         }
     }
 
@@ -80,6 +83,16 @@ impl SnapshotTransfer {
         let progress = lock(&self.progress).upgrade()?;
         let done = progress.done_bytes.load(Ordering::Relaxed);
         Some((done, progress.estimated_bytes.max(done)))
+    }
+
+    /// The last index of the oldest snapshot that is being sent. Its receiver will need all later entries.
+    pub fn oldest_outgoing(&self) -> Option<u64> {
+        let mut outgoing = lock(&self.outgoing);
+        outgoing.retain(|last| last.strong_count() > 0);
+        outgoing
+            .iter()
+            .filter_map(|last| Some(*last.upgrade()?))
+            .min()
     }
 
     /// Sends a snapshot. Returns the receiver's vote once it is installed.
@@ -92,6 +105,8 @@ impl SnapshotTransfer {
         let SnapshotData::Outgoing(mut copy) = snapshot.snapshot else {
             return Err(io::Error::other("a snapshot that cannot be read"));
         };
+        let last_index = Arc::new(copy.state().last.index.as_u64());
+        lock(&self.outgoing).push(Arc::downgrade(&last_index));
         let (members, replica) = (&snapshot.meta.last_membership, self.handle.get());
         let header = SnapshotHeader {
             leader: (&vote).into(),
