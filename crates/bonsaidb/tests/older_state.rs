@@ -194,7 +194,10 @@ fn retention_counts_transactions_and_not_ids() {
     folder.open_and_add(3..7);
     let db = folder.open_and_add(7..13);
     db.compact().unwrap();
-    assert_eq!(changed_after(&db, kept).unwrap(), (3..13).collect::<Vec<_>>());
+    assert_eq!(
+        changed_after(&db, kept).unwrap(),
+        (3..13).collect::<Vec<_>>()
+    );
     assert!(matches!(
         changed_after(&db, trimmed),
         Err(ChangesError::Trimmed { .. })

@@ -487,6 +487,12 @@ async fn a_storage_is_read_without_its_types() {
     fixture
         .succeeds(Request::new(Method::Put, ["db", "home", "kv", "a"]).with_body("1"))
         .await;
+    // Closing commits the key, which would otherwise change the page tokens later.
+    let Fixture { folder, storage } = fixture;
+    storage.close().await.unwrap();
+    let configuration = StorageConfiguration::new(folder.path()).with_schema::<Home>();
+    let storage = AsyncStorage::open(configuration.unwrap()).await.unwrap();
+    let fixture = Fixture { folder, storage };
     let by_color = "/db/home/views/notes/by-color?key=red&docs";
     let targets = [
         "/db",

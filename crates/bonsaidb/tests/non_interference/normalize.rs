@@ -1,7 +1,7 @@
 //! The complete list of the parts of an answer that may differ between the worlds.
 //!
-//! - Random numbers: the pin of a search, the version of a watch, the shard of a write without ids.
-//! - Transaction ids, which count the commits of all teams: the last one, and those in feeds and page tokens.
+//! - Random numbers: the epoch of a database, the pin of a search, the version of a watch, the shard of a write without ids.
+//! - Transaction ids, which count the commits of all teams: the last one, and the positions of a feed.
 //! - Sequential ids, which count the documents of all teams.
 
 use bonsaidb::core::Error;

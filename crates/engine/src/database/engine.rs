@@ -107,6 +107,10 @@ impl Engine {
             table: table(TRANSACTIONS_TABLE),
             meta: table(META_TABLE),
             history: history::find(&snapshot),
+            #[cfg(feature = "access")]
+            has_rules: schematic
+                .collections()
+                .any(|name| schematic.rules(name).is_some()),
             epoch: epoch::read(&snapshot, table(META_TABLE))?,
             commits: outdated.map_or_else(Arc::default, |old| old.transaction_log.commits.clone()),
         };

@@ -33,21 +33,28 @@ pub struct TransactionLog {
     pub history: Option<TableId>,
     /// The [epoch](super::epoch), from which transaction ids count.
     pub epoch: u64,
+    /// Whether the schema has access rules, whose users must not learn how often others commit.
+    #[cfg(feature = "access")]
+    pub(crate) has_rules: bool,
     /// Notified after each commit.
     pub commits: Arc<Notifier>,
 }
 
 impl TransactionLog {
-    /// Returns the id of a snapshot, for page tokens.
+    /// Returns the id of a snapshot, for page tokens. Under access rules it names only the epoch.
     #[inline]
     pub(crate) fn snapshot_id(&self, snapshot: &Snapshot) -> SnapshotId {
+        #[cfg(feature = "access")]
+        if self.has_rules {
+            return SnapshotId::from(self.epoch ^ self.mask());
+        }
         SnapshotId::from(snapshot.sequence().as_u64() ^ self.mask())
     }
 
     /// Fails unless `now` is the snapshot of a page token, or descends from it.
     pub(crate) fn check_ancestor(&self, now: &Snapshot, earlier: &SnapshotId) -> Result<()> {
         let (id, newest) = (earlier.part(0) ^ self.mask(), now.sequence().as_u64());
-        if id == newest
+        if [self.epoch, newest].contains(&id)
             || (self.epoch..newest).contains(&id) && gaps::next_id(now, self.meta, id)?.is_some()
         {
             return Ok(());
