@@ -96,6 +96,8 @@ fn any_io_call_may_fail_without_data_loss() {
                 "call {call}: {error:?}"
             );
         } else if let Some(failed) = folder.failed_call()
+            // A sweep that cannot read has no caller to tell. The next opening repeats it.
+            && (failed.action, &*failed.thread) != ("read", "bonsaidb-sweep")
             && let Some(path) = failed.path
         {
             unreported.push((failed.action, path));
