@@ -1,13 +1,15 @@
 //! Regression: a command failed while its server was stopping, instead of waiting for the folder.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bonsaidb::AnyServerConnection;
 use bonsaidb::cli::{Args, Command, CommandLine};
 use bonsaidb::core::async_trait::async_trait;
 use bonsaidb::local::config::Builder;
-use bonsaidb::server::internal::admits_clients;
+use bonsaidb::server::cli::serve::{Extension, Serve, Task};
+use bonsaidb::server::internal::{AnyTcpService, admits_clients};
 use bonsaidb::server::{NoBackend, Server, ServerConfiguration, cli};
 use clap::Parser;
 use tokio::task::JoinHandle;
@@ -75,17 +77,19 @@ fn isolated(test: impl Future<Output = ()>) {
     bonsaidb_testkit::process::isolated(|| tokio::runtime::Runtime::new().unwrap().block_on(test));
 }
 
+fn serve_command() -> Serve {
+    let line = "program serve -l 127.0.0.1:0 --http 127.0.0.1:0";
+    match Args::<Program>::parse_from(line.split(' ')).command {
+        Command::Server(cli::Command::Serve(command)) => command,
+        _ => panic!("another command"),
+    }
+}
+
 async fn serve(folder: &Path) -> (Server, JoinHandle<()>) {
     let server = Server::open(ServerConfiguration::new(folder))
         .await
         .unwrap();
-    let arguments =
-        Args::<Program>::parse_from("program serve -l 127.0.0.1:0 --http 127.0.0.1:0".split(' '));
-    let (Command::Server(cli::Command::Serve(command)), handle) =
-        (arguments.command, server.clone())
-    else {
-        panic!("another command");
-    };
+    let (command, handle) = (serve_command(), server.clone());
     let serving = tokio::spawn(async move { command.execute(&handle).await.unwrap() });
     while !admits_clients(folder).await {
         assert!(!serving.is_finished());
@@ -130,5 +134,39 @@ fn the_wait_for_the_lock_begins_when_clients_have_finished() {
             .0
             .unwrap();
         serving.await.unwrap();
+    });
+}
+
+/// Begins a shutdown after the control socket has opened, and before the listeners start.
+#[derive(Debug)]
+struct EarlyShutdown;
+
+#[async_trait]
+impl Extension for EarlyShutdown {
+    async fn start(
+        &self,
+        _: &Serve,
+        server: &Server,
+    ) -> Result<(Arc<dyn AnyTcpService>, Task), bonsaidb::server::Error> {
+        let handle = server.clone();
+        tokio::spawn(async move { handle.shutdown(None).await });
+        server.state().shutdown.begun().await;
+        Ok((Arc::new(()), Box::pin(async { Ok(()) })))
+    }
+}
+
+/// Regression: `serve` failed with "cannot listen any more".
+#[test]
+fn a_shutdown_during_the_start_is_no_error() {
+    isolated(async {
+        let folder = tempfile::tempdir().unwrap();
+        let server = Server::open(ServerConfiguration::new(folder.path()))
+            .await
+            .unwrap();
+        let mut command = serve_command();
+        command.extension = Some(Arc::new(EarlyShutdown));
+        command.execute(&server).await.unwrap();
+        assert!(!admits_clients(folder.path()).await);
+        assert!(command.execute(&server).await.is_err());
     });
 }

@@ -55,10 +55,22 @@ pub enum Error {
     TlsSigningError,
 }
 
+const SHUT_DOWN: &str = "the server was shut down, and cannot listen any more";
+
 impl Error {
     /// Returns a configuration error, with the origin that BonsaiDb 0.5 documents.
     pub(crate) fn configuration(text: impl std::fmt::Display) -> Self {
         Self::Core(core::Error::other("bonsaidb-server config", text))
+    }
+
+    /// The refusal of a listener that starts after the shutdown has begun.
+    pub(crate) fn shut_down() -> Self {
+        Self::configuration(SHUT_DOWN)
+    }
+
+    #[cfg(feature = "cli")]
+    pub(crate) fn is_shut_down(&self) -> bool {
+        matches!(self, Self::Core(core::Error::Other { error, .. }) if error == SHUT_DOWN)
     }
 
     pub(crate) fn quic(error: impl std::fmt::Display) -> Self {

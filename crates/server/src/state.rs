@@ -257,8 +257,7 @@ impl ServerState {
     /// Fails if the server was shut down.
     pub(crate) fn check_serving(&self) -> Result<()> {
         if self.shutdown.has_begun() {
-            let text = "the server was shut down, and cannot listen any more";
-            return Err(Error::configuration(text));
+            return Err(Error::shut_down());
         }
         Ok(())
     }

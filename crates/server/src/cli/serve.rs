@@ -163,7 +163,12 @@ impl<B: Backend> Serve<B> {
         service: S,
     ) -> BackendResult<B> {
         let (command, server) = (self.for_backend::<NoBackend>(), server.erased());
-        Ok(command.run(&server, Arc::new(service)).await?)
+        server.state().check_serving()?;
+        match command.run(&server, Arc::new(service)).await {
+            // The shutdown began before all listeners had started.
+            Err(error) if error.is_shut_down() => Ok(close_control_socket(&server).await?),
+            ended => Ok(ended?),
+        }
     }
 
     /// Returns the same options for another backend type.
@@ -221,7 +226,6 @@ impl Serve {
         let is_unbound = is_unbound && !server.state().startup.is_bound(address);
         if is_unbound {
             // Check the port before announcing it, since another server may have it.
-
             bind_tcp([address]).map_err(|error| with_address(error.into(), address))?;
         }
         let mut resolved = self.for_backend::<NoBackend>();
