@@ -3,10 +3,11 @@
 //! Regression: transaction ids were used again, so feeds and page tokens skipped changes without an error.
 
 use std::fs;
+use std::marker::PhantomData;
 use std::path::PathBuf;
 
 use bonsaidb::core::Error;
-use bonsaidb::core::connection::ChangesError;
+use bonsaidb::core::connection::{ChangesError, SnapshotId};
 use bonsaidb::core::keyvalue::KeyValue;
 use bonsaidb::local::RestoreOptions;
 use bonsaidb::local::config::KeyValuePersistence;
@@ -23,14 +24,31 @@ struct Note {
     number: u64,
 }
 
-struct Folder {
+#[derive(Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "news")]
+#[access(read = anyone)]
+struct News;
+
+#[derive(Debug, Schema)]
+#[schema(name = "ruled", collections = [Note, News])]
+struct WithRules;
+
+struct Folder<S = Note> {
+    schema: PhantomData<S>,
     root: TempDir,
     shards: u16,
 }
 
 impl Folder {
     fn new(shards: u16) -> Self {
+        Self::with_schema(shards)
+    }
+}
+
+impl<S: Schema> Folder<S> {
+    fn with_schema(shards: u16) -> Self {
         Self {
+            schema: PhantomData,
             root: tempdir().unwrap(),
             shards,
         }
@@ -45,9 +63,9 @@ impl Folder {
             .transactions_kept(10)
             .keep_history(true)
             .key_value_persistence(KeyValuePersistence::lazy([]));
-        let storage = Storage::open(configuration.with_schema::<Note>().unwrap()).unwrap();
+        let storage = Storage::open(configuration.with_schema::<S>().unwrap()).unwrap();
         let db = storage
-            .create_sharded_database::<Note>("notes", self.shards, true)
+            .create_sharded_database::<S>("notes", self.shards, true)
             .unwrap();
         add(&db, numbers);
         db
@@ -132,8 +150,13 @@ fn expect_after(db: &Database, [list, view, find]: &[String; 3], expected: Optio
 
 #[test]
 fn only_positions_of_the_shared_history_stay_valid() {
+    check_positions::<Note>();
+    check_positions::<WithRules>();
+}
+
+fn check_positions<S: Schema>() {
     for (part, is_running) in [("data", false), ("data", true), ("data/notes", false)] {
-        let folder = Folder::new(1);
+        let folder = Folder::<S>::with_schema(1);
         let db = folder.open_and_add([1, 2]);
         let (shared, shared_tokens) = (last(&db), tokens(&db));
         let running = is_running.then_some(db);
@@ -174,7 +197,12 @@ fn only_positions_of_the_shared_history_stay_valid() {
 
 #[test]
 fn tokens_notice_one_older_shard() {
-    let folder = Folder::new(2);
+    check_shards::<Note>();
+    check_shards::<WithRules>();
+}
+
+fn check_shards<S: Schema>() {
+    let folder = Folder::<S>::with_schema(2);
     let shared = tokens(&folder.open_and_add(0..8));
     folder.save("data/notes_2of2");
     let lost = tokens(&folder.open_and_add(8..16));
@@ -182,6 +210,25 @@ fn tokens_notice_one_older_shard() {
     let db = folder.open_and_add(16..40);
     expect_after(&db, &lost, None);
     expect_after(&db, &shared, Some(Note::all(&db).count().unwrap() - 1));
+}
+
+#[test]
+fn under_access_rules_tokens_do_not_reveal_commits() {
+    let folder = Folder::<WithRules>::with_schema(1);
+    let db = folder.open_and_add(0..8);
+    let (first, second) = (tokens(&db), tokens(&db));
+    let id = |token: &str| SnapshotId::of_token(token).unwrap();
+    for (first, second) in first.iter().zip(&second) {
+        // Without a commit in between, about half of all bits differ.
+        assert!((id(first).part(0) ^ id(second).part(0)).count_ones() > 24);
+    }
+    for bit in 0..128 {
+        let forged = first.each_ref().map(|token| {
+            let changed = SnapshotId::from(id(token).part(0) ^ 1 << bit);
+            token.replace(&id(token).to_string(), &changed.to_string())
+        });
+        expect_after(&db, &forged, None);
+    }
 }
 
 #[test]

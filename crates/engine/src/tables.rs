@@ -100,11 +100,19 @@ pub fn has_rows_from(reader: &dyn Read, table: TableId, first: &[u8]) -> Result<
 
 /// Reads a little-endian counter. A missing or damaged row counts as 0.
 pub fn read_counter(reader: &impl Read, table: TableId, key: &[u8]) -> Result<u64> {
-    let row = match reader.get(table, key).map_err(Error::from) {
-        Err(error) if error.is_damaged_data() => None,
-        row => row?.and_then(|row| row.first_chunk().copied()),
-    };
-    Ok(row.map_or(0, u64::from_le_bytes))
+    Ok(read_array(reader, table, key)?.map_or(0, u64::from_le_bytes))
+}
+
+/// Reads the first bytes of a row. Returns `None` if it is missing, short or damaged.
+pub(crate) fn read_array<const N: usize>(
+    reader: &impl Read,
+    table: TableId,
+    key: &[u8],
+) -> Result<Option<[u8; N]>> {
+    match reader.get(table, key).map_err(Error::from) {
+        Err(error) if error.is_damaged_data() => Ok(None),
+        row => Ok(row?.and_then(|row| row.first_chunk().copied())),
+    }
 }
 
 /// Drops the tables of `scope` that `is_obsolete` selects by name and id.

@@ -31,7 +31,7 @@ pub(crate) struct Merge {
     search: Option<Box<SearchResults>>,
     page_bytes: usize,
     /// The snapshot of each shard, once its first page is read.
-    snapshots: Vec<u64>,
+    snapshots: Vec<u128>,
 }
 
 struct Input {

@@ -30,7 +30,7 @@ use crate::replica::ReplicaState;
 use crate::statistics::ViewStatistics;
 use crate::sync::lock;
 use crate::tables::{META_TABLE, replicated_table};
-use crate::transactions::{TRANSACTIONS_TABLE, TransactionLog, epoch, history};
+use crate::transactions::{TransactionLog, history};
 use crate::views::ViewIndex;
 use crate::write::{PendingWrite, Writer};
 use crate::{Error, Result, description, encryption};
@@ -103,17 +103,8 @@ impl Engine {
             )?;
             collections.insert(name.clone(), collection);
         }
-        let transaction_log = TransactionLog {
-            table: table(TRANSACTIONS_TABLE),
-            meta: table(META_TABLE),
-            history: history::find(&snapshot),
-            #[cfg(feature = "access")]
-            has_rules: schematic
-                .collections()
-                .any(|name| schematic.rules(name).is_some()),
-            epoch: epoch::read(&snapshot, table(META_TABLE))?,
-            commits: outdated.map_or_else(Arc::default, |old| old.transaction_log.commits.clone()),
-        };
+        let commits = outdated.map_or_else(Arc::default, |old| old.transaction_log.commits.clone());
+        let transaction_log = TransactionLog::open(&snapshot, &schematic, commits)?;
         let context = Context {
             name: name.to_owned(),
             schematic,

@@ -26,7 +26,7 @@ pub(super) fn plan_replicated_tables(
     let is_new = plan.find_table(META_TABLE, Scope::Replicated).is_none();
     let meta = plan.table(META_TABLE, Scope::Replicated)?;
     if is_new {
-        epoch::begin(plan, meta);
+        epoch::begin(plan, meta)?;
     }
     schema::store(plan, meta, &schematic.name)?;
     for name in [

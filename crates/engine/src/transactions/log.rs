@@ -9,16 +9,19 @@ use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::limits::{
     LIST_TRANSACTIONS_DEFAULT_RESULT_COUNT, LIST_TRANSACTIONS_MAX_RESULTS,
 };
-use bonsaidb_core::schema::CollectionName;
+use bonsaidb_core::schema::{CollectionName, Schematic};
 use bonsaidb_core::transaction::{Changes, Executed};
 use bonsaidb_store::{Plan, Read, Snapshot, TableId};
 
 use super::notifier::Notifier;
+#[cfg(feature = "access")]
+use super::snapshot_cipher::SnapshotCipher;
 use super::{
-    KEYS, OVERHEAD_BYTES, changes, collections, damaged, decode_documents, gaps, next_record,
+    KEYS, OVERHEAD_BYTES, TRANSACTIONS_TABLE, changes, collections, damaged, decode_documents,
+    epoch, gaps, history, next_record,
 };
 use crate::Result;
-use crate::tables::ABSENT;
+use crate::tables::{ABSENT, META_TABLE, replicated_table};
 
 /// The size after which a listing ends.
 const LISTED_BYTES_MAX: usize = 16 << 20;
@@ -31,30 +34,62 @@ pub struct TransactionLog {
     pub(crate) meta: TableId,
     /// The table of [before-images](super::history), if history is enabled.
     pub history: Option<TableId>,
-    /// The [epoch](super::epoch), from which transaction ids count.
+    /// The [epoch], from which transaction ids count.
     pub epoch: u64,
-    /// Whether the schema has access rules, whose users must not learn how often others commit.
+    /// Present if the schema has access rules.
     #[cfg(feature = "access")]
-    pub(crate) has_rules: bool,
+    cipher: Option<SnapshotCipher>,
     /// Notified after each commit.
     pub commits: Arc<Notifier>,
 }
 
 impl TransactionLog {
-    /// Returns the id of a snapshot, for page tokens. Under access rules it names only the epoch.
+    #[cfg_attr(not(feature = "access"), allow(unused_variables))]
+    pub(crate) fn open(
+        snapshot: &Snapshot,
+        schematic: &Schematic,
+        commits: Arc<Notifier>,
+    ) -> Result<Self> {
+        let meta = replicated_table(snapshot, META_TABLE);
+        Ok(Self {
+            table: replicated_table(snapshot, TRANSACTIONS_TABLE),
+            meta,
+            history: history::find(snapshot),
+            epoch: epoch::read(snapshot, meta)?,
+            #[cfg(feature = "access")]
+            cipher: schematic
+                .collections()
+                .any(|name| schematic.rules(name).is_some())
+                .then(|| epoch::secret(snapshot, meta).map(SnapshotCipher::new))
+                .transpose()?,
+            commits,
+        })
+    }
+
+    /// Returns the id of a snapshot, for page tokens.
     #[inline]
     pub(crate) fn snapshot_id(&self, snapshot: &Snapshot) -> SnapshotId {
+        let id = snapshot.sequence().as_u64();
         #[cfg(feature = "access")]
-        if self.has_rules {
-            return SnapshotId::from(self.epoch ^ self.mask());
+        if let Some(cipher) = &self.cipher {
+            return cipher.encrypt(id).into();
         }
-        SnapshotId::from(snapshot.sequence().as_u64() ^ self.mask())
+        u128::from(id ^ self.mask()).into()
+    }
+
+    /// The inverse of `snapshot_id`. For the snapshot of another database, the result is arbitrary.
+    fn transaction_id(&self, snapshot: &SnapshotId) -> u64 {
+        #[cfg(feature = "access")]
+        if let Some(cipher) = &self.cipher {
+            return cipher.decrypt(snapshot.part(0));
+        }
+        u64::try_from(snapshot.part(0)).map_or(u64::MAX, |masked| masked ^ self.mask())
     }
 
     /// Fails unless `now` is the snapshot of a page token, or descends from it.
     pub(crate) fn check_ancestor(&self, now: &Snapshot, earlier: &SnapshotId) -> Result<()> {
-        let (id, newest) = (earlier.part(0) ^ self.mask(), now.sequence().as_u64());
-        if [self.epoch, newest].contains(&id)
+        let (id, newest) = (self.transaction_id(earlier), now.sequence().as_u64());
+        if id == newest
             || (self.epoch..newest).contains(&id) && gaps::next_id(now, self.meta, id)?.is_some()
         {
             return Ok(());
@@ -151,7 +186,6 @@ impl TransactionLog {
 pub fn list(
     snapshot: &Snapshot,
     table: TableId,
-
     starting_id: Option<u64>,
     limit: Option<u32>,
 ) -> Result<Vec<Executed>> {

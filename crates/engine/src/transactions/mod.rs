@@ -15,6 +15,8 @@ pub mod history;
 mod log;
 pub mod notifier;
 pub mod retention;
+#[cfg(feature = "access")]
+mod snapshot_cipher;
 
 use std::collections::HashMap;
 use std::iter::Peekable;

@@ -8,28 +8,31 @@ use crate::hex;
 
 /// The state of a database from which a page was read. The next page needs that state in its history.
 ///
-/// It has one opaque number for each shard. Its text has 16 hexadecimal digits for each.
+/// It has one opaque number for each shard. Its text has 16 or 32 hexadecimal digits for each, joined by `-`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SnapshotId {
     /// Apart from the others, so that a database without shards allocates nothing.
-    first: u64,
-    others: Box<[u64]>,
+    first: u128,
+    others: Box<[u128]>,
 }
 
 impl SnapshotId {
     /// Returns the number of the shard with this index, or 0 if there is none.
-    pub fn part(&self, index: usize) -> u64 {
+    pub fn part(&self, index: usize) -> u128 {
         let other = |index: usize| self.others.get(index).copied().unwrap_or_default();
         index.checked_sub(1).map_or(self.first, other)
     }
 
     /// Parses the text of an id.
     pub fn parse(text: &str) -> Option<Self> {
-        let bytes = hex::decode(text)?;
-        let (parts @ [_, ..], []) = bytes.as_chunks() else {
-            return None;
+        let parse = |part| {
+            let bytes = hex::decode(part)?;
+            match bytes.try_into() {
+                Ok(long) => Some(u128::from_be_bytes(long)),
+                Err(short) => Some(u64::from_be_bytes(short.try_into().ok()?).into()),
+            }
         };
-        Some(parts.iter().copied().map(u64::from_be_bytes).collect())
+        text.split('-').map(parse).collect()
     }
 
     /// Returns the id in a page token, unless that is empty or malformed.
@@ -38,9 +41,9 @@ impl SnapshotId {
     }
 }
 
-impl From<u64> for SnapshotId {
+impl From<u128> for SnapshotId {
     #[inline]
-    fn from(first: u64) -> Self {
+    fn from(first: u128) -> Self {
         Self {
             first,
             ..Self::default()
@@ -48,8 +51,8 @@ impl From<u64> for SnapshotId {
     }
 }
 
-impl FromIterator<u64> for SnapshotId {
-    fn from_iter<I: IntoIterator<Item = u64>>(parts: I) -> Self {
+impl FromIterator<u128> for SnapshotId {
+    fn from_iter<I: IntoIterator<Item = u128>>(parts: I) -> Self {
         let mut parts = parts.into_iter();
         Self {
             first: parts.next().unwrap_or_default(),
@@ -60,7 +63,12 @@ impl FromIterator<u64> for SnapshotId {
 
 impl Display for SnapshotId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut parts = std::iter::once(&self.first).chain(&self.others);
-        parts.try_for_each(|part| write!(f, "{part:016x}"))
+        let mut separator = "";
+        for &part in std::iter::once(&self.first).chain(&self.others) {
+            let digits = if part >> 64 == 0 { 16 } else { 32 };
+            write!(f, "{separator}{part:0digits$x}")?;
+            separator = "-";
+        }
+        Ok(())
     }
 }

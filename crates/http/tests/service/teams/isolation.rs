@@ -1,10 +1,5 @@
 //! Tests of non-interference, anonymous readers and `as_user`.
 
-use std::path::Path;
-
-use bonsaidb_local::AsyncStorage;
-use bonsaidb_local::config::StorageConfiguration;
-
 use super::live::Events;
 use super::*;
 
@@ -88,38 +83,19 @@ const WITH_HEADERS: &[(&str, &str, &str)] = &[
     ),
 ];
 
-fn copy(from: &Path, to: &Path) {
-    std::fs::create_dir_all(to).unwrap();
-    for entry in from.read_dir().unwrap().map(Result::unwrap) {
-        if entry.path().is_dir() {
-            copy(&entry.path(), &to.join(entry.file_name()));
-        } else {
-            std::fs::copy(entry.path(), to.join(entry.file_name())).unwrap();
-        }
-    }
-}
-
 /// Returns two equal worlds.
 async fn twins(actions: &[&str]) -> (World, World) {
-    // Page tokens have the creation time of the database, so both worlds begin as copies.
-    let [one, other] = [(); 2].map(|()| tempfile::tempdir().unwrap());
-    let storage = AsyncStorage::open(
-        StorageConfiguration::new(one.path())
-            .with_schema::<Tracker>()
-            .unwrap(),
-    )
-    .await
-    .unwrap();
-    storage
-        .create_database::<Tracker>("t", false)
-        .await
-        .unwrap();
-    storage.close().await.unwrap();
-    copy(one.path(), other.path());
-    (
-        World::open(one, actions).await,
-        World::open(other, actions).await,
-    )
+    let open = || World::open(tempfile::tempdir().unwrap(), actions);
+    (open().await, open().await)
+}
+
+/// Removes the encrypted snapshot ids from page tokens, since each has a new nonce. Unencrypted ones are shorter, and stay.
+fn without_ciphertexts(text: &str) -> String {
+    let parts = text.split('.').map(|part| {
+        let digits = part.bytes().take_while(u8::is_ascii_hexdigit).count();
+        if digits == 32 { &part[digits..] } else { part }
+    });
+    parts.collect::<Vec<_>>().join(".")
 }
 
 /// Returns a request on one of three issues of a team, or on its attachments.
@@ -225,12 +201,12 @@ async fn responses_do_not_depend_on_the_data_of_other_teams() {
                 .await
                 .expect(line);
                 response.headers.remove("date");
-                format!(
+                without_ciphertexts(&format!(
                     "{} {} {:?}",
                     response.status,
                     String::from_utf8_lossy(&response.body),
                     response.headers
-                )
+                ))
             };
             let (alone, among_others) = (observe(&quiet).await, observe(&busy).await);
             if alone != among_others || !alone.starts_with(status) {
