@@ -91,6 +91,12 @@ fn continues(db: &(impl Connection + KeyValue + PubSub), storage: &Storage, back
             if is_slow {
                 begin_restore(storage);
                 assert!(Note::get(&1, db).unwrap_err().is_unavailable());
+                assert!(
+                    storage
+                        .database::<Note>("notes")
+                        .unwrap_err()
+                        .is_unavailable()
+                );
                 assert!(db.get_key("key").query().unwrap_err().is_unavailable());
                 thread::sleep(MOMENT);
             }

@@ -21,7 +21,6 @@ use tokio::runtime::Handle;
 use crate::auth::login::password::create_first_administrator_async;
 #[cfg(feature = "backup")]
 use crate::backup::{AnyBackupLocation, RestoreOptions};
-use crate::catalog::replacement::being_restored;
 use crate::config::StorageConfiguration;
 use crate::host::Host;
 use crate::offload::offload;
@@ -137,14 +136,10 @@ impl AsyncStorage {
         }
         self.storage.try_lease_async().await?;
         let name = name.to_owned();
-        let database = self.block(move |storage| match storage.open_with_shards(&name) {
-            Err(crate::Error::Core(core::Error::DatabaseNotFound(_))) => {
-                if storage.catalog().has_replacement(&name) {
-                    return Err(being_restored(&name).into());
-                }
-                storage.open_with_shards(&name) // A restore may have just finished.
-            }
-            opened => opened,
+        let database = self.block(move |storage| {
+            storage
+                .catalog()
+                .unless_restoring(&name, &|| storage.open_with_shards(&name))
         });
         Ok(self.wrap(database.await?))
     }

@@ -20,6 +20,23 @@ impl<H: Host> Catalog<'_, H> {
         self.is_restoring(name).unwrap_or(false) || self.is_restored(name).unwrap_or(false)
     }
 
+    /// Calls `open`. A database that is missing because a restore replaces it is reported as unavailable.
+    pub(crate) fn unless_restoring<T>(
+        &self,
+        name: &str,
+        open: &dyn Fn() -> Result<T>,
+    ) -> Result<T> {
+        match open() {
+            Err(crate::Error::Core(Error::DatabaseNotFound(_))) => {
+                if self.has_replacement(name) {
+                    return Err(being_restored(name).into());
+                }
+                open() // A restore may have just finished.
+            }
+            opened => opened,
+        }
+    }
+
     fn is_restoring(&self, name: &str) -> Result<bool> {
         let key = row_key_of(Some(JOURNAL_NAMESPACE), name)?;
         let admin = self.registry.admin().store.snapshot()?;

@@ -26,7 +26,9 @@ impl Storage {
     /// Opens the database `name`, which must have the schema `wanted`. The caller has waited for the lease.
     pub(crate) fn open_with_schema(&self, name: &str, wanted: &SchemaName) -> Result<Database> {
         unsupported::check_not_shard(name)?;
-        let database = Database::new(self.catalog().open(name, Some(wanted))?, self.clone());
+        let catalog = self.catalog();
+        let open = catalog.unless_restoring(name, &|| catalog.open(name, Some(wanted)))?;
+        let database = Database::new(open, self.clone());
         if self.is_read_only() {
             self.registry().schema(wanted)?; // It may be open with a schema derived from its descriptions.
         }
