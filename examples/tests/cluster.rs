@@ -3,7 +3,6 @@
 use std::process::Command;
 
 #[test]
-#[ignore = "slow: waits for the timeouts of a real cluster"]
 fn no_acknowledged_write_is_lost_when_servers_are_killed_or_paused() {
     let output = Command::new(env!("CARGO_BIN_EXE_cluster"))
         .arg("16")

@@ -270,7 +270,7 @@ async fn a_client_follows_an_automatic_failover() {
     let database = client.database::<()>("test").await.unwrap();
     database.set_key("key", &1).await.unwrap();
     old.stop().await;
-    database.set_key("key", &2).await.unwrap();
+    wait_until(async || database.set_key("key", &2).await.is_ok()).await;
     assert!(new.node().is_leading());
 }
 

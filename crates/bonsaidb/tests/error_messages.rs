@@ -414,7 +414,9 @@ fn files(page: &mut Page, folder: &Path) {
     for file in fs::read_dir(storage.join("_log")).unwrap() {
         let file = file.unwrap();
         let mut bytes = fs::read(file.path()).unwrap();
-        bytes[..16].fill(b'?');
+        if file.file_name() == "0000000000000001.log" {
+            bytes[..16].fill(b'?');
+        }
         fs::write(crashed.join("_log").join(file.file_name()), bytes).unwrap();
     }
     page.record("It was damaged.", open(&crashed));

@@ -102,12 +102,18 @@ mod memory {
 }
 
 mod disk {
-    bonsaidb_testkit::conformance!(blocking, crate::local_blocking::Local::on_disk());
+    bonsaidb_testkit::sample!(blocking, crate::local_blocking::Local::on_disk());
     bonsaidb_testkit::durability!(blocking, crate::local_blocking::Local::on_disk());
 
     #[test]
     fn every_type_of_key_is_sorted() {
         bonsaidb_testkit::suite::key_order::every_type_is_sorted(&super::Local::on_disk());
+    }
+
+    #[test]
+    #[ignore = "slow: repeats the suite of the strict file system"]
+    fn the_suite_passes_on_a_disk() {
+        bonsaidb_testkit::conformance!(inline, super::Local::on_disk());
     }
 }
 

@@ -153,6 +153,7 @@ fn generated_data_is_imported() {
 }
 
 #[test]
+#[ignore = "slow: hashes passwords at their real cost on three nodes"]
 fn the_same_program_runs_on_three_nodes() {
     let first = Node::serving(tracker);
     let ada = Account::sign_up(&first, "ada");

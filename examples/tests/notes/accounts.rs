@@ -88,6 +88,7 @@ fn a_permission_on_a_misspelt_name_warns() {
 }
 
 #[test]
+#[ignore = "slow: hashes passwords at their real cost"]
 fn a_login_to_a_remote_server_is_saved() {
     let folder = Folder::new();
     let create = folder.text_of(

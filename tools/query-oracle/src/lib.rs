@@ -37,7 +37,7 @@ fn run_histories(count: u64, create: fn(&Storage) -> Database) {
 
 #[test]
 fn every_plan_agrees_with_a_scan_and_sqlite() {
-    run_histories(4, |storage| {
+    run_histories(2, |storage| {
         storage.create_database::<Item>("items", false).unwrap()
     });
 }

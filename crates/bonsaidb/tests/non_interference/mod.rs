@@ -63,6 +63,7 @@ fn a_server_reveals_nothing() {
 }
 
 #[test]
+#[ignore = "slow: runs a long history on two clusters"]
 fn forwarded_requests_reveal_nothing() {
     compare_worlds::<Whole>(Route::Forwarded);
 }

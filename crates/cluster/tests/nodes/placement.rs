@@ -112,6 +112,7 @@ fn a_move_waits_for_its_target_and_continues_after_all_nodes_have_crashed() {
     let mut machines = cluster::<4>(Mode::Quorum);
     let [a, b, c, d] = &mut machines;
     a.move_notes(&[a, b, c]);
+    until(|| !d.has("notes")); // With its old replica it would need no snapshot.
     a.fill_for_a_slow_copy();
     a.begin_move(&[d, b, c]);
     until(|| {

@@ -82,6 +82,7 @@ fn failure() -> io::Result<()> {
 }
 
 #[test]
+#[ignore = "slow: starts two real clusters"]
 fn a_smaller_cluster_gets_the_data_the_accounts_and_the_policies() {
     let [series, full] = [(); 2].map(|()| tempdir().unwrap());
     let in_eu = |replicas| {

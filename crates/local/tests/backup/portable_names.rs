@@ -6,7 +6,7 @@ use bonsaidb_core::schema::{Qualified, SchemaName};
 use bonsaidb_store::{DiskFolder, Folder};
 use bonsaidb_testkit::disk::Random;
 use bonsaidb_testkit::files::contents;
-use bonsaidb_testkit::seeds::with_seeds;
+use bonsaidb_testkit::seeds::{effort, with_seeds};
 
 use super::*;
 
@@ -26,7 +26,7 @@ fn hostile_name(random: &mut Random) -> String {
 
 #[test]
 fn any_names_get_files_of_their_own() {
-    with_seeds(20, |seed| {
+    with_seeds(effort(2, 20), |seed| {
         let (mut random, location) = (Random::new(seed), strict_location());
         let mut model = BTreeMap::<_, BTreeMap<_, _>>::new();
         for number in 0..=u8::MAX {

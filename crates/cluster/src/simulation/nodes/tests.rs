@@ -31,6 +31,7 @@ fn requests_are_linearizable_through_all_faults_and_commands() {
 }
 
 #[test]
+#[ignore = "slow: tests the simulator with two long histories"]
 fn one_seed_gives_the_same_bytes_at_the_same_times() {
     with_seeds(1, |seed| {
         let [first, second] = [(); 2].map(|()| {

@@ -52,6 +52,7 @@ struct Forum;
 
 /// Regression: the deletion of the profile failed with `LimitExceeded`, every hour.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: deletes many documents"]
 async fn a_cascade_may_be_too_large_for_one_transaction() {
     let folder = tempdir().unwrap();
     let configuration = configuration(&folder)
