@@ -213,7 +213,7 @@ pub enum Error {
     Elsewhere(String),
     /// Databases exist, but the admin database with their catalog is missing.
     #[error(
-        "{} is missing, which lists the databases of the storage, and there are databases: {}. Restore a backup into a new folder, or rebuild the list with `Storage::recover`",
+        "{} or its file is missing, which lists the databases of the storage, and there are databases: {}. Restore a backup into a new folder, or rebuild the list with `Storage::recover`",
         path.display(),
         databases.join(", ")
     )]
@@ -337,7 +337,7 @@ pub enum VaultError {
     Initializing(String),
     /// The vault key storage has no key for this storage.
     #[error(
-        "there is no vault key for this storage: give the configuration the `vault_key_storage` that it was made with"
+        "there is no vault key for this storage: put the key back, by default into its folder `vault-keys`, or configure the `vault_key_storage` that has it"
     )]
     VaultKeyNotFound,
     /// An encrypted backup would be lost together with the storage.

@@ -60,7 +60,9 @@ pub enum ChangesError {
         oldest_retained: u64,
     },
     /// The id is ahead of the database, which was replaced by an older state, perhaps from a backup.
-    #[error("the database has no transaction {after} yet: its newest one has the id {newest}")]
+    #[error(
+        "the database has no transaction {after}, so it may have been rolled back: its newest one has the id {newest}"
+    )]
     Ahead {
         /// The last id that was seen.
         after: u64,

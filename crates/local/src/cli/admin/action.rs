@@ -8,6 +8,12 @@ use crate::auth::staff::list_end_users_action;
 
 /// Warns if an action is nearly a built-in one.
 pub(super) fn check_spelling(action: &ActionName) {
+    if let Some(similar) = suggestion(action) {
+        eprintln!("warning: `{action}` is not a built-in action: did you mean `{similar}`?");
+    }
+}
+
+fn suggestion(action: &ActionName) -> Option<String> {
     let bypass = ActionName(vec!["Access".into(), "Bypass".into()]);
     let builtins = BonsaiAction::EVERY.iter().map(Action::name).chain([
         bypass,
@@ -20,11 +26,14 @@ pub(super) fn check_spelling(action: &ActionName) {
         name.to_string()
     });
     let (known, typed) = (prefixes.collect::<Vec<_>>(), action.to_string());
-    if !known.contains(&typed)
-        && let Some(similar) = known.iter().find(|name| is_similar(name, &typed))
-    {
-        eprintln!("warning: `{typed}` is not a built-in action: did you mean `{similar}`?");
+    if known.contains(&typed) {
+        return None;
     }
+    let has_extra_prefix = |name| typed.ends_with(&format!(".{name}"));
+    known
+        .iter()
+        .find(|name| is_similar(name, &typed) || has_extra_prefix(*name))
+        .cloned()
 }
 
 /// Whether two names differ only in case, and in at most two adjacent characters.
@@ -37,4 +46,22 @@ fn is_similar(one: &str, other: &str) -> bool {
         .zip(other.bytes().rev())
         .take_while(is_equal);
     prefix.count() + suffix.count() + 2 >= one.len().max(other.len())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_typo_or_an_extra_prefix_gets_a_suggestion() {
+        for (typed, expected) in [
+            ("Decrpyt", Some("Decrypt")),
+            ("EncryptionKey.Decrypt", Some("Decrypt")),
+            ("Decrypt", None),
+            ("Shop.Refund", None),
+        ] {
+            let action = ActionName(typed.split('.').map(Into::into).collect());
+            assert_eq!(suggestion(&action).as_deref(), expected);
+        }
+    }
 }

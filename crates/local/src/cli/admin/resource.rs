@@ -51,8 +51,12 @@ fn unknown_parts(
             ));
         }
     };
+    if text(1) == Some("vault") {
+        check("part of the vault", text(2), vec!["key".to_owned()]);
+        check("key", text(3), vec!["_master".to_owned()]);
+    }
     if text(1).is_some_and(|name| STORAGE_PARTS.contains(&name)) {
-        return Vec::new();
+        return warnings;
     }
     // A new storage has only its own databases, and `serve` creates that of the program.
     if databases
@@ -98,4 +102,24 @@ fn unknown_parts(
         );
     }
     warnings
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_unknown_key_gets_a_warning() {
+        for (part, key, count) in [
+            ("key", "_master", 0),
+            ("key", "master", 1),
+            ("keys", "_master", 1),
+        ] {
+            let resource = ResourceName::named("bonsaidb")
+                .and("vault")
+                .and(part)
+                .and(key);
+            assert_eq!(unknown_parts(resource.as_ref(), &[], &[]).len(), count);
+        }
+    }
 }
