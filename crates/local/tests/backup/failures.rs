@@ -53,7 +53,7 @@ fn a_restore_is_atomic_even_across_a_crash() {
     backup.set_hook(move |name| {
         if name == "7$9" {
             let error = handle.database::<Office>("work").unwrap_err();
-            assert!(error.to_string().contains("is being restored"), "{error}");
+            assert!(matches!(error, CoreError::DatabaseNotFound(_)), "{error}");
             let error = handle.create_database::<Office>("work", true).unwrap_err();
             assert!(
                 matches!(error, CoreError::DatabaseNameAlreadyTaken(_)),
