@@ -19,6 +19,8 @@ mod async_commits;
 #[cfg(feature = "full")]
 mod backup;
 #[cfg(feature = "full")]
+mod bad_disk;
+#[cfg(feature = "full")]
 mod building_views;
 #[cfg(feature = "full")]
 mod compression;

@@ -3,11 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::{io, thread};
 
-use super::file::{Change, File, SECTOR_BYTES};
+use super::file::{BLOCK_BYTES, Change, File, SECTOR_BYTES};
 use super::{Counts, FailedCall, Faults, Random, parent};
 
 /// The action that counts as a sync.
 const SYNC: &str = "sync";
+/// The system's error for too many open files.
+const NO_DESCRIPTORS: i32 = if cfg!(windows) { 4 } else { 24 };
 
 /// The target of a call.
 #[derive(Clone, Copy)]
@@ -77,15 +79,58 @@ impl Disk {
             self.is_off = true;
             return Err(off());
         }
-        let fails = self.faults.error_at_call == Some(self.counts.calls);
+        let needs_descriptor =
+            matches!((action, target), ("open" | "list" | SYNC, Target::Path(_)));
+        if let Some(left) = self
+            .faults
+            .no_descriptors_from
+            .as_mut()
+            .filter(|_| needs_descriptor)
+        {
+            *left = left.saturating_sub(1);
+            if *left == 0 {
+                return Err(io::Error::from_raw_os_error(NO_DESCRIPTORS));
+            }
+        }
+        let of_action = self
+            .faults
+            .error_at
+            .as_mut()
+            .filter(|(failing, _)| *failing == action);
+        let fails = count_down(of_action.map(|(_, left)| left))
+            || self.faults.error_at_call == Some(self.counts.calls);
         if fails {
-            self.failed_call = Some(FailedCall {
-                action,
-                path: self.name_of(target),
-                thread: thread::current().name().unwrap_or_default().to_owned(),
-            });
+            self.record_failure(action, target);
         }
         Ok(fails)
+    }
+
+    pub fn used_bytes(&self) -> usize {
+        let open = (0..self.files.len()).filter(|file| !self.files[*file].handles.is_empty());
+        let live = open
+            .chain(self.names.values().copied())
+            .collect::<BTreeSet<_>>();
+        live.iter()
+            .map(|file| self.files[*file].current.allocated_bytes())
+            .sum()
+    }
+
+    pub fn free_bytes(&self) -> Option<usize> {
+        Some(
+            self.faults
+                .capacity_bytes?
+                .saturating_sub(self.used_bytes())
+                / BLOCK_BYTES
+                * BLOCK_BYTES,
+        )
+    }
+
+    fn record_failure(&mut self, action: &'static str, target: Target<'_>) {
+        self.failed_call = Some(FailedCall {
+            action,
+            path: self.name_of(target),
+            thread: thread::current().name().unwrap_or_default().to_owned(),
+        });
     }
 
     fn name_of(&self, target: Target<'_>) -> Option<String> {
@@ -117,8 +162,17 @@ impl Disk {
 
     pub fn write(&mut self, file: usize, offset: usize, bytes: &[u8]) -> io::Result<()> {
         let fails = self.call("write", Target::File(file))?;
-        let is_full = self.is_named(file, self.faults.full_files);
+        if count_down(self.faults.lost_write.as_mut()) {
+            self.record_failure("write", Target::File(file));
+            return Ok(());
+        }
+        let is_full = count_down(self.faults.full_at_write.as_mut())
+            || self.is_named(file, self.faults.full_files);
         let mut room = if is_full { 0 } else { bytes.len() };
+        if let Some(free) = self.free_bytes() {
+            room = room
+                .min((self.files[file].current.allocated_bytes() + free).saturating_sub(offset));
+        }
         if let Some(left) = &mut self.faults.room_bytes {
             room = room.min(*left);
             *left -= room;
@@ -189,6 +243,22 @@ impl Disk {
         Ok(())
     }
 
+    pub fn after_kill(&self) -> Self {
+        let closed = |file: &File| File {
+            handles: Vec::new(),
+            ..file.clone()
+        };
+        Self {
+            files: self.files.iter().map(closed).collect(),
+            names: self.names.clone(),
+            durable_names: self.durable_names.clone(),
+            pending_names: self.pending_names.clone(),
+            folders: self.folders.clone(),
+            random: self.random.clone(),
+            ..Self::new(self.seed)
+        }
+    }
+
     pub fn after_power_loss(&self, seed: u64) -> Self {
         let mut random = Random::new(seed);
         let mut found = Self::new(seed);
@@ -228,4 +298,9 @@ fn apply_names(change: &NameChange, names: &mut BTreeMap<String, usize>) {
             None => names.remove(name),
         };
     }
+}
+
+/// Counts a call towards a fault, and returns whether it is the one.
+fn count_down(left: Option<&mut u64>) -> bool {
+    left.is_some_and(|left| std::mem::replace(left, left.saturating_sub(1)) == 1)
 }

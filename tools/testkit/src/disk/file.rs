@@ -6,8 +6,10 @@ use super::Random;
 
 /// The unit of atomic writes.
 pub const SECTOR_BYTES: usize = 512;
+/// The unit of allocation.
+pub const BLOCK_BYTES: usize = 4_096;
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct File {
     pub current: Content,
     pub durable: Content,
@@ -24,6 +26,10 @@ pub(super) struct Content {
 }
 
 impl Content {
+    pub const fn allocated_bytes(&self) -> usize {
+        self.written.len().next_multiple_of(BLOCK_BYTES)
+    }
+
     fn write(&mut self, offset: usize, bytes: &[u8]) {
         let end = offset + bytes.len();
         if self.written.len() < end {

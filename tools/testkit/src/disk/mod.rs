@@ -1,8 +1,11 @@
-//! A simulated disk with fault injection: power loss, a full disk, I/O errors and ignored syncs.
+//! A simulated disk with fault injection: power loss, a full disk, I/O errors, lost writes and ignored syncs.
 //!
 //! [`FaultyFolder`] is an in-memory folder that tracks durability. Writes since a file's last sync are *pending*: a
 //! power loss keeps an arbitrary subset of their 512-byte sectors, in any order. Name changes since a folder's last
 //! sync are pending too, but keep their order, as in a journaling file system.
+//!
+//! Reads come from a page cache, which [outlives the process](FaultyFolder::kill). A failed sync marks the pending
+//! writes as clean, as Linux does: they stay readable, but no later sync makes them durable.
 //!
 //! All randomness is seeded, so every failure is reproducible.
 
@@ -16,7 +19,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use bonsaidb_store::{Backing, EntryKind, Folder, OpenMode};
 
 use self::device::{Disk, Target, error};
-pub use self::file::SECTOR_BYTES;
+pub use self::file::{BLOCK_BYTES, SECTOR_BYTES};
 use self::file::{Change, File};
 
 /// A seeded pseudo-random generator (`SplitMix64`).
@@ -66,6 +69,16 @@ pub struct Faults {
     /// Syncs of files with this suffix succeed without effect, like a disk with a broken cache. An empty suffix matches
     /// all files and folders.
     pub swallow_syncs: Option<&'static str>,
+    /// The n-th call of one kind, such as `"sync"` or `"read"`, fails with an error.
+    pub error_at: Option<(&'static str, u64)>,
+    /// The n-th write finds the disk full, as even an overwrite can on a copy-on-write file system.
+    pub full_at_write: Option<u64>,
+    /// The n-th write succeeds without effect.
+    pub lost_write: Option<u64>,
+    /// From the n-th call that needs a file descriptor on, there is none left.
+    pub no_descriptors_from: Option<u64>,
+    /// The size of the disk. Unlike with `room_bytes`, overwrites are free, and removals return their space.
+    pub capacity_bytes: Option<usize>,
 }
 
 /// I/O counters since the faults were set.
@@ -138,7 +151,7 @@ impl FaultyFolder {
         disk.failed_call = None;
     }
 
-    /// The call that failed because of [`Faults::error_at_call`], since the faults were set.
+    /// The call that failed or was lost by injection, since the faults were set.
     pub fn failed_call(&self) -> Option<FailedCall> {
         self.disk().failed_call.clone()
     }
@@ -167,6 +180,19 @@ impl FaultyFolder {
     pub fn restart(&self, seed: u64) -> Self {
         self.power_off();
         self.crash_image(seed)
+    }
+
+    /// Ends the process, and returns the folder for the next one. The page cache stays, and what was pending still is.
+    #[must_use]
+    pub fn kill(&self) -> Self {
+        let mut disk = self.disk();
+        disk.is_off = true;
+        Self::on(disk.after_kill())
+    }
+
+    /// Returns the space that all files take, without their unwritten ends.
+    pub fn used_bytes(&self) -> usize {
+        self.disk().used_bytes()
     }
 
     /// Returns the state that a power loss would leave now.
@@ -303,7 +329,9 @@ impl Folder for FaultyFolder {
     }
 
     fn free_bytes(&self) -> io::Result<Option<u64>> {
-        Ok(self.disk().faults.room_bytes.map(|room| room as u64))
+        let disk = self.disk();
+        let free = disk.faults.room_bytes.or_else(|| disk.free_bytes());
+        Ok(free.map(|bytes| bytes as u64))
     }
 
     fn locate(&self, path: &str) -> PathBuf {

@@ -1,0 +1,236 @@
+//! Damage to any file of a closed or crashed storage: every answer is right or an error, and salvage reports its losses.
+
+use bonsaidb_core::Result;
+use bonsaidb_core::connection::Connection;
+use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::schema::SerializedCollection;
+use bonsaidb_maintenance::{RecoveredDatabase, recover_database};
+use bonsaidb_testkit::disk::{BLOCK_BYTES, Faults, FaultyFolder, Random, SECTOR_BYTES};
+use bonsaidb_testkit::seeds::with_seeds;
+
+use super::workload::{DATABASES, Plant, Plants, Workload, check_indexes, read};
+
+/// A storage after some runs, with its past.
+struct History {
+    workload: Workload,
+    disk: FaultyFolder,
+    /// Earlier copies of the folder.
+    copies: Vec<FaultyFolder>,
+    /// After a crash, the states of the last run.
+    states: Vec<[Plants; 2]>,
+}
+
+impl History {
+    fn new(seed: u64) -> Self {
+        let (mut workload, mut disk) = (Workload::new(seed), FaultyFolder::new(seed));
+        let (mut copies, mut states) = (Vec::new(), Vec::new());
+        for run in 0..3 {
+            let databases = workload.open(&disk).unwrap();
+            if run == 0 && workload.random.chance(20) {
+                // Enough for bulk loads, and indexes of several pages.
+                workload.fill(&databases, 0, 0..1_100, 0).unwrap();
+            }
+            for step in 0..12 {
+                states.push(workload.model.clone());
+                copies.extend((step % 6 == 0).then(|| disk.fork()));
+                workload.step(&databases).unwrap();
+            }
+            if workload.random.chance(60) {
+                databases[0].storage().close().unwrap();
+                states.clear();
+            }
+            disk = disk.kill();
+        }
+        Self {
+            workload,
+            disk,
+            copies,
+            states,
+        }
+    }
+
+    /// Returns a copy of the folder with one damaged file, and its name.
+    fn damage(&mut self) -> (FaultyFolder, String) {
+        let (disk, random) = (self.disk.fork(), &mut self.workload.random);
+        let mut files = disk.files();
+        files.retain(|name| !name.contains("-keys")); // Nothing helps against a destroyed key.
+        let name = if random.chance(50) {
+            "busy/data.btree"
+        } else {
+            &files[random.below(files.len())]
+        };
+        let mut bytes = disk.content(name).unwrap();
+        let older = self.copies[random.below(self.copies.len())].content(name);
+        let how = damage(&mut bytes, older, random);
+        println!("{name}: {how}");
+        disk.set_content(name, bytes);
+        (disk, name.to_owned())
+    }
+}
+
+fn damage(bytes: &mut Vec<u8>, older: Option<Vec<u8>>, random: &mut Random) -> String {
+    let sectors = (0..bytes.len()).step_by(SECTOR_BYTES);
+    let used = sectors
+        .filter(|at| !bytes[*at..].starts_with(&[0; 32]))
+        .collect::<Vec<_>>();
+    let Some(sector) = used.get(random.below(used.len().max(1))) else {
+        return "nothing".to_owned();
+    };
+    let at = sector + random.below(SECTOR_BYTES.min(bytes.len() - sector));
+    let size = [SECTOR_BYTES, BLOCK_BYTES][random.below(2)];
+    let span = at / size * size..bytes.len().min(at / size * size + size);
+    match (random.below(6), older) {
+        (0, Some(older)) => {
+            *bytes = older;
+            "an older file".to_owned()
+        }
+        (1 | 2, Some(older)) if span.end <= older.len() => {
+            bytes[span.clone()].copy_from_slice(&older[span.clone()]);
+            format!("stale {span:?}")
+        }
+        (3, _) => {
+            bytes[span.clone()].fill(0);
+            format!("zeros {span:?}")
+        }
+        _ => {
+            bytes[at] ^= 1 << random.below(8);
+            format!("a bit at {at}")
+        }
+    }
+}
+
+/// Reads in every way, and writes. Returns whether the storage is sound, or has repaired itself.
+fn exercise(workload: &Workload, disk: &FaultyFolder) -> Result<bool> {
+    let databases = workload.open(disk)?;
+    let problems = databases[0].storage().verify();
+    for (db, plants) in databases.iter().zip(&workload.model) {
+        for id in 0..workload.ids as u64 {
+            if let Ok(found) = Plant::get(&id, db) {
+                assert!(
+                    found.map(|plant| plant.contents).as_ref() == plants.get(&id),
+                    "`get` gives a wrong answer"
+                );
+            }
+        }
+        let _ = check_indexes(db, plants);
+    }
+    workload.check(&databases)?;
+    if !problems?
+        .iter()
+        .all(|problem| problem.view.is_some() && problem.database == "busy")
+    {
+        return Ok(false);
+    }
+    Plant::new(&mut Random::new(u64::MAX), 0)
+        .push_into(&databases[0])
+        .expect("a damaged index stops no write");
+    databases[0].compact().expect("a damaged index is rebuilt");
+    assert_eq!(databases[0].verify().unwrap(), []);
+    Ok(true)
+}
+
+/// Salvages all databases. Each difference from the model must be in a report.
+fn salvage(workload: &Workload, disk: &FaultyFolder) {
+    let recover = |name| {
+        recover_database(workload.configuration(disk), name).expect("the folder can be salvaged")
+    };
+    let reports = DATABASES.map(recover);
+    recover("_admin");
+    let databases = workload.open(disk).expect("the salvaged folder opens");
+    for ((db, plants), report) in databases.iter().zip(&workload.model).zip(reports) {
+        let found = read(db).unwrap();
+        let is_current = found
+            .iter()
+            .all(|(id, plant)| plants.get(id) == Some(plant));
+        assert!(
+            is_current || report.is_uncertain || report.lacks_wal,
+            "salvage keeps an old document: {report}"
+        );
+        let mut lost = plants.keys().filter(|id| !found.contains_key(id));
+        assert!(
+            lost.all(|id| is_reported(&report, *id)),
+            "salvage hides a loss: {report}"
+        );
+        check_indexes(db, &found).unwrap();
+        Plant::new(&mut Random::new(u64::MAX), 0)
+            .push_into(db)
+            .unwrap();
+    }
+    assert_eq!(databases[0].storage().verify().unwrap(), []);
+}
+
+fn is_reported(report: &RecoveredDatabase, id: u64) -> bool {
+    let id = DocumentId::from_u64(id);
+    report.lacks_wal
+        || report.collections.iter().any(|plants| {
+            plants.lost.contains(&id)
+                || plants.gaps.iter().any(|(after, last)| {
+                    after.as_ref().is_none_or(|after| *after < id)
+                        && last.as_ref().is_none_or(|last| id <= *last)
+                })
+        })
+}
+
+fn check(workload: &Workload, disk: &FaultyFolder) {
+    if !matches!(exercise(workload, &disk.fork()), Ok(true)) {
+        // A user would have tried to open it.
+        drop(workload.open(disk));
+        salvage(workload, &disk.kill());
+    }
+}
+
+#[test]
+fn any_file_may_be_damaged() {
+    with_seeds(2, |seed| {
+        let mut history = History::new(seed);
+        for _ in 0..10 {
+            let (disk, name) = history.damage();
+            let last_segment = disk
+                .files()
+                .into_iter()
+                .rfind(|name| name.starts_with("_log/0"));
+            // No other file knows of the commits since the last checkpoint, so they look like a torn write.
+            let has_lost_its_tail = last_segment == Some(name)
+                && history.workload.open(&disk.fork()).is_ok_and(|databases| {
+                    history
+                        .states
+                        .contains(&databases.map(|db| read(&db).unwrap()))
+                });
+            if !has_lost_its_tail {
+                check(&history.workload, &disk);
+            }
+        }
+    });
+}
+
+#[test]
+fn any_write_may_be_lost() {
+    with_seeds(2, |seed| {
+        let History {
+            mut workload, disk, ..
+        } = History::new(seed);
+        let model = workload.model.clone();
+        for _ in 0..5 {
+            let disk = disk.fork();
+            workload.model.clone_from(&model);
+            let databases = workload.open(&disk).unwrap();
+            let steps = workload.random.below(4);
+            workload.write(&databases, 0).unwrap();
+            let lost_write = Some(1 + workload.random.below(8 + 4 * steps) as u64);
+            disk.set_faults(Faults {
+                lost_write,
+                ..Faults::default()
+            });
+            let _ = (0..steps).try_for_each(|_| workload.step(&databases));
+            let _ = databases[0].storage().close();
+            let lost = disk
+                .failed_call()
+                .and_then(|call| call.path)
+                .unwrap_or_default();
+            println!("{lost}: write {lost_write:?}");
+            if !lost.contains("-keys") {
+                check(&workload, &disk.kill());
+            }
+        }
+    });
+}

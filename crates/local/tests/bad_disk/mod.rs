@@ -1,0 +1,6 @@
+//! Tests of a whole storage on a bad disk, against a model. Odd seeds are encrypted.
+
+mod damage;
+mod failures;
+mod full_disk;
+mod workload;
