@@ -60,6 +60,7 @@ impl<S: Schema> Folder<S> {
 
     fn open_and_add(&self, numbers: impl IntoIterator<Item = u64>) -> Database {
         let configuration = StorageConfiguration::new(self.path("data"))
+            .accept_missing_log(true) // An older file is refused otherwise.
             .transactions_kept(10)
             .keep_history(true)
             .key_value_persistence(KeyValuePersistence::lazy([]));

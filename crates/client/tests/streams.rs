@@ -138,7 +138,10 @@ async fn a_stream_continues_after_a_damaged_document() {
     let server = open().await;
     let here = server.create_database::<Note>("notes", true).await.unwrap();
     let notes = (1..=300).map(|number| Note {
-        text: format!("note {number:03} {}", "n".repeat(BYTES)),
+        text: format!(
+            "note {number:03} {}",
+            "n".repeat(if number == 142 { 100_000 } else { BYTES })
+        ),
     });
     Note::push_all_async(notes.collect::<Vec<_>>(), &here)
         .await

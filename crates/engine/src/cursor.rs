@@ -72,28 +72,33 @@ impl Cursor {
     /// Reads a whole selection. A view query borrows its snapshot, which is cheaper than a cursor that owns it.
     #[inline]
     pub(crate) fn read_all(engine: &Arc<Engine>, selection: Selection) -> Result<Page> {
-        let mut capacity = PageCapacity::unlimited();
+        let repairer = &engine.housekeeper.repairer;
         let Selection::Mappings {
             ref query,
             with_documents,
             ..
         } = selection
         else {
-            return Ok(Self::open(engine, selection)?
-                .next(engine, capacity)?
-                .unwrap_or_default());
+            return repairer.run_once(|| {
+                Ok(Self::open(engine, selection)?
+                    .next(engine, PageCapacity::unlimited())?
+                    .unwrap_or_default())
+            });
         };
         let (view, mut page) = (engine.view(&query.view)?, Page::default());
-        view.with_snapshot(engine, query, reads(with_documents), |snapshot| {
-            let query = &mut view.select_query(engine, snapshot, query)?;
-            if with_documents {
-                page = mappings_with_documents(engine, view, snapshot, query, &mut capacity)?;
-            } else {
-                page.mappings =
-                    view.mappings_with_revisions(engine, snapshot, query, &mut capacity)?;
-            }
-            page.snapshot = engine.transaction_log.snapshot_id(&snapshot.documents);
-            Ok(())
+        repairer.retry(|| {
+            view.with_snapshot(engine, query, reads(with_documents), |snapshot| {
+                let mut capacity = PageCapacity::unlimited();
+                let query = &mut view.select_query(engine, snapshot, query)?;
+                if with_documents {
+                    page = mappings_with_documents(engine, view, snapshot, query, &mut capacity)?;
+                } else {
+                    page.mappings =
+                        view.mappings_with_revisions(engine, snapshot, query, &mut capacity)?;
+                }
+                page.snapshot = engine.transaction_log.snapshot_id(&snapshot.documents);
+                Ok(())
+            })
         })?;
         Ok(page)
     }
@@ -193,7 +198,7 @@ fn mappings_with_documents(
         }
         let id = &mapping.source.id;
         let length = match source_bytes(engine, view, snapshot, &documents, mapping) {
-            Err(error) if error.is_damaged_value() => Some(0),
+            Err(error) if error.is_damaged_data() => Some(0),
             length => length?,
         };
         let Some(length) = length else {

@@ -80,9 +80,14 @@ impl Description {
         Ok(stored.is_none_or(|stored| *self == Self { shape, ..stored }))
     }
 
+    /// Returns the stored form.
+    pub(crate) fn encode(&self) -> Result<Vec<u8>> {
+        Ok(serde_json::to_vec(self).map_err(core::Error::internal)?)
+    }
+
     /// Stores the description if it has changed.
     pub fn store(&self, plan: &mut Plan<'_>, table: TableId, row: Vec<u8>) -> Result<()> {
-        let json = serde_json::to_vec(self).map_err(core::Error::internal)?;
+        let json = self.encode()?;
         if plan.get(table, &row)?.as_deref() != Some(&*json) {
             plan.put(table, row, json);
         }

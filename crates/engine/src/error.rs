@@ -434,13 +434,10 @@ impl Error {
         )
     }
 
-    /// Whether one stored value is damaged. Others can be read.
+    /// Whether one stored value cannot be decoded, or has lost a piece. Others can be read.
     #[doc(hidden)]
     pub const fn is_damaged_value(&self) -> bool {
-        matches!(
-            self,
-            Self::Damaged { .. } | Self::Store(store::Error::Damaged { .. })
-        )
+        matches!(self, Self::Damaged { .. })
     }
 
     /// Whether a page is damaged, with all that is stored in it.
@@ -459,13 +456,17 @@ impl Error {
     /// Whether the error is corruption of one database, which leaves the others readable.
     #[doc(hidden)]
     pub const fn is_damage(&self) -> bool {
-        use store::Error::{Encrypted, Io, MissingLog, OtherDatabase};
+        use store::Error::{Encrypted, Io, MissingLog, OtherDatabase, OutdatedFile};
         self.is_damaged_data()
             || matches!(
                 self,
                 Self::MissingDatabase { .. }
                     | Self::Store(
-                        Encrypted { .. } | Io { .. } | MissingLog { .. } | OtherDatabase { .. }
+                        Encrypted { .. }
+                            | Io { .. }
+                            | MissingLog { .. }
+                            | OtherDatabase { .. }
+                            | OutdatedFile { .. }
                     )
             )
     }
@@ -575,7 +576,7 @@ fn store_to_core(error: &store::Error, message: String) -> core::Error {
         E::Io { .. } | E::CommitFailed { .. } | E::Poisoned { .. } => StorageErrorKind::Io,
         E::Corrupted { .. }
         | E::CorruptedLog { .. }
-        | E::Damaged { .. }
+        | E::OutdatedFile { .. }
         | E::DamagedPage { .. }
         | E::Lost { .. }
         | E::MissingLog { .. }

@@ -25,16 +25,6 @@ pub fn replicated_table(snapshot: &Snapshot, name: &str) -> TableId {
     table.unwrap_or(ABSENT)
 }
 
-/// Returns up to `limit` keys, which must not be 0. Unlike [`Entries::keys`], it includes those of damaged values.
-pub fn first_keys(mut rows: Entries<'_>, limit: usize) -> Result<Vec<Vec<u8>>> {
-    let mut keys = Vec::new();
-    rows.visit_all(|key, _| {
-        keys.push(key.to_vec());
-        Ok::<_, Error>(continue_if(keys.len() < limit))
-    })?;
-    Ok(keys)
-}
-
 /// The name of the table that holds the documents of a collection.
 pub fn table_name(collection: &CollectionName) -> String {
     format!("{DOCUMENTS_PREFIX}{}", collection.encoded())
@@ -80,12 +70,9 @@ pub fn read_row(snapshot: &Snapshot, table: &str, key: &[u8]) -> Result<Option<V
     Ok(table.map_or(Ok(None), |table| snapshot.get(table, key))?)
 }
 
-/// Whether a table has a row with this key, even a damaged one.
+/// Whether a table has a row with this key.
 pub fn has_row(reader: &dyn Read, table: TableId, key: &[u8]) -> Result<bool> {
-    match reader.visit_value(table, key, &mut |_| {}) {
-        Err(store::Error::Damaged { .. }) => Ok(true),
-        found => Ok(found?),
-    }
+    Ok(reader.visit_value(table, key, &mut |_| {})?)
 }
 
 /// Whether a table is not empty.
@@ -98,21 +85,20 @@ pub fn has_rows_from(reader: &dyn Read, table: TableId, first: &[u8]) -> Result<
     Ok(!reader.range_from(table, first)?.keys(1)?.is_empty())
 }
 
-/// Reads a little-endian counter. A missing or damaged row counts as 0.
+/// Reads a little-endian counter. A missing row counts as 0.
 pub fn read_counter(reader: &impl Read, table: TableId, key: &[u8]) -> Result<u64> {
     Ok(read_array(reader, table, key)?.map_or(0, u64::from_le_bytes))
 }
 
-/// Reads the first bytes of a row. Returns `None` if it is missing, short or damaged.
+/// Reads the first bytes of a row. Returns `None` if it is missing or short.
 pub(crate) fn read_array<const N: usize>(
     reader: &impl Read,
     table: TableId,
     key: &[u8],
 ) -> Result<Option<[u8; N]>> {
-    match reader.get(table, key).map_err(Error::from) {
-        Err(error) if error.is_damaged_data() => Ok(None),
-        row => Ok(row?.and_then(|row| row.first_chunk().copied())),
-    }
+    Ok(reader
+        .get(table, key)?
+        .and_then(|row| row.first_chunk().copied()))
 }
 
 /// Drops the tables of `scope` that `is_obsolete` selects by name and id.

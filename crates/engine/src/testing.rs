@@ -69,7 +69,7 @@ impl TestDatabase {
         let store = storage
             .database_or_create("test", false, |store: &_| update_tables(store, &schematic))
             .unwrap();
-        let engine = Arc::new(Engine::open("test", schematic, store, options, None).unwrap());
+        let engine = Arc::new(Engine::open("test", &schematic, &store, &options, None).unwrap());
         engine.start(|| {}, || {}).unwrap();
         engine.housekeeper.start();
         Self { engine, storage }

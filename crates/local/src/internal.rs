@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::connection::StorageConnection;
-use bonsaidb_store::{Database, Folder, Options};
+use bonsaidb_store::{Database, FORMAT, Folder, Lock, Options, Store};
 
 pub use crate::backup::lineage::{Lineage, epoch, foreign_backup};
 pub use crate::backup::local_snapshot::{LocalSnapshot, document_value, read_marks};
@@ -21,11 +21,12 @@ pub use crate::shards::name as shard_name;
 pub use crate::shards::unsupported::no_history;
 use crate::shards::{Part, unsupported};
 pub use crate::snapshot_reader::{DamageCounts, Presence, SnapshotInfo, SnapshotReader, Visitor};
+use crate::storage_id::{ID_FILE, StorageId};
 pub use crate::unreadable::unreadable_documents;
 #[cfg(feature = "encryption")]
 pub use crate::vault::Vault;
 pub use crate::verify::id_above_counter;
-use crate::{Result, Storage};
+use crate::{Error, Result, Storage};
 
 #[cfg(feature = "encryption")]
 pub fn backup_vault(storage: &Storage) -> Option<&Vault> {
@@ -64,7 +65,31 @@ pub fn stored_parts(storage: &Storage, name: &str) -> Result<(Database, Vec<Data
     Ok((database, shards))
 }
 
-/// Locks the folder of a closed storage. The options hold the lock and the encryption keys.
-pub fn lock_folder(mut configuration: StorageConfiguration) -> Result<(Arc<dyn Folder>, Options)> {
-    LockedFolder::new(&mut configuration).map(|locked| (locked.folder, locked.options))
+/// Locks the folder of a closed storage, runs `salvage`, and opens the store. The options hold the encryption keys.
+///
+/// A damaged `storage-id` is written again, once `salvage` has shown that the folder has this format.
+pub fn open_salvaged<T>(
+    mut configuration: StorageConfiguration,
+    salvage: impl FnOnce(&Arc<dyn Folder>, &Options) -> Result<T>,
+) -> Result<(Store, T)> {
+    let LockedFolder {
+        id,
+        folder,
+        options,
+        ..
+    } = LockedFolder::new(&mut configuration, true)?;
+    let salvaged = salvage(&folder, &options)?;
+    if let Some(file) = options.lock.as_ref().and_then(Lock::file)
+        && configuration.unique_id.is_none()
+        && StorageId::read(file).ok().flatten() != Some((id, Some(FORMAT)))
+    {
+        id.write(file)
+            .map_err(|error| Error::io_at(&folder.locate(ID_FILE), &error))?;
+    }
+    Ok((Store::open(folder, options)?, salvaged))
+}
+
+/// Checks that the folder of a closed storage can be locked and has this format.
+pub fn check_folder(mut configuration: StorageConfiguration) -> Result<()> {
+    LockedFolder::new(&mut configuration, false).map(drop)
 }

@@ -59,10 +59,9 @@ fn a_damaged_document_and_a_lost_database_are_named() {
     let problems = storage.verify().unwrap();
     let texts: Vec<_> = problems.iter().map(ToString::to_string).collect();
     assert_eq!(texts.len(), 2, "{texts:?}");
-    assert_eq!(
-        texts[0],
-        "database `first`, collection `private.notes`: document 42 is damaged"
-    );
+    let expected =
+        "database `first`, collection `private.notes`: documents of `private.notes` between";
+    assert!(texts[0].starts_with(expected), "{texts:?}");
     assert!(texts[1].starts_with("database `second`: "), "{texts:?}");
     assert!(texts[1].contains("missing"), "{texts:?}");
     assert_eq!(first.verify().unwrap(), problems[..1]);

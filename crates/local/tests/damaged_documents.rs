@@ -1,4 +1,4 @@
-//! Tests that one damaged document does not stop streams, migrations, view builds or its own overwrite.
+//! Tests that a long document with a damaged chunk does not stop streams, migrations, view builds or its own overwrite.
 
 use std::fs;
 use std::path::Path;
@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
 
 const COUNT: u64 = 400;
-/// The ids of the damaged documents. Two are adjacent, and the last is stored out of line.
+/// The ids of the damaged documents. Two are adjacent.
 const DAMAGED: [u64; 4] = [42, 43, 300, COUNT];
 
 /// A note, with an eager view, or a lazy one, or none.
@@ -84,8 +84,8 @@ fn open<const VIEW: u8>(folder: &TempDir) -> Database {
 }
 
 fn note<const VIEW: u8>(id: u64) -> Note<VIEW> {
-    let length = if id == COUNT { 150_000 } else { 700 };
-    Note(format!("{}end of note {id:03}", "n".repeat(length)))
+    let length = if DAMAGED.contains(&id) { 75_000 } else { 350 };
+    Note(format!("{0}middle of note {id:03}{0}", "n".repeat(length)))
 }
 
 /// Returns a database with damaged notes. `use_before` runs before the damage.
@@ -96,7 +96,7 @@ fn damaged_notes<const VIEW: u8>(use_before: impl FnOnce(&Database)) -> TempDir 
     use_before(&db);
     db.storage().close().unwrap();
     for id in DAMAGED {
-        damage(folder.path(), &format!("end of note {id:03}"));
+        damage(folder.path(), &format!("middle of note {id:03}"));
     }
     folder
 }
@@ -226,6 +226,7 @@ fn a_view_over_damaged_documents<const VIEW: u8>() {
         let stored = Note::<VIEW>::get(&id, &db).unwrap().unwrap();
         assert_eq!(stored.contents, note(id));
     }
+    db.compact().unwrap(); // Until a checkpoint, the file has the damaged pages.
     assert_eq!(db.verify().unwrap(), []);
 }
 
@@ -248,9 +249,21 @@ fn nothing_is_left_of_a_damaged_document_that_is_overwritten() {
     for id in &DAMAGED[..3] {
         note::<LAZY>(*id).overwrite_into(id, &db).unwrap();
     }
+    db.compact().unwrap(); // Until a checkpoint, the file has the damaged pages.
     assert_eq!(db.verify().unwrap(), []);
     assert_eq!(
         db.view::<Ids<LAZY>>().query().unwrap().len() as u64,
         COUNT - 1
     );
+}
+
+#[test]
+fn a_stream_of_mappings_with_documents_continues_after_a_damaged_page() {
+    let folder = damaged_notes::<EAGER>(|_| ());
+    damage(folder.path(), "middle of note 200");
+    let db = open::<EAGER>(&folder);
+    let found = db.view::<Ids<EAGER>>().stream_with_docs().unwrap();
+    let (whole, damaged) = split(found, |(mapping, _)| mapping.key);
+    assert!(damaged.contains(&200) && damaged.len() < 30, "{damaged:?}");
+    assert_eq!((whole.len() + damaged.len()) as u64, COUNT);
 }

@@ -354,7 +354,9 @@ fn make() -> Vec<u8> {
     bonsaidb_testkit::disk::copy_folder(scratch.path(), &folder.path().join("crashed")).unwrap();
     let (packed, copy) = (pack(folder.path()), tempfile::tempdir().unwrap());
     unpack(&packed, copy.path());
-    assert!(contents(copy.path()) == contents(folder.path()));
+    let mut files = contents(folder.path());
+    files.retain(|name, _| !name.ends_with("_log/reserve"));
+    assert!(contents(copy.path()) == files);
     packed
 }
 

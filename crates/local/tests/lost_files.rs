@@ -117,8 +117,11 @@ fn a_database_missing_from_an_older_catalog_is_not_replaced() {
     drop(db);
     storage.close().unwrap();
     fs::write(&admin, older).unwrap();
+    let error = open(folder.path()).unwrap_err().to_string();
+    assert!(error.contains("is older than its last writes"), "{error}");
 
-    let storage = open(folder.path()).unwrap();
+    let accepting = StorageConfiguration::new(folder.path()).accept_missing_log(true);
+    let storage = Storage::open(accepting.with_schema::<Note>().unwrap()).unwrap();
     assert_eq!(storage.list_databases().unwrap().len(), 1);
     for only_if_needed in [false, true] {
         let refused = storage.create_database::<Note>("later", only_if_needed);
@@ -211,7 +214,10 @@ fn a_file_that_is_put_back_after_a_crash_gets_its_last_writes() {
 
 fn log_bytes(folder: &Path) -> u64 {
     let segments = fs::read_dir(folder.join("_log")).unwrap();
-    let lengths = segments.map(|file| file.unwrap().metadata().unwrap().len());
+    let segments = segments
+        .map(Result::unwrap)
+        .filter(|file| file.path().extension().is_some());
+    let lengths = segments.map(|file| file.metadata().unwrap().len());
     lengths.sum()
 }
 

@@ -68,6 +68,11 @@ fn damage(file: &Path, text: &str) {
     fs::write(file, bytes).unwrap();
 }
 
+/// Returns contents that have a text in their second overflow chunk.
+fn in_own_page(text: &str) -> String {
+    format!("{0}{text}{0}", " ".repeat(75_000))
+}
+
 fn work(storage: &Storage) -> Database {
     storage.database::<Note>("work").unwrap()
 }
@@ -194,7 +199,7 @@ fn history_continues_after_an_unreadable_transaction() {
 fn a_damaged_before_image_is_reported_as_missing() {
     let fixture = Fixture::new(true);
     let storage = fixture.open();
-    write(&storage, "a", "to be damaged");
+    write(&storage, "a", &in_own_page("to be damaged"));
     write(&storage, "b", "second");
     let storage = fixture.damage(storage, "to be damaged");
     let before = write(&storage, "c", "third");
@@ -341,7 +346,7 @@ fn a_copy_that_was_carried_forward_replaces_no_database() {
 fn a_restore_warns_of_documents_that_the_backup_could_not_read() {
     let fixture = Fixture::new(false);
     let (storage, full) = (fixture.open(), fixture.path("full"));
-    write(&storage, "a", "to be damaged");
+    write(&storage, "a", &in_own_page("to be damaged"));
     let storage = fixture.damage(storage, "to be damaged");
     first(fixture.repository(&storage).add());
     first(storage.backup(&full));

@@ -397,7 +397,7 @@ fn the_wal_is_replayed_after_a_recovery() {
     assert_eq!(collection.documents, expected.len() as u64 - 1);
     assert_eq!(collection.lost.len(), 1);
     assert_eq!(collection.lost[0].deserialize::<u64>().unwrap(), 600);
-    assert!(collection.gaps.is_empty());
+    assert!(collection.gaps.len() == 1 && recovered.is_uncertain);
     // Change-feed readers must notice the lost document, which no transaction deleted.
     assert!(first_executed(crashed.path()) > last);
 }

@@ -134,14 +134,11 @@ impl Certificates {
         Ok(certificates)
     }
 
-    /// Loads the stored certificate, and exports it for clients if that file is missing.
+    /// Loads the stored certificate, and exports it for clients if that file is missing or differs.
     #[boxed]
     pub async fn load_and_export(&self) -> Result<()> {
         self.load().await?;
-        if !self.pinned.exists().await? {
-            self.export_stored().await?;
-        }
-        Ok(())
+        self.export_stored().await
     }
 
     /// Loads the stored certificate, and exports it for clients if another node or a restore has replaced it.
@@ -256,7 +253,7 @@ impl Certificates {
             certificates.delete(&stored).await?;
         }
         self.active.set(None);
-        self.pinned.remove().await?;
+        self.warn_if_outdated(self.pinned.remove().await);
         self.installed.notify_one();
         Ok(())
     }
@@ -280,7 +277,8 @@ impl Certificates {
             .overwrite_into_async(&self.host().to_owned(), &self.database)
             .await?;
         self.active.set(Some(certified));
-        self.pinned.remove().await
+        self.warn_if_outdated(self.pinned.remove().await);
+        Ok(())
     }
 
     /// Generates a self-signed certificate, and exports it for local clients.
@@ -294,7 +292,8 @@ impl Certificates {
         let certificate: Certificate = pair.end_entity_certificate().clone();
         self.replace(pair, origin).await?;
         self.installed.notify_one();
-        self.pinned.write(certificate.as_ref().to_vec()).await
+        self.warn_if_outdated(self.pinned.write(certificate.as_ref().to_vec()).await);
+        Ok(())
     }
 
     /// Writes the stored certificate for clients, if it is self-signed: a backup has the certificate, but not the file.
@@ -307,11 +306,19 @@ impl Certificates {
         if self.is_read_only || !certificate.is_self_issued() {
             return Ok(());
         }
-        // The server works without the file, also on a full disk.
-        if let Err(error) = self.pinned.write(certificate.as_ref().to_vec()).await {
-            tracing::warn!(%error, path = %self.pinned.path().display(), "cannot write the certificate for clients");
+        let wanted: Vec<u8> = certificate.as_ref().to_vec();
+        let exported = self.pinned.read().await.unwrap_or_default();
+        if exported.as_ref() != Some(&wanted) {
+            self.warn_if_outdated(self.pinned.write(wanted).await);
         }
         Ok(())
+    }
+
+    /// Logs a failed update of the exported file. The server works without it, also on a full disk.
+    fn warn_if_outdated(&self, updated: Result<()>) {
+        if let Err(error) = updated {
+            tracing::warn!(%error, path = %self.pinned.path().display(), "cannot update the certificate for clients");
+        }
     }
 }
 

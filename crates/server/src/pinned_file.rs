@@ -18,8 +18,8 @@ impl PinnedFile {
         self.0.path().join(FILE_NAME)
     }
 
-    pub async fn exists(&self) -> Result<bool> {
-        self.in_folder(|folder| folder.exists(FILE_NAME)).await
+    pub async fn read(&self) -> Result<Option<Vec<u8>>> {
+        self.in_folder(|folder| folder.read_file(FILE_NAME)).await
     }
 
     /// Replaces the file atomically. It is not private, since clients may run as other users.

@@ -96,6 +96,11 @@ impl Catalog {
         Some(self.names().find(|(_, id)| *id == table)?.0)
     }
 
+    /// Returns the number that the next table of a scope gets.
+    pub(crate) const fn next_table(&self, scope: Scope) -> TableId {
+        self.scopes[scope as usize].assigned.end
+    }
+
     pub(crate) fn first_dropped(&self) -> Option<TableId> {
         self.dropped.first().copied()
     }

@@ -3,7 +3,8 @@
 //! A checkpoint is one atomic B+ tree commit of the memtable's rows and their WAL position. Once it is durable, readers
 //! switch to the new tree, and the WAL may drop the records.
 //!
-//! On a full disk the memtable stays, and each later write retries. Writes fail once the memtables reach their limit.
+//! After a transient failure the memtable stays, and each later write retries. At a damaged page it stays until that is
+//! repaired. Writes fail once the memtables reach their limit.
 //!
 //! Invariants:
 //! 1. A thread that writes to the file holds `file_lock`.
@@ -15,10 +16,12 @@ use std::sync::{Arc, Mutex, OnceLock, Weak};
 use std::thread;
 use std::time::Duration;
 
-use crate::btree::{BTreeFile, PackedTables, Tree};
+use crate::btree::{BTreeFile, DamagedRange, PackedTables, Tree};
+use crate::disk_space::{DiskSpace, LoanKind};
 use crate::error::{Error, Result};
 use crate::files::DatabaseFiles;
-use crate::ids::StreamId;
+use crate::ids::{Progress, StreamId, TableId};
+use crate::manifest::ManifestEntry;
 use crate::memtable::Memtable;
 use crate::metadata::progress_rows;
 use crate::mvcc::{FileVersion, FrozenMemtable, Version};
@@ -39,6 +42,8 @@ pub(crate) struct Checkpointer {
     pub(crate) pipeline: Arc<Pipeline>,
     pub(crate) files: Arc<DatabaseFiles>,
     pub(crate) stream: StreamId,
+    /// The state of the file. It changes under `file_lock`.
+    pub(crate) entry: Mutex<ManifestEntry>,
     /// The Raft log of a replicated database, which each checkpoint syncs first.
     pub(crate) raft_log: OnceLock<Arc<RaftLog>>,
     /// Held while the file is written, replaced, opened or closed.
@@ -54,14 +59,15 @@ impl Checkpointer {
     pub(crate) fn new(
         pipeline: Pipeline,
         files: DatabaseFiles,
-        stream: StreamId,
+        entry: ManifestEntry,
         options: &Options,
     ) -> Arc<Self> {
         Arc::new_cyclic(|this| Self {
             this: Weak::clone(this),
             pipeline: Arc::new(pipeline),
             files: Arc::new(files),
-            stream,
+            stream: entry.stream,
+            entry: Mutex::new(entry),
             raft_log: OnceLock::new(),
             file_lock: Mutex::new(()),
             on_checkpoint: OnceLock::new(),
@@ -73,14 +79,10 @@ impl Checkpointer {
     }
 
     pub(crate) fn packed_tables(&self) -> PackedTables {
-        let published = self.pipeline.last_published();
-        let mut packed = PackedTables::default();
-        published
-            .catalog
-            .names()
-            .filter(|(name, _)| (self.is_packed)(name))
-            .for_each(|(_, table)| packed.insert(table));
-        packed
+        PackedTables::select(
+            self.pipeline.last_published().catalog.names(),
+            self.is_packed,
+        )
     }
 
     /// Checkpoints in the background. Returns whether there is a thread to do it.
@@ -106,24 +108,92 @@ impl Checkpointer {
     fn mark_dirty(&self, btree: &BTreeFile) -> Result<()> {
         // Create the WAL first: recovery takes a dirty file without one for data loss.
         if let Some((wal, _)) = self.pipeline.wal() {
-            wal.create()
+            wal.begin_run()
                 .map_err(|cause| Error::commit_failed(&self.files.database, &cause))?;
         }
+        self.prepare(btree)?;
         btree.mark_dirty()
+    }
+
+    /// Makes durable what the next header builds on, and gives it the time of the WAL.
+    pub(crate) fn prepare(&self, btree: &BTreeFile) -> Result<()> {
+        if let Some((wal, _)) = self.pipeline.wal() {
+            wal.sync_recovered()?;
+            btree.set_wal_time(wal.durable_time(), self.raft_log.get().is_some());
+        }
+        self.files.sync_names()
+    }
+
+    /// Commits to the file. The caller holds `file_lock`, and publishes the tree.
+    pub(crate) fn commit<T>(
+        &self,
+        btree: &BTreeFile,
+        write: impl FnOnce(&PackedTables) -> Result<T>,
+    ) -> Result<T> {
+        let written = self
+            .mark_dirty(btree)
+            .and_then(|()| write(&self.packed_tables()));
+        written.map_err(|error| self.on_write_error(error))
+    }
+
+    /// Records a durable change of the file in the manifest.
+    pub(crate) fn update_manifest(&self, change: impl FnOnce(&mut ManifestEntry)) {
+        let mut entry = lock(&self.entry);
+        change(&mut entry);
+        if let Some((wal, _)) = self.pipeline.wal() {
+            lock(&wal.manifest).set(&self.files.database, Some(*entry));
+        }
+    }
+
+    /// Returns the space of the disk, unless a Raft group decides what is written.
+    pub(crate) fn space(&self) -> Option<&DiskSpace> {
+        let (wal, _) = self.pipeline.wal()?;
+        self.pipeline.quorum().is_none().then_some(&wal.space)
+    }
+
+    /// Returns whether all rows of a damaged page can be rebuilt, or belong to dropped tables.
+    pub(crate) fn is_derived(&self, range: &DamagedRange) -> bool {
+        let (published, packed) = (self.pipeline.last_published(), self.packed_tables());
+        let mut tables = published.catalog.names().map(|(_, table)| table).chain([
+            TableId::META,
+            TableId::CATALOG,
+            TableId::DROPPED,
+            TableId::NODE_CATALOG,
+            TableId::NODE_META,
+        ]);
+        tables.all(|table| !range.touches(table) || packed.is_derived(table))
+    }
+
+    /// Returns whether all damage that was met can be repaired.
+    fn is_repairable(&self) -> Result<bool> {
+        let tree = self.pipeline.last_published().stored.btree.tree()?;
+        Ok(!tree.has_unrepairable_page()
+            && tree
+                .damaged_ranges()?
+                .iter()
+                .all(|range| self.is_derived(range)))
     }
 
     /// Admits a draft, and prepares the file if this is the first write.
     pub(crate) fn admit(&self, draft: Draft, head: &ReadView) -> Result<Admission> {
         if !draft.is_empty() {
-            self.begin_writing(&head.published)?;
+            let begin = || self.begin_writing(&head.published);
+            match self.space().filter(|_| draft.uses_reserve) {
+                Some(space) => space.with_reserve(LoanKind::Deletion, begin),
+                None => begin(),
+            }?;
         }
         self.pipeline.admit(draft, head)
     }
 
-    /// Handles a failed write to the file. Anything but a full disk poisons the pipeline.
+    /// Handles a failed write to the file. It poisons the pipeline if the state of the file is in doubt.
     pub(crate) fn on_write_error(&self, error: Error) -> Error {
+        self.space().inspect(|space| _ = space.record_error(&error));
         match error {
-            Error::CommitFailed { .. } => error,
+            Error::CommitFailed { .. } | Error::Corrupted { .. } => error,
+            error if error.is_transient() => {
+                Error::commit_failed(&self.files.database, &Arc::new(error))
+            }
             error => self.pipeline.poison(error),
         }
     }
@@ -166,6 +236,18 @@ impl Checkpointer {
             before_last(&self.pipeline.last_published().stored.btree);
             self.flush_frozen_with(|_| Ok(()))?;
         }
+        // The file may be marked as clean next.
+        let btree = &self.pipeline.last_published().stored.btree;
+        if btree.is_dirty() && !self.read_only {
+            self.prepare(btree)
+                .and_then(|()| btree.sync_header())
+                .map_err(|error| self.on_write_error(error))?;
+            // An opening on a full disk could not release the records that the file has.
+            let records = lock(&self.entry).records;
+            self.pipeline
+                .wal()
+                .inspect(|(wal, stream)| wal.advance(*stream, records));
+        }
         Ok(())
     }
 
@@ -183,30 +265,48 @@ impl Checkpointer {
         }
         self.pipeline.check_poison()?;
         let btree = &published.stored.btree;
-        let written = self.write(btree, frozen);
-        let written = written.and_then(|rows| self.files.check_present().map(|()| rows));
-        let written = written.map_err(|error| self.on_write_error(error));
+        let written = self.commit(btree, |packed| self.write(btree, frozen, packed));
         let written = written.and_then(|rows| after_write(frozen).map(|()| rows));
-        let rows = written.inspect_err(|_| self.pipeline.stall())?;
-        let stored = FileVersion::new(rows, Arc::clone(btree), frozen.progress);
-        self.pipeline.checkpointed(stored);
-        if let Some((wal, stream)) = self.pipeline.wal() {
-            wal.advance(*stream, frozen.progress.records);
-        }
-        // The next one may have been frozen meanwhile.
-        self.start_due_checkpoint();
+        let rows = written.inspect_err(|error| {
+            self.pipeline
+                .stall(!matches!(error, Error::Corrupted { .. }));
+        })?;
+        self.publish_checkpoint(rows, btree, frozen.progress);
         Ok(Some(Arc::clone(&frozen.memtable)))
     }
 
-    fn write(&self, btree: &BTreeFile, frozen: &FrozenMemtable) -> Result<Arc<Tree>> {
+    /// Replaces the frozen memtable by a tree with all records up to `progress`, and lets the WAL drop them.
+    pub(crate) fn publish_checkpoint(
+        &self,
+        tree: Arc<Tree>,
+        btree: &Arc<BTreeFile>,
+        progress: Progress,
+    ) {
+        self.pipeline
+            .checkpointed(FileVersion::new(tree, Arc::clone(btree), progress));
+        self.update_manifest(|entry| entry.records = progress.records);
+        if let Some((wal, stream)) = self.pipeline.wal() {
+            wal.advance(*stream, progress.records);
+            wal.space.grow_reserve(btree.end_bytes());
+        }
+        // The next one may have been frozen meanwhile.
+        self.start_due_checkpoint();
+    }
+
+    fn write(
+        &self,
+        btree: &BTreeFile,
+        frozen: &FrozenMemtable,
+        packed: &PackedTables,
+    ) -> Result<Arc<Tree>> {
         if let Some(raft_log) = self.raft_log.get() {
             // A Raft entry can be applied before it is durable locally. Without this sync, a crash could leave a different
             // entry at its index.
             raft_log.sync()?;
         }
         let progress = progress_rows(self.stream, frozen.progress);
-        let packed = self.packed_tables();
-        btree.write_memtable(&frozen.memtable, &|_| true, &progress, &packed)
+        let tree = btree.write_memtable(&frozen.memtable, &|_| true, &progress, packed)?;
+        self.files.check_present().map(|()| tree)
     }
 
     /// Publishes a tree that was committed without a checkpoint. The caller holds `file_lock`.
@@ -230,12 +330,13 @@ impl Checkpointer {
         self.worker.join();
         let _file_lock = lock(&self.file_lock);
         let is_complete = stop == StopReason::Closed && stopped.is_ok() && flushed.is_ok();
-        let closed = self.files.close(stop == StopReason::Deleted, is_complete);
         let flushed = flushed.or_else(|error| match error {
-            // The disk was full, and the WAL still has the data.
+            // The WAL still has the data, and the next opening writes the checkpoint.
             Error::CommitFailed { .. } if self.pipeline.wal().is_some() => Ok(()),
+            Error::Corrupted { .. } if self.is_repairable().unwrap_or(false) => Ok(()),
             error => Err(error),
         });
+        let closed = self.files.close(stop == StopReason::Deleted, is_complete);
         stopped.and(flushed).and(closed)
     }
 }

@@ -8,6 +8,7 @@ use crate::error::{Error, Result};
 use crate::ids::{LogIndex, Scope, TableId};
 use crate::instance::{Instance, Pending};
 use crate::maintenance::import::Import;
+use crate::maintenance::repair::{self, DamagedPage};
 use crate::maintenance::verify::Verification;
 use crate::maintenance::{compact, import, rekey, space, verify};
 use crate::mvcc::Snapshot;
@@ -130,6 +131,32 @@ impl Database {
     /// and pages. Only the first call has an effect.
     pub fn on_checkpoint(&self, release: impl Fn() + Send + Sync + 'static) {
         let _ = self.inner.checkpointer.on_checkpoint.set(Box::new(release));
+    }
+
+    /// Sets a callback to run when a read or a checkpoint finds another damaged page. It must be quick, and not use the
+    /// database. Only the first call has an effect.
+    pub fn on_damage(&self, notify: impl Fn() + Send + Sync + 'static) {
+        let _ = self.inner.files.on_damage.set(Box::new(notify));
+    }
+
+    /// Returns the damaged pages that were found: derived ones until they are replaced, and others once. Unless there
+    /// is none, it reads about a hundredth of the file.
+    ///
+    /// # Errors
+    ///
+    /// Those of reading.
+    pub fn damaged_pages(&self) -> Result<Vec<DamagedPage>> {
+        repair::damaged_pages(&self.inner)
+    }
+
+    /// Replaces a derived page by the rows that were [put](DamagedPage::put) into it, durably and on this node only. Its
+    /// other rows are gone, so first commit the writes that make them needless.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`flush`](Self::flush), and of reading.
+    pub fn replace_page(&self, page: &DamagedPage) -> Result<()> {
+        repair::replace(&self.inner, page)
     }
 
     /// Returns the memory budget of the store.

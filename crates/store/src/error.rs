@@ -11,6 +11,8 @@ pub(crate) type Result<T, E = Error> = std::result::Result<T, E>;
 
 /// The action of an [`Error::Io`] that is a failed sync.
 pub(crate) const SYNC: &str = "sync";
+/// The action of a failed write.
+pub(crate) const WRITE: &str = "write";
 
 /// An error of the storage engine.
 #[derive(Debug, thiserror::Error)]
@@ -66,6 +68,16 @@ pub enum Error {
         /// The databases that were not closed.
         databases: Vec<String>,
     },
+    /// The file of a database lacks writes that it once had, and the WAL no longer has them.
+    #[error(
+        "{} is older than its last writes: it was replaced by an older copy, or the disk has lost a write. \
+         Put the right file back, salvage it (`recover_database`, with the feature `maintenance`), or accept the loss (`accept_missing_log`)",
+        path.display()
+    )]
+    OutdatedFile {
+        /// The file.
+        path: PathBuf,
+    },
     /// The operating system refused an operation on a file.
     #[error("cannot {action} {}: {cause}", path.display())]
     Io {
@@ -89,7 +101,7 @@ pub enum Error {
     },
     /// A WAL segment is corrupt beyond a torn last write.
     #[error(
-        "{} is damaged: {detail}. Restore a backup into a new folder, or move the folder of the WAL away and accept the loss of the last writes (`accept_missing_log`)",
+        "{} is damaged: {detail}. Restore a backup into a new folder, or keep the writes before the damage and accept the loss of the others (`accept_missing_log`, or `recover_database`)",
         path.display()
     )]
     CorruptedLog {
@@ -106,16 +118,6 @@ pub enum Error {
     Lost {
         /// The damaged file.
         path: PathBuf,
-    },
-    /// A stored value does not match its checksum.
-    #[error("the value under key {key} in table {table} of database `{database}` is damaged")]
-    Damaged {
-        /// The database.
-        database: String,
-        /// The name and number of the table.
-        table: String,
-        /// The key in hexadecimal, shortened.
-        key: String,
     },
     /// A page is damaged, and none of its values can be read. Other pages are unaffected.
     #[error(
@@ -150,7 +152,7 @@ pub enum Error {
     /// Writing or syncing the transaction failed, or it was refused because memtables are full and cannot be
     /// written to the file.
     ///
-    /// If [the disk was full](Error::is_disk_full), the transaction was rolled back, and can be retried. Otherwise its
+    /// If the cause [is transient](Error::is_transient), the transaction was rolled back, and can be retried. Otherwise its
     /// outcome is unknown until reopening, though atomic, and later writes fail with [`Error::Poisoned`].
     #[error("a commit to database `{database}` failed{}: {cause}", outcome(cause))]
     CommitFailed {
@@ -317,6 +319,16 @@ impl Error {
         }
     }
 
+    /// Returns whether the root cause is a failed call that has left nothing in doubt, so that it can be retried: a full
+    /// disk, too many open files, a failed read. A failed sync never is, nor a write that the device has failed.
+    pub fn is_transient(&self) -> bool {
+        match self {
+            Self::Io { action, .. } => ![SYNC, WRITE].contains(action) || self.is_disk_full(),
+            Self::CommitFailed { cause, .. } => cause.is_transient(),
+            _ => false,
+        }
+    }
+
     pub(crate) fn commit_failed(database: &str, cause: &Arc<Self>) -> Self {
         let (database, cause) = (database.to_owned(), Arc::clone(cause));
         Self::CommitFailed { database, cause }
@@ -327,6 +339,8 @@ impl Error {
 fn outcome(cause: &Error) -> &'static str {
     if cause.is_disk_full() {
         " because the disk is full: free some space, then try again"
+    } else if cause.is_transient() {
+        ", and nothing was written; try again"
     } else {
         ", and its outcome is unknown; open the storage again"
     }

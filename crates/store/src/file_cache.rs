@@ -79,7 +79,7 @@ pub(crate) struct CachedFile {
     pub(crate) pipeline: Arc<Pipeline>,
     pub(crate) checkpointer: Arc<Checkpointer>,
     pub(crate) on_idle: OnceLock<Box<dyn Fn() + Send + Sync>>,
-    cache: Arc<FileCache>,
+    pub(crate) cache: Arc<FileCache>,
 }
 
 impl CachedFile {
@@ -172,7 +172,7 @@ impl CachedFile {
         self.on_idle.get().inspect(|release| release());
     }
 
-    /// Applies back-pressure: waits for a checkpoint while the memtables are over their limit. Fails on a full disk.
+    /// Applies back-pressure: waits for a checkpoint while the memtables are over their limit. Fails if that does.
     pub(crate) fn apply_back_pressure(&self) -> Result<()> {
         while self.pipeline.is_full() {
             // The freeze may need pending transactions of this thread to commit.
@@ -182,6 +182,15 @@ impl CachedFile {
             } else {
                 self.checkpointer.flush_frozen()?;
             }
+        }
+        // A database that cannot checkpoint would retain each segment that it writes to.
+        if self.pipeline.is_stalled()
+            && let Some((wal, stream)) = self.pipeline.wal()
+            && wal.overdue(*stream) > 0
+            && let Err(error) = self.checkpointer.flush_frozen()
+            && !error.is_disk_full()
+        {
+            return Err(error);
         }
         self.checkpoint_largest_other();
         Ok(())

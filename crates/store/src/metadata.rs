@@ -8,7 +8,7 @@ use crate::write_set::Writes;
 
 /// The format of a storage's folder, and the only one that is read. Raise it when any crate changes what it stores
 /// there. Database files, WAL segments and the file with the storage's id all record it.
-pub const FORMAT: u32 = 5;
+pub const FORMAT: u32 = 6;
 
 /// Checks the format that a file or folder has recorded.
 ///
@@ -40,10 +40,17 @@ pub(crate) const WAL_POSITION_KEY: &[u8] = b"log";
 /// Row of the meta table with the name of the database.
 pub(crate) const NAME_KEY: &[u8] = b"name";
 
-/// Row of the node-local meta table with the file's first stream, and the WAL segment and group at its creation: 8
+/// Row of the node-local meta table with a stream, and the WAL segment and group when the file got it: 8
 /// bytes each, big-endian. It is ignored once the file has another stream.
 pub(crate) const CREATED_KEY: &[u8] = b"created";
 
+/// Row of the node-local meta table with the number of bulk loads, which the WAL cannot repeat: 8 bytes, big-endian.
+pub(crate) const IMPORTS_KEY: &[u8] = b"imports";
+/// Row of the node-local meta table with the last WAL record that a checkpoint in steps or a repair has taken rows from: 8 bytes,
+/// big-endian. The file is consistent only after a replay up to there.
+pub(crate) const PARTIAL_KEY: &[u8] = b"partial";
+/// Row of the node-local meta table with the index after which writes were accepted as lost: 8 bytes, big-endian.
+pub(crate) const LOST_KEY: &[u8] = b"lost";
 /// Row of the node-local meta table of a replicated database: the stream of its Raft log, 8 bytes big-endian, then the
 /// initial hard state, which WAL records supersede.
 pub(crate) const RAFT_LOG_KEY: &[u8] = b"entries";
@@ -55,10 +62,14 @@ pub(crate) const TERM_KEY: &[u8] = b"term";
 /// encoding.
 pub(crate) const MEMBERS_KEY: &[u8] = b"members";
 
-/// Returns the rows of a new database.
-pub(crate) fn initial_rows(name: &str, now: WalTime) -> Writes {
-    let stream = StreamId::random();
-    let mut writes = progress_rows(stream, Progress::default());
+/// Returns the rows of a file that begins a stream.
+pub(crate) fn initial_rows(
+    name: &str,
+    stream: StreamId,
+    progress: Progress,
+    now: WalTime,
+) -> Writes {
+    let mut writes = progress_rows(stream, progress);
     writes.put(TableId::META, NAME_KEY, name.as_bytes());
     let created = [stream.0, now.segment, now.group]
         .map(u64::to_be_bytes)

@@ -32,10 +32,11 @@ pub struct Options {
     ///
     /// A segment is removed once all its records are checkpointed.
     pub log_segment_bytes: usize,
-    /// Whether to open uncleanly closed databases whose WAL is missing. Defaults to false, which fails with
+    /// Whether to open uncleanly closed databases whose WAL is missing or damaged, and outdated files.
+    /// Defaults to false, which fails with
     /// [`Error::MissingLog`](crate::Error::MissingLog).
     ///
-    /// Each reverts to an earlier consistent state, except that later imports remain.
+    /// Each keeps its writes up to the first that is lost. Later imports into its tables remain.
     pub accept_missing_log: bool,
     /// Whether the caller has a list of the databases, and calls [`Store::release_log`](crate::Store::release_log)
     /// after opening. Defaults to false: a database without a file counts as deleted, and its WAL records are dropped.
@@ -95,14 +96,13 @@ impl Options {
         has_list: bool,
     }
 
-    /// Returns options for opening the same folder read-only, while the caller holds the lock.
-    pub(crate) fn to_read_only(&self) -> Self {
+    /// Returns options for salvaging in the same folder, while the caller holds the lock.
+    pub(crate) fn for_salvage(&self) -> Self {
         Self {
-            read_only: true,
-            memory_bytes: self.memory_bytes,
-            accept_missing_log: self.accept_missing_log,
+            accept_missing_log: true,
+            lock: None,
             master_keys: self.master_keys.clone(),
-            ..Self::default()
+            ..*self
         }
     }
 
@@ -114,8 +114,8 @@ impl Options {
         self
     }
 
-    /// Chooses by their names the tables whose short rows are prefix-compressed. They take a fraction of the space, but damage costs a
-    /// whole page of them. The choice may change at any opening.
+    /// Chooses by their names the tables whose short rows are prefix-compressed. They take a fraction of the space, but cannot be
+    /// salvaged one by one, so they must be [derived](crate::DamagedPage) from other tables. The choice may change at any opening.
     #[must_use]
     pub fn packed_tables(mut self, is_packed: fn(&str) -> bool) -> Self {
         self.is_packed = is_packed;

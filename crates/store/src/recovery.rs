@@ -1,32 +1,38 @@
 //! Recovery of a database: reads the metadata in its file, and replays its WAL records into a memtable.
 //!
-//! Unless the store is read-only, recovery also writes: it removes temporary files, syncs the file header, and
-//! detaches the file from a WAL whose loss the options accept.
+//! Unless the store is read-only, recovery also writes. It removes temporary files, and makes durable what an
+//! interrupted run may have left only in the page cache. If the options accept lost writes, it gives the file a new stream.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
-use crate::btree::BTreeFile;
+use crate::btree::{BTreeFile, PackedTables};
 use crate::catalog::{Catalog, NEXT_TABLE_KEY, Tables};
 use crate::error::{Error, Result};
 use crate::files::DatabaseFiles;
 use crate::ids::{Progress, Scope, StreamId, TableId, WalTime};
+use crate::manifest::ManifestEntry;
 use crate::memtable::Memtable;
 use crate::metadata::{
-    CREATED_KEY, FORMAT_KEY, NAME_KEY, RAFT_LOG_KEY, SEQUENCE_KEY, WAL_POSITION_KEY, check_format,
-    decode_wal_position,
+    CREATED_KEY, FORMAT_KEY, IMPORTS_KEY, LOST_KEY, NAME_KEY, PARTIAL_KEY, RAFT_LOG_KEY,
+    SEQUENCE_KEY, WAL_POSITION_KEY, check_format, decode_wal_position, initial_rows,
 };
 use crate::mvcc::{FileVersion, Version};
 use crate::options::Options;
 use crate::raft_log::{RaftLogCache, last_entry};
 use crate::rows::{ALL_KEYS, Direction};
+use crate::sync::lock;
 use crate::wal::{Record, Wal, for_each_write};
-use crate::write_set::Writes;
 
 /// A recovered database.
 pub(crate) struct RecoveredDatabase {
     pub(crate) published: Version,
-    pub(crate) stream: StreamId,
+    /// The state of the file, without the replayed records.
+    pub(crate) entry: ManifestEntry,
+    /// The last record that is known to be durable in the file.
+    pub(crate) checkpointed: u64,
     /// The stream and content of the Raft log, if the database is replicated.
     pub(crate) raft_log: Option<(StreamId, RaftLogCache)>,
 }
@@ -42,105 +48,249 @@ pub(crate) fn recover(
     if !options.read_only {
         files.remove_temp_files()?;
     }
-    let load = |wal| load(&btree, files, wal, memtable_bytes, options.read_only);
-    match load(wal) {
-        Err(Error::MissingLog { .. }) if options.accept_missing_log => {
-            if !options.read_only {
-                detach_from_wal(&btree)?;
-            }
-            load(None)
+    let load = || load(&btree, files, memtable_bytes);
+    let (mut recovered, raft_log) = load()?;
+    let Some(wal) = wal else {
+        return Ok(recovered);
+    };
+    let is_lost = match recovered.replay(files, wal, raft_log) {
+        Err(Error::MissingLog { .. } | Error::OutdatedFile { .. })
+            if options.accept_missing_log =>
+        {
+            true
         }
-        loaded => loaded,
+        replayed => replayed.map(|()| false)?,
+    };
+    let published = &mut recovered.published;
+    if read_number(published, PARTIAL_KEY)? > Some(published.progress.records) {
+        return Err(btree
+            .info
+            .corrupted("it has a part of a checkpoint, whose rest the WAL has lost"));
     }
+    if !published.is_checkpointed() {
+        published.catalog = Arc::new(StoredMetadata::from_rows(published)?.catalog);
+    }
+    if options.read_only {
+        return Ok(recovered);
+    }
+    if is_lost {
+        let former = recovered.entry.stream;
+        begin_stream(published, files, wal, options)?;
+        recovered = load()?.0;
+        let mut manifest = lock(&wal.manifest);
+        manifest.set(&files.database, Some(recovered.entry));
+        manifest.sync()?;
+        drop(manifest);
+        wal.forget(former);
+    }
+    match recovered.make_durable(files, wal) {
+        // It can be read on a full disk, and the WAL keeps its records. A replica would acknowledge its entries.
+        Err(error) if wal.space.record_error(&error) && recovered.raft_log.is_none() => {
+            recovered.checkpointed = 0;
+        }
+        durable => durable?,
+    }
+    Ok(recovered)
 }
 
-/// Builds the first version of an open file, and replays the WAL on top of it.
+/// The stream of a Raft log, and its initial hard state.
+type RaftLogRow = (StreamId, Vec<u8>);
+
+/// Reads the database as its file has it.
 fn load(
     btree: &Arc<BTreeFile>,
     files: &DatabaseFiles,
-    wal: Option<&Wal>,
     memtable_bytes: usize,
-    read_only: bool,
-) -> Result<RecoveredDatabase> {
-    let stored = FileVersion::new(btree.tree()?, Arc::clone(btree), Progress::default());
+) -> Result<(RecoveredDatabase, Option<RaftLogRow>)> {
+    let stored = |progress| {
+        Ok::<_, Error>(Arc::new(FileVersion::new(
+            btree.tree()?,
+            Arc::clone(btree),
+            progress,
+        )))
+    };
     // This version has no catalog yet. It serves to read the system rows.
     let bootstrap = Version {
-        stored: Arc::new(stored),
+        stored: stored(Progress::default())?,
         frozen: None,
         active: Arc::new(Memtable::new(memtable_bytes, &files.memory)),
         position: 0,
         progress: Progress::default(),
         catalog: Arc::default(),
     };
-    let loaded = StoredMetadata::from_rows(&bootstrap)?;
-    let name = &btree.info.database;
-    check_name(&bootstrap, name)?;
-    let stream = loaded.stream;
-    if let Some(wal) = wal
-        && let Some(created) = created_at(&bootstrap, stream)?
-        && wal.has_successor(name, stream, created)
-    {
-        // The WAL would mistake the writes of the later database for those of a deleted one, and drop them.
-        return Err(btree.info.missing_wal());
-    }
-    if let Some(wal) = wal
-        && !read_only
-        && btree.is_dirty()
-    {
-        // A file that is dirty needs a WAL, also after the next crash.
-        wal.create()
-            .map_err(|cause| Error::commit_failed(name, &cause))?;
-    }
-    let records = wal.and_then(|wal| wal.recovered(stream));
-    if !read_only && (btree.is_dirty() || records.is_some()) {
-        btree.sync_header()?;
-    }
-    let stored = FileVersion::new(btree.tree()?, Arc::clone(btree), loaded.progress);
-    let mut published = Version {
-        stored: Arc::new(stored),
-        progress: loaded.progress,
-        catalog: Arc::new(loaded.catalog),
-        ..bootstrap
-    };
-    let mut raft_log = None;
-    if let (Some((stream, hard_state)), Some(wal)) = (loaded.raft_log, wal) {
-        let records = wal.recovered(stream).unwrap_or_default();
-        let cache = RaftLogCache::read(hard_state, &records, files)?;
-        if wal.has_lost_records(stream, cache.last_record) {
-            return Err(published.info().missing_wal());
-        }
-        raft_log = Some((stream, cache));
-    }
-    if let Some(records) = records {
-        let cache = raft_log.as_ref().map(|(_, cache)| cache);
-        replay(&mut published, files, &records, cache)?;
-        let replayed = StoredMetadata::from_rows(&published)?;
-        published.catalog = Arc::new(replayed.catalog);
-    }
-    if let Some((_, cache)) = &mut raft_log {
-        cache.advance_start(last_entry(&published)?);
-    }
-    if wal.is_some_and(|wal| wal.has_lost_records(stream, published.progress.records)) {
-        return Err(btree.info.missing_wal());
-    }
-    Ok(RecoveredDatabase {
-        published,
+    let StoredMetadata {
+        progress,
         stream,
         raft_log,
-    })
+        catalog,
+    } = StoredMetadata::from_rows(&bootstrap)?;
+    check_name(&bootstrap, &files.database)?;
+    let entry = ManifestEntry {
+        created: created_at(&bootstrap, stream)?.unwrap_or_default(),
+        stream,
+        records: progress.records,
+        imports: read_number(&bootstrap, IMPORTS_KEY)?.unwrap_or(0),
+        lacks_wal: false,
+    };
+    let published = Version {
+        stored: stored(progress)?,
+        progress,
+        catalog: Arc::new(catalog),
+        ..bootstrap
+    };
+    Ok((
+        RecoveredDatabase {
+            published,
+            entry,
+            checkpointed: progress.records,
+            raft_log: None,
+        },
+        raft_log,
+    ))
 }
 
-/// Detaches a file from its WAL records by giving it a new stream.
-pub(crate) fn detach_from_wal(btree: &BTreeFile) -> Result<()> {
-    let Some(mut position) = btree.wal_position()? else {
-        return Ok(());
-    };
-    if let Some(stream) = position.first_chunk_mut() {
-        *stream = StreamId::random().0.to_be_bytes();
+impl RecoveredDatabase {
+    /// Replays the WAL. If writes are lost, it fails after those before them.
+    fn replay(
+        &mut self,
+        files: &DatabaseFiles,
+        wal: &Wal,
+        raft_log: Option<RaftLogRow>,
+    ) -> Result<()> {
+        let ManifestEntry {
+            stream, created, ..
+        } = self.entry;
+        let info = Arc::clone(&self.published.stored.btree.info);
+        // The WAL would mistake the writes of the later database for those of a deleted one, and drop them.
+        // A replica keeps writing its old stream while a snapshot is completed, so only the manifest can tell.
+        if raft_log.is_none()
+            && created != WalTime::default()
+            && wal.has_successor(&files.database, stream, created)
+        {
+            return Err(info.missing_wal());
+        }
+        let expected = lock(&wal.manifest).get(&files.database).unwrap_or_default();
+        let check_current = |records| {
+            if expected.is_ahead_of(&ManifestEntry {
+                records,
+                ..self.entry
+            }) {
+                return Err(Error::OutdatedFile {
+                    path: info.path.clone(),
+                });
+            }
+            Ok(())
+        };
+        // Records may depend on a bulk load that the file lacks.
+        check_current(u64::MAX)?;
+
+        let raft_log = raft_log.map(|(stream, hard_state)| {
+            let cache = RaftLogCache::read(
+                hard_state,
+                &wal.recovered(stream).unwrap_or_default(),
+                files,
+            )?;
+            let cache = cache.filter(|cache| !wal.has_lost_records(stream, cache.last_record));
+            Ok::<_, Error>((stream, cache.ok_or_else(|| info.missing_wal())?))
+        });
+        let mut raft_log = raft_log.transpose()?;
+        let (records, cache) = (
+            wal.recovered(stream).unwrap_or_default(),
+            raft_log.as_ref().map(|(_, cache)| cache),
+        );
+        let is_complete = replay(&mut self.published, files, &records, cache)?;
+        let last = self.published.progress.records;
+        check_current(last)?;
+        if !is_complete || expected.lacks_wal || wal.has_lost_records(stream, last) {
+            return Err(info.missing_wal());
+        }
+        if let Some((_, cache)) = &mut raft_log {
+            cache.advance_start(last_entry(&self.published)?);
+        }
+        self.raft_log = raft_log;
+        Ok(())
     }
-    let mut writes = Writes::default();
-    writes.put(TableId::META, WAL_POSITION_KEY, &position);
-    btree.write(&writes).map(drop)
+
+    /// Makes the file durable as it was found, before the WAL drops the records in it. A clean one needs nothing before
+    /// its first write.
+    fn make_durable(&self, files: &DatabaseFiles, wal: &Wal) -> Result<()> {
+        let (btree, name) = (&self.published.stored.btree, &files.database);
+        let listed = lock(&wal.manifest)
+            .get(name)
+            .filter(|listed| listed.stream == self.entry.stream);
+        files
+            .has_unsynced_names
+            .store(btree.is_dirty() || listed.is_none(), Ordering::Release);
+        let is_replicated = self.raft_log.is_some();
+        if is_replicated {
+            wal.sync_recovered()?;
+        }
+        let is_needed = is_replicated || wal.recovered(self.entry.stream).is_some();
+        if !btree.is_dirty() && (!is_needed || listed == Some(self.entry)) {
+            return Ok(());
+        }
+
+        btree.distrust_header();
+        files.sync_names()?;
+        wal.sync_recovered()?;
+        wal.begin_run()
+            .map_err(|cause| Error::commit_failed(name, &cause))?;
+        btree.set_wal_time(wal.durable_time(), is_replicated);
+        btree.sync_header()?;
+        lock(&wal.manifest).set(name, Some(self.entry));
+        Ok(())
+    }
+}
+
+/// Writes the replayed rows to the file under a new stream, so that no remaining record is applied to it later.
+fn begin_stream(
+    published: &Version,
+    files: &DatabaseFiles,
+    wal: &Wal,
+    options: &Options,
+) -> Result<()> {
+    let btree = &published.stored.btree;
+    let packed = &PackedTables::select(published.catalog.names(), options.is_packed);
+    files.has_unsynced_names.store(true, Ordering::Release);
+    files.sync_names()?;
+    wal.begin_run()
+        .map_err(|cause| Error::commit_failed(&files.database, &cause))?;
+    btree.set_wal_time(wal.durable_time(), false);
+    btree.distrust_header();
+    // Bulk loads may have filled tables whose creation is lost. New tables get their numbers.
+    let [replicated, node] = [Scope::Replicated, Scope::Node]
+        .map(|scope| published.catalog.next_table(scope).to_bytes());
+    let between = TableId::NODE_FIRST.to_bytes();
+    let unassigned = [
+        (
+            Bound::Included(&replicated[..]),
+            Bound::Excluded(&between[..]),
+        ),
+        (Bound::Included(&node[..]), Bound::Unbounded),
+    ];
+    btree.replace(unassigned, [], packed)?;
+
+    let mut rows = initial_rows(
+        &files.database,
+        StreamId::random(),
+        published.progress,
+        wal.now(),
+    );
+    rows.put(
+        TableId::NODE_META,
+        LOST_KEY,
+        &published.progress.index.as_u64().to_be_bytes(),
+    );
+    btree.write_memtable(&published.active, &|_| true, &rows, packed)?;
+    btree.mark_clean()
+}
+
+/// Reads a number from the node-local meta table.
+pub(crate) fn read_number(published: &Version, key: &[u8]) -> Result<Option<u64>> {
+    let row = published.row(TableId::NODE_META, key)?;
+    Ok(row
+        .and_then(|row| row.try_into().ok())
+        .map(u64::from_be_bytes))
 }
 
 /// Refuses a file that belongs to a database of another name: its folder was renamed or copied, or has
@@ -165,14 +315,14 @@ fn created_at(published: &Version, stream: StreamId) -> Result<Option<WalTime>> 
     }))
 }
 
-/// Replays the records after the last checkpoint into the memtable.
+/// Replays the records after the last checkpoint into the memtable, up to the first missing one. Returns whether none is.
 fn replay(
     published: &mut Version,
     files: &DatabaseFiles,
     records: &[Record],
     raft_log: Option<&RaftLogCache>,
-) -> Result<()> {
-    let active = published.active.successor();
+) -> Result<bool> {
+    let active = Arc::clone(&published.active);
     for record in records {
         let (before, after) = (published.progress, record.progress);
         if after.records <= before.records {
@@ -180,12 +330,12 @@ fn replay(
         }
         let corrupted = |detail: &str| Err(published.info().corrupted(detail));
         if after.records != before.records + 1 {
-            return Err(published.info().missing_wal());
+            return Ok(false);
         }
         let mut position = published.position + 1;
         if let Some(raft_log) = raft_log {
             let Some(raft_log) = raft_log.all(before.index, after.index) else {
-                return Err(published.info().missing_wal());
+                return Ok(false);
             };
             for entry in raft_log {
                 let Some(writes) = entry.writes() else {
@@ -204,8 +354,7 @@ fn replay(
         published.position = position;
         published.progress = after;
     }
-    published.active = Arc::new(active);
-    Ok(())
+    Ok(true)
 }
 
 /// The decoded system rows of a database.
@@ -213,7 +362,7 @@ pub(crate) struct StoredMetadata {
     pub(crate) progress: Progress,
     pub(crate) stream: StreamId,
     /// The stream of the Raft log and the initial hard state, if the database is replicated.
-    pub(crate) raft_log: Option<(StreamId, Vec<u8>)>,
+    pub(crate) raft_log: Option<RaftLogRow>,
     pub(crate) catalog: Catalog,
 }
 
@@ -278,6 +427,7 @@ impl StoredMetadata {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::write_set::Writes;
     use crate::{FORMAT, Folder, MemoryBudget, MemoryFolder, Store};
 
     #[test]

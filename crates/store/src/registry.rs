@@ -17,6 +17,7 @@ use crate::histogram::Histogram;
 use crate::instance::{Instance, WalWriter};
 use crate::journal_files::JournalFiles;
 use crate::lock::Lock;
+use crate::make_room::make_room;
 use crate::options::Options;
 use crate::process::Process;
 use crate::statistics::Counters;
@@ -35,6 +36,8 @@ pub(crate) struct Registry {
     pub(crate) commits: Arc<Histogram>,
     wal_writer: Arc<WalWriter>,
     is_closed: AtomicBool,
+    /// Until it is set, closing leaves the WAL as it is, with the evidence of any loss.
+    pub(crate) is_wal_checked: AtomicBool,
     pub(crate) process: Process,
     pub(crate) journals: JournalFiles,
     swap_lock: Arc<Mutex<()>>,
@@ -58,13 +61,21 @@ impl Registry {
     /// Creates the folder if necessary, and opens its WAL.
     pub(crate) fn open(folder: Arc<dyn Folder>, mut options: Options) -> Result<Self> {
         if !options.read_only {
-            folder
-                .create_folder("")
-                .map_err(|source| folder.error("create", "", source))?;
+            if folder.names("")?.is_empty() {
+                folder
+                    .create_folder("")
+                    .map_err(|source| folder.error("create", "", source))?;
+            }
             folder.empty_idle_trash(WAL_FOLDER)?;
         }
         let wal = if folder.is_durable() {
-            let wal = Wal::open(&folder, options.log_segment_bytes, options.group_bytes_max)?;
+            let wal = Wal::open(&folder, &options)?;
+            if !options.read_only
+                && let Err(error) = wal.sync_recovered()
+                && !wal.space.record_error(&error)
+            {
+                return Err(error);
+            }
             Some(Arc::new(wal))
         } else {
             None
@@ -86,6 +97,7 @@ impl Registry {
             swap_lock: Arc::default(),
             wal_writer: Arc::default(),
             is_closed: AtomicBool::new(false),
+            is_wal_checked: AtomicBool::new(false),
             lock,
         })
     }
@@ -157,6 +169,9 @@ impl Registry {
         self.is_closed.store(true, Ordering::Release);
         // Another thread that closes waits here, and finds nothing to do.
         let mut held = lock(&self.lock);
+        if let Some(wal) = self.wal().filter(|wal| wal.space.has_deletions()) {
+            make_room(&self.open, wal);
+        }
         let databases = std::mem::take(&mut *lock(&self.databases));
         let mut result = Ok(());
         for slot in databases.into_values() {
@@ -165,7 +180,11 @@ impl Registry {
                 result = result.and(inner.close(StopReason::Closed));
             }
         }
-        if let Some(wal) = self.wal.as_ref().filter(|_| !self.options.read_only) {
+        if let Some(wal) = self
+            .wal
+            .as_ref()
+            .filter(|_| !self.options.read_only && self.is_wal_checked.load(Ordering::Acquire))
+        {
             wal.close();
         }
         self.wal_writer.stop();

@@ -5,20 +5,23 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use crate::database::Database;
+use crate::disk_space::DiskSpace;
 use crate::error::{Error, Result};
 use crate::files::DatabaseFiles;
-use crate::fs::{DATA_FILE, Folder, MemoryFolder, OpenMode, WAL_FOLDER, check_name};
+use crate::fs::{DATA_FILE, Folder, MemoryFolder, OpenMode, check_name};
 use crate::histogram::Durations;
+use crate::ids::{Progress, StreamId};
 use crate::maintenance::rekey;
+use crate::manifest::ManifestEntry;
 use crate::memory::MemoryBudget;
 use crate::metadata::initial_rows;
 use crate::options::Options;
-use crate::recovery::detach_from_wal;
 use crate::registry::Registry;
 use crate::statistics::{DatabaseStatistics, Health, Statistics, Writing};
 use crate::sync::lock;
 use crate::txn::StopReason;
 use crate::wal::Wal;
+use crate::wal_loss::check_wal;
 
 /// Databases in one folder. Cloning a store is cheap, and clones are the same store.
 ///
@@ -38,59 +41,16 @@ impl Store {
     /// # Errors
     ///
     /// [`Error::Io`] when the folder cannot be created or the WAL cannot be read,
-    /// [`Error::MissingLog`], [`Error::OtherFormat`] or [`Error::Corrupted`].
+    /// [`Error::MissingLog`], [`Error::CorruptedLog`] or [`Error::OtherFormat`].
     pub fn open(folder: Arc<dyn Folder>, options: Options) -> Result<Self> {
         let registry = Arc::new(Registry::open(folder, options)?);
         let store = Self { registry };
-        store.check_wal_exists()?;
+        for name in check_wal(&store.registry)? {
+            // One that fails to open stays marked, and reports that on its first use.
+            let _ = store.database(&name);
+        }
         store.recover()?;
         Ok(store)
-    }
-
-    /// Fails if the WAL or its tail is lost while a dirty file needs it, unless the options accept the loss.
-    fn check_wal_exists(&self) -> Result<()> {
-        let Some(wal) = &self.registry.wal else {
-            return Ok(());
-        };
-        if self.has_wal() {
-            return Ok(());
-        }
-        let mut databases = Vec::new();
-        for name in self.databases()? {
-            match self.registry.files(&name).needs_wal() {
-                Ok(true) => databases.push(name),
-                // The file may need the WAL, and be readable later or with other keys.
-                Err(error @ (Error::Io { .. } | Error::Encrypted { .. })) => return Err(error),
-                // Opening the database will report its error.
-                Ok(false) | Err(_) => {}
-            }
-        }
-        if databases.is_empty() {
-            return Ok(());
-        }
-        if !self.registry.options.accept_missing_log {
-            let path = self.registry.folder.locate(WAL_FOLDER);
-            return Err(Error::MissingLog { path, databases });
-        }
-        if self.registry.options.read_only {
-            return Ok(());
-        }
-        if wal.exists() {
-            let failed = |cause| Error::commit_failed(&databases.join(", "), &cause);
-            return wal.rotate().map(drop).map_err(failed);
-        }
-        for name in &databases {
-            let btree = self.registry.files(name).open(false)?;
-            detach_from_wal(&btree)?;
-            btree.close(false, true)?;
-        }
-        Ok(())
-    }
-
-    /// Returns whether the WAL exists and has its last segment.
-    pub(crate) fn has_wal(&self) -> bool {
-        let wal = self.registry.wal.as_ref();
-        wal.is_some_and(|wal| wal.exists() && !wal.is_tail_missing)
     }
 
     /// Opens the databases that have WAL records, so that an unused one cannot retain segments for ever. A database
@@ -105,7 +65,7 @@ impl Store {
     }
 
     /// Discards the WAL records of deleted databases. Keeps those of databases without a file for which `is_lost` is
-    /// true, and returns their names. The WAL removes no segment until they are restored or
+    /// true, and returns their names. The WAL retains their segments until they are restored or
     /// [discarded](Self::discard_lost).
     ///
     /// # Errors
@@ -132,6 +92,13 @@ impl Store {
     /// Discards the WAL records of a database that has no file and is no longer on the caller's list.
     pub fn discard_lost(&self, name: &str) {
         if let Some(wal) = self.registry.wal() {
+            let mut manifest = lock(&wal.manifest);
+            // The next database of this name removes a mark, and does so durably.
+            if manifest.get(name).is_some_and(|entry| !entry.lacks_wal) {
+                manifest.set(name, None);
+                let _ = manifest.sync();
+            }
+            drop(manifest);
             wal.forget_recovered(|found| found == Some(name));
         }
         // A leftover journal is harmless: the next database of this name has another salt.
@@ -322,7 +289,11 @@ impl Store {
         let is_undecided = || wal.is_some_and(|wal| wal.has_failed());
         let closed = self.registry.files(name);
         let files = slot.as_ref().map_or(&closed, |inner| &inner.files);
-        files.delete(unregister, is_undecided)?;
+        let space = wal.map(|wal| &wal.space);
+        space.inspect(|space| _ = space.deleting_databases.fetch_add(1, Ordering::Relaxed));
+        let deleted = files.delete(space, unregister, is_undecided);
+        space.inspect(|space| _ = space.deleting_databases.fetch_sub(1, Ordering::Relaxed));
+        deleted?;
         if let Some(inner) = slot.take() {
             // Errors of a deleted database do not matter.
             let _ = inner.close(StopReason::Deleted);
@@ -331,7 +302,8 @@ impl Store {
         // A database that failed to open has left its recovered records.
         self.discard_lost(name);
         // If this fails, the next opening does it.
-        let _ = closed.remove();
+        let _ = closed.remove(space.is_some_and(DiskSpace::is_full));
+        space.inspect(|space| space.record_deletion());
         Ok(())
     }
 
@@ -357,8 +329,12 @@ impl Store {
             was_any = true;
             if !self.database_exists(&name)? && is_listed(&name)? {
                 files.restore()?;
-            } else {
-                files.remove()?;
+            } else if self
+                .registry
+                .wal()
+                .is_none_or(|wal| wal.sync_recovered().is_ok())
+            {
+                files.remove(false)?;
             }
         }
         if was_any {
@@ -461,7 +437,11 @@ fn create<E: From<Error>>(
     let folder: Arc<dyn Folder> = Arc::new(MemoryFolder::new());
     let options = Options::default();
     let memory = MemoryBudget::new(options.memory_bytes);
-    let rows = initial_rows(name, registry.wal().map(Wal::now).unwrap_or_default());
+    let (stream, created) = (
+        StreamId::random(),
+        registry.wal().map(Wal::now).unwrap_or_default(),
+    );
+    let rows = initial_rows(name, stream, Progress::default(), created);
     let files = DatabaseFiles::new(Arc::clone(&folder), name, memory, None);
     files.create_file(DATA_FILE, false)?.write(&rows)?;
     files.close(false, true)?;
@@ -469,5 +449,24 @@ fn create<E: From<Error>>(
     fill(&store.database(name)?)?;
     store.close()?;
     let made = files.open_file(DATA_FILE, OpenMode::Read)?;
-    Ok(registry.files(name).create(&*made, is_encrypted)?)
+    let manifest = registry.wal().map(|wal| &wal.manifest);
+    if let Some(mut manifest) = manifest.map(lock)
+        && manifest.get(name).is_some()
+    {
+        // The entry of a lost database would refuse this one.
+        manifest.set(name, None);
+        manifest.sync()?;
+    }
+    registry.files(name).create(&*made, is_encrypted)?;
+    if let Some(manifest) = manifest {
+        lock(manifest).set(
+            name,
+            Some(ManifestEntry {
+                created,
+                stream,
+                ..ManifestEntry::default()
+            }),
+        );
+    }
+    Ok(())
 }

@@ -3,6 +3,7 @@
 //! Dropping a table only changes the catalog. The sweep then deletes its rows, and resumes when the database is
 //! reopened. It is idempotent, so it waits for no WAL sync.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use crate::error::{Error, Result};
@@ -23,6 +24,8 @@ pub(crate) struct Sweeper {
     /// Held during an import, which a sweep must not overtake. Taken before `file_lock`.
     pub(crate) importing: Mutex<()>,
     pub(crate) worker: Worker,
+    /// Whether the last sweep had a transient failure, so that the next commit starts another.
+    pub(crate) needs_retry: AtomicBool,
 }
 
 impl Sweeper {
@@ -30,6 +33,7 @@ impl Sweeper {
         Arc::new(Self {
             file: Arc::clone(file),
             importing: Mutex::new(()),
+            needs_retry: AtomicBool::new(false),
             worker: Worker::new("bonsaidb-sweep"),
         })
     }
@@ -39,8 +43,11 @@ impl Sweeper {
         let dropped = self.file.pipeline.last_published().catalog.first_dropped();
         if dropped.is_some() && !self.file.checkpointer.read_only {
             let this = Arc::clone(self);
-            // Writers see the same errors, and report them. After a full disk, the next drop or opening retries.
-            self.worker.start(move || drop(this.sweep()));
+            // Writers see the same errors, and report them.
+            self.worker.start(move || {
+                let is_transient = this.sweep().is_err_and(|error| error.is_transient());
+                this.needs_retry.store(is_transient, Ordering::Relaxed);
+            });
         }
     }
 
@@ -55,21 +62,16 @@ impl Sweeper {
         let checkpointer = &self.file.checkpointer;
         let _file_lock = self.file.lock_file()?;
         self.file.pipeline.check_usable()?;
-        checkpointer.begin_writing(&self.file.pipeline.last_published())?;
+
         // Afterwards the file records the drop, and the table has no rows outside the file.
         checkpointer.flush_locked()?;
         let before = Arc::clone(&self.file.pipeline.last_published().stored);
         let clear = |rows: KeyRange<'_>| {
-            before
-                .btree
-                .replace([rows], [], &checkpointer.packed_tables())
+            checkpointer.commit(&before.btree, |packed| {
+                before.btree.replace([rows], [], packed)
+            })
         };
-        if let Some(cleared) = with_row_range(table, ALL_KEYS, clear) {
-            let tree = cleared.map_err(|error| match error {
-                // Nothing was committed, and the other tables can still be written.
-                Error::Corrupted { .. } => error,
-                error => checkpointer.on_write_error(error),
-            })?;
+        if let Some(tree) = with_row_range(table, ALL_KEYS, clear).transpose()? {
             checkpointer.publish_tree(tree, &before.btree);
         }
         Ok(())

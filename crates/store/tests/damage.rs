@@ -9,7 +9,7 @@ use bonsaidb_store::{
 use bonsaidb_testkit::disk::{FaultyFolder, Random};
 use bonsaidb_testkit::seeds::fault_points;
 
-use crate::support::{ALL, Content, content, open_in, put, with_seeds};
+use crate::support::{ALL, Content, content, open_in, open_with, put, small, try_put, with_seeds};
 
 const FILE: &str = "test/data.btree";
 
@@ -80,14 +80,13 @@ fn lacks_rows(snapshot: &Snapshot, table: TableId, content: &Content) -> Result<
     Ok(lacks)
 }
 
-/// Opens, reads and writes. Every value read must be correct, and an error or `verify` must report all missing data.
+/// Opens, reads and writes. Every value read must be correct, and an error must report all missing data.
 fn exercise(folder: &FaultyFolder, content: &Content) -> Result<(), Error> {
     let (store, database) = open_in(&Arc::new(folder.clone()))?;
     let table = database.table("things")?;
     let snapshot = database.snapshot()?;
-    let lacks_rows = lacks_rows(&snapshot, table, content)?;
-    let verification = database.verify()?;
-    assert!(!lacks_rows || !verification.is_sound(), "rows are missing");
+    assert!(!lacks_rows(&snapshot, table, content)?, "rows are missing");
+    database.verify()?;
     database.transact(|plan| {
         for number in (0..400).step_by(11) {
             plan.put(table, key(number), content[&key(number)].clone());
@@ -100,23 +99,21 @@ fn exercise(folder: &FaultyFolder, content: &Content) -> Result<(), Error> {
     store.close()
 }
 
-/// Uses a damaged file. Returns whether that worked; an error must say that the file is damaged.
-fn exercise_damaged(folder: &FaultyFolder, content: &Content) -> bool {
+/// Uses a damaged file. An error must say that the file is damaged.
+fn exercise_damaged(folder: &FaultyFolder, content: &Content) {
     let used = exercise(folder, content);
     assert!(used.as_ref().err().is_none_or(names_damage), "{used:?}");
-    used.is_ok()
 }
 
 fn names_damage(error: &Error) -> bool {
     match error {
         Error::Poisoned { cause, .. } | Error::CommitFailed { cause, .. } => names_damage(cause),
-        Error::Corrupted { .. } | Error::Damaged { .. } | Error::DamagedPage { .. } => true,
+        Error::Corrupted { .. } | Error::DamagedPage { .. } => true,
         _ => false,
     }
 }
 
-/// Damages a file once for each seed. Every leaf is written, so a destroyed page is harmless only if it is free. A store
-/// that refused every damaged file would fail here.
+/// Damages a file once for each seed. A store that refused every damaged file would fail here.
 fn damage_with_seeds(count: u64, damage: impl Fn(&mut [u8], &mut Random)) {
     let (original, content) = original();
     exercise(&original.fork(), &content).expect("the file is whole");
@@ -127,10 +124,11 @@ fn damage_with_seeds(count: u64, damage: impl Fn(&mut [u8], &mut Random)) {
         let folder = original.fork();
         folder.set_content(FILE, bytes);
         tried += 1;
-        usable += u64::from(exercise_damaged(&folder, &content));
+        usable += u64::from(open_in(&Arc::new(folder.fork())).is_ok());
+        exercise_damaged(&folder, &content);
     });
     assert!(
-        tried == 1 || usable * 20 >= tried,
+        tried == 1 || usable * 4 >= tried,
         "{usable} of {tried} were usable"
     );
 }
@@ -231,10 +229,13 @@ fn truncated_empty_and_foreign_files_are_errors() {
 }
 
 #[test]
-fn a_damaged_value_is_named_and_the_others_are_read() {
+fn a_page_with_a_damaged_value_answers_nothing() {
     let folder = Arc::new(FaultyFolder::new(0));
     let (store, database) = open_in(&folder).unwrap();
     let table = database.table("things").unwrap();
+    // Long rows get leaves of their own, so the others share none with the system rows.
+    put(&database, table, b"0", &vec![0; 20_000]);
+    put(&database, table, b"z", &vec![0; 20_000]);
     put(&database, table, b"a", b"first value");
     put(&database, table, b"b", b"second value");
     put(&database, table, b"c", b"third value");
@@ -252,28 +253,23 @@ fn a_damaged_value_is_named_and_the_others_are_read() {
     folder.set_content(FILE, bytes);
     let (_store, database) = open_in(&folder).unwrap();
     let snapshot = database.snapshot().unwrap();
-    assert!(snapshot.get(table, b"a").unwrap().is_some());
-    assert!(snapshot.get(table, b"c").unwrap().is_some());
-    let expected = "the value under key 62 in table \"things\" (#16) of database `test` is damaged";
-    let error = snapshot.get(table, b"b").unwrap_err();
-    assert_eq!(error.to_string(), expected);
-    let read: Vec<_> = snapshot
+    for key in [&b"a"[..], b"b", b"bb", b"c"] {
+        assert!(names_damage(&snapshot.get(table, key).unwrap_err()));
+    }
+    let read = snapshot
         .range(table, ALL, Direction::Ascending)
-        .unwrap()
-        .collect();
-    assert_eq!(read.len(), 2);
-    assert!(read[0].is_ok());
-    assert_eq!(read[1].as_ref().unwrap_err().to_string(), expected);
-    let problems = database.verify().unwrap().problems;
-    assert_eq!(problems.len(), 1, "{problems:?}");
-    assert!(problems[0].detail.contains("key 62"), "{problems:?}");
-    // Compaction reports the damage, and leaves the file unchanged.
-    let error = database.compact().unwrap_err();
-    assert_eq!(error.to_string(), expected);
-    // Overwriting repairs it.
-    put(&database, table, b"b", b"again");
-    assert!(database.verify().unwrap().is_sound());
-    database.compact().unwrap();
+        .and_then(|rows| rows.keys(2));
+    assert!(names_damage(&read.unwrap_err()));
+    assert_eq!(database.verify().unwrap().problems.len(), 1);
+    assert!(names_damage(&database.compact().unwrap_err()));
+    assert!(
+        database
+            .snapshot()
+            .unwrap()
+            .get(table, b"0")
+            .unwrap()
+            .is_some()
+    );
 }
 
 #[test]
@@ -293,4 +289,39 @@ fn temporary_files_are_removed_after_a_crash() {
     }
     stores[0].1.compact().unwrap();
     assert_eq!(folder.list("test").unwrap(), ["data.btree"]);
+}
+
+/// Regression: the WAL kept all segments after the first one that the damaged database needed.
+#[test]
+fn a_database_that_cannot_checkpoint_does_not_make_the_wal_grow() {
+    let folder = Arc::new(original().0);
+    let mut bytes = folder.content(FILE).unwrap();
+    let value = 350_u32.to_be_bytes().repeat(30);
+    let at = bytes
+        .windows(value.len())
+        .position(|found| found == value)
+        .unwrap();
+    bytes[at] ^= 1;
+    folder.set_content(FILE, bytes);
+    let (store, damaged) = open_with(&folder, small().log_segment_bytes(20_000)).unwrap();
+    let other = store.database("other").unwrap();
+    let [table, others] = [&damaged, &other].map(|database| database.table("things").unwrap());
+    put(&damaged, table, &key(350), b"new");
+    assert!(names_damage(&damaged.compact().unwrap_err()));
+    for _ in 0..100 {
+        drop(try_put(&damaged, table, &key(1), b"new"));
+        put(&other, others, b"key", &vec![1; 20_000]);
+    }
+    other.compact().unwrap();
+    assert!(folder.files().len() < 20, "{:?}", folder.files());
+    let (_store, damaged) = open_in(&Arc::new(folder.restart(0))).unwrap();
+    assert_eq!(
+        damaged
+            .snapshot()
+            .unwrap()
+            .get(table, &key(350))
+            .unwrap()
+            .unwrap(),
+        b"new"
+    );
 }

@@ -181,7 +181,7 @@ fn an_interrupted_deletion_is_completed_or_rolled_back() {
         }
         store.close().unwrap();
         let logs = found.files().into_iter();
-        assert_eq!(logs.filter(|file| file.starts_with("_log/")).count(), 1);
+        assert_eq!(logs.filter(|file| file.starts_with("_log/0")).count(), 1);
     }
     assert!(kept > 2 && gone > 2, "{kept} kept, {gone} gone");
 }
@@ -267,7 +267,7 @@ fn a_database_whose_final_checkpoint_failed_needs_its_wal() {
     let table = database.table("things").unwrap();
     put(&database, table, b"a", b"1");
     folder.set_faults(Faults {
-        error_at_call: Some(1),
+        error_at: Some(("write", 1)),
         ..Faults::default()
     });
     assert!(store.close().is_err());
@@ -292,7 +292,7 @@ fn without_first_segment() -> (Arc<FaultyFolder>, TableId) {
     }
     let found = Arc::new(folder.fork());
     let segments = found.files().into_iter();
-    let mut segments = segments.filter(|file| file.starts_with("_log/"));
+    let mut segments = segments.filter(|file| file.starts_with("_log/0"));
     found.remove(&segments.next().unwrap()).unwrap();
     (found, table)
 }
@@ -338,7 +338,7 @@ fn a_missing_last_wal_segment_is_detected() {
     let found = Arc::new(first.fork());
     drop((store, database));
     let mut segments = found.files().into_iter();
-    let last = segments.rfind(|file| file.starts_with("_log/"));
+    let last = segments.rfind(|file| file.starts_with("_log/0"));
     let last = last.unwrap();
     for is_empty in [true, false] {
         if is_empty {

@@ -201,7 +201,7 @@ fn a_full_wal_triggers_checkpoints_and_deletes_segments() {
         folder
             .files()
             .iter()
-            .filter(|name| name.starts_with("_log/"))
+            .filter(|name| name.starts_with("_log/0"))
             .count()
     };
     assert_eq!(logs(), 2);

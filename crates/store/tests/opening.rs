@@ -57,7 +57,7 @@ fn a_power_loss_during_close_loses_nothing() {
         let table = database.table("things").unwrap();
         put(&database, table, b"b", b"2");
         folder.set_faults(power_off_at(call));
-        let closed = store.close();
+        let is_closed = store.close().is_ok() && !folder.is_off();
         for seed in 0..10 {
             let found = Arc::new(folder.restart(seed));
             for _ in 0..2 {
@@ -67,7 +67,7 @@ fn a_power_loss_during_close_loses_nothing() {
                 store.close().unwrap();
             }
         }
-        if closed.is_ok() {
+        if is_closed {
             assert!(call > 5, "only {call} calls");
             break;
         }

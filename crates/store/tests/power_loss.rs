@@ -332,9 +332,11 @@ fn is_detected(seed: u64, end: &'static str) -> bool {
     }
     folder.set_faults(Faults {
         swallow_syncs: Some(end),
+        // A store that was closed needs no WAL.
+        power_off_at_sync: Some(40),
         ..Faults::default()
     });
-    workload.run(&folder, 25).unwrap();
+    drop(workload.run(&folder, 25));
     let found = Arc::new(folder.restart(seed));
     let check = std::panic::AssertUnwindSafe(|| workload.check(&found));
     std::panic::catch_unwind(check).is_err()

@@ -133,7 +133,10 @@ fn every_way_of_writing_is_refused() {
     assert!(store.database_exists("test").unwrap());
     store.close().unwrap();
     assert_eq!(folder.content("test/data.btree").unwrap(), before);
-    assert_eq!(folder.files(), [LOG_FILE, "test/data.btree"]);
+    assert_eq!(
+        folder.files(),
+        [LOG_FILE, "_log/manifest", "_log/reserve", "test/data.btree"]
+    );
 }
 
 #[test]

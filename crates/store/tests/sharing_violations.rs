@@ -235,7 +235,10 @@ fn a_name_is_reused_while_the_files_of_deleted_databases_are_open() {
     drop(open_strictly(&crashed, small()));
     assert!(crashed.files().iter().all(|file| !file.contains("removed")));
     drop(open);
-    assert_eq!(it.disk.files(), [FIRST_SEGMENT]);
+    assert_eq!(
+        it.disk.files(),
+        [FIRST_SEGMENT, "_log/manifest", "_log/reserve"]
+    );
 }
 
 #[test]
@@ -256,7 +259,15 @@ fn a_held_segment_stops_no_write_and_is_removed_later() {
     let hold = it.folder.hold_sharing(FIRST_SEGMENT, Sharing::Read);
     (0..3).for_each(|_| it.rotate_wal());
     it.database.compact().unwrap();
-    assert_eq!(it.folder.list("_log").unwrap().len(), 2);
+    assert_eq!(
+        it.folder
+            .list("_log")
+            .unwrap()
+            .iter()
+            .filter(|name| name.starts_with('0'))
+            .count(),
+        2
+    );
     it.assert_recovers(0, b"first");
     drop(hold);
     it.rotate_wal();

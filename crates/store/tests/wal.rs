@@ -26,7 +26,7 @@ fn value(number: u32) -> Vec<u8> {
 
 fn log_files(folder: &FaultyFolder) -> Vec<String> {
     let files = folder.files().into_iter();
-    files.filter(|name| name.starts_with("_log/")).collect()
+    files.filter(|name| name.starts_with("_log/0")).collect()
 }
 
 /// Writes `count` values without a checkpoint, and crashes.

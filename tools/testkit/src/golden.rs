@@ -35,10 +35,13 @@ pub fn read_or_write(path: &Path, make: impl FnOnce() -> Vec<u8>) -> Vec<u8> {
 const PIECE_BYTES: usize = 64;
 const END: u64 = u64::MAX;
 
-/// Returns the archive of a folder.
+/// Returns the archive of a folder, without the reserve of disk space.
 pub fn pack(folder: &Path) -> Vec<u8> {
     let mut packed = Vec::new();
     for (name, content) in contents(folder) {
+        if name.ends_with("_log/reserve") {
+            continue;
+        }
         packed.extend_from_slice(&u16::try_from(name.len()).unwrap().to_le_bytes());
         packed.extend_from_slice(name.as_bytes());
         packed.extend_from_slice(&(content.len() as u64).to_le_bytes());

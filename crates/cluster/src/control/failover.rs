@@ -9,6 +9,7 @@
 //!
 //! The node file records the epoch first, with the pending [`Transition`]. No group runs until that is complete.
 
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -190,7 +191,11 @@ impl Failover {
             this.node.update_file(|state| {
                 (state.lineage, state.transition) = (lineage, Some(transition));
             })?;
-            this.files.finish_transition()
+            this.files.finish_transition().map_err(|error| {
+                Error::Io(io::Error::other(format!(
+                    "the failover has taken effect, but is not finished: {error}. This node retries it"
+                )))
+            })
         })
         .await?;
         let _ = self.groups.start_groups(guard).await; // A background task retries.

@@ -10,6 +10,7 @@ mod dispatch;
 mod services;
 mod serving;
 
+use std::io;
 use std::sync::Arc;
 
 use bonsaidb_core::boxed;
@@ -49,7 +50,11 @@ impl Node {
         file.state.members.list.insert(id, file.member());
         let node = Self::listen(storage, file)?;
         node.services.node.file().write(storage)?;
-        node.run(Services::start).await?;
+        node.run(Services::start).await.map_err(|error| {
+            io::Error::other(format!(
+                "the cluster is created, but its node did not start: {error}. `serve` starts it"
+            ))
+        })?;
         // The storage needs its node from here on, also if one database cannot be replicated.
         if let Err(error) = node.wait_converged().await {
             tracing::warn!(%error, "the cluster is bootstrapped, but has not converged");
@@ -141,6 +146,10 @@ impl Node {
         let Some(mut file) = NodeFile::read(storage)? else {
             return Ok(None);
         };
+        if !storage.is_read_only() {
+            // A killed process may have replaced the file without syncing its name.
+            storage.store().folder().sync("")?;
+        }
         if let Err(error) = file.encrypt_key(storage) {
             tracing::warn!(%error, "the key of this node is not encrypted yet");
         }

@@ -155,10 +155,16 @@ async fn commit_write(
     let (planned, refused) = (Arc::clone(write), Arc::clone(write));
     let committed = replica.commit(is_quick, move |access| {
         let (writer, write) = (&access.engine.writer, planned.borrowed(access.wait));
-        planned.actor.as_ref().map_or_else(
-            || writer.submit(write),
-            |actor| writer.submit_as(actor, write),
-        )
+        access
+            .engine
+            .housekeeper
+            .repairer
+            .retry_write(access.wait, || {
+                planned.actor.as_ref().map_or_else(
+                    || writer.submit(write),
+                    |actor| writer.submit_as(actor, write),
+                )
+            })
     });
     let is_read = is_confirmation(&write.documents.operations);
     let refusal = match committed.await.map_err(retryable) {

@@ -110,11 +110,13 @@ impl<'a> Access<'a> {
 
     /// Executes an authorized request on the calling thread. A transaction returns when it is durable.
     pub fn execute(&self, request: Request) -> Result<Response> {
-        #[cfg(feature = "access")]
-        if let Some(actor) = self.restricted_actor() {
-            return Restricted::new(self, &actor)?.execute(request);
-        }
-        self.dispatch(request)
+        self.engine.housekeeper.repairer.run_once(|| {
+            #[cfg(feature = "access")]
+            if let Some(actor) = self.restricted_actor() {
+                return Restricted::new(self, &actor)?.execute(request);
+            }
+            self.dispatch(request)
+        })
     }
 
     fn dispatch(&self, mut request: Request) -> Result<Response> {
@@ -252,7 +254,11 @@ impl<'a> Access<'a> {
         self.check_history(&selection)?;
         #[cfg(feature = "access")]
         if let Some(actor) = self.restricted_actor() {
-            return Restricted::new(self, &actor)?.select(selection);
+            return self
+                .engine
+                .housekeeper
+                .repairer
+                .run_once(|| Restricted::new(self, &actor)?.select(selection));
         }
         Cursor::read_all(self.engine, selection)
     }
@@ -260,11 +266,13 @@ impl<'a> Access<'a> {
     /// Opens the cursor of a selection.
     pub fn scan(&self, selection: Selection) -> Result<Cursor> {
         self.check_history(&selection)?;
-        #[cfg(feature = "access")]
-        if let Some(actor) = self.restricted_actor() {
-            return Restricted::new(self, &actor)?.scan(selection);
-        }
-        Cursor::open(self.engine, selection)
+        self.engine.housekeeper.repairer.run_once(|| {
+            #[cfg(feature = "access")]
+            if let Some(actor) = self.restricted_actor() {
+                return Restricted::new(self, &actor)?.scan(selection);
+            }
+            Cursor::open(self.engine, selection)
+        })
     }
 
     /// Fails if a list or a view query continues a page of another history.
@@ -369,11 +377,13 @@ impl<'a> Access<'a> {
 
     #[inline]
     fn submit_write(&self, write: Write<'_>) -> Result<Submitted> {
-        #[cfg(feature = "access")]
-        if let Some(actor) = self.actor() {
-            return self.engine.writer.submit_as(&actor, write);
-        }
-        self.engine.writer.submit(write)
+        self.engine.housekeeper.repairer.retry_write(self.wait, || {
+            #[cfg(feature = "access")]
+            if let Some(actor) = self.actor() {
+                return self.engine.writer.submit_as(&actor, write);
+            }
+            self.engine.writer.submit(write)
+        })
     }
 
     #[inline]
@@ -415,7 +425,10 @@ impl<'a> Access<'a> {
     pub(crate) fn reduce(&self, query: ViewQuery) -> Result<Vec<u8>> {
         let (engine, order, limit) = (self.engine, query.order, query.limit);
         if !query.is_partial() {
-            return engine.view(&query.view)?.reduce(engine, &query);
+            return engine
+                .housekeeper
+                .repairer
+                .retry(|| engine.view(&query.view)?.reduce(engine, &query));
         }
         let view = engine.schematic.view_by_name(&query.view)?;
         let mut cursor = Cursor::open(engine, query.select(order, limit, false))?;
@@ -476,7 +489,8 @@ impl<'a> Access<'a> {
             CompactionTarget::KeyValue => self.engine.key_value.flush()?,
             CompactionTarget::Collection(name) => _ = self.engine.collection(name)?,
         }
-        self.engine.housekeeper.compact()
+        let housekeeper = &self.engine.housekeeper;
+        housekeeper.repairer.retry(|| housekeeper.compact())
     }
 }
 

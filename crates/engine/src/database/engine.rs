@@ -15,7 +15,9 @@ use bonsaidb_store::{self as store, Scope};
 
 use super::kinds::KINDS;
 use super::recovery_marker;
-use super::table_setup::{plan_replicated_tables, update_local_tables, update_tables};
+use super::table_setup::{
+    drop_damaged_indexes, plan_replicated_tables, update_local_tables, update_tables,
+};
 use super::unknown_schema::{self, UnknownItem};
 use crate::context::Context;
 use crate::documents::{self, Collection};
@@ -58,6 +60,29 @@ pub struct Engine {
 impl Engine {
     /// Migrates the tables to `schematic` and opens them, as the successor of `outdated` if there is one. Call [`start`](Self::start) next.
     pub fn open(
+        name: &str,
+        schematic: &Arc<Schematic>,
+        store: &store::Database,
+        options: &EngineOptions,
+        outdated: Option<&Self>,
+    ) -> Result<Self> {
+        let may_repair = outdated.is_none() && !options.read_only;
+        loop {
+            match Self::try_open(
+                name,
+                Arc::clone(schematic),
+                store.clone(),
+                options.clone(),
+                outdated,
+            ) {
+                Err(error)
+                    if may_repair && error.is_damaged_page() && drop_damaged_indexes(store)? => {}
+                opened => return opened,
+            }
+        }
+    }
+
+    fn try_open(
         name: &str,
         schematic: Arc<Schematic>,
         store: store::Database,
@@ -194,6 +219,15 @@ impl Engine {
             commits.notify();
             live.on_commit();
         });
+        let (current, jobs) = (Arc::clone(&self.current), Arc::clone(&self.options.jobs));
+        self.store.on_damage(move || {
+            let current = Arc::clone(&current);
+            jobs.spawn(move || {
+                let engine = lock(&current).upgrade();
+                engine.inspect(|engine| engine.housekeeper.repairer.repair());
+            });
+        });
+        self.housekeeper.repairer.repair(); // The opening may have met some.
         self.live.attach(self);
         self.key_value.start()?;
         super::sweeper::start(self);

@@ -119,7 +119,10 @@ impl Sweeper {
                     }
                     return writer.evict(collection, ids);
                 }
-                (Err(error), [_, _, ..]) if is_of_document(&error) => {
+                (Err(error), [_, _, ..])
+                    if is_of_document(&error)
+                        || matches!(&error, Error::Store(error) if error.is_disk_full()) =>
+                {
                     ids = &ids[..ids.len().div_ceil(8)];
                 }
                 (evicted, _) => return evicted,

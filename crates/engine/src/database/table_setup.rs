@@ -7,7 +7,7 @@ use bonsaidb_store::{self as store, Scope};
 use super::{kinds, schema};
 use crate::idempotency::IDEMPOTENCY_TABLE;
 use crate::kv::{EXPIRATIONS_TABLE, KEYS_TABLE};
-use crate::tables::META_TABLE;
+use crate::tables::{META_TABLE, drop_tables};
 use crate::transactions::{TRANSACTIONS_TABLE, epoch};
 use crate::{Result, description, documents};
 
@@ -49,4 +49,36 @@ pub(super) fn update_local_tables(store: &store::Database, schematic: &Schematic
         documents::update(plan, schematic, Scope::Node)?;
         indexes(plan, Scope::Node)
     })
+}
+
+/// Drops all indexes that a damaged page may belong to, since it keeps them from opening and repairing it. Returns
+/// whether there was such a page.
+pub(super) fn drop_damaged_indexes(store: &store::Database) -> Result<bool> {
+    let pages = store.damaged_pages()?;
+    let Some(page) = pages.iter().find(|page| page.is_derived()) else {
+        return Ok(false);
+    };
+    let has_eager = store
+        .snapshot()?
+        .tables()
+        .any(|(_, table)| table.scope() == Scope::Replicated && page.touches(table));
+    if has_eager && store.is_replicated() {
+        return Ok(false);
+    }
+    tracing::warn!(
+        db.namespace = store.name(),
+        "a page of the indexes is damaged: rebuilding them"
+    );
+    store.derive(|plan| {
+        plan.use_reserve();
+        drop_tables(plan, Scope::Node, |_, _| true)
+    })?;
+    if has_eager {
+        store.transact(|plan| {
+            plan.use_reserve();
+            kinds::drop_indexes(plan, Scope::Replicated)
+        })?;
+    }
+    store.replace_page(page)?;
+    Ok(true)
 }

@@ -178,6 +178,14 @@ impl Index for WordIndex {
         ViewCounters::default().statistics(&self.name, behind)
     }
 
+    fn repair(
+        &self,
+        _: &Context,
+        _: &mut bonsaidb_store::DamagedPage,
+    ) -> crate::Result<Vec<TableId>> {
+        Ok(Vec::new())
+    }
+
     fn wait_until_idle(&self) {
         drop(lock(&self.updating));
     }
@@ -288,14 +296,8 @@ fn a_dropped_index_is_rebuilt_in_the_background() {
 #[test]
 fn a_successor_engine_shares_the_index() {
     let db = two_articles();
-    let successor = super::Engine::open(
-        "test",
-        db.schematic.clone(),
-        db.store.clone(),
-        db.options.clone(),
-        Some(&db),
-    )
-    .unwrap();
+    let successor =
+        super::Engine::open("test", &db.schematic, &db.store, &db.options, Some(&db)).unwrap();
     let [old, new] =
         [&db.indexes, &successor.indexes].map(|indexes| indexes.iter().next().unwrap());
     assert!(Arc::ptr_eq(old, new));

@@ -120,7 +120,7 @@ impl FieldNames {
             if !self
                 .tables
                 .iter()
-                .all(|table| is_writable(&snapshot.get(*table, &self.key)))
+                .all(|table| snapshot.get(*table, &self.key).is_ok())
             {
                 return None;
             }
@@ -144,7 +144,7 @@ impl FieldNames {
         stripped
     }
 
-    /// Replaces a copy that is damaged or lost by the other one.
+    /// Replaces a copy that a salvage has lost by the other one.
     pub fn repair(&self, plan: &mut Plan<'_>) {
         let Ok(dictionary) = self.load(plan) else {
             return;
@@ -152,16 +152,12 @@ impl FieldNames {
         for table in &self.tables {
             match plan.get_guarded(*table, &self.key) {
                 Ok(copy) if copy.as_deref().unwrap_or_default() == dictionary.as_bytes() => {}
-                copy if !is_writable(&copy) => {}
-                _ => plan.put(*table, self.key.clone(), dictionary.as_bytes().to_vec()),
+                // A write to a damaged page would stop all checkpoints.
+                Err(_) => {}
+                Ok(_) => plan.put(*table, self.key.clone(), dictionary.as_bytes().to_vec()),
             }
         }
     }
-}
-
-/// Whether the page of a copy is readable. A write to a damaged page would stop all checkpoints.
-const fn is_writable(copy: &Result<Option<Vec<u8>>, bonsaidb_store::Error>) -> bool {
-    matches!(copy, Ok(_) | Err(bonsaidb_store::Error::Damaged { .. }))
 }
 
 #[cfg(test)]

@@ -11,7 +11,6 @@ use super::free_ids::{FreeIdCursor, Gap};
 use super::id_allocator::Reservation;
 use super::{Collection, IdShare};
 use crate::Result;
-use crate::tables::first_keys;
 
 #[derive(Default)]
 pub(crate) struct IdAssigner {
@@ -216,7 +215,7 @@ impl Attempt {
 /// Returns the last document's id, as the fallback for a high-water mark that was lost to damage.
 fn last_sequential_id(plan: &Plan<'_>, collection: &Collection) -> Result<Option<DocumentId>> {
     let rows = plan.range(collection.documents, ALL_KEYS, Direction::Descending)?;
-    let last = first_keys(rows, 1)?.pop();
+    let last = rows.keys(1)?.pop();
     let last = last.as_deref().map(DocumentId::try_from).transpose()?;
     Ok(last.filter(|id| collection.ids.is_sequential(id)))
 }

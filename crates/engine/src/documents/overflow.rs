@@ -82,19 +82,6 @@ pub(crate) fn is_intact(
     Ok(true)
 }
 
-/// Returns an upper bound of the length of contents, from their pieces alone.
-pub(crate) fn length_of_pieces(
-    reader: &(impl Read + ?Sized),
-    table: TableId,
-    id: &[u8],
-) -> Result<usize> {
-    let mut count = 0;
-    while !matches!(find(reader, table, id, count)?, Piece::Missing) {
-        count += 1;
-    }
-    Ok(count * PIECE_BYTES)
-}
-
 enum Piece {
     Intact,
     Damaged,
@@ -105,7 +92,7 @@ fn find(reader: &(impl Read + ?Sized), table: TableId, id: &[u8], number: usize)
     match reader.visit_value(table, &key(id, number), &mut |_| ()) {
         Ok(true) => Ok(Piece::Intact),
         Ok(false) => Ok(Piece::Missing),
-        Err(store::Error::Damaged { .. }) => Ok(Piece::Damaged),
+        Err(store::Error::Corrupted { .. }) => Ok(Piece::Damaged),
         Err(error) => Err(error.into()),
     }
 }
@@ -128,7 +115,7 @@ pub(crate) fn read(
     let mut contents = Vec::with_capacity(length);
     for number in 0..count {
         let mut decoded = None;
-        reader.visit_value(table, &key(id, number), &mut |mut piece| {
+        let read = reader.visit_value(table, &key(id, number), &mut |mut piece| {
             let length = PIECE_BYTES.min(length - number * PIECE_BYTES);
             let encoding = match encodings {
                 PLAIN => Some(PLAIN),
@@ -136,7 +123,11 @@ pub(crate) fn read(
             };
             decoded = encoding
                 .map(|encoding| Packing::decode(encoding, piece, length, id, &mut contents));
-        })?;
+        });
+        // A piece usually has a page of its own, so the document can still be overwritten or deleted.
+        if !matches!(read, Err(store::Error::Corrupted { .. })) {
+            read?;
+        }
         decoded.ok_or_else(|| damaged(id))??;
     }
     Ok(contents)

@@ -1,11 +1,13 @@
-//! The background work of a database: index builds, log truncation, and compaction when idle.
+//! The background work of a database: index builds and repairs, log truncation, and compaction when idle.
 
+mod repair;
 mod trim;
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::{Duration, Instant};
 
+use self::repair::Repairer;
 use self::trim::Trimmer;
 use crate::context::ChangeObserver;
 use crate::context::Context;
@@ -36,6 +38,8 @@ pub struct Housekeeper {
     indexes: Indexes,
     /// Removes obsolete rows.
     pub trimmer: Trimmer,
+    /// Replaces damaged index pages.
+    pub repairer: Repairer,
     /// The housekeeper of the current engine, which takes over scheduled work.
     current: Arc<Mutex<Weak<Self>>>,
     /// The number of changed documents and keys.
@@ -86,6 +90,7 @@ impl Housekeeper {
         let this = Arc::new(Self {
             context: Arc::clone(context),
             indexes: indexes.clone(),
+            repairer: Repairer::new(Arc::clone(context), indexes.clone()),
             trimmer: Trimmer::new(Arc::clone(context), indexes.clone()),
             current: previous.map_or_else(Arc::default, |previous| Arc::clone(&previous.current)),
             // The first write triggers a trim, so that short-lived programs trim too.
@@ -221,7 +226,10 @@ impl Housekeeper {
     }
 
     /// Compacts a file that is mostly free, if that is quick. A program that ends after its deletions is never idle.
-    pub fn compact_at_close(&self) {
+    /// It also repairs the damage that the next program would only find again.
+    pub fn finish(&self) {
+        let _ = self.context.store.checkpoint_if_due();
+        self.repairer.repair();
         if let Ok(Some(..=COPIED_AT_CLOSE_MAX)) = self.context.store.sparse_bytes() {
             // A failure that matters also fails the close.
             let _ = self.context.store.compact();

@@ -11,7 +11,7 @@ use crate::documents::changes::ChangePosition;
 use crate::idempotency;
 use crate::index::Indexes;
 use crate::sync::lock;
-use crate::tables::first_keys;
+
 use crate::transactions::gaps;
 use crate::transactions::retention::{self, HISTORY_SEGMENTS, SEGMENTS, Segment};
 use crate::{Error, Result};
@@ -174,12 +174,15 @@ impl Trimmer {
             let snapshot = self.context.store.snapshot()?;
             let range = (start.as_ref().map(Vec::as_slice), Bound::Excluded(end));
             let rows = snapshot.range(table, range, Direction::Ascending)?;
-            let keys = first_keys(rows, self.trim_batch())?;
+            let keys = rows.keys(self.trim_batch())?;
             drop(snapshot);
             let Some(last) = keys.last().cloned() else {
                 return Ok(());
             };
             let trim = |plan: &mut Plan<'_>| {
+                if table.scope() == Scope::Replicated {
+                    plan.use_reserve();
+                }
                 for key in &keys {
                     plan.delete(table, key.clone());
                 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::ops::{Bound, ControlFlow};
 
 use bonsaidb_core::document::{DocumentId, Header, OwnedDocument};
-use bonsaidb_store::{self as store, Direction, Read, Snapshot, TableId};
+use bonsaidb_store::{Direction, Read, Snapshot, TableId};
 
 use crate::documents::changes::{self, ChangePosition};
 use crate::documents::packed::UNKNOWN;
@@ -55,7 +55,7 @@ impl<S: AsMut<IndexProgress>> Batch<S> {
         next.as_mut().scan_from = None;
         let mut entries = snapshot.range_from(collection.documents, from)?;
         entries.bypass_cache();
-        entries.visit_all(|key, value| {
+        entries.visit(|key, value| {
             if documents.len() >= documents_max(collection) || bytes >= collection.batch_bytes {
                 next.as_mut().scan_from = Some(key.to_vec());
                 return Ok::<_, Error>(ControlFlow::Break(()));
@@ -195,17 +195,10 @@ impl DocumentLoader {
     fn read(&mut self, snapshot: &Snapshot, collection: &Collection) -> Result<()> {
         let mut ids = std::mem::take(&mut self.ids);
         ids.sort_unstable();
-        let table = collection.documents;
-        let values = match multi_get::values(snapshot, table, &ids) {
-            // Read them one by one, to find the damaged ones.
-            Err(error) if error.is_damaged_value() => {
-                ids.iter().map(|id| snapshot.get(table, id)).collect()
-            }
-            values => values?.into_iter().map(Ok).collect::<Vec<_>>(),
-        };
+        let values = multi_get::values(snapshot, collection.documents, &ids)?;
         for (id, value) in ids.into_iter().zip(values) {
-            let document = match value.transpose() {
-                Some(value) => read(snapshot, collection, id, value)?,
+            let document = match value {
+                Some(value) => read(snapshot, collection, id, &value)?,
                 None => Changed::Deleted(id),
             };
             self.bytes += document.length();
@@ -220,20 +213,15 @@ fn read(
     snapshot: &Snapshot,
     collection: &Collection,
     id: DocumentId,
-    value: Result<impl AsRef<[u8]>, store::Error>,
+    value: &[u8],
 ) -> Result<Changed> {
     let mut header = Header {
         id,
         revision: UNKNOWN,
     };
-    let document = value.map_err(Error::from).and_then(|value| {
-        header.revision = packed::revision(value.as_ref(), &header.id)?;
-        packed::document(
-            snapshot,
-            &collection.packing,
-            value.as_ref(),
-            header.id.clone(),
-        )
+    let document = packed::revision(value, &header.id).and_then(|revision| {
+        header.revision = revision;
+        packed::document(snapshot, &collection.packing, value, header.id.clone())
     });
     match document {
         Err(error) if error.is_damaged_value() => Ok(Changed::Damaged(header)),
@@ -256,8 +244,8 @@ impl Changed {
     /// Reads one document.
     #[cfg(feature = "search")]
     pub fn read(snapshot: &Snapshot, collection: &Collection, id: &[u8]) -> Result<Self> {
-        match snapshot.get(collection.documents, id).transpose() {
-            Some(value) => read(snapshot, collection, id.try_into()?, value),
+        match snapshot.get(collection.documents, id)? {
+            Some(value) => read(snapshot, collection, id.try_into()?, &value),
             None => Ok(Self::Deleted(id.try_into()?)),
         }
     }

@@ -20,7 +20,7 @@ use std::sync::Arc;
 pub use batch::{Batch, Changed};
 use bonsaidb_core::document::Header;
 use bonsaidb_core::schema::{CollectionName, Schematic, ViewName};
-use bonsaidb_store::{Plan, Scope, Snapshot};
+use bonsaidb_store::{DamagedPage, Plan, Scope, Snapshot, TableId};
 pub use progress::IndexProgress;
 
 use crate::Result;
@@ -60,7 +60,7 @@ pub trait IndexKind: Sync {
         &self,
         _plan: &mut Plan<'_>,
         _entry: &bonsaidb_store::Entry,
-        _written: &[bonsaidb_store::TableId],
+        _written: &[TableId],
     ) -> Result<(), bonsaidb_store::Error> {
         Ok(())
     }
@@ -82,6 +82,10 @@ pub trait Index: Any + Send + Sync {
 
     /// Returns the counters. There is no snapshot while the file of the database is closed.
     fn statistics(&self, snapshot: Option<&Snapshot>) -> ViewStatistics;
+
+    /// Prepares the replacement of a damaged page: puts its own rows into it, or commits a state that needs none of them.
+    /// Returns the replicated tables whose rows it has supplied.
+    fn repair(&self, context: &Context, page: &mut DamagedPage) -> Result<Vec<TableId>>;
 
     /// Blocks until a running update has ended.
     fn wait_until_idle(&self);

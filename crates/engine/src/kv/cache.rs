@@ -283,18 +283,6 @@ impl Cache {
         }
     }
 
-    /// Removes an entry if it is clean, so that it is loaded again.
-    pub fn remove_if_clean(&mut self, slot: Slot) {
-        if let Some(cached) = self
-            .cached(slot)
-            .filter(|cached| cached.status == Status::Clean)
-        {
-            self.clean_bytes -= cached.bytes();
-            self.clean.retain(|queued| *queued != slot);
-            self.remove(slot);
-        }
-    }
-
     /// Returns an entry, and sets its reference bit.
     pub fn get(&mut self, slot: Slot) -> Option<&Entry> {
         let cached = self.cached_mut(slot)?;

@@ -27,17 +27,6 @@ impl Change {
     }
 }
 
-/// Whether a command ignores the current entry, and so works on a damaged one.
-pub(super) const fn is_unconditional(command: &Command) -> bool {
-    match command {
-        Command::Delete => true,
-        Command::Set(set) | Command::SetExpiringIn(set, _) => {
-            set.check.is_none() && !set.return_previous_value && !set.keep_existing_expiration
-        }
-        _ => false,
-    }
-}
-
 /// Evaluates a command on the current entry, without side effects.
 pub(super) fn execute(
     before: Option<&Entry>,

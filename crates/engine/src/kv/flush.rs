@@ -137,7 +137,7 @@ impl KeyValueStore {
             let value = changeset::decode_next(&mut record, &mut key).ok_or_else(damaged)?;
             let entry = value.map(|value| Entry::decode(&key, value)).transpose()?;
             let read = |key: &[u8]| match self.tables.read(key) {
-                Err(error) if error.is_damaged_value() => Ok(None),
+                Err(error) if error.is_damaged_data() => Ok(None),
                 entry => entry,
             };
             let (mut cache, slot) = self.load_entry_with(&key, WaitPolicy::Block, read)?;

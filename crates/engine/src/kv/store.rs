@@ -7,7 +7,7 @@ use std::time::Instant;
 
 #[cfg(feature = "async")]
 use bonsaidb_core::circulate::flume;
-use bonsaidb_core::keyvalue::{Command, KeyOperation, KeyRange, Numeric, Output, Timestamp, Value};
+use bonsaidb_core::keyvalue::{Command, KeyOperation, KeyRange, Output, Timestamp};
 use bonsaidb_store::environment;
 use bonsaidb_store::{self as store, Snapshot};
 
@@ -21,12 +21,6 @@ use crate::sync::{Latch, LatchGuard, WaitPolicy, lock};
 use crate::tables::{ABSENT, continue_if, has_rows, replicated_table, split_row_key};
 use crate::transactions::notifier::Notifier;
 use crate::{Error, Result};
-
-/// The placeholder for a damaged entry that a command overwrites without reading.
-pub(super) const DAMAGED: Entry = Entry {
-    value: Value::Numeric(Numeric::UnsignedInteger(0)),
-    expiration: None,
-};
 
 /// The key-value store of one database.
 pub struct KeyValueStore {
@@ -83,7 +77,7 @@ impl KeyValueStore {
         if self.tables.expirations == ABSENT || self.context.options.read_only {
             return Ok(());
         }
-        if has_rows(&self.context.store.snapshot()?, self.tables.expirations)? {
+        if has_rows(&self.context.store.snapshot()?, self.tables.expirations).unwrap_or(true) {
             self.schedule(Instant::now());
         }
         Ok(())
@@ -106,14 +100,7 @@ impl KeyValueStore {
         if !matches!(operation.command, Command::Get { delete: false }) {
             self.apply_back_pressure(wait)?;
         }
-        let (mut cache, slot) = match self.load_entry(key, wait) {
-            Err(error)
-                if error.is_damaged_value() && command::is_unconditional(&operation.command) =>
-            {
-                return self.overwrite(key, operation.command.clone(), wait);
-            }
-            found => found?,
-        };
+        let (mut cache, slot) = self.load_entry(key, wait)?;
         let stored = cache.get(slot);
         // Most entries never expire, which saves reading the clock.
         let before = stored.filter(|one| one.expiration.is_none() || !one.has_expired(now()));
@@ -135,28 +122,6 @@ impl KeyValueStore {
         }
         if !only_expires {
             cache.journal([(key, after.as_ref())])?;
-        }
-        cache.change(slot, after);
-        self.on_change(cache);
-        Ok(output)
-    }
-
-    /// Executes an unconditional command on a key whose entry is damaged.
-    fn overwrite(
-        self: &Arc<Self>,
-        key: &[u8],
-        command: Command,
-        wait: WaitPolicy,
-    ) -> Result<Output> {
-        let (output, change) = command::execute(Some(&DAMAGED), command, now)?;
-        if !self.is_writable() {
-            return Err(store::Error::ReadOnly.into());
-        }
-        let (mut cache, slot) = self.load_entry_with(key, wait, |_| Ok(None))?;
-        let after = change.into_entry();
-        if let Err(error) = cache.journal([(key, after.as_ref())]) {
-            cache.remove_if_clean(slot); // The damaged entry must not be cached as absent.
-            return Err(error);
         }
         cache.change(slot, after);
         self.on_change(cache);

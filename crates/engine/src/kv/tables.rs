@@ -11,9 +11,9 @@ use bonsaidb_core::keyvalue::{KeyTransaction, Output, Timestamp};
 use bonsaidb_store::{Plan, Read, Snapshot, TableId};
 
 use super::cache::{Changes, Key};
-use super::command::is_unconditional;
+
 use super::entry::{Entry, decode_time, encode_time};
-use super::store::{DAMAGED, damaged, now};
+use super::store::{damaged, now};
 use super::transaction::{evaluate, row_keys};
 use crate::changeset::{Changeset, KEYS, key_of};
 use crate::context::Context;
@@ -148,14 +148,9 @@ impl KvTables {
         plan: &mut Plan<'_>,
         transaction: &KeyTransaction,
     ) -> Result<Option<Vec<Output>>> {
-        let replaces = transaction.conditions.is_empty()
-            && matches!(&transaction.operations[..], [only] if is_unconditional(&only.command));
         let mut stored = Changes::new();
         for key in row_keys(transaction)? {
-            let entry = match self.read_guarded(plan, &key) {
-                Err(error) if replaces && error.is_damaged_value() => Some(DAMAGED),
-                entry => entry?,
-            };
+            let entry = self.read_guarded(plan, &key)?;
             stored.insert(Key::from(key), entry);
         }
         let now = now();

@@ -1,16 +1,17 @@
 //! The maintenance hooks that the engine calls on an open full-text index (the trait `Index`).
 
 use bonsaidb_core::schema::ViewName;
-use bonsaidb_store::Snapshot;
+use bonsaidb_store::{DamagedPage, Scope, Snapshot, TableId};
 
 use super::index::SearchIndex;
-use super::manifest::Manifest;
+use super::manifest::{Identity, Manifest, main_table, segment_number};
+use super::state::State;
 use super::update::Update;
 use crate::context::Context;
 use crate::documents::changes::{self, ChangePosition};
 use crate::index::Index;
 use crate::statistics::{BEHIND_MAX, ViewStatistics};
-use crate::tables::has_at_most;
+use crate::tables::{drop_tables, has_at_most};
 use crate::{Result, user_code};
 
 /// The backlog from which an index catches up without a search.
@@ -89,6 +90,31 @@ impl Index for SearchIndex {
             &self.name,
             snapshot.and_then(|snapshot| self.documents_behind(snapshot, BEHIND_MAX).ok()),
         )
+    }
+
+    fn repair(&self, context: &Context, page: &mut DamagedPage) -> Result<Vec<TableId>> {
+        let (_flight, collection) = (self.updates.begin(), &self.name.collection);
+        let (name, changes) = (
+            main_table(collection),
+            context.collection(collection)?.changes,
+        );
+        let is_segment = |table: &str| segment_number(&name, table).is_some();
+        let is_touched = context.store.snapshot()?.tables().any(|(table, id)| {
+            page.touches(id) && (id == changes || table == name || is_segment(table))
+        });
+        if let Some(main) = self.table.filter(|_| is_touched) {
+            tracing::warn!(db.namespace = context.name, view = %self.name, "a page of the index is damaged: rebuilding it");
+            let identity = Identity::of(&self.definition)?;
+            let empty = context.store.derive(|plan| {
+                plan.use_reserve();
+                drop_tables(plan, Scope::Node, |table, _| is_segment(table))?;
+                identity
+                    .initialize(plan, main)
+                    .map(|()| Manifest::empty(plan.index()))
+            })?;
+            self.publish(&State::flushed(empty));
+        }
+        Ok(Vec::new())
     }
 
     fn wait_until_idle(&self) {

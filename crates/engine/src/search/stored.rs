@@ -14,7 +14,7 @@ use super::extract::{Extractor, weights};
 use super::manifest::{DEFINITION_KEY, Identity, Manifest, main_table, segment_number};
 use crate::documents::{Packing, changes, packed};
 use crate::index::{Changed, StoredIndex};
-use crate::tables::{ABSENT, change_log_table, first_keys, has_row, replicated_table, table_name};
+use crate::tables::{ABSENT, change_log_table, has_row, replicated_table, table_name};
 use crate::{Error, Result};
 
 /// The memory of the documents that are compared at once.
@@ -183,8 +183,10 @@ impl Verifier<'_> {
     /// Checks that each document is live in exactly one segment.
     fn check_ids(&mut self, manifest: &Manifest) -> Result<()> {
         let mut from = Vec::new();
-        while let keys @ [.., last] =
-            &*first_keys(self.snapshot.range_from(self.documents, &from)?, BATCH_IDS)?
+        while let keys @ [.., last] = &*self
+            .snapshot
+            .range_from(self.documents, &from)?
+            .keys(BATCH_IDS)?
         {
             from = [&**last, &[0]].concat();
             let (ids, mut counts) = (

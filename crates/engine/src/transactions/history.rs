@@ -12,7 +12,7 @@ use super::PIECE_BYTES;
 use super::gaps::{self, Gap};
 use super::retention::{HISTORY_SEGMENTS, Segment};
 use crate::changeset::{self, Changeset, State, key_of, split_key};
-use crate::tables::{META_TABLE, first_keys, replicated_table, scan};
+use crate::tables::{META_TABLE, replicated_table, scan};
 use crate::{Error, Result};
 
 /// The table of the history.
@@ -45,7 +45,7 @@ pub fn find(snapshot: &Snapshot) -> Option<TableId> {
 /// Returns the gaps before the transactions of the history. Damage hides them, so that it prevents no backup.
 pub fn gaps(snapshot: &Snapshot) -> Result<Vec<Gap>> {
     let read = |history| -> Result<_> {
-        let first = first_keys(scan(snapshot, history)?, 1)?.pop();
+        let first = scan(snapshot, history)?.keys(1)?.pop();
         let first = first
             .and_then(|key| key.first_chunk().copied())
             .map_or(u64::MAX, u64::from_be_bytes);
@@ -57,7 +57,7 @@ pub fn gaps(snapshot: &Snapshot) -> Result<Vec<Gap>> {
         )
     };
     match find(snapshot).map(read).transpose() {
-        Err(error) if error.is_damage() => Ok(Vec::new()),
+        Err(error) if error.is_damaged_data() => Ok(Vec::new()),
         found => Ok(found?.unwrap_or_default()),
     }
 }
@@ -69,7 +69,7 @@ pub fn record<T: AsRef<[u8]>>(
     before: Result<Option<T>>,
 ) -> Result<()> {
     match before {
-        Err(error) if error.is_damaged_value() => before_images.push(&key_of(DAMAGED, key), None),
+        Err(error) if error.is_damaged_data() => before_images.push(&key_of(DAMAGED, key), None),
         before => before_images.push(key, before?.as_ref().map(T::as_ref)),
     }
     Ok(())

@@ -5,7 +5,7 @@ use std::any::Any;
 use std::sync::atomic::Ordering;
 
 use bonsaidb_core::schema::ViewName;
-use bonsaidb_store::Snapshot;
+use bonsaidb_store::{DamagedPage, Snapshot, TableId};
 
 use crate::context::Context;
 use crate::documents::changes::ChangePosition;
@@ -53,6 +53,10 @@ impl Index for ViewIndex {
         } else {
             self.refresh(context, None).map(drop)
         }
+    }
+
+    fn repair(&self, context: &Context, page: &mut DamagedPage) -> Result<Vec<TableId>> {
+        self.repair_page(context, page)
     }
 
     fn wait_until_idle(&self) {

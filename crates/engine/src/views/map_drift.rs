@@ -11,7 +11,7 @@ use std::sync::atomic::Ordering;
 use bonsaidb_store::{Direction, Read, Snapshot, TableId};
 
 use crate::Result;
-use crate::tables::first_keys;
+
 use crate::views::entry::{self, Layout};
 use crate::views::update::Indexer;
 use crate::views::{State, StoredView};
@@ -75,7 +75,7 @@ impl Indexer<'_> {
 fn sample_ids(snapshot: &Snapshot, documents: TableId) -> Result<BTreeSet<Vec<u8>>> {
     let take = |from: &[u8], direction, count| {
         let range = entry::bounds(from, None);
-        first_keys(snapshot.range(documents, range, direction)?, count)
+        snapshot.range(documents, range, direction)?.keys(count)
     };
     let mut ids = BTreeSet::from_iter(take(&[], Direction::Ascending, SAMPLES_PER_END)?);
     ids.extend(take(&[], Direction::Descending, SAMPLES_PER_END)?);

@@ -26,6 +26,7 @@ mod rebuild;
 mod reduce;
 mod reduce_tree;
 mod references;
+mod repair;
 mod rescan;
 mod revisions;
 mod schedule;

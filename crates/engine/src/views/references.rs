@@ -4,7 +4,7 @@ use bonsaidb_core::document::DocumentId;
 use bonsaidb_store::{Direction, Plan, Read};
 
 use crate::Result;
-use crate::tables::first_keys;
+
 use crate::views::entry::EntryRange;
 use crate::views::{ViewIndex, emitted};
 
@@ -36,10 +36,9 @@ impl ViewIndex {
         let (tables, range) = (self.tables()?, EntryRange::of_key(key));
         self.skipped.check_complete(plan, tables, |_| true)?;
         plan.guard_range(tables.entries, range.bounds());
-        let rows = first_keys(
-            plan.range(tables.entries, range.bounds(), Direction::Ascending)?,
-            limit,
-        )?;
+        let rows = plan
+            .range(tables.entries, range.bounds(), Direction::Ascending)?
+            .keys(limit)?;
         rows.iter()
             .map(|row| Ok(row[range.start.len()..].try_into()?))
             .collect()

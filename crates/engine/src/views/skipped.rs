@@ -42,7 +42,7 @@ pub(super) fn is_unchanged(
             packed::revision(&document, id).is_ok_and(|stored| stored == *revision)
         }
         Ok(None) => false,
-        Err(error) => Error::from(error).is_damaged_value(),
+        Err(_) => true,
     }
 }
 

@@ -21,6 +21,9 @@ use crate::user_code;
 use crate::views::ViewIndex;
 use crate::views::reduce_tree::TreeMaintainer;
 
+/// The value of `current_before` once a repair has emptied the index. A query with an earlier snapshot cannot replace it.
+pub(super) const UNCACHED: u64 = u64::MAX;
+
 /// A snapshot of documents, and one of their index.
 #[derive(Clone, Debug)]
 pub struct ViewSnapshot {
@@ -182,7 +185,7 @@ impl ViewIndex {
         current_before: u64,
     ) -> Result<bool> {
         let after = snapshot.index().as_u64() + 1;
-        if current_before == after {
+        if current_before == after && self.current_before.load(Ordering::SeqCst) != UNCACHED {
             return Ok(true);
         }
         let Some(state) = self.state(snapshot)? else {

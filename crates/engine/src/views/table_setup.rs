@@ -73,6 +73,13 @@ pub fn is_view_table(name: &str) -> bool {
         .any(|kind| name.starts_with(kind.prefix()))
 }
 
+/// Whether a table belongs to any generation of one view.
+pub(super) fn is_table_of(view: &ViewName, name: &str) -> bool {
+    TableRole::ALL
+        .iter()
+        .any(|kind| name.starts_with(&format!("{}{view:#}/", kind.prefix())))
+}
+
 /// A view as the schema defines it. It is collected before planning, because that calls user code.
 pub struct ViewDefinition {
     name: ViewName,

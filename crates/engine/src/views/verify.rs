@@ -210,7 +210,7 @@ impl Verifier<'_> {
             return Ok(0);
         };
         let stored = match self.snapshot.get(self.documents, id) {
-            Err(store::Error::Damaged { .. }) => return Ok(keys.len() as u64),
+            Err(store::Error::Corrupted { .. }) => return Ok(keys.len() as u64),
             stored => stored?,
         };
         if emitted::is_unreadable(row) && self.snapshot.get(self.tables.skipped, id)?.is_none() {
@@ -226,7 +226,7 @@ impl Verifier<'_> {
         for key in &keys {
             let entry = self.layout.entry_key(key, &document);
             let stored = match self.snapshot.get(self.tables.entries, &entry) {
-                Err(store::Error::Damaged { .. }) => continue,
+                Err(store::Error::Corrupted { .. }) => continue,
                 stored => stored?,
             };
             let source = stored.and_then(|stored| self.layout.source(&entry, &stored));
@@ -307,7 +307,7 @@ impl Verifier<'_> {
         };
         let id = &document.header.id;
         let row = match self.snapshot.get(self.tables.emitted, id) {
-            Err(store::Error::Damaged { .. }) => return Ok(()),
+            Err(store::Error::Corrupted { .. }) => return Ok(()),
             row => row?,
         };
         let row = row.as_deref().unwrap_or_default();

@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use bonsaidb_core::display;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::schema::view::ViewKind;
-use bonsaidb_store::{self as store, Plan, Read};
+use bonsaidb_store::{Plan, Read};
 
 use crate::index::multi_get;
 use crate::views::entry::Layout;
@@ -167,9 +167,10 @@ impl<'a> EntryWriter<'a> {
                 && (self.rewrites
                     || kind != ViewKind::Custom
                     || self.tracking != Tracking::Disabled);
-            let stored = match is_compared.then(|| plan.get(self.tables.entries, &entry.key)) {
-                None | Some(Err(store::Error::Damaged { .. })) => None,
-                Some(stored) => stored?,
+            let stored = if is_compared {
+                plan.get(self.tables.entries, &entry.key)?
+            } else {
+                None
             };
             if stored.as_deref() == Some(&entry.value) {
                 continue;

@@ -115,17 +115,9 @@ impl<'a> CollectionPlanner<'a> {
                 self.check_revision(&header.id, &stored, &header.revision)?;
                 self.replace(plan, header.id.clone(), &stored, first()?, contents)
             }
-            Command::Overwrite { id, contents } => match self.read_row(plan, id) {
-                Err(error) if error.is_damaged_value() => {
-                    self.record_before_image(plan, id, Err(error))?;
-                    let overflow = self.collection.packing.overflow;
-                    let before = overflow::length_of_pieces(plan, overflow, id)?;
-                    self.store(plan, id.clone(), first()?, contents, before)
-                }
-                stored => match stored? {
-                    Some(stored) => self.replace(plan, id.clone(), &stored, first()?, contents),
-                    None => self.insert(plan, id.clone(), first()?, contents),
-                },
+            Command::Overwrite { id, contents } => match self.read_row(plan, id)? {
+                Some(stored) => self.replace(plan, id.clone(), &stored, first()?, contents),
+                None => self.insert(plan, id.clone(), first()?, contents),
             },
             Command::Delete { header } => {
                 let stored = self.read_existing(plan, &header.id)?;
@@ -219,7 +211,7 @@ impl<'a> CollectionPlanner<'a> {
 
     /// Deletes a document, given its guarded row.
     pub fn delete(&mut self, plan: &mut Plan<'_>, id: &DocumentId, stored: &[u8]) -> Result<()> {
-        self.record_before_image(plan, id, Ok(Some(stored)))?;
+        self.record_before_image(plan, id, Some(stored))?;
         plan.delete(self.collection.documents, id.to_vec());
         let before = packed::overflow_length(stored, id)?;
         overflow::replace(
@@ -274,7 +266,7 @@ impl<'a> CollectionPlanner<'a> {
         contents: &[u8],
     ) -> Result<OperationResult> {
         self.ids.record_insert(plan, self.collection, &id)?;
-        self.record_before_image(plan, &id, Ok(None))?;
+        self.record_before_image(plan, &id, None)?;
         self.store(plan, id, first, contents, 0)
     }
 
@@ -307,7 +299,7 @@ impl<'a> CollectionPlanner<'a> {
             return Err(core::Error::limit_exceeded(text).into());
         }
         let revision = Revision { id: next, ..first };
-        self.record_before_image(plan, &id, Ok(Some(stored)))?;
+        self.record_before_image(plan, &id, Some(stored))?;
         self.store(plan, id, revision, contents, before)
     }
 
@@ -361,16 +353,16 @@ impl<'a> CollectionPlanner<'a> {
         &mut self,
         plan: &Plan<'_>,
         id: &DocumentId,
-        stored: Result<Option<&[u8]>>,
+        stored: Option<&[u8]>,
     ) -> Result<()> {
         let Some(before_images) = &mut self.before_images else {
             return Ok(());
         };
         let packing = &self.collection.packing;
-        let contents = stored.and_then(|stored| {
-            let document = stored.map(|stored| packed::document(plan, packing, stored, id.clone()));
-            Ok(document.transpose()?.map(|found| found.contents.into_vec()))
-        });
+        let document = stored.map(|stored| packed::document(plan, packing, stored, id.clone()));
+        let contents = document
+            .map(|found| Ok(found?.contents.into_vec()))
+            .transpose();
         let key = key_of(&self.collection.name.encoded(), id);
         history::record(before_images, &key, contents)
     }

@@ -255,6 +255,7 @@ impl Writer {
                 }
             }
             let documents = writes.plan(plan, &mut steps, operations)?;
+            writes.has_keys = kv.is_some();
             let has_matched_nothing = writes.has_modifications && writes.changed == 0;
             if (kv.is_none() || !operations.is_empty()) && !has_matched_nothing {
                 writes.finish(plan)?;

@@ -27,6 +27,14 @@ impl<T> PendingWrite<T> {
         }
     }
 
+    /// Returns the error of the plan, if it has failed.
+    pub(crate) fn error(&self) -> Option<&Error> {
+        match self {
+            Self::Submitted(pending) => pending.error(),
+            Self::Done(_) => None,
+        }
+    }
+
     /// Returns the result ahead of its commit, and the commit. The result is valid only if that succeeds.
     #[inline]
     pub fn split(self) -> (Result<T>, PendingWrite<()>) {

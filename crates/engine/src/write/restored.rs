@@ -65,20 +65,27 @@ pub struct IdCounters {
 impl IdCounters {
     /// Reads the counters of all collections. Damaged ones are omitted, and the restore then continues from the
     /// greatest document.
-    pub fn read_all(schematic: &Schematic, snapshot: &Snapshot) -> Vec<Self> {
-        let read = |collection: &CollectionName| {
-            let row = |key: Vec<u8>| read_row(snapshot, META_TABLE, &key).ok()?;
-            let [greatest, longest_gap, last_free] = id_keys(collection).map(row);
-            let layout = schematic.collection_key_layout(collection)?.clone();
-            Some(Self {
-                collection: collection.clone(),
-                layout,
-                greatest: greatest?,
-                longest_gap,
-                last_free,
-            })
+    pub fn read_all(schematic: &Schematic, snapshot: &Snapshot) -> Result<Vec<Self>> {
+        let row = |key: Vec<u8>| match read_row(snapshot, META_TABLE, &key) {
+            Err(error) if error.is_damaged_data() => Ok(None),
+            row => row,
         };
-        schematic.collections().filter_map(read).collect()
+        let mut counters = Vec::new();
+        for collection in schematic.collections() {
+            let [greatest, longest_gap, last_free] = id_keys(collection).map(row);
+            if let Some(greatest) = greatest?
+                && let Some(layout) = schematic.collection_key_layout(collection)
+            {
+                counters.push(Self {
+                    collection: collection.clone(),
+                    layout: layout.clone(),
+                    greatest,
+                    longest_gap: longest_gap?,
+                    last_free: last_free?,
+                });
+            }
+        }
+        Ok(counters)
     }
 
     /// Whether the schema has the collection, with the same ids.

@@ -44,6 +44,10 @@ pub(super) struct TransactionPlanner<'a> {
     record: Record,
     /// The number of changed documents and keys.
     pub changed: u64,
+    /// The number of deleted documents among them.
+    deleted: u64,
+    /// Whether it also has key-value operations.
+    pub has_keys: bool,
     /// Set if the transaction is part of a restore.
     pub restored: Option<&'a Restored>,
     /// Set if access rules or validators apply.
@@ -70,6 +74,8 @@ impl<'a> TransactionPlanner<'a> {
             collections: Vec::with_capacity(1),
             record: Record::default(),
             changed: 0,
+            deleted: 0,
+            has_keys: false,
             implied_bytes: 0,
             modified_bytes: 0,
             work: Work::default(),
@@ -183,6 +189,7 @@ impl<'a> TransactionPlanner<'a> {
         let documents = self.collections[collection as usize].collection.documents;
         self.record.push(documents, id, is_deleted);
         self.changed += 1;
+        self.deleted += u64::from(is_deleted);
     }
 
     /// Plans the operations, in order.
@@ -373,6 +380,7 @@ impl<'a> TransactionPlanner<'a> {
         self.rewrites.begin();
         self.record = Record::default();
         self.changed = 0;
+        self.deleted = 0;
         self.implied_bytes = 0;
         self.modified_bytes = 0;
         self.work = Work::default();
@@ -380,6 +388,9 @@ impl<'a> TransactionPlanner<'a> {
 
     /// Plans the effects of the whole transaction, including its log record.
     pub fn finish(&mut self, plan: &mut Plan<'_>) -> Result<()> {
+        if self.changed > 0 && self.deleted == self.changed && !self.has_keys {
+            plan.use_reserve();
+        }
         if !self.writer.constraints.is_empty() {
             self.enforce_constraints(plan)?;
         }

@@ -15,7 +15,7 @@ use bonsaidb_core::hex;
 use bonsaidb_core::schema::{Qualified, Schema, SchemaName};
 
 use super::inventory::{self, Checksum, MISSING};
-use super::location::{Container, ObjectStore};
+use super::location::{Container, ObjectStore, location_cause};
 use super::state;
 use crate::database_name::is_database_name;
 use crate::shards;
@@ -23,6 +23,8 @@ use crate::{Error, Result};
 
 const CONTAINER: &str = "_backup";
 const NAME: &str = "databases";
+/// An empty object that only creates the container.
+const PROBE: &str = "probe";
 /// The format of full backups.
 const FORMAT: u32 = 2;
 
@@ -99,6 +101,12 @@ impl<'a> DatabaseList<'a> {
         self.objects.store_durably(self.at(), NAME, text.as_bytes())
     }
 
+    /// Makes the stored list durable, which an interrupted backup may not have done.
+    pub fn sync(&self) -> Result<()> {
+        let object = self.objects.load(self.at(), NAME)?;
+        self.objects.store_durably(self.at(), NAME, &object)
+    }
+
     /// Returns the databases of a backup.
     pub fn read(&self) -> Result<Manifest> {
         if !self.objects.contains(self.at(), NAME)? {
@@ -153,9 +161,26 @@ impl<'a> DatabaseList<'a> {
 
     /// Returns the complete backup in the location, if there is one.
     pub fn previous(&self) -> Result<Option<Manifest>> {
-        // A location may be unable to list a folder that does not exist yet.
-        if !self.objects.contains(self.at(), NAME).unwrap_or(false) {
-            return Ok(self.discover().ok());
+        // A location may be unable to list a folder that does not exist yet. Once it exists, a failure is real.
+        let needs_probe = self.objects.stored(self.at()).is_err()
+            || self
+                .objects
+                .schemas()
+                .is_err_and(|error| !is_not_found(&error));
+        if needs_probe {
+            self.objects.store_durably(self.at(), PROBE, &[])?;
+        }
+        let names = self.objects.stored(self.at())?;
+        if names.iter().any(|name| name == PROBE) {
+            self.objects.retain(self.at(), &|name| name != PROBE)?;
+        }
+        if !names.iter().any(|name| name == NAME) {
+            return match self.discover() {
+                Err(Error::NoBackup) => Ok(None),
+                // Such a location cannot list the missing collections either.
+                Err(error) if needs_probe || is_not_found(&error) => Ok(None),
+                found => found.map(Some),
+            };
         }
         Ok(self
             .load()?
@@ -200,6 +225,10 @@ impl<'a> DatabaseList<'a> {
             ..Manifest::default()
         })
     }
+}
+
+fn is_not_found(error: &Error) -> bool {
+    location_cause::<io::Error>(error).is_some_and(|cause| cause.kind() == io::ErrorKind::NotFound)
 }
 
 fn parse(text: &str) -> Option<Manifest> {

@@ -13,7 +13,7 @@ use bonsaidb_core::schema::{Qualified, SchemaName};
 use bonsaidb_store::{DiskFolder, EntryKind, Folder, OpenMode, platform};
 
 use super::BackupLocation;
-use super::file_name::{HEX_PREFIX, TEMPORARY, portable};
+use super::file_name::{HEX_PREFIX, TEMPORARY, portable, sidecar};
 use super::file_tree::{FileTree, join};
 use super::location::INCREMENTAL_SCHEMA;
 
@@ -40,6 +40,17 @@ macro_rules! implement {
                 let files = Files($folder);
                 let path = files.prepare(&[&schema.encoded(), database_name, container, name])?;
                 files.write(&path, object)
+            }
+
+            fn rewrite(
+                &$this,
+                schema: &SchemaName,
+                database_name: &str,
+                container: &str,
+                name: &str,
+                object: &[u8],
+            ) -> io::Result<()> {
+                Files($folder).rewrite(&[&schema.encoded(), database_name, container], name, object)
             }
 
             fn list_schemas(&$this) -> io::Result<Vec<SchemaName>> {
@@ -92,7 +103,7 @@ macro_rules! implement {
                 is_kept: &dyn Fn(&str) -> bool,
             ) -> io::Result<()> {
                 let container = [&schema.encoded(), database_name, container];
-                Files($folder).retain_objects(&container, is_kept)
+                Files($folder).retain(&container, is_kept)
             }
 
             fn identity(&$this) -> String {
@@ -121,6 +132,29 @@ impl Files<'_> {
         Ok(names.iter().filter_map(|name| name.parse().ok()).collect())
     }
 
+    /// Writes an object and its sidecar, even if they are unchanged.
+    fn rewrite(&self, container: &[&str], name: &str, object: &[u8]) -> io::Result<()> {
+        let (folder, file) = (self.prepare(container)?, portable(name));
+        if let Some(sidecar) = sidecar(&file) {
+            self.replace(&join(&folder, &sidecar), name.as_bytes())?;
+        }
+        self.replace(&join(&folder, &file), object)
+    }
+
+    fn replace(&self, path: &str, bytes: &[u8]) -> io::Result<()> {
+        let temporary = self.write_temporary(path, bytes)?;
+        self.at(path, self.0.rename(&temporary, path))
+    }
+
+    fn retain(&self, container: &[&str; 3], is_kept: &dyn Fn(&str) -> bool) -> io::Result<()> {
+        // Pruning relies on the listed references, which a killed process may have added or removed without a sync.
+        let folder = container.map(portable).join("/");
+        if is_incremental(&folder) && self.at(&folder, self.0.exists(&folder))? {
+            self.sync(&folder)?;
+        }
+        self.retain_objects(container, is_kept)
+    }
+
     /// Makes all objects durable, and then stores one more, durably.
     fn commit(&self, names: &[&str; 4], object: &[u8]) -> io::Result<()> {
         let path = self.prepare(names)?;
@@ -130,15 +164,22 @@ impl Files<'_> {
             for container in self.folders(database)? {
                 self.sync(&join(database, &container))?;
             }
+            self.sync(database)?;
+            self.sync(parent(database))?;
         } else {
             self.sync_schemas()?;
+        }
+        if !self.0.has_bulk_sync() {
+            // An interrupted backup may have created folders, the root included, without syncing their names.
+            self.sync("")?;
+            self.at("", self.0.create_folder(""))?;
         }
         self.at(&path, self.0.rename(&temporary, &path))?;
         self.sync(parent(&path))
     }
 
     fn syncs_each_file(&self, path: &str) -> bool {
-        !self.0.has_bulk_sync() && path.split('/').next() == Some(INCREMENTAL_SCHEMA)
+        !self.0.has_bulk_sync() && is_incremental(path)
     }
 
     /// Syncs all files in the folders that can be ours. The root may be a whole drive.
@@ -166,7 +207,12 @@ impl Files<'_> {
         };
         let file = self.at(&temporary, file)?;
         self.at(path, file.write(0, bytes))?;
-        if self.syncs_each_file(path) {
+        // The sidecar of a folder is never rewritten, and a committed backup may use the object that this one replaces.
+        let is_folder_sidecar = path.split('/').count() < 4;
+        if self.syncs_each_file(path)
+            || is_folder_sidecar
+            || (is_incremental(path) && self.at(path, self.0.exists(path))?)
+        {
             self.at(path, file.sync())?;
         }
         Ok(temporary)
@@ -179,14 +225,18 @@ impl Files<'_> {
     }
 
     fn entries(&self, folder: &str, wants_folders: bool) -> io::Result<Vec<String>> {
-        let mut names = self.at(folder, self.0.list(folder))?;
-        // An entry that cannot be examined counts as a file, so that reading it reports the error.
-        names.retain(|name| {
-            matches!(
-                self.0.kind(&join(folder, name)),
-                Ok(Some(EntryKind::Folder))
-            ) == wants_folders
-        });
+        let mut names = Vec::new();
+        for name in self.at(folder, self.0.list(folder))? {
+            let path = join(folder, &name);
+            let is_folder = match self.0.kind(&path) {
+                // It counts as a file, so that only reading it reports the error.
+                Err(_) if !wants_folders => false,
+                kind => self.at(&path, kind)? == Some(EntryKind::Folder),
+            };
+            if is_folder == wants_folders {
+                names.push(name);
+            }
+        }
         Ok(names)
     }
 
@@ -209,11 +259,11 @@ impl FileTree for Files<'_> {
     type Error = io::Error;
 
     fn write(&self, path: &str, bytes: &[u8]) -> io::Result<()> {
-        if self.is_unchanged(path, bytes) {
+        // An incremental backup stores an existing object only if that one is damaged or may not be durable.
+        if !is_incremental(path) && self.is_unchanged(path, bytes) {
             return Ok(());
         }
-        let temporary = self.write_temporary(path, bytes)?;
-        self.at(path, self.0.rename(&temporary, path))
+        self.replace(path, bytes)
     }
 
     fn read(&self, path: &str) -> io::Result<Vec<u8>> {
@@ -241,6 +291,10 @@ impl FileTree for Files<'_> {
             folder = parent(folder);
         }
     }
+}
+
+fn is_incremental(path: &str) -> bool {
+    path.split('/').next() == Some(INCREMENTAL_SCHEMA)
 }
 
 fn parent(path: &str) -> &str {

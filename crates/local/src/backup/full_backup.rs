@@ -24,14 +24,30 @@ use crate::config::{BackupProgress, ProgressReporter};
 use crate::snapshot_reader::Presence;
 use crate::{Result, Storage};
 
+/// One copy of all databases.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Pass {
+    /// Writes every object to the [staging](super::database_list) containers.
+    Stage,
+    /// Writes every object. Those of an interrupted backup may be readable, but not durable.
+    Rewrite,
+    /// Overwrites a committed backup, so the location may skip unchanged objects.
+    Update,
+}
+
+impl Pass {
+    fn is_staged(self) -> bool {
+        self == Self::Stage
+    }
+}
+
 /// The writer of one database.
 struct Writer<'a> {
     objects: &'a dyn ObjectStore,
     source: &'a Source,
     reporter: &'a mut ProgressReporter<BackupProgress>,
     omissions: &'a mut Omissions,
-    /// Whether objects go to the [staging](super::database_list) containers.
-    is_staged: bool,
+    pass: Pass,
     inventory: InventoryBuilder,
     revisions: Changeset,
     copied: u64,
@@ -43,18 +59,23 @@ pub(super) fn write(storage: &Storage, objects: &dyn ObjectStore) -> Result<()> 
     let list = DatabaseList::of(objects);
     let Some(earlier) = list.previous()? else {
         list.begin()?;
-        return write_all(storage, objects, &databases, false)?.check();
+        return write_all(storage, objects, &databases, Pass::Rewrite)?.check();
     };
     Lineage::check_descendant(storage, &earlier)?;
-    if earlier.is_staged {
-        // The interrupted backup may not have synced its list.
-        list.finish(&earlier)?;
-    } else {
-        write_all(storage, objects, &databases, true)?;
+    if !earlier.is_v05 {
+        list.sync()?;
     }
+    let pass = if earlier.is_staged {
+        Pass::Rewrite
+    } else {
+        write_all(storage, objects, &databases, Pass::Stage)?;
+        Pass::Update
+    };
     let staged = list.read()?.databases;
-    let omissions = write_all(storage, objects, &databases, false)?;
-    remove_staged(storage, objects, &staged)?;
+    let omissions = write_all(storage, objects, &databases, pass)?;
+    if let Err(error) = remove_staged(storage, objects, &staged) {
+        tracing::warn!(%error, "the backup is finished, but its staged copy was not removed");
+    }
     omissions.check()
 }
 
@@ -63,7 +84,7 @@ fn write_all(
     storage: &Storage,
     objects: &dyn ObjectStore,
     databases: &[connection::Database],
-    is_staged: bool,
+    pass: Pass,
 ) -> Result<Omissions> {
     let (mut reporter, mut omissions) = (storage.backup_reporter(), Omissions::default());
     let mut inventories = BTreeMap::new();
@@ -74,7 +95,7 @@ fn write_all(
             source,
             reporter: &mut reporter,
             omissions,
-            is_staged,
+            pass,
             inventory: InventoryBuilder::default(),
             revisions: Changeset::default(),
             copied: 0,
@@ -100,7 +121,7 @@ fn write_all(
         databases: copied,
         epoch: Some(epoch(storage)),
         id: Lineage::new_id(storage),
-        is_staged,
+        is_staged: pass.is_staged(),
         inventories,
         ..Manifest::default()
     })?;
@@ -144,7 +165,7 @@ impl Writer<'_> {
     fn copy(mut self) -> Result<Checksum> {
         self.reporter.check()?;
         let source = self.source;
-        let container = container_name(state::CONTAINER, self.is_staged);
+        let container = container_name(state::CONTAINER, self.pass.is_staged());
         let at = source.container(&container);
         // Without an inventory, files may have 0.5's names: writing `bob` could then replace the file `Bob`, and keep
         // its name. So those are all removed first, but for the last good copies of damaged data.
@@ -167,7 +188,7 @@ impl Writer<'_> {
             )?;
         }
         let object = std::mem::take(&mut self.inventory).finish(self.omissions.count() > 0);
-        self.objects.store(at, inventory::NAME, &object)?;
+        self.objects.rewrite(at, inventory::NAME, &object)?;
         // This also removes superseded files of 0.5.
         self.objects.retain(at, &|name| {
             name != state::PLACEMENT || source.placement.is_some()
@@ -241,9 +262,12 @@ impl Writer<'_> {
 
     fn store(&mut self, container: &str, name: &str, object: &[u8]) -> Result<()> {
         self.inventory.add(container, name, object);
-        let container = container_name(container, self.is_staged);
-        self.objects
-            .store(self.source.container(&container), name, object)
+        let container = container_name(container, self.pass.is_staged());
+        let at = self.source.container(&container);
+        match self.pass {
+            Pass::Stage | Pass::Rewrite => self.objects.rewrite(at, name, object),
+            Pass::Update => self.objects.store(at, name, object),
+        }
     }
 
     /// Removes the objects of deleted data. `parse` returns an object's changeset key, and the name that this version
@@ -254,7 +278,7 @@ impl Writer<'_> {
         reuses_files: bool,
         parse: impl Fn(&str) -> Option<(Vec<u8>, Option<String>)>,
     ) -> Result<()> {
-        let container = container_name(container, self.is_staged);
+        let container = container_name(container, self.pass.is_staged());
         let (at, names) = (self.source.container(&container), RefCell::new(Vec::new()));
         // Unlike a listing, this accepts a missing container, and costs nothing where objects cannot be removed.
         self.objects.retain(at, &|name| {
@@ -284,7 +308,7 @@ impl Writer<'_> {
     }
 
     fn report(&mut self, is_complete: bool) {
-        if !self.is_staged {
+        if !self.pass.is_staged() {
             self.reporter.report(BackupProgress::new(
                 &self.source.info().name,
                 self.copied,

@@ -81,8 +81,10 @@ pub(super) fn restore(
             .restore_into(writer)
         },
     )?;
-    if options.only.is_empty() {
-        Lineage::update(storage, |lineage| lineage.add_restored(&backup))?;
+    if options.only.is_empty()
+        && let Err(error) = Lineage::update(storage, |lineage| lineage.add_restored(&backup))
+    {
+        tracing::warn!(%error, "the backup is restored, but the lineage was not recorded: choose another location for new backups");
     }
     Ok(())
 }

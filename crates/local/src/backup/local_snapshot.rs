@@ -50,10 +50,10 @@ impl LocalSnapshot {
                 Some((name.clone(), schematic.collection_key_layout(name)?.clone()))
             })
         });
-        let counters = schematics
-            .iter()
-            .flat_map(|schematic| IdCounters::read_all(schematic, snapshot))
-            .collect::<Vec<_>>();
+        let mut counters = Vec::new();
+        for schematic in schematics {
+            counters.extend(IdCounters::read_all(schematic, snapshot)?);
+        }
         let is_unused = counters.is_empty()
             && kv.dirty_keys().next().is_none()
             && stored_collections(snapshot)
@@ -204,7 +204,7 @@ pub fn read_marks(snapshot: &Snapshot, repository: &str) -> Result<Vec<u8>> {
         .get(table, repository.as_bytes())
         .map_err(Error::from)
     {
-        Err(error) if error.is_damaged_value() => Ok(Vec::new()),
+        Err(error) if error.is_damaged_data() => Ok(Vec::new()),
         marks => Ok(marks?.unwrap_or_default()),
     }
 }

@@ -163,7 +163,20 @@ pub trait BackupLocation: Send + Sync {
         name: &str,
     ) -> Result<Vec<u8>, Self::Error>;
 
-    /// Stores the commit record of a backup. The write must be atomic. When it returns, this object and all earlier
+    /// Like [`store`](Self::store), but never skips an equal object: after a failed sync, that one may not be durable.
+    #[doc(hidden)]
+    fn rewrite(
+        &self,
+        schema: &SchemaName,
+        database_name: &str,
+        container: &str,
+        name: &str,
+        object: &[u8],
+    ) -> Result<(), Self::Error> {
+        self.store(schema, database_name, container, name, object)
+    }
+
+    /// Stores the commit record or the key of a backup. The write must be atomic. When it returns, this object and all earlier
     /// ones must be durable. The default calls [`store`](Self::store).
     ///
     /// # Errors
@@ -236,6 +249,7 @@ impl<L: BackupLocation + ?Sized> AnyBackupLocation for L {
 #[doc(hidden)]
 pub trait ObjectStore: Send + Sync {
     fn store(&self, at: Container<'_>, name: &str, object: &[u8]) -> Result<()>;
+    fn rewrite(&self, at: Container<'_>, name: &str, object: &[u8]) -> Result<()>;
     fn store_durably(&self, at: Container<'_>, name: &str, object: &[u8]) -> Result<()>;
     fn retain(&self, at: Container<'_>, is_kept: &dyn Fn(&str) -> bool) -> Result<()>;
     fn schemas(&self) -> Result<Vec<SchemaName>>;
@@ -278,6 +292,13 @@ struct Erased<'a, L: ?Sized>(&'a L);
 impl<L: BackupLocation + ?Sized> ObjectStore for Erased<'_, L> {
     fn store(&self, at: Container<'_>, name: &str, object: &[u8]) -> Result<()> {
         let stored = self.0.store(at.schema, at.database, at.name, name, object);
+        stored.map_err(|error| at.error(name, error))
+    }
+
+    fn rewrite(&self, at: Container<'_>, name: &str, object: &[u8]) -> Result<()> {
+        let stored = self
+            .0
+            .rewrite(at.schema, at.database, at.name, name, object);
         stored.map_err(|error| at.error(name, error))
     }
 

@@ -92,7 +92,7 @@ fn restore_merging<T>(
 ) -> Result<()> {
     // A restore that replaces may have been interrupted. Damage in `_admin` must not prevent this one.
     let journal = match journal::read(storage) {
-        Err(error) if error.is_damage() => [].into(),
+        Err(error) if error.is_damaged_data() => [].into(),
         journal => journal?,
     };
     let planner = Planner {

@@ -99,10 +99,11 @@ pub struct StorageConfiguration {
     pub memtable_bytes: Option<usize>,
     /// The size limit of a WAL segment, in bytes. Default: about a tenth of the budget, from 1 to 64 MiB.
     pub log_segment_bytes: Option<usize>,
-    /// Opens a storage after a crash even if its WAL (`_log`) or a segment is missing. Default: off.
+    /// Opens a storage even if its WAL (`_log`) is damaged or missing after a crash, or a database file is outdated.
+    /// Default: off.
     ///
-    /// Each database then loses the transactions after its last checkpoint, up to `memtable_bytes`. The ids of lost
-    /// documents may be reused, and a view that was being built may list some of them until its version changes.
+    /// Each database keeps its transactions up to the first that is lost. The ids of lost documents may be reused, and a
+    /// view that was being built may list some of them until its version changes.
     pub accept_missing_log: bool,
     /// The storage for the [vault](crate::vault) key. Default: `vault-keys` in the folder of the storage.
     #[cfg(feature = "encryption")]

@@ -21,7 +21,7 @@ use crate::{Error, Result};
 
 use crate::storage_id::{ID_FILE, StorageId};
 #[cfg(feature = "encryption")]
-use crate::vault::Vault;
+use crate::vault::{Vault, find_storage_id as id_of_vault};
 
 /// A folder that this process has locked.
 pub struct LockedFolder {
@@ -37,7 +37,9 @@ pub struct LockedFolder {
 
 impl LockedFolder {
     /// Locks the folder, which is created if need be. A storage in memory touches no file.
-    pub fn new(configuration: &mut StorageConfiguration) -> Result<Self> {
+    ///
+    /// With `guesses_id`, a damaged `storage-id` is no error if the id is known otherwise, or does not matter.
+    pub fn new(configuration: &mut StorageConfiguration, guesses_id: bool) -> Result<Self> {
         let encryption = encryption(configuration)?;
         let path = match configuration.path.take() {
             None => PathBuf::from("db.bonsaidb"),
@@ -60,7 +62,7 @@ impl LockedFolder {
                     .map_or_else(StorageId::random, StorageId::from),
             )
         } else {
-            let (lock, id) = lock_folder(&*folder, &path, configuration)?;
+            let (lock, id) = lock_folder(&*folder, &path, configuration, guesses_id)?;
             (Some(lock), id)
         };
         let is_read_only = read_only && !configuration.memory_only;
@@ -70,7 +72,16 @@ impl LockedFolder {
             configuration.vault_key_storage.take(),
             &folder,
             read_only,
-        )?;
+        )
+        .map_err(|error| match id_of_vault(&*folder) {
+            Some(found) if found != id && configuration.unique_id.is_none() => {
+                Error::InvalidStorageId {
+                    path: folder.locate(ID_FILE),
+                    id: Some(found.as_u64()),
+                }
+            }
+            _ => error,
+        })?;
         let budget = configuration.memory_bytes - headroom(configuration.memory_bytes);
         let options = Options::default()
             .read_only(is_read_only)
@@ -122,6 +133,7 @@ fn lock_folder(
     folder: &dyn Folder,
     path: &Path,
     configuration: &StorageConfiguration,
+    guesses_id: bool,
 ) -> Result<(Lock, StorageId)> {
     let in_folder = |error: io::Error| Error::io_at(path, &error);
     let (id_file, read_only) = (folder.locate(ID_FILE), configuration.read_only);
@@ -130,13 +142,12 @@ fn lock_folder(
     let has_data = || Ok::<_, Error>(has(ADMIN_DATABASE_NAME)? || has("master-keys")?);
     let lost = || Error::InvalidStorageId {
         path: id_file.clone(),
-        #[cfg(feature = "encryption")]
-        id: crate::vault::find_storage_id(folder).map(StorageId::as_u64),
-        #[cfg(not(feature = "encryption"))]
-        id: None,
+        id: id_of_vault(folder).map(StorageId::as_u64),
     };
     if !read_only {
-        folder.create_folder("").map_err(in_folder)?;
+        if !has(ID_FILE)? {
+            folder.create_folder("").map_err(in_folder)?;
+        }
     } else if let Err(error) = folder.open(ID_FILE, OpenMode::Read) {
         let is_lost = error.kind() == io::ErrorKind::NotFound && has_data()?;
         return Err(if is_lost { lost() } else { at(error) });
@@ -146,6 +157,22 @@ fn lock_folder(
     let lock = Lock::acquire(folder, ID_FILE, configuration.lock_wait, read_only)?;
     let file = lock.file().ok_or_else(lost)?;
     let given = configuration.unique_id.map(StorageId::from);
+    let write = |id: StorageId| {
+        id.write(file).map_err(at)?;
+        folder.sync("").map_err(in_folder)
+    };
+    if guesses_id && file.length().map_err(at)? > 0 {
+        let stored = StorageId::read(file).ok().flatten().map(|(id, _)| id);
+        let unimportant = (!has("master-keys")?).then(StorageId::random);
+        return Ok((
+            lock,
+            given
+                .or_else(|| id_of_vault(folder))
+                .or(stored)
+                .or(unimportant)
+                .ok_or_else(lost)?,
+        ));
+    }
     let id = match StorageId::read(file) {
         Ok(Some((_, Some(..FORMAT)))) => {
             return Err(Error::OlderFormat {
@@ -155,6 +182,10 @@ fn lock_folder(
         Ok(Some((stored, format))) => {
             // The WAL and each database record the format too, so this file may lack it.
             check_format(path, format.unwrap_or(FORMAT))?;
+            if !read_only && folder.find_data_file(ADMIN_DATABASE_NAME)?.is_none() {
+                // An interrupted creation may have left the id and the name of `master-keys` only in the page cache.
+                write(stored)?;
+            }
             given.unwrap_or(stored)
         }
         // Only the operator restores a lost id, even a known one: the file was the lock, so another process may still have the storage open.
@@ -162,8 +193,7 @@ fn lock_folder(
         Ok(None) => {
             let id = given.unwrap_or_else(StorageId::random);
             if !read_only {
-                id.write(file).map_err(at)?;
-                folder.sync("").map_err(in_folder)?;
+                write(id)?;
             }
             id
         }
@@ -171,6 +201,11 @@ fn lock_folder(
         Err(error) => return Err(at(error)),
     };
     Ok((lock, id))
+}
+
+#[cfg(not(feature = "encryption"))]
+const fn id_of_vault(_: &dyn Folder) -> Option<StorageId> {
+    None
 }
 
 /// Returns the encryption policy.

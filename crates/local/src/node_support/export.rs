@@ -37,7 +37,7 @@ impl Storage {
         };
         loop {
             let page = match transactions::list(&snapshot, table, Some(id + 1), None) {
-                Err(error) if error.is_damage() => {
+                Err(error) if error.is_damaged_data() => {
                     writeln!(
                         to,
                         "{}",

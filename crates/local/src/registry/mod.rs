@@ -239,7 +239,7 @@ impl Registry {
         let is_encrypted = self.encryption.applies_to(schematic);
         let update = |store: &_| update_tables(store, schematic);
         let store = self.store.database_or_create(name, is_encrypted, update)?;
-        Engine::open(name, Arc::clone(schematic), store, options, outdated).map(Arc::new)
+        Engine::open(name, schematic, &store, &options, outdated).map(Arc::new)
     }
 
     /// Returns the shard layout of a database. Fails if the database is or has a shard, and its schema forbids that.
@@ -266,7 +266,7 @@ impl Registry {
             database.close();
         }
         for database in &open {
-            database.housekeeper.compact_at_close();
+            database.housekeeper.finish();
         }
         let closed = self.store.close();
         for database in &open {
@@ -309,7 +309,7 @@ impl Drop for Registry {
             database.close();
         }
         for database in open.iter().filter(|_| !std::thread::panicking()) {
-            database.housekeeper.compact_at_close();
+            database.housekeeper.finish();
         }
     }
 }

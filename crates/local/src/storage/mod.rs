@@ -108,7 +108,8 @@ impl Storage {
     /// Opens a storage whose admin database `_admin` is lost or outdated, and rebuilds the catalog from the database
     /// files.
     ///
-    /// Lost users, roles and permission groups must be created again. All schemas must be registered.
+    /// Lost users, roles and permission groups must be created again. All schemas must be registered. An outdated
+    /// `_admin` also needs [`accept_missing_log`](StorageConfiguration::accept_missing_log).
     ///
     /// # Errors
     ///

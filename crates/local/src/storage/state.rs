@@ -43,7 +43,7 @@ impl StorageState {
         mut configuration: StorageConfiguration,
         may_lack_catalog: bool,
     ) -> Result<Arc<Self>> {
-        let locked = LockedFolder::new(&mut configuration)?;
+        let locked = LockedFolder::new(&mut configuration, false)?;
         let store = Store::open(locked.folder, locked.options)?;
         if !may_lack_catalog {
             rebuild::check_admin_exists(&store, &locked.path)?;

@@ -40,7 +40,9 @@ impl LocalVaultKeyStorage {
     /// The folder could not be created.
     pub fn new<P: AsRef<Path>>(folder: P) -> Result<Self, io::Error> {
         let folder = DiskFolder::new(folder.as_ref());
-        folder.create_folder("")?;
+        if folder.list("")?.is_empty() {
+            folder.create_folder("")?;
+        }
         Ok(Self::within(Arc::new(folder), ""))
     }
 
@@ -72,7 +74,10 @@ impl VaultKeyStorage for LocalVaultKeyStorage {
         let bytes = key
             .to_bytes()
             .map_err(LocalVaultKeyStorageError::Serialization)?;
-        Ok(self.with_file(storage_id, |path| self.folder.replace_file(path, &bytes))?)
+        Ok(self.with_file(storage_id, |path| {
+            self.folder.create_folder(self.subfolder)?;
+            self.folder.replace_file(path, &bytes)
+        })?)
     }
 
     fn vault_key_for(&self, storage_id: StorageId) -> Result<Option<KeyPair>, Self::Error> {

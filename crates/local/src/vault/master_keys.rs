@@ -72,6 +72,11 @@ fn damaged(path: &Path) -> Error {
 }
 
 impl SealedKeyring {
+    /// Whether several vault keys open it.
+    pub const fn is_rotating(&self) -> bool {
+        self.copies.len() > 1
+    }
+
     pub fn decrypt(&self, pair: &KeyPair) -> Result<Keyring, Error> {
         let decrypted = self
             .copies

@@ -105,10 +105,6 @@ impl Vault {
             return Ok(None);
         }
         let has_external_key = storage.is_some();
-        if !has_external_key && !read_only {
-            data.create_folder(VAULT_KEYS)
-                .map_err(|error| Error::VaultKeyStorage(error.to_string()))?;
-        }
         let storage = storage.unwrap_or_else(|| {
             Arc::new(LocalVaultKeyStorage::within(Arc::clone(data), VAULT_KEYS))
         });
@@ -123,9 +119,28 @@ impl Vault {
                     .ok()?;
                 Some((ring, vec![PublicKey::from(pair)]))
             })?;
-            opened
+            let (ring, mut recipients) = opened
                 .ok_or(failure.unwrap_or(Error::VaultKeyNotFound))?
-                .value
+                .value;
+            if !read_only && (encrypted.is_rotating() || ring.retired().next().is_some()) {
+                // A rotation was interrupted, so the names of its files may not be durable.
+                files
+                    .sync("")
+                    .map_err(|error| crate::Error::io_at(&files.locate(""), &error))?;
+                let former = storage
+                    .retired(id)?
+                    .pop()
+                    .filter(|former| encrypted.decrypt(former).is_ok());
+                if let Some(former) = former
+                    .as_ref()
+                    .map(PublicKey::from)
+                    .filter(|former| !recipients.contains(former))
+                    && storage.store_again(id).is_err()
+                {
+                    recipients.push(former);
+                }
+            }
+            (ring, recipients)
         } else {
             // New keys could not decrypt the existing files.
             if let Some(file) = find_encrypted(&**data, |_| true)? {
@@ -134,11 +149,14 @@ impl Vault {
             if read_only {
                 return Ok(None);
             }
-            // An existing key is left from an interrupted creation.
-            let pair = match storage.0.vault_key_for(id)? {
-                Some(pair) => pair,
-                None => storage.store(id, KeyPair::generate())?,
-            };
+            // An existing key is left from an interrupted creation, and may not be durable.
+            let pair = storage.store(
+                id,
+                storage
+                    .0
+                    .vault_key_for(id)?
+                    .unwrap_or_else(KeyPair::generate),
+            )?;
             let ring = Keyring::new()?;
             let recipients = vec![PublicKey::from(&pair)];
             ring.write(&*files, &recipients)?;

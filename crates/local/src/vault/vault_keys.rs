@@ -2,7 +2,7 @@
 //! store](super::VaultKeyStorage), which also retains its former versions.
 //!
 //! A key storage has one slot for each id, and a failed write may leave a slot empty. So a rotation first copies the current key to a
-//! slot of its own, under an id derived from the storage's. Those slots are never overwritten, and earlier backups stay readable.
+//! slot of its own, under an id derived from the storage's. Those slots never get another key, and earlier backups stay readable.
 
 use std::sync::Arc;
 
@@ -50,7 +50,7 @@ impl VaultKeys {
     }
 
     /// Returns the former keys, the oldest first.
-    fn retired(&self, id: StorageId) -> Result<Vec<KeyPair>, Error> {
+    pub fn retired(&self, id: StorageId) -> Result<Vec<KeyPair>, Error> {
         let slots = (1..=RETIRED_MAX)
             .map(|number| self.0.vault_key_for(retired_slot(id, number)).transpose());
         slots.map_while(|slot| slot).collect()
@@ -60,14 +60,24 @@ impl VaultKeys {
     pub fn rotate(&self, id: StorageId, pair: KeyPair) -> Result<(), Error> {
         if let Some(current) = self.0.vault_key_for(id)? {
             let (retired, public) = (self.retired(id)?, PublicKey::from(&current));
-            if retired
+            // The copy of an interrupted rotation may not be durable.
+            let copy = retired
                 .iter()
-                .all(|retired| PublicKey::from(retired) != public)
-            {
-                self.store(retired_slot(id, retired.len() as u64 + 1), current)?;
-            }
+                .position(|retired| PublicKey::from(retired) == public);
+            self.store(
+                retired_slot(id, copy.unwrap_or(retired.len()) as u64 + 1),
+                current,
+            )?;
         }
         self.store(id, pair).map(drop)
+    }
+
+    /// Makes the current key durable.
+    pub fn store_again(&self, id: StorageId) -> Result<(), Error> {
+        match self.0.vault_key_for(id)? {
+            Some(pair) => self.store(id, pair).map(drop),
+            None => Ok(()),
+        }
     }
 
     /// Puts a key into a slot, and reads it back.

@@ -105,7 +105,7 @@ impl Verifier<'_> {
                         let length = packed::overflow_length(&document, id);
                         length.map_or(usize::MAX, overflow::piece_count)
                     }
-                    Err(store::Error::Damaged { .. }) => usize::MAX,
+                    Err(store::Error::Corrupted { .. }) => usize::MAX,
                     Err(error) => return Err(error.into()),
                 };
                 last = Some(id.to_vec());

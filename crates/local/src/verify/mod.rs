@@ -22,7 +22,7 @@ use bonsaidb_store::{self as store, Snapshot};
 
 pub use self::documents::id_above_counter;
 use crate::config::{ProgressListener, ProgressReporter, VerificationProgress};
-use crate::description::format_ids;
+
 use crate::documents::lost;
 use crate::shards::{self, Part};
 
@@ -36,7 +36,7 @@ pub struct Problem {
     pub database: String,
     /// The affected collection, if any.
     pub collection: Option<CollectionName>,
-    /// The affected view, if any. A new version of the view rebuilds its index.
+    /// The affected view, if any. Compacting the database rebuilds its damaged pages.
     pub view: Option<ViewName>,
     /// A human-readable description.
     pub detail: String,
@@ -101,7 +101,7 @@ impl Database {
     ///
     /// Reads and writes continue meanwhile. It reads the whole file, and maps every document for each view. Progress
     /// goes to [`on_verification_progress`](crate::config::Builder::on_verification_progress).
-    /// `docs/operations/damage.md` lists the checks that ordinary reads make.
+    /// `docs/operations/damage.md` explains what to do about a problem.
     ///
     /// # Errors
     ///
@@ -211,9 +211,9 @@ impl Verifier<'_> {
         view: Option<&ViewName>,
         checked: Result<()>,
     ) -> Result<()> {
-        use store::Error::{Cancelled, Closed, Damaged, DatabaseDeleted};
+        use store::Error::{Cancelled, Closed, DatabaseDeleted};
         match checked {
-            Ok(()) | Err(Error::Store(Damaged { .. })) => {}
+            Ok(()) => {}
             Err(error) if error.is_damaged_page() => {}
             Err(error @ Error::Store(Cancelled | Closed | DatabaseDeleted(_))) => {
                 return Err(error);
@@ -257,14 +257,8 @@ impl Verifier<'_> {
         let table = problem.table.as_deref().unwrap_or_default();
         // `kind/collection` or `kind/view/generation`
         let owner = table.split('/').nth(1).unwrap_or_default();
-        let detail = match (collection_of(table), &problem.key, &problem.between) {
-            (Some(collection), Some(id), _) => {
-                format!(
-                    "document {} is damaged",
-                    format_ids(self.snapshot, &collection, id, 1)
-                )
-            }
-            (Some(collection), None, Some(keys)) => lost(&collection, keys),
+        let detail = match (collection_of(table), &problem.between) {
+            (Some(collection), Some(keys)) => lost(&collection, keys),
             _ => problem.detail,
         };
         let (collection, view) = (owner.parse().ok(), owner.parse().ok());

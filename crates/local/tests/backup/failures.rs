@@ -1,5 +1,7 @@
 //! Tests of full backups and restores with I/O errors, crashes and corrupt data.
 
+use bonsaidb_testkit::disk::{Faults, FaultyFolder};
+
 use super::*;
 
 #[test]
@@ -125,7 +127,8 @@ fn damaged_data_is_skipped_and_reported() {
     let backup = MemoryLocation::default();
     let storage = open(&path);
     let db = storage.create_database::<Office>("work", false).unwrap();
-    let marked = |mark: &str| format!("{mark}{}", "x".repeat(100));
+    // Each gets a page of its own.
+    let marked = |mark: &str| format!("{mark}{}", "x".repeat(21_000));
     for text in ["first", "DAMAGED-NOTE", "third"] {
         note(&marked(text)).push_into(&db).unwrap();
     }
@@ -152,7 +155,7 @@ fn damaged_data_is_skipped_and_reported() {
     let storage = open(&path);
     let error = storage.backup(&backup).unwrap_err();
     assert!(
-        matches!(&error, Error::IncompleteBackup { count: 2, first } if first.contains('2')),
+        matches!(&error, Error::IncompleteBackup { count: 2, first } if first.contains("between 1 and 3")),
         "{error}"
     );
     let other = open(&folder.path().join("other"));
@@ -190,5 +193,20 @@ fn an_unopenable_database_does_not_stop_the_backup_of_others() {
     for (name, expected) in [("a", &["before"][..]), ("b", &["before", "after"])] {
         let db = restored.database::<Office>(name).unwrap();
         assert_eq!(texts(&db), expected);
+    }
+}
+
+#[test]
+fn a_failed_listing_does_not_hide_the_previous_backup() {
+    let disk = FaultyFolder::new(0);
+    let backup = FolderLocation(Arc::new(disk.clone()));
+    in_memory().backup(&backup).unwrap();
+    let foreign = in_memory();
+    for call in 1..=4 {
+        disk.set_faults(Faults {
+            error_at: Some(("list", call)),
+            ..Faults::default()
+        });
+        foreign.backup(&backup).unwrap_err();
     }
 }

@@ -6,7 +6,7 @@ use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::schema::SerializedCollection;
 use bonsaidb_maintenance::{RecoveredDatabase, recover_database};
 use bonsaidb_testkit::disk::{BLOCK_BYTES, Faults, FaultyFolder, Random, SECTOR_BYTES};
-use bonsaidb_testkit::seeds::with_seeds;
+use bonsaidb_testkit::seeds::{fault_points, with_seeds};
 
 use super::workload::{DATABASES, Plant, Plants, Workload, check_indexes, read};
 
@@ -172,7 +172,9 @@ fn is_reported(report: &RecoveredDatabase, id: u64) -> bool {
 }
 
 fn check(workload: &Workload, disk: &FaultyFolder) {
-    if !matches!(exercise(workload, &disk.fork()), Ok(true)) {
+    let outcome = exercise(workload, &disk.fork());
+    // An older file may need a master key that a rotation has destroyed.
+    if !outcome.unwrap_or_else(|error| error.to_string().contains("is not in the vault")) {
         // A user would have tried to open it.
         drop(workload.open(disk));
         salvage(workload, &disk.kill());
@@ -233,4 +235,78 @@ fn any_write_may_be_lost() {
             }
         }
     });
+}
+
+/// Returns a closed storage whose indexes have several pages.
+fn indexed(seed: u64, plants: u64) -> (Workload, FaultyFolder) {
+    let (mut workload, disk) = (Workload::new(seed), FaultyFolder::new(seed));
+    let databases = workload.open(&disk).unwrap();
+    workload.fill(&databases, 0, 0..plants, 0).unwrap();
+    check_indexes(&databases[0], &workload.model[0]).unwrap();
+    databases[0].compact().unwrap();
+    databases[0].storage().close().unwrap();
+    (workload, disk.kill())
+}
+
+#[test]
+fn each_page_may_be_damaged_and_indexes_are_rebuilt() {
+    let (workload, disk) = indexed(0, 1_100);
+    let (bytes, mut repaired) = (disk.content("busy/data.btree").unwrap(), 0);
+    for at in fault_points((8..bytes.len()).step_by(BLOCK_BYTES), 4) {
+        println!("at {at}");
+        let (disk, mut bytes) = (disk.fork(), bytes.clone());
+        bytes[at] ^= 1;
+        disk.set_content("busy/data.btree", bytes);
+        let problems = workload
+            .open(&disk.fork())
+            .and_then(|[db, _]| Ok(db.verify()?))
+            .unwrap_or_default();
+        if !problems.is_empty() && problems.iter().all(|problem| problem.view.is_some()) {
+            assert!(exercise(&workload, &disk).unwrap());
+            repaired += 1;
+        } else {
+            check(&workload, &disk);
+        }
+    }
+    assert!(repaired > 0);
+}
+
+#[test]
+fn each_write_of_a_close_may_be_lost() {
+    for nth in 1.. {
+        let (mut workload, disk) = indexed(0, 20);
+        let databases = workload.open(&disk).unwrap();
+        workload.fill(&databases, 0, 10..30, 0).unwrap();
+        disk.set_faults(Faults {
+            lost_write: Some(nth),
+            ..Faults::default()
+        });
+        let _ = databases[0].storage().close();
+        if disk.failed_call().is_none() {
+            return assert!(nth > 3);
+        }
+        check(&workload, &disk.kill());
+    }
+}
+
+#[test]
+fn a_folder_with_an_unreadable_sector_is_salvaged() {
+    for sector in [
+        (".log", 0),
+        (".log", 9_000),
+        ("manifest", 0),
+        ("busy/data.btree", 0),
+        ("busy/data.btree", BLOCK_BYTES),
+    ] {
+        println!("{sector:?}");
+        let (mut workload, disk) = indexed(0, 20);
+        let databases = workload.open(&disk).unwrap();
+        (0..6).for_each(|_| workload.write(&databases, 0).unwrap());
+        let disk = disk.kill();
+        disk.set_faults(Faults {
+            bad_sector: Some(sector),
+            ..Faults::default()
+        });
+        salvage(&workload, &disk);
+    }
 }

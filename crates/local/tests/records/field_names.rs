@@ -27,6 +27,8 @@ fn the_dictionary_has_two_redundant_copies() {
         assert_eq!(offsets.len(), 2);
         file[offsets[copy]] ^= 1;
         fs::write(data_file(folder.path()), file).unwrap();
+        bonsaidb_maintenance::recover_database(StorageConfiguration::new(folder.path()), "default")
+            .unwrap();
         let db = open::<Ticket>(folder.path());
         assert_eq!(tickets(&db), (0..500).map(ticket).collect::<Vec<_>>());
     }

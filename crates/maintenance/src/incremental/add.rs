@@ -51,9 +51,13 @@ pub(super) fn add(
     let (databases, mut elsewhere) = Source::list(storage, options.is_this_node_only)?;
     let ids = ids.filter(|_| storage.is_node() || !elsewhere.is_empty());
     let backups = archive.backups()?;
-    // Unreadable backups cannot serve as a base.
-    let mut readable = backups.iter().rev();
-    let last = readable.find_map(|number| Manifest::load(archive, *number).ok());
+    // A damaged backup cannot serve as a base. Skipping one after an I/O error could lose data to carry forward.
+    let last = backups
+        .iter()
+        .rev()
+        .map(|number| Manifest::load(archive, *number))
+        .find(|loaded| loaded.as_ref().err().and_then(Damage::of).is_none())
+        .transpose()?;
 
     let key = archive.keys.number();
     let mut writer = BackupWriter {
@@ -245,7 +249,7 @@ impl BackupWriter<'_> {
             };
             // The transaction log may be trimmed or damaged before the last run.
             match changed::after(source, run.transaction) {
-                Err(error) if error.is_damaged_value() => damage = Some(error),
+                Err(error) if error.is_damaged_data() => damage = Some(error),
                 changed => {
                     if let Some(mut changed) = changed?
                         && self.add_damaged(last, &mut changed).unwrap_or(false)

@@ -91,7 +91,7 @@ pub(super) fn after(source: &Source, mut id: u64) -> Result<Option<ChangedKeys>>
 /// Returns the keys that one transaction changed, unless its record is damaged or trimmed.
 pub(super) fn in_transaction(source: &Source, id: u64) -> Result<Option<ChangedKeys>> {
     let executed = match source.transaction(id) {
-        Err(error) if error.is_damaged_value() => return Ok(None),
+        Err(error) if error.is_damaged_data() => return Ok(None),
         executed => executed?,
     };
     let mut changed = ChangedKeys::new(source);

@@ -84,8 +84,11 @@ impl<'a> Claim<'a> {
         }
         archive.add(self.number, name)?;
         // Copies of one folder have the same id, and do not see each other's claims.
-        if archive.manifest(self.number)? != name {
-            return Err(concurrent_backup());
+        match archive.manifest(self.number) {
+            Ok(stored) if stored == name => {}
+            Ok(_) => return Err(concurrent_backup()),
+            Err(error) if Damage::is_permanent_error(&error) => return Err(error),
+            Err(error) => tracing::warn!(%error, "the backup is added, but was not read back"),
         }
         let is_later = |claim: &str| parse(claim).is_none_or(|(number, _)| number > self.number);
         if let Err(error) = archive.objects.retain(at(CLAIMS), &is_later) {

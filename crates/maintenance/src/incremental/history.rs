@@ -49,7 +49,7 @@ pub(super) fn copy(
     source.visit_history(&mut |transaction, changes| {
         copied.since = copied.since.min(transaction.saturating_sub(1));
         match changes.and_then(|changes| batch.push_all(transaction, &changes)) {
-            Err(error) if error.is_damaged_value() => {
+            Err(error) if error.is_damaged_data() => {
                 omissions.add(&error);
                 // The transaction log names the affected keys. Without it, no earlier state is restorable.
                 if let Some(changed) = changed::in_transaction(source, transaction)? {
@@ -76,7 +76,7 @@ pub(super) fn copy(
     for row in source.dirty_keys() {
         let key = key_of(KEYS, row);
         match source.stored_entry(row) {
-            Err(error) if error.is_damaged_value() => batch.push(key, last + 1, State::Damaged),
+            Err(error) if error.is_damaged_data() => batch.push(key, last + 1, State::Damaged),
             entry => {
                 let entry = entry?.map(|entry| entry.encode(None));
                 batch.push(key, last + 1, entry.as_deref().into());

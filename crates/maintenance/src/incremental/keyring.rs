@@ -88,7 +88,8 @@ impl Keyring {
         getrandom::fill(&mut *key).map_err(|error| Error::Io(io::Error::other(error)))?;
         let encrypted = vault.encrypt_backup_key(&*key)?;
         let object = [&vault.id().as_u64().to_le_bytes()[..], &encrypted].concat();
-        objects.store(at(KEYS), &format_number(number), &object)?;
+        // A retry reuses any key that it can read.
+        objects.store_durably(at(KEYS), &format_number(number), &object)?;
         self.add(number, &key);
         Ok(())
     }

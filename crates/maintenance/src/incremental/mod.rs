@@ -170,8 +170,8 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
     ///
     /// Each database is copied from one snapshot, while reads and writes continue. Changes are found in the transaction
     /// log. If that [was trimmed](bonsaidb_local::config::StorageConfiguration::transactions_kept), or a database was restored
-    /// since, everything is read, and only new objects are stored. A retry after an interruption also skips the stored
-    /// objects.
+    /// since, everything is read, and only new objects are stored. A retry after an interruption stores its objects again,
+    /// since they may not be durable.
     ///
     /// On a cluster node, it copies the whole cluster. Each snapshot has all writes that were acknowledged before the call.
     ///

@@ -1,5 +1,6 @@
 //! Restores from incremental backups: of one backup, of several cluster nodes, or to a point in time.
 
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use bonsaidb_core as core;
@@ -15,7 +16,7 @@ use bonsaidb_local::internal::{
 use bonsaidb_local::{Error, RestoreOptions, Storage};
 
 use super::IncrementalBackups;
-use super::archive::Archive;
+use super::archive::{Archive, Damage};
 use super::claim::record_restore;
 use super::manifest::{Manifest, StoredDatabase};
 use super::run::{MergeReader, split_document};
@@ -35,7 +36,7 @@ pub(super) fn restore(
     let backup = Manifest::load(archive, number)?;
     let mut omissions = restore_databases(storage, archive, &backup.databases, options, None)?;
     if options.selects_all() {
-        record_restore(storage, archive, &backup.repository)?;
+        warn_if_unrecorded(record_restore(storage, archive, &backup.repository));
         add_missing_parts(&backup.elsewhere, &mut omissions);
     }
     omissions.check()
@@ -108,10 +109,19 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
             },
         )?;
         for (repository, backup) in backups.iter().filter(|_| options.selects_all()) {
-            repository
-                .read(|archive| record_restore(&self.storage, archive, &backup.repository))?;
+            warn_if_unrecorded(
+                repository
+                    .read(|archive| record_restore(&self.storage, archive, &backup.repository)),
+            );
         }
         omissions.check()
+    }
+}
+
+/// Logs a failure to record the lineage. The restore has already taken effect.
+fn warn_if_unrecorded(recorded: Result<()>) {
+    if let Err(error) = recorded {
+        tracing::warn!(%error, "the backup is restored, but the lineage was not recorded: choose another location for new backups");
     }
 }
 
@@ -140,9 +150,17 @@ pub(super) fn restore_until(
     }
     // Newest first: the database may have been rolled back, and diverged from there.
     let backups = archive.backups()?.into_iter().rev();
-    // Damaged backups are skipped.
-    let backups = backups.filter_map(|number| Manifest::load(archive, number).ok());
-    let databases = backups.flat_map(|backup| backup.databases);
+    // Damaged backups are skipped. Any other failure ends the search, since older ones may be of another timeline.
+    let failure = Cell::new(None);
+    let backups = backups.map_while(|number| match Manifest::load(archive, number) {
+        Ok(backup) => Some(backup.databases),
+        Err(error) if Damage::is_permanent_error(&error) => Some(Vec::new()),
+        Err(error) => {
+            failure.set(Some(error));
+            None
+        }
+    });
+    let databases = backups.flatten();
     let base_name = shard_name::base_name(database);
     let mut databases = databases
         .filter(|one| shard_name::base_name(&one.name) == base_name)
@@ -159,6 +177,9 @@ pub(super) fn restore_until(
         is_same_timeline
     });
     let found = databases.find(|one| one.covers(transaction));
+    if let Some(error) = failure.take() {
+        return Err(error);
+    }
     let found = found.ok_or_else(|| Error::StateNotInBackups {
         database: database.to_owned(),
         transaction,

@@ -34,7 +34,11 @@ pub(super) fn keep_last(archive: Archive<'_>, count: usize) -> Result<Vec<Unread
 }
 
 /// Adds the ids of all objects that a backup references.
-fn add_needed(archive: Archive<'_>, number: u32, needed: &mut HashSet<ObjectId>) -> Result<()> {
+pub(super) fn add_needed(
+    archive: Archive<'_>,
+    number: u32,
+    needed: &mut HashSet<ObjectId>,
+) -> Result<()> {
     needed.insert(archive.manifest(number)?);
     for run in Manifest::load(archive, number)?.runs() {
         if !needed.contains(&run.list) {

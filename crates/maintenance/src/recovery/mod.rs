@@ -8,6 +8,7 @@ mod repair;
 use std::fmt::{self, Display};
 use std::path::PathBuf;
 
+use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::display;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::schema::CollectionName;
@@ -15,8 +16,8 @@ use bonsaidb_engine::documents::packed;
 use bonsaidb_engine::recovery_marker::UNFINISHED_RECOVERY_KEY;
 use bonsaidb_engine::tables::META_TABLE;
 use bonsaidb_local::config::StorageConfiguration;
-use bonsaidb_local::internal;
-use bonsaidb_store::{self as store, Mark, Store};
+use bonsaidb_local::{Storage, internal};
+use bonsaidb_store::{self as store, Mark};
 
 use crate::Result;
 
@@ -50,8 +51,10 @@ pub struct RecoveredDatabase {
     pub orphaned_rows: u64,
     /// Whether deleted documents or old revisions may have reappeared.
     pub is_uncertain: bool,
-    /// Whether the last writes before a crash may be missing, because the file's WAL position is lost.
+    /// Whether the last writes may be missing: the WAL is damaged, or the file is outdated or has lost its WAL position.
     pub lacks_wal: bool,
+    /// The other databases whose last writes may be missing, because they share the damaged WAL.
+    pub others_lacking_wal: Vec<String>,
     /// Whether an earlier recovery was interrupted. This report may then omit its losses.
     pub was_interrupted: bool,
 }
@@ -77,6 +80,8 @@ pub struct RecoveredCollection {
 /// The storage must be closed. The damaged file is renamed and left unchanged. Views are rebuilt when the database
 /// is opened. `docs/operations/damage.md` has the steps.
 ///
+/// If the WAL is damaged, each database keeps its writes up to the first that is lost. The report names them all.
+///
 /// It reads and writes the whole database, and needs space for a second file.
 ///
 /// # Errors
@@ -91,11 +96,27 @@ pub fn recover_database(
     if configuration.read_only {
         return Err(store::Error::ReadOnly.into());
     }
-    let (folder, options) = internal::lock_folder(configuration)?;
-    let salvaged = store::salvage(&folder, database, &options, &packed::is_newer, UNFINISHED)?;
-    let store = Store::open(folder, options)?;
+    let (store, salvaged) = internal::open_salvaged(configuration.clone(), |folder, options| {
+        Ok(store::salvage(
+            folder,
+            database,
+            options,
+            &packed::is_newer,
+            UNFINISHED,
+        )?)
+    })?;
+    let may_lack_databases = database == ADMIN_DATABASE_NAME && !salvaged.is_lossless()
+        || salvaged
+            .others_lacking_wal
+            .iter()
+            .any(|name| name == ADMIN_DATABASE_NAME);
     let recovered = repair::repair(&store.database(database)?, salvaged)?;
     store.close()?;
+    if may_lack_databases
+        && let Err(error) = Storage::recover(configuration).and_then(Storage::close)
+    {
+        tracing::warn!(%error, "the list of databases may be incomplete: call `Storage::recover` once this is repaired");
+    }
     Ok(recovered)
 }
 
@@ -124,7 +145,10 @@ impl Display for RecoveredDatabase {
             )?;
         }
         if self.lacks_wal {
-            writeln!(f, "  the last writes before the crash may be missing")?;
+            writeln!(f, "  the last writes may be missing")?;
+        }
+        for other in &self.others_lacking_wal {
+            writeln!(f, "  the last writes of database `{other}` may be missing")?;
         }
         if self.was_interrupted {
             writeln!(

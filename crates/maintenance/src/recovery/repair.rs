@@ -67,6 +67,7 @@ pub(super) fn repair(database: &Database, salvaged: Salvaged) -> Result<Recovere
         orphaned_rows: salvaged.orphaned_rows,
         is_uncertain: salvaged.is_uncertain,
         lacks_wal: salvaged.lacks_wal,
+        others_lacking_wal: salvaged.others_lacking_wal,
         was_interrupted: salvaged.was_marked,
     })
 }

@@ -28,6 +28,10 @@ fn assert_does_not_open(folder: &Path, words: &str) {
         Storage::open(configuration(folder).read_only())
     });
     assert_refused(folder, words, || Storage::recover(configuration(folder)));
+}
+
+fn assert_is_not_salvaged(folder: &Path, words: &str) {
+    assert_does_not_open(folder, words);
     assert_refused(folder, words, || {
         recover_database(configuration(folder), "Town")
     });
@@ -52,6 +56,7 @@ fn folders() {
         for (format, words) in [(FORMAT - 1, "incremental backup"), (FORMAT + 1, &later)] {
             let text = text.replace(&format!("format {FORMAT}"), &format!("format {format}"));
             fs::write(&file, text).unwrap();
+            // Salvage takes this for damage, since all other files have the present format.
             assert_does_not_open(&storage, words);
         }
     }
@@ -71,7 +76,7 @@ fn wal_segments() {
             let checksum = crc32fast::hash(&header[..92]);
             header[92..96].copy_from_slice(&checksum.to_le_bytes());
         });
-        assert_does_not_open(&storage, &format!("has format {format}"));
+        assert_is_not_salvaged(&storage, &format!("has format {format}"));
     }
 }
 
@@ -80,7 +85,7 @@ fn master_keys() {
     let folder = unpacked();
     let storage = folder.path().join("closed");
     edit(&storage.join("master-keys"), |header| header[8] = 99);
-    assert_does_not_open(&storage, "later version");
+    assert_is_not_salvaged(&storage, "later version");
 }
 
 #[test]

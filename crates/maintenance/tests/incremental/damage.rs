@@ -162,3 +162,30 @@ fn errors_name_the_database_or_the_backup_that_is_missing() {
     }
     assert!(restore(7).contains("there is no backup 7"));
 }
+
+#[test]
+fn a_failed_read_of_a_manifest_does_not_skip_its_backup() {
+    let folder = tempfile::tempdir().unwrap();
+    let storage = open(folder.path());
+    storage.create_database::<Office>("work", false).unwrap();
+    let backups = MemoryLocation::default();
+    let repository = IncrementalBackups::new(&storage, backups.clone());
+    repository.add().unwrap();
+    let objects = backups.objects.lock().unwrap().clone();
+    let (_, manifest) = objects
+        .into_iter()
+        .find(|(path, _)| path.1[1] == "backups")
+        .unwrap();
+    backups.set_hook(move |name| {
+        if name.as_bytes() == manifest {
+            return Err(io::Error::other("no answer"));
+        }
+        Ok(())
+    });
+    for error in [
+        repository.restore_until("work", 0, "copy").unwrap_err(),
+        repository.add().unwrap_err(),
+    ] {
+        assert!(error.to_string().contains("no answer"), "{error}");
+    }
+}

@@ -20,7 +20,7 @@ use super::fixtures::{Office, configuration, note, open, push_long};
 use crate::memory_location::MemoryLocation;
 
 #[test]
-fn an_interrupted_backup_resumes_and_discards_partial_objects() {
+fn a_retry_replaces_partial_objects() {
     let folder = tempfile::tempdir().unwrap();
     let storage = open(&folder.path().join("one"));
     let db = storage.create_database::<Office>("work", false).unwrap();
@@ -230,7 +230,7 @@ fn listed_backups_are_complete_after_any_failure() {
                     done,
                 },
             );
-            // Some failures are harmless, such as an unreadable earlier backup.
+            // Some failures are harmless, such as one after the commit.
             let _ = failing.add().and_then(|_| failing.keep_last(2));
             assert_eq!(whole.verify().unwrap(), [], "{done:?}, {failures}");
             let backups = whole.list().unwrap();

@@ -1,5 +1,8 @@
-//! Power-loss tests of both kinds of backup, on a disk with the strictest rules of all systems and without `syncfs`.
+//! Power-loss tests of both kinds of backup, on a disk with the strictest rules of all systems and without `syncfs`,
+//! and after a failed `syncfs`.
 
+use std::io;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use bonsaidb_core::connection::StorageConnection;
@@ -7,6 +10,7 @@ use bonsaidb_core::schema::SerializedCollection;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_local::{Error, FolderLocation, Storage};
 use bonsaidb_maintenance::IncrementalBackups;
+use bonsaidb_store::{Backing, EntryKind, Folder, OpenMode};
 use bonsaidb_testkit::disk::{Faults, FaultyFolder};
 use bonsaidb_testkit::seeds::fault_points;
 use bonsaidb_testkit::strict::StrictFolder;
@@ -105,5 +109,96 @@ fn an_incremental_backup_is_durable_while_it_is_listed() {
             assert!(backups.verify()?.is_empty());
             backups.restore()
         },
+    );
+}
+
+/// A disk with `syncfs`, on which objects are not synced as they are written.
+#[derive(Debug)]
+struct BulkSync(Arc<dyn Folder>);
+
+impl Folder for BulkSync {
+    fn open(&self, path: &str, mode: OpenMode) -> io::Result<Arc<dyn Backing>> {
+        self.0.open(path, mode)
+    }
+
+    fn kind(&self, path: &str) -> io::Result<Option<EntryKind>> {
+        self.0.kind(path)
+    }
+
+    fn list(&self, path: &str) -> io::Result<Vec<String>> {
+        self.0.list(path)
+    }
+
+    fn create_folder(&self, path: &str) -> io::Result<()> {
+        self.0.create_folder(path)
+    }
+
+    fn remove(&self, path: &str) -> io::Result<()> {
+        self.0.remove(path)
+    }
+
+    fn remove_folder(&self, path: &str) -> io::Result<()> {
+        self.0.remove_folder(path)
+    }
+
+    fn rename(&self, from: &str, to: &str) -> io::Result<()> {
+        self.0.rename(from, to)
+    }
+
+    fn sync(&self, path: &str) -> io::Result<()> {
+        self.0.sync(path)
+    }
+
+    fn has_bulk_sync(&self) -> bool {
+        true
+    }
+
+    fn locate(&self, path: &str) -> PathBuf {
+        self.0.locate(path)
+    }
+}
+
+/// Fails each sync of two backups, retries, and cuts the power.
+fn survives_failed_sync(back_up: Operation, restore: Operation) {
+    for sync in fault_points(1.., 2) {
+        let (storage, disk) = (in_memory(), FaultyFolder::new(sync));
+        disk.set_faults(Faults {
+            error_at: Some(("sync", sync)),
+            ..Faults::default()
+        });
+        let attempt = || {
+            back_up(
+                &storage,
+                FolderLocation(Arc::new(BulkSync(location(&disk).0))),
+            )
+        };
+        for round in 1..=2 {
+            write_round(&storage, round);
+            if attempt().is_err() {
+                attempt().unwrap();
+                let found = restored_round(&disk.crash_image(sync), restore);
+                assert_eq!(found, round, "sync {sync}");
+                break;
+            }
+        }
+        if disk.failed_call().is_none() {
+            break;
+        }
+    }
+}
+
+#[test]
+fn a_full_backup_rewrites_the_objects_of_a_failed_one() {
+    survives_failed_sync(
+        |storage, location| storage.backup(&location),
+        |storage, location| storage.restore(&location),
+    );
+}
+
+#[test]
+fn an_incremental_backup_rewrites_the_objects_of_a_failed_one() {
+    survives_failed_sync(
+        |storage, location| IncrementalBackups::new(storage, location).add().map(drop),
+        |storage, location| IncrementalBackups::new(storage, location).restore(),
     );
 }

@@ -4,6 +4,7 @@
 //! 1. The pending keys of a level sort after those of all higher levels.
 //! 2. Pages are full. Only the last two before an unchanged subtree split their rows evenly, except at the end of a
 //!    table, where appends are expected.
+//! 3. Derived rows share no leaf with others, so that a damaged one can be rebuilt.
 
 use std::ops::Range;
 
@@ -14,7 +15,8 @@ use super::page::{BLOCK_BYTES, Branch, PageRef};
 use super::page_writer::PageWriter;
 use super::row_buffer::RowBuffer;
 use crate::error::Result;
-use crate::rows::TABLE_BYTES;
+use crate::ids::{Scope, TableId};
+use crate::rows::{self, TABLE_BYTES, split_row_key};
 
 /// The maximum size of a multi-row leaf, which grows only to avoid wasted space. A longer row gets its own leaf.
 pub(super) const LEAF_BYTES_MAX: usize = 4 * BLOCK_BYTES;
@@ -41,6 +43,8 @@ pub(super) struct Builder<'w, 'a> {
     /// The pages of each height that have no parent yet, and the bytes that they take in one.
     levels: Vec<(Vec<Child>, usize)>,
     page: Vec<u8>,
+    /// The table of the last row.
+    table: TableId,
 }
 
 impl<'w, 'a> Builder<'w, 'a> {
@@ -52,6 +56,7 @@ impl<'w, 'a> Builder<'w, 'a> {
             checksums: Vec::new(),
             levels: Vec::new(),
             page: Vec::new(),
+            table: TableId::META,
         }
     }
 
@@ -62,22 +67,57 @@ impl<'w, 'a> Builder<'w, 'a> {
         value: &[u8],
         stored: Option<RowChecksum>,
     ) -> Result<()> {
+        if let Some((table, _)) = split_row_key(key)
+            && table != self.table
+        {
+            self.begin_table(table, key)?;
+        }
         let length = key.len() + value.len();
-        let checksum = || stored.unwrap_or_else(|| RowChecksum::of(key, value));
+        let checksum = || stored.unwrap_or_else(|| rows::checksum(key, value));
         if length > LEAF_BYTES_MAX {
             self.end_leaves_before(key)?;
             Leaf::write(&[(key, checksum(), value)], &mut self.page);
             return self.push_page(0, key.to_vec());
         }
-        let is_packed = length <= packed::ROW_BYTES_MAX
-            && self.packed.contains(key)
-            && stored.is_none_or(|stored| stored.matches);
+        let is_packed = length <= packed::ROW_BYTES_MAX && self.packed.contains(key);
         self.checksums.push((!is_packed).then(checksum));
         self.rows.push(key, value);
         if self.rows.bytes.len() > 3 * LOOKAHEAD_BYTES {
             self.write_leaves(None)?;
         }
         Ok(())
+    }
+
+    /// Tables of different classes share no leaf.
+    fn class(&self, table: TableId) -> Option<Scope> {
+        self.packed.is_derived(table).then_some(table.scope())
+    }
+
+    #[cold]
+    fn begin_table(&mut self, table: TableId, key: &[u8]) -> Result<()> {
+        let before = std::mem::replace(&mut self.table, table);
+        if self.rows.len() == 0 || self.class(before) == self.class(table) {
+            return Ok(());
+        }
+        if self.class(table).is_some() {
+            return self.end_leaves_before(key);
+        }
+        // The fences of a derived leaf must not reach into this table.
+        let next = TableId::new(before.as_u32().saturating_add(1));
+        let end = if self.packed.is_derived(next) {
+            next.to_bytes().to_vec()
+        } else {
+            self.rows.key(self.rows.len() - 1).to_vec()
+        };
+        self.write_leaves(Some(&end))
+    }
+
+    /// Copies a leaf to a lower block, if there is room for it.
+    pub fn relocate(&mut self, leaf: PageRef, page: &[u8]) -> Result<Option<PageRef>> {
+        self.pages
+            .has_room_before(leaf)
+            .then(|| self.pages.write(&mut page.to_vec()))
+            .transpose()
     }
 
     /// Adds an unchanged leaf with a single row.
@@ -98,14 +138,18 @@ impl<'w, 'a> Builder<'w, 'a> {
         self.push_child(height, (root, upper.to_vec()))
     }
 
-    /// Returns whether a subtree of this height would end a page that is nearly empty.
-    pub fn is_underfull(&self, height: usize) -> bool {
+    /// Returns whether a subtree of this height and lower fence would end a page that is nearly empty.
+    pub fn is_underfull(&self, height: usize, lower: Option<&[u8]>) -> bool {
+        let table = lower
+            .and_then(split_row_key)
+            .map_or(self.table, |(table, _)| table);
         let bytes_min = if self.checksums.last() == Some(&None) {
             BLOCK_BYTES
         } else {
             UNDERFULL_BYTES
         };
         (1..bytes_min).contains(&self.rows.bytes.len())
+            && self.class(table) == self.class(self.table)
             || self
                 .levels
                 .iter()
@@ -181,7 +225,7 @@ impl<'w, 'a> Builder<'w, 'a> {
         }
         let plain = (start..start + count).map(|row| {
             let (key, value) = (rows.key(row), rows.value(row));
-            let checksum = self.checksums[row].unwrap_or_else(|| RowChecksum::of(key, value));
+            let checksum = self.checksums[row].unwrap_or_else(|| rows::checksum(key, value));
             (key, checksum, value)
         });
         Leaf::write(&plain.collect::<Vec<_>>(), &mut self.page);

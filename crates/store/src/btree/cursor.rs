@@ -97,6 +97,12 @@ impl KeySpan {
         self.end().is_none_or(|end| is_less(key, end))
     }
 
+    /// Returns whether it has all keys of a page.
+    pub fn covers(&self, (lower, upper): Fences<'_>) -> bool {
+        lower.is_some_and(|lower| !self.starts_after(&[lower, &[0]].concat()))
+            && upper.map_or(!self.has_end, |upper| self.ends_after(upper))
+    }
+
     /// Returns whether it reaches a key that is greater than `fence`.
     pub fn reaches_past(&self, fence: &[u8]) -> bool {
         self.end()
@@ -285,7 +291,7 @@ impl<'t> Cursor<'t> {
     #[inline]
     pub fn visit_leaf(
         &mut self,
-        mut visitor: impl FnMut(&[u8], Option<&[u8]>) -> ControlFlow<()>,
+        mut visitor: impl FnMut(&[u8], &[u8]) -> ControlFlow<()>,
     ) -> ControlFlow<()> {
         if let Some(Level {
             node: Node::Leaf(page),
@@ -299,20 +305,19 @@ impl<'t> Cursor<'t> {
                 *current = next;
                 self.key.truncate(leaf.prefix.len());
                 self.key.extend_from_slice(leaf.suffix(next));
-                visitor(&self.key, leaf.checked_value(next, &self.key))?;
+                visitor(&self.key, leaf.value(next))?;
             }
         }
         ControlFlow::Continue(())
     }
 
-    /// Returns the value of the current row, or `None` if it is damaged.
+    /// Returns the value of the current row.
     #[inline]
-    pub fn value(&self) -> Option<&[u8]> {
-        let Level { node, current, .. } = self.path.last()?;
-        match node {
-            Node::Leaf(page) => Leaf::new(page).checked_value(*current, &self.key),
-            Node::Group => Some(self.group.value(*current)),
-            Node::Pinned(_) | Node::Branch(_) | Node::Packed(..) => None,
+    pub fn value(&self) -> &[u8] {
+        match self.path.last().map(|level| (&level.node, level.current)) {
+            Some((Node::Leaf(page), row)) => Leaf::new(page).value(row),
+            Some((Node::Group, row)) => self.group.value(row),
+            _ => &[],
         }
     }
 

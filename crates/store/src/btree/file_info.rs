@@ -3,8 +3,8 @@
 
 use std::io;
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use crate::error::{Error, Result, is_full};
 use crate::fs::WAL_FOLDER;
@@ -13,11 +13,14 @@ const OPEN: u8 = 0;
 const CLOSED: u8 = 1;
 const DELETED: u8 = 2;
 
+/// The callback for each page that is found damaged.
+pub(crate) type OnDamage = OnceLock<Box<dyn Fn() + Send + Sync>>;
+
 /// Names one open database file.
-#[derive(Debug)]
 pub(crate) struct FileInfo {
     pub(crate) database: String,
     pub(crate) path: PathBuf,
+    pub(crate) on_damage: Arc<OnDamage>,
     status: AtomicU8,
 }
 
@@ -26,6 +29,7 @@ impl FileInfo {
         Self {
             database,
             path,
+            on_damage: Arc::default(),
             status: AtomicU8::new(OPEN),
         }
     }

@@ -75,13 +75,18 @@ impl FreeList {
             .is_some_and(|(_, end)| block < *end)
     }
 
-    /// Allocates the lowest `count` contiguous blocks at or after `from` (first fit), which keeps the file short.
-    pub fn allocate(&mut self, count: u64, from: u64) -> u64 {
+    /// Returns the start of the lowest `count` contiguous blocks at or after `from`.
+    pub fn first_fit(&self, count: u64, from: u64) -> u64 {
         let found = self
             .0
             .range(from..)
             .find(|(start, end)| *end - *start >= count);
-        let start = found.map_or_else(|| self.end(), |(start, _)| *start);
+        found.map_or_else(|| self.end(), |(start, _)| *start)
+    }
+
+    /// Allocates the [first fit](Self::first_fit), which keeps the file short.
+    pub fn allocate(&mut self, count: u64, from: u64) -> u64 {
+        let start = self.first_fit(count, from);
         self.remove(start..start + count);
         start
     }

@@ -3,14 +3,17 @@
 //!
 //! A commit is written to the spare slot, and takes effect once one bit is flipped.
 
-use super::page::{PageRef, checksum};
+use super::page::{Checksum, PageRef, checksum};
 use crate::fs::Backing;
+use crate::ids::WalTime;
 
 const MAGIC: [u8; 9] = *b"BonsaiDb\n";
 const FLAGS: usize = 9;
 const SECOND_SLOT: u8 = 1;
 const DIRTY: u8 = 2;
 const ALWAYS_SET: u8 = 4;
+/// The WAL segment and group, and their checksum.
+const WAL_TIME: usize = 16;
 const SLOTS: usize = 64;
 pub(super) const SLOT_BYTES: usize = 128;
 /// The first byte of a slot.
@@ -32,6 +35,8 @@ pub(super) struct Commit {
     pub free_list: Option<PageRef>,
     /// The end of the last page, in blocks.
     pub blocks: u64,
+    /// The checksum of the copy of the system rows, which follows the free list.
+    pub system_rows: Checksum,
 }
 
 impl Commit {
@@ -48,6 +53,7 @@ impl Commit {
         for (at, number) in [(32, self.rows), (64, self.blocks), (104, self.number)] {
             slot[at..at + 8].copy_from_slice(&number.to_le_bytes());
         }
+        slot[72..88].copy_from_slice(&self.system_rows);
         let checksum = checksum(&slot[..112]);
         slot[112..].copy_from_slice(&checksum);
         slot
@@ -62,6 +68,7 @@ impl Commit {
             rows: u64_at(slot, 32)?,
             free_list: page(2, 40),
             blocks: u64_at(slot, 64)?,
+            system_rows: *slot[72..].first_chunk()?,
         })
     }
 }
@@ -104,6 +111,28 @@ impl Header {
 
     pub const fn with_dirty(mut self, is_dirty: bool) -> Self {
         self.0[FLAGS] = self.0[FLAGS] & !DIRTY | if is_dirty { DIRTY } else { 0 };
+        self
+    }
+
+    /// Returns the time that the WAL had reached when this header was written, if the file needs the WAL.
+    pub fn wal_time(&self) -> Option<WalTime> {
+        let time = WalTime {
+            segment: u64_at(&self.0, WAL_TIME)?,
+            group: u64_at(&self.0, WAL_TIME + 8)?,
+        };
+        (self.with_wal_time(Some(time)) == *self)
+            .then_some(time)
+            .or(self.is_dirty().then(WalTime::default))
+    }
+
+    pub fn with_wal_time(mut self, time: Option<WalTime>) -> Self {
+        let field = &mut self.0[WAL_TIME..WAL_TIME + 32];
+        field.fill(0);
+        if let Some(time) = time {
+            let numbers = [time.segment, time.group].map(u64::to_le_bytes);
+            field[..16].copy_from_slice(numbers.as_flattened());
+            field[16..].copy_from_slice(&checksum(numbers.as_flattened()));
+        }
         self
     }
 

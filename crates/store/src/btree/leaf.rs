@@ -1,4 +1,4 @@
-//! Uncompressed B+ tree leaf pages. Each row has its own checksum, so that corruption usually loses only one row.
+//! Uncompressed B+ tree leaf pages. Each row has its own checksum, by which salvage finds it in a damaged page.
 //!
 //! A leaf has the prefix that its keys share, the ends of all keys and values, the rest of the keys, and the values. A *wide* leaf has no
 //! prefix, and ends of 4 bytes instead of 2: it holds a single row.
@@ -7,26 +7,11 @@ use super::packed::common_prefix;
 use super::page::{BLOCK_BYTES, LEAF, WIDE_LEAF, partition, push_number, u16_at, u32_at};
 use crate::rows::verify_row_value;
 
-/// The second byte of a leaf whose rows all matched their checksums when it was written. Its own checksum covers them then.
-const VERIFIED: u8 = 0x56;
 const WIDE_HEADER_BYTES: usize = 4;
 const HEADER_BYTES: usize = 6;
 
-/// A row keeps its checksum when it moves to another leaf, so that damage stays known.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) struct RowChecksum {
-    pub bytes: [u8; 4],
-    pub matches: bool,
-}
-
-impl RowChecksum {
-    pub fn of(key: &[u8], value: &[u8]) -> Self {
-        Self {
-            bytes: crate::rows::checksum(key, value),
-            matches: true,
-        }
-    }
-}
+/// The CRC-32 of a row. Readers rely on the checksum of the page instead.
+pub(super) type RowChecksum = [u8; 4];
 
 /// A view of a plain leaf. Any other page reads as a leaf without rows.
 #[derive(Clone, Copy)]
@@ -76,8 +61,7 @@ impl<'p> Leaf<'p> {
         };
         page.reserve(bytes + 2 * BLOCK_BYTES);
         page.push(if prefix.is_some() { LEAF } else { WIDE_LEAF });
-        let is_verified = rows.iter().all(|(_, checksum, _)| checksum.matches);
-        page.push(if is_verified { VERIFIED } else { 0 });
+        page.push(0);
         push_number::<2>(rows.len(), page);
         if let Some(prefix) = prefix {
             push_number::<2>(prefix.len(), page);
@@ -100,14 +84,9 @@ impl<'p> Leaf<'p> {
         }
         keys.for_each(|key| page.extend_from_slice(key));
         for (_, checksum, value) in rows {
-            page.extend_from_slice(&checksum.bytes);
+            page.extend_from_slice(checksum);
             page.extend_from_slice(value);
         }
-    }
-
-    /// Forces a checksum test on each read of a damaged leaf's rows.
-    pub fn mark_suspect(page: &mut [u8]) {
-        page[1] = 0;
     }
 
     /// The fields are all keys, and then all values.
@@ -153,39 +132,25 @@ impl<'p> Leaf<'p> {
         (row, row < self.len && self.suffix(row).iter().eq(suffix))
     }
 
-    /// Returns a value with its checksum prefix.
+    /// Returns the range of a value, without reading it.
     #[inline]
-    pub fn stored_value(self, row: usize) -> &'p [u8] {
-        self.field(self.len + row).unwrap_or_default()
-    }
-
-    /// Returns the range of a value that needs no check, without reading it.
-    #[inline]
-    pub fn verified_value(self, row: usize) -> Option<std::ops::Range<usize>> {
+    pub fn value_span(self, row: usize) -> Option<std::ops::Range<usize>> {
         let span =
             self.field_start(self.len + row).checked_add(4)?..self.field_start(self.len + row + 1);
-        (self.page[1] == VERIFIED && self.page.get(span.clone()).is_some()).then_some(span)
+        self.page.get(span.clone()).map(|_| span)
     }
 
-    /// Returns the checksum and the value of the row with this key.
     #[inline]
-    pub fn value(self, row: usize, key: &[u8]) -> (RowChecksum, &'p [u8]) {
-        let stored = self.stored_value(row);
-        let (bytes, value) = stored.split_first_chunk().unwrap_or((&[0; 4], &[]));
-        (
-            RowChecksum {
-                bytes: *bytes,
-                matches: self.page[1] == VERIFIED || verify_row_value(key, stored).is_some(),
-            },
-            value,
-        )
+    pub fn checksum_and_value(self, row: usize) -> (RowChecksum, &'p [u8]) {
+        let stored = self
+            .field(self.len + row)
+            .and_then(<[u8]>::split_first_chunk);
+        stored.map_or(([0; 4], &[]), |(checksum, value)| (*checksum, value))
     }
 
-    /// Returns the value, or `None` if it is damaged.
     #[inline]
-    pub fn checked_value(self, row: usize, key: &[u8]) -> Option<&'p [u8]> {
-        let (checksum, value) = self.value(row, key);
-        checksum.matches.then_some(value)
+    pub fn value(self, row: usize) -> &'p [u8] {
+        self.checksum_and_value(row).1
     }
 
     /// Returns keys and checksum-prefixed values, or `None` for a row with damaged offsets.

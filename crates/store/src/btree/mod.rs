@@ -8,6 +8,7 @@
 
 mod builder;
 mod cursor;
+mod damage;
 mod file_info;
 mod free_list;
 mod header;
@@ -36,7 +37,8 @@ use std::sync::{Arc, Mutex};
 
 pub(crate) use self::cursor::Cursor;
 use self::cursor::KeySpan;
-pub(crate) use self::file_info::FileInfo;
+pub(crate) use self::damage::DamagedRange;
+pub(crate) use self::file_info::{FileInfo, OnDamage};
 use self::free_list::FreeList;
 use self::header::Header;
 pub(crate) use self::header::has_header;
@@ -46,17 +48,21 @@ use self::update::{Abort, Batch, Edit};
 use self::writer::Writer;
 use crate::error::{Error, Result};
 use crate::fs::Backing;
-use crate::ids::TableId;
+use crate::ids::{Scope, TableId, WalTime};
 use crate::memory::MemoryBudget;
 use crate::memtable::Memtable;
-use crate::metadata::WAL_POSITION_KEY;
+
 use crate::rows::{ALL_KEYS, Direction, DuplicateKey, KeyRange, Row, split_row_key, to_row_key};
 use crate::sync::lock;
 use crate::write_set::Writes;
 
-/// Returns whether a file was closed cleanly, so that it needs no WAL replay.
-pub(crate) fn was_closed(file: &dyn Backing) -> io::Result<bool> {
-    Ok(!Header::read(file)?.is_dirty())
+/// Returns the time that the WAL must have reached, or `None` if the file needs no WAL.
+pub(crate) fn wal_time(file: &dyn Backing, info: &FileInfo) -> Result<Option<WalTime>> {
+    match Header::read(file) {
+        Ok(header) if header.is_valid() => Ok(header.wal_time()),
+        Err(error) if error.kind() != io::ErrorKind::UnexpectedEof => Err(info.io("read", error)),
+        _ => Err(info.corrupted("its header is damaged")),
+    }
 }
 
 /// The tables whose rows go into [packed] leaves. Readers need not know them.
@@ -64,9 +70,27 @@ pub(crate) fn was_closed(file: &dyn Backing) -> io::Result<bool> {
 pub(crate) struct PackedTables(Vec<TableId>);
 
 impl PackedTables {
+    /// Selects among named tables.
+    pub(crate) fn select<'n>(
+        tables: impl Iterator<Item = (&'n str, TableId)>,
+        is_packed: fn(&str) -> bool,
+    ) -> Self {
+        let mut packed = Self::default();
+        tables
+            .filter(|(name, _)| is_packed(name))
+            .for_each(|(_, table)| packed.insert(table));
+        packed
+    }
+
     pub(crate) fn insert(&mut self, table: TableId) {
         self.0
             .insert(self.0.partition_point(|other| *other < table), table);
+    }
+
+    /// Returns whether a table can be rebuilt from others.
+    pub(crate) fn is_derived(&self, table: TableId) -> bool {
+        table >= TableId::FIRST && table.scope() == Scope::Node
+            || self.0.binary_search(&table).is_ok()
     }
 
     #[inline]
@@ -128,9 +152,19 @@ impl BTreeFile {
         writer.mark_dirty(&*self.file.backing()?, false)
     }
 
-    /// Makes the last commit durable, before the WAL or the free list rely on it.
+    /// Declares that the header may be only in the page cache, so that it is written again before any page is.
+    pub(crate) fn distrust_header(&self) {
+        lock(&self.writer).is_header_stale = true;
+    }
+
+    /// Makes such a header durable. After a failed sync, only another write can.
     pub(crate) fn sync_header(&self) -> Result<()> {
-        lock(&self.writer).sync_header(&*self.file.backing()?)
+        let mut writer = lock(&self.writer);
+        if !writer.is_header_stale {
+            return Ok(());
+        }
+        let is_dirty = writer.is_dirty();
+        writer.mark_dirty(&*self.file.backing()?, is_dirty)
     }
 
     /// Makes the next commit clear the dirty flag. It must be the final checkpoint.
@@ -144,10 +178,38 @@ impl BTreeFile {
         Ok(Arc::clone(&lock(&self.writer).tree))
     }
 
-    /// Returns the row with the file's WAL position.
-    pub(crate) fn wal_position(&self) -> Result<Option<Vec<u8>>> {
-        self.tree()?
-            .get(&to_row_key(TableId::META, WAL_POSITION_KEY))
+    /// Sets the time that the WAL has reached, which the next header records.
+    pub(crate) fn set_wal_time(&self, time: WalTime, is_replicated: bool) {
+        let mut writer = lock(&self.writer);
+        (writer.wal_time, writer.is_replicated) = (time, is_replicated);
+    }
+
+    /// Returns the offset after the last page.
+    pub(crate) fn end_bytes(&self) -> u64 {
+        page::offset_of(lock(&self.writer).tree.commit.blocks)
+    }
+
+    /// Moves the pages beyond an offset into free blocks before them, as far as they fit, in one commit.
+    pub(crate) fn vacate(&self, offset: u64, packed: &PackedTables) -> Result<Arc<Tree>> {
+        let mut moved = Vec::new();
+        self.tree()?.visit_bottom_up(&mut |at, _, is_parent| {
+            let is_moved = is_parent || page::offset_of(at.extent().end) > offset;
+            moved.extend(is_moved.then_some(at.block));
+            is_moved
+        })?;
+        moved.sort_unstable();
+        let _ = self.commit(Batch {
+            cleared: &[],
+            edits: &mut iter::empty(),
+            packed,
+            moved: &moved,
+        })?;
+        self.tree()
+    }
+
+    /// Truncates the end of the file that no snapshot needs.
+    pub(crate) fn trim(&self) -> Result<()> {
+        lock(&self.writer).trim(&*self.file.backing()?)
     }
 
     /// Returns the bytes of all pages of the last commit.
@@ -168,7 +230,11 @@ impl BTreeFile {
 
     /// Commits a write set.
     pub(crate) fn write(&self, writes: &Writes) -> Result<Arc<Tree>> {
-        self.commit_all(&[], &mut edits(writes), &PackedTables::default())
+        self.write_packed(writes, &PackedTables::default())
+    }
+
+    pub(crate) fn write_packed(&self, writes: &Writes, packed: &PackedTables) -> Result<Arc<Tree>> {
+        self.commit_all(&[], &mut edits(writes), packed)
     }
 
     /// Commits the rows of a memtable whose keys are wanted, and `more` on top of them.
@@ -195,16 +261,18 @@ impl BTreeFile {
         self.commit_all(&[], edits, packed)
     }
 
-    /// Commits sorted rows, unless a key exists.
+    /// Commits system rows and sorted rows, unless one of the latter exists.
     pub(crate) fn import<'r>(
         &self,
+        system_rows: &'r Writes,
         rows: impl Iterator<Item = Row<'r>>,
         packed: &PackedTables,
     ) -> Result<ControlFlow<DuplicateKey, Arc<Tree>>> {
         self.commit(Batch {
             cleared: &[],
-            edits: &mut rows.map(Edit::Insert),
+            edits: &mut edits(system_rows).chain(rows.map(Edit::Insert)),
             packed,
+            moved: &[],
         })
     }
 
@@ -229,6 +297,7 @@ impl BTreeFile {
             cleared,
             edits,
             packed,
+            moved: &[],
         };
         self.commit(batch)?
             .continue_value()

@@ -21,7 +21,7 @@ impl PinnedValue {
         let (row, true) = leaf.search(key) else {
             return None;
         };
-        let span = leaf.verified_value(row)?;
+        let span = leaf.value_span(row)?;
         Some(Self(page, span))
     }
 

@@ -7,13 +7,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use super::FileInfo;
-use super::leaf::Leaf;
+use super::damage::DamagedPages;
 use super::page::{PageRef, offset_of};
 use super::read_ahead::RandomReadAhead;
 use crate::error::{Error, Result};
 use crate::fs::Backing;
 use crate::memory::{MemoryBudget, PREFETCH_KEYS, Reuse};
-use crate::rows::{VALUE_BYTES_MAX, verify_row_value};
+use crate::rows::VALUE_BYTES_MAX;
 use crate::sync::lock;
 
 /// The largest page that is allocated without checking the length of the file.
@@ -29,6 +29,7 @@ pub(super) struct PageFile {
     /// The file's id in the page cache.
     number: u64,
     read_ahead: RandomReadAhead,
+    pub damaged: DamagedPages,
 }
 
 impl PageFile {
@@ -39,6 +40,7 @@ impl PageFile {
             backing: Mutex::new(Some(backing)),
             memory,
             read_ahead: RandomReadAhead::default(),
+            damaged: DamagedPages::default(),
             number: NEXT.fetch_add(1, Ordering::Relaxed),
         }
     }
@@ -93,12 +95,7 @@ impl PageFile {
         }
         let length = usize::try_from(offset_of(at.blocks)).unwrap_or(usize::MAX);
         let read = |buffer| match read_page(&*backing, at.extent(), buffer) {
-            Ok(page) if at.matches(&page) => Ok((page, true)),
-            // In an encrypted page, damage may garble another row's key, so that the row seems absent.
-            Ok(mut page) if !backing.is_encrypted() && has_damaged_row(&page) => {
-                Leaf::mark_suspect(Arc::make_mut(&mut page));
-                Ok((page, false))
-            }
+            Ok(page) if at.matches(&page) => Ok(page),
             Err(source) if source.kind() != ErrorKind::UnexpectedEof => {
                 Err(self.info.io("read", source))
             }
@@ -117,11 +114,17 @@ impl PageFile {
         blocks.for_each(|block| self.memory.cache.retire((self.number, block)));
     }
 
+    /// Records a damaged page, and returns its error.
     #[cold]
     pub fn damaged(&self, at: PageRef) -> Error {
         // Closing cuts off the pages that only older snapshots have.
         if !self.info.is_open() {
             return self.info.closed_error();
+        }
+        if self.damaged.add(at)
+            && let Some(notify) = self.info.on_damage.get()
+        {
+            notify();
         }
         self.info.corrupted(format!(
             "the page at byte {} does not match its checksum",
@@ -156,17 +159,4 @@ pub(super) fn read_page(
     let mut page = buffer.unwrap_or_else(|| std::iter::repeat_n(0, length).collect());
     file.read(offset_of(blocks.start), Arc::make_mut(&mut page))?;
     Ok(page)
-}
-
-/// Returns whether the rows of a damaged leaf are in order, and one does not match its own checksum. The others can be used then, and a reader
-/// of that one gets an error.
-fn has_damaged_row(page: &[u8]) -> bool {
-    let leaf = Leaf::new(page);
-    (leaf.prefix.is_empty() || leaf.has_intact_row())
-        && leaf.rows().collect::<Option<Vec<_>>>().is_some_and(|rows| {
-            rows.is_sorted_by(|one, next| one.0 < next.0)
-                && rows
-                    .iter()
-                    .any(|(key, value)| verify_row_value(key, value).is_none())
-        })
 }

@@ -42,6 +42,13 @@ impl<'a> PageWriter<'a> {
         }
     }
 
+    /// Returns whether a copy of a page would get lower blocks.
+    pub fn has_room_before(&mut self, page: PageRef) -> bool {
+        let searched = self.searched.entry(page.blocks).or_default();
+        *searched = self.writable.first_fit(page.blocks, *searched);
+        *searched < page.block
+    }
+
     /// Writes a page, and leaves `page` empty.
     pub fn write(&mut self, page: &mut Vec<u8>) -> Result<PageRef> {
         let checksum = checksum(&page[..used_bytes(page).expect("the page was just built")]);

@@ -4,17 +4,19 @@
 //!
 //! 1. The scan walks the tree from the header, or from the newest free list, and verifies each page against its parent.
 //! 2. If a branch is damaged, it searches all unvisited pages for the lost key ranges. The [free
-//!    list](super::free_list) identifies the live ones. Without it, deleted or overwritten rows may appear, and are
-//!    flagged as uncertain.
+//!    list](super::free_list) identifies the live ones.
 //! 3. No page is visited twice, so cycles terminate.
+//!
+//! A row is certain only in a page that matches its parent. Its own checksum shows neither that it is the latest
+//! version, nor that no other row is missing: the disk may have lost a write.
 
 use super::free_list::FreeList;
 use super::header::{Commit, Header};
 use super::leaf::Leaf;
 use super::packed::PackedLeaf;
 use super::page::{
-    BLOCK_BYTES, BRANCH, Branch, Fences, LEAF, LEVELS_MAX, PACKED, PageRef, WIDE_LEAF, is_within,
-    used_bytes,
+    BLOCK_BYTES, BRANCH, Branch, Fences, LEAF, LEVELS_MAX, PACKED, PageRef, WIDE_LEAF, checksum,
+    is_within, used_bytes,
 };
 use super::page_file::{Page, read_page};
 use super::row_buffer::RowBuffer;
@@ -134,8 +136,8 @@ impl TreeWalk {
 }
 
 impl<'f> Scan<'f> {
-    /// Finds the last commit of a file.
-    pub(crate) fn new(file: &'f dyn Backing) -> Option<Self> {
+    /// Finds the last commit of a file, which has had at least `records_min` WAL records.
+    pub(crate) fn new(file: &'f dyn Backing, records_min: u64) -> Option<Self> {
         let header = Header::read(file).unwrap_or(Header::BLANK);
         let was_closed = header.is_valid() && !header.is_dirty();
         let mut commits = [header, header.flipped()]
@@ -157,8 +159,48 @@ impl<'f> Scan<'f> {
         scan.free = free_list.and_then(|at| FreeList::decode(&scan.read_intact(at)?));
         if commits.len() < 2 && !(header.is_valid() && header.commit().is_some()) {
             scan.find_last_commit();
+        } else if scan.records().is_none_or(|records| records < records_min) {
+            // The header may be stale.
+            let mut newer = Self {
+                commit: None,
+                free: None,
+                was_closed: false,
+                ..scan
+            };
+            newer.find_last_commit();
+            if newer.commit.map(|commit| commit.number) > scan.commit.map(|commit| commit.number) {
+                return Some(newer);
+            }
         }
         Some(scan)
+    }
+
+    /// Returns the number of WAL records in the commit.
+    fn records(&self) -> Option<u64> {
+        let position = wal_position(&self.first_leaf(&self.commit?)?)?;
+        Some(u64::from_be_bytes(*position.first_chunk()?))
+    }
+
+    /// Returns the leaves with the copy of the system rows, if they are intact.
+    fn system_copy(&self) -> Option<Vec<u8>> {
+        let commit = self.commit?;
+        let page = self.read_intact(commit.free_list?)?;
+        let copy = page.get(used_bytes(&page)?.next_multiple_of(BLOCK_BYTES)..)?;
+        (checksum(copy) == commit.system_rows).then(|| copy.to_vec())
+    }
+
+    /// Calls `emit` with the copy of the system rows, and returns whether that is intact.
+    pub(crate) fn system_rows<E>(&self, emit: &mut OnFinding<'_, E>) -> Result<bool, E> {
+        let Some(copy) = self.system_copy() else {
+            return Ok(false);
+        };
+        let mut rest = &copy[..];
+        while let Some(leaf) = used_bytes(rest).and_then(|used| {
+            rest.split_off(..used.clamp(1, copy.len()).next_multiple_of(BLOCK_BYTES))
+        }) {
+            emit_leaf(leaf, true, emit)?;
+        }
+        Ok(true)
     }
 
     /// Reads blocks. An I/O error counts as damage.
@@ -217,14 +259,9 @@ impl<'f> Scan<'f> {
             lost: Vec::new(),
             lost_bytes: 0,
         };
-        let mut count = 0;
-        let mut emit_counted = |found: Finding<'_>| {
-            count += u64::from(!matches!(found, Finding::Row(.., false)));
-            emit(found)
-        };
         if let Some(root) = self.commit.and_then(|commit| commit.root) {
             let all = (None, None);
-            self.walk_subtree(root, all, LEVELS_MAX, &mut walk, &mut emit_counted)?;
+            self.walk_subtree(root, all, LEVELS_MAX, &mut walk, emit)?;
         } else {
             walk.add_lost((None, None), LEVELS_MAX);
         }
@@ -232,12 +269,9 @@ impl<'f> Scan<'f> {
         if lost.iter().any(|lost| Some(lost.levels) != walk.leaf_level) {
             let is_live = |block| self.free.as_ref().is_none_or(|free| !free.contains(block));
             let is_wanted = |block| !walk.seen.contains(block) && is_live(block);
-            self.scan_leaves(&is_wanted, self.free.is_some(), &mut |found| {
-                emit_if(found, |key| is_lost(&lost, key), &mut emit_counted)
+            self.scan_leaves(&is_wanted, &mut |found| {
+                emit_if(found, |key| is_lost(&lost, key), emit)
             })?;
-        }
-        if self.free.is_some() && self.commit.is_some_and(|commit| commit.rows <= count) {
-            return Ok(()); // All rows below the damaged pages were recovered.
         }
         for LostRange { start, end, .. } in lost {
             emit(Finding::Lost(start.as_deref(), end.as_deref()))?;
@@ -248,7 +282,7 @@ impl<'f> Scan<'f> {
     /// Calls `emit` with the stale rows in free pages.
     pub(crate) fn stale_rows<E>(&self, emit: &mut OnFinding<'_, E>) -> Result<(), E> {
         let is_live = |block| self.free.as_ref().is_some_and(|free| !free.contains(block));
-        self.scan_leaves(&|block| !is_live(block), false, emit)
+        self.scan_leaves(&|block| !is_live(block), emit)
     }
 
     /// Takes the rows of a page and of those below it.
@@ -278,15 +312,12 @@ impl<'f> Scan<'f> {
                 })
             }
             _ => {
-                let leaf = DamagedLeaf::new(page, fences);
-                if leaf.has_rows || leaf.is_complete {
-                    emit_leaf(page, !leaf.is_stale, &mut |found| {
+                if Leaf::new(page).has_intact_row() || Leaf::new(page).len == 1 {
+                    emit_leaf(page, false, &mut |found| {
                         emit_if(found, |key| is_within(key, fences), emit)
                     })?;
                 }
-                if !leaf.is_complete || leaf.is_stale {
-                    walk.add_lost(fences, levels);
-                }
+                walk.add_lost(fences, levels);
                 Ok(())
             }
         }
@@ -296,14 +327,13 @@ impl<'f> Scan<'f> {
     fn scan_leaves<E>(
         &self,
         is_wanted: &dyn Fn(u64) -> bool,
-        is_certain: bool,
         emit: &mut OnFinding<'_, E>,
     ) -> Result<(), E> {
         let mut block = 1;
         while block < self.blocks {
             let leaf = is_wanted(block).then(|| self.leaf(block)).flatten();
             if let Some(leaf) = &leaf {
-                emit_leaf(leaf, is_certain, emit)?;
+                emit_leaf(leaf, false, emit)?;
             }
             block += leaf.map_or(1, |leaf| (leaf.len() / BLOCK_BYTES) as u64);
         }
@@ -335,41 +365,6 @@ fn wal_position(page: &[u8]) -> Option<Vec<u8>> {
         .flatten()
         .find(|(key, _)| is_position(key))?;
     Some(verify_row_value(&key, value)?.get(8..)?.to_vec())
-}
-
-/// The diagnosis of a leaf that fails its checksum.
-struct DamagedLeaf {
-    /// Whether it has any row that matches its own checksum.
-    has_rows: bool,
-    /// Whether all rows can be delimited, and lie in the leaf's key range.
-    is_complete: bool,
-    /// Whether all rows are intact. Then the page is stale: the disk lost its last write.
-    is_stale: bool,
-}
-
-impl DamagedLeaf {
-    fn new(page: &[u8], (start, end): Fences<'_>) -> Self {
-        let (mut has_rows, mut is_complete, mut is_stale) = (false, true, true);
-        let mut last = start;
-        let rows = Leaf::new(page).rows().collect::<Vec<_>>();
-        for entry in rows.iter().map(Option::as_ref) {
-            let is_intact =
-                entry.is_some_and(|(key, value)| verify_row_value(key, value).is_some());
-            has_rows |= is_intact;
-            is_stale &= is_intact;
-            let key = entry.map(|(key, _)| &key[..]);
-            is_complete &= key.is_some_and(|key| last.is_none_or(|last| last < key));
-            last = key.or(last);
-        }
-        is_complete &= has_rows || Leaf::new(page).prefix.is_empty();
-        is_complete &=
-            !rows.is_empty() && end.is_none_or(|end| last.is_some_and(|last| last <= end));
-        Self {
-            has_rows,
-            is_complete,
-            is_stale,
-        }
-    }
 }
 
 /// Extracts the rows of a leaf that can be delimited.

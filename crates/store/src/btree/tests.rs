@@ -61,9 +61,7 @@ fn check(tree: &Tree, model: &Model, range: KeyRange<'_>) {
     for direction in [Direction::Ascending, Direction::Descending] {
         let mut cursor = Cursor::new(tree, range, direction);
         for (key, value) in &expected {
-            assert!(
-                cursor.advance().unwrap() && cursor.key() == *key && cursor.value() == Some(value)
-            );
+            assert!(cursor.advance().unwrap() && cursor.key() == *key && cursor.value() == *value);
         }
         assert!(!cursor.advance().unwrap());
         expected.reverse();

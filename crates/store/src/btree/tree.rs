@@ -8,10 +8,12 @@ use super::cursor::KeySpan;
 use super::header::Commit;
 use super::leaf::Leaf;
 use super::packed::PackedLeaf;
-use super::page::{BRANCH, Branch, LEAF, LEVELS_MAX, PACKED, PageRef, WIDE_LEAF, offset_of};
+use super::page::{
+    BRANCH, Branch, Fences, LEAF, LEVELS_MAX, PACKED, PageRef, WIDE_LEAF, offset_of,
+};
 use super::page_file::{Page, PageFile};
 use super::pinned::Pinned;
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::memory::{Reservation, Reuse, Usage, prefetch_start};
 use crate::rows::{KeyRange, is_less};
 
@@ -20,6 +22,9 @@ const PINNED_SHARE: usize = 32;
 
 /// The number of a value's cache lines to prefetch. The hardware prefetcher loads the rest.
 pub(super) const VALUE_LINES: usize = 6;
+
+/// A visitor of a page, its fences, and whether it has returned true for a page below.
+type PageVisitor<'v> = dyn FnMut(PageRef, Fences<'_>, bool) -> bool + 'v;
 
 pub(super) enum Child<'t> {
     Pinned(&'t Pinned),
@@ -103,8 +108,8 @@ impl Tree {
         parent.pin_child(index, page)
     }
 
-    /// Calls `visitor` if there is a row with this key: with its value, or with `None` if that is damaged.
-    pub fn find(&self, key: &[u8], visitor: &mut dyn FnMut(Option<&[u8]>)) -> Result<()> {
+    /// Calls `visitor` with the value of the row with this key, if there is one.
+    pub fn find(&self, key: &[u8], visitor: &mut dyn FnMut(&[u8])) -> Result<()> {
         let Some(root) = self.commit.root else {
             return Ok(());
         };
@@ -119,8 +124,9 @@ impl Tree {
                 LEAF | WIDE_LEAF => {
                     let leaf = Leaf::new(&page);
                     if let (row, true) = leaf.search(key) {
-                        prefetch_start::<VALUE_LINES>(leaf.stored_value(row));
-                        visitor(leaf.checked_value(row, key));
+                        let value = leaf.value(row);
+                        prefetch_start::<VALUE_LINES>(value);
+                        visitor(value);
                     }
                     return Ok(());
                 }
@@ -129,7 +135,7 @@ impl Tree {
                     let visited = leaf.visit(leaf.find_group(key), |found, value| {
                         let is_before = is_less(found, key);
                         if !is_before && found == key {
-                            visitor(Some(value));
+                            visitor(value);
                         }
                         is_before
                     });
@@ -141,10 +147,10 @@ impl Tree {
         Err(self.file.damaged(at))
     }
 
-    /// Returns a copy of a value, unless it is missing or damaged.
+    /// Returns a copy of a value, unless it is missing.
     pub fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>> {
         let mut found = None;
-        self.find(key, &mut |value| found = value.map(<[u8]>::to_vec))?;
+        self.find(key, &mut |value| found = Some(value.to_vec()))?;
         Ok(found)
     }
 
@@ -170,6 +176,51 @@ impl Tree {
             true
         })?;
         Ok(offset_of(blocks))
+    }
+
+    /// Visits each page after those below it, as far as the branches are intact. It reads no leaf but the first.
+    pub(super) fn visit_bottom_up(&self, visitor: &mut PageVisitor<'_>) -> Result<()> {
+        let Some(root) = self.commit.root else {
+            return Ok(());
+        };
+        let mut pages_left = self.commit.blocks;
+        self.visit_subtree(
+            (root, self.height(root)?),
+            (None, None),
+            &mut pages_left,
+            visitor,
+        )
+        .map(drop)
+    }
+
+    fn visit_subtree(
+        &self,
+        (at, height): (PageRef, usize),
+        fences: Fences<'_>,
+        pages_left: &mut u64,
+        visitor: &mut PageVisitor<'_>,
+    ) -> Result<bool> {
+        // Branches of a crafted file may share their children.
+        *pages_left = pages_left
+            .checked_sub(1)
+            .ok_or_else(|| self.file.damaged(at))?;
+        let mut is_found_below = false;
+        match (height > 0).then(|| self.file.page(at, Reuse::Never)) {
+            None | Some(Err(Error::Corrupted { .. })) => {}
+            Some(page) => {
+                let page = page?;
+                let branch = Branch::new(&page);
+                for index in 0..=branch.separators {
+                    is_found_below |= self.visit_subtree(
+                        (branch.child(index), height - 1),
+                        branch.fences(index, fences),
+                        pages_left,
+                        visitor,
+                    )?;
+                }
+            }
+        }
+        Ok(visitor(at, fences, is_found_below))
     }
 
     /// Calls `each` with the blocks and the height of all pages over a range, and reads only the branches. `each` returns

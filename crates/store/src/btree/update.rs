@@ -8,7 +8,7 @@ use super::cursor::KeySpan;
 use super::header::Commit;
 use super::leaf::Leaf;
 use super::packed::PackedLeaf;
-use super::page::{BRANCH, Branch, Fences, LEAF, PACKED, PageRef, WIDE_LEAF, is_within};
+use super::page::{BRANCH, Branch, Fences, LEAF, PACKED, PageRef, WIDE_LEAF, is_within, offset_of};
 use super::page_file::Page;
 use super::page_writer::PageWriter;
 use super::{PackedTables, Tree};
@@ -51,6 +51,8 @@ pub(super) struct Batch<'b, 'a> {
     /// The edits, in key order.
     pub edits: &'b mut dyn Iterator<Item = Edit<'a>>,
     pub packed: &'b PackedTables,
+    /// The first blocks of pages to move towards the start of the file, and of their parents, ascending.
+    pub moved: &'b [u64],
 }
 
 /// The reason why nothing is committed.
@@ -65,16 +67,28 @@ impl From<Error> for Abort {
     }
 }
 
-/// Writes the pages of the next tree. Returns its commit, so far without a free list, and the blocks of the pages that it replaces.
+/// The result of [`update`].
+pub(super) struct Updated {
+    /// So far without a free list.
+    pub commit: Commit,
+    /// The blocks of the pages that it replaces.
+    pub replaced: Vec<Range<u64>>,
+    /// Whether there are more of those, below a damaged branch.
+    pub has_orphans: bool,
+}
+
+/// Writes the pages of the next tree.
 pub(super) fn update(
     tree: &Tree,
     batch: Batch<'_, '_>,
     pages: &mut PageWriter<'_>,
-) -> Result<(Commit, Vec<Range<u64>>), Abort> {
+) -> Result<Updated, Abort> {
     let edits = batch.edits;
     let mut update = Update {
         tree,
         cleared: batch.cleared,
+        moved: batch.moved,
+        has_orphans: false,
         edits: (edits as &mut dyn Iterator<Item = _>).peekable(),
         builder: Builder::new(pages, batch.packed),
         replaced: Vec::new(),
@@ -90,12 +104,19 @@ pub(super) fn update(
         rows: update.rows,
         ..Commit::default()
     };
-    Ok((commit, update.replaced))
+    Ok(Updated {
+        commit,
+        replaced: update.replaced,
+        has_orphans: update.has_orphans,
+    })
 }
 
 struct Update<'u, 'a, 'f> {
     tree: &'u Tree,
     cleared: &'u [KeySpan],
+    moved: &'u [u64],
+    /// Whether the blocks below a dropped branch are unknown.
+    has_orphans: bool,
     edits: Peekable<&'u mut (dyn Iterator<Item = Edit<'a>> + 'u)>,
     builder: Builder<'u, 'f>,
     replaced: Vec<Range<u64>>,
@@ -113,8 +134,10 @@ impl Update<'_, '_, '_> {
         let cleared = cleared.filter(|span| upper.is_none_or(|upper| !span.starts_after(upper)));
         let is_touched =
             cleared.is_some() || self.edits.peek().is_some_and(|edit| is_in_page(edit.key()));
-        let is_merged = at.blocks == 1 && self.builder.is_underfull(height);
-        match (is_touched || is_merged).then(|| self.read(at, height, fences)) {
+        let is_merged = at.blocks == 1 && self.builder.is_underfull(height, lower);
+        let is_moved = self.moved.binary_search(&at.block).is_ok();
+        let bounds = [lower, upper].map(Option::unwrap_or_default);
+        match (is_touched || is_merged || is_moved).then(|| self.read(at, height, fences)) {
             Some(Ok(page)) if height > 0 => {
                 self.replace(at);
                 let branch = Branch::new(&page);
@@ -123,23 +146,40 @@ impl Update<'_, '_, '_> {
                     self.subtree(branch.child(index), height - 1, fences)
                 })
             }
+            Some(Ok(page)) if !is_touched && !is_merged => {
+                let copy = self
+                    .builder
+                    .relocate(at, &page)?
+                    .inspect(|_| self.replace(at));
+                Ok(self.builder.push_subtree(copy.unwrap_or(at), 0, bounds)?)
+            }
             Some(Ok(page)) => {
                 self.leaf(at, &page)?;
                 self.apply_while(is_in_page)
             }
-            // Dropping a table gets rid of its damaged leaves.
+            // A damaged page can be replaced as a whole.
             Some(Err(Error::Corrupted { .. }))
-                if height == 0 && cleared.is_some_and(|span| covers(span, fences)) =>
+                if cleared.is_some_and(|span| span.covers(fences)) =>
             {
+                self.has_orphans |= height > 0;
+                self.replace(at);
+                self.apply_while(is_in_page)
+            }
+            // So can the single row of a long leaf, whose key is its upper fence.
+            Some(Err(Error::Corrupted { .. }))
+                if height == 0
+                    && cleared.is_none()
+                    && upper.is_some()
+                    && offset_of(at.blocks - 1) > LEAF_BYTES_MAX as u64 =>
+            {
+                if self.merge_row(bounds[1], &[])? {
+                    return Ok(self.builder.push_single(at, bounds[1])?);
+                }
                 self.replace(at);
                 self.apply_while(is_in_page)
             }
             Some(Err(error)) if is_touched => Err(error.into()),
-            _ => Ok(self.builder.push_subtree(
-                at,
-                height,
-                [lower, upper].map(Option::unwrap_or_default),
-            )?),
+            _ => Ok(self.builder.push_subtree(at, height, bounds)?),
         }
     }
 
@@ -186,7 +226,7 @@ impl Update<'_, '_, '_> {
         for row in 0..leaf.len {
             key.truncate(leaf.prefix.len());
             key.extend_from_slice(leaf.suffix(row));
-            let (checksum, value) = leaf.value(row, key);
+            let (checksum, value) = leaf.checksum_and_value(row);
             if self.merge_row(key, value)? {
                 if leaf.len == 1 && value.len() > LEAF_BYTES_MAX {
                     return Ok(self.builder.push_single(at, key)?);
@@ -256,9 +296,4 @@ impl Update<'_, '_, '_> {
             _ => self.replaced.push(page.extent()),
         }
     }
-}
-
-fn covers(span: &KeySpan, (lower, upper): Fences<'_>) -> bool {
-    lower.is_some_and(|lower| !span.starts_after(lower))
-        && upper.is_some_and(|upper| span.ends_after(upper))
 }

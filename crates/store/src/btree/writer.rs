@@ -15,29 +15,34 @@ use std::sync::{Arc, Weak};
 use super::builder::LEAF_ROWS_MAX;
 use super::free_list::FreeList;
 use super::header::{Commit, Header};
-use super::leaf::{Leaf, RowChecksum};
-use super::page::{BLOCK_BYTES, offset_of};
+use super::leaf::Leaf;
+use super::page::{BLOCK_BYTES, checksum, offset_of};
 use super::page_file::PageFile;
 use super::page_writer::PageWriter;
-use super::update::{Abort, Batch, update};
+use super::update::{Abort, Batch, Updated, update};
 use super::{Cursor, Tree};
 use crate::error::Result;
 use crate::fs::Backing;
-use crate::ids::TableId;
-use crate::rows::Direction;
+use crate::ids::{TableId, WalTime};
+use crate::rows::{self, Direction};
 
 /// While a file is open, up to this much may be free at its end.
 const SLACK_BYTES: u64 = 4 << 20;
 
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(super) struct Writer {
     /// The tree of the last commit.
     pub tree: Arc<Tree>,
     header: Header,
     /// Whether the disk may have another header.
-    is_header_stale: bool,
+    pub is_header_stale: bool,
     has_failed_sync: bool,
     /// Whether the next commit clears the dirty flag.
     pub is_final_commit: bool,
+    /// The time that the WAL has reached, for the next header.
+    pub wal_time: WalTime,
+    /// Whether even a clean file needs the WAL, because that has its Raft log.
+    pub is_replicated: bool,
     /// The blocks that the last commit does not use. They are read when they are first needed.
     free: Option<FreeList>,
     /// Earlier trees that may still be held, each with the blocks that it does not use.
@@ -75,6 +80,8 @@ impl Writer {
             is_header_stale: false,
             has_failed_sync: false,
             is_final_commit: false,
+            wal_time: header.wal_time().unwrap_or_default(),
+            is_replicated: false,
             free: None,
             retired: Vec::new(),
         })
@@ -86,12 +93,18 @@ impl Writer {
 
     /// Sets or clears the dirty flag, durably.
     pub fn mark_dirty(&mut self, backing: &dyn Backing, is_dirty: bool) -> Result<()> {
-        let header = self.header.with_dirty(is_dirty);
-        if header != self.header || self.is_header_stale {
+        if is_dirty != self.is_dirty() || self.is_header_stale {
+            let header = self.stamped(&self.header, is_dirty);
             self.write_header(backing, &header)?;
             (self.header, self.is_header_stale) = (header, false);
         }
         Ok(())
+    }
+
+    fn stamped(&self, header: &Header, is_dirty: bool) -> Header {
+        header
+            .with_dirty(is_dirty)
+            .with_wal_time((is_dirty || self.is_replicated).then_some(self.wal_time))
     }
 
     fn write_header(&mut self, backing: &dyn Backing, header: &Header) -> Result<()> {
@@ -108,24 +121,11 @@ impl Writer {
         synced.map_err(|source| info.io("sync", source))
     }
 
-    /// Syncs the header that was read, since a killed process may have left it only in the OS page cache.
-    pub fn sync_header(&mut self, backing: &dyn Backing) -> Result<()> {
-        // After a failed sync, only another write makes it dirty again.
-        self.is_header_stale = true;
-        match self.mark_dirty(backing, self.is_dirty()) {
-            // A database on a full disk can still be read.
-            Err(_) if !self.has_failed_sync => backing
-                .sync()
-                .map_err(|source| self.tree.file.info.io("sync", source)),
-            synced => synced,
-        }
-    }
-
     /// Writes a commit to the spare slot, and flips the header.
     fn activate(&mut self, backing: &dyn Backing, commit: &Commit, is_dirty: bool) -> Result<()> {
         let prepared = self.header.with_spare(commit);
         self.write_header(backing, &prepared)?;
-        let committed = prepared.flipped().with_dirty(is_dirty);
+        let committed = self.stamped(&prepared.flipped(), is_dirty);
         self.write_header(backing, &committed)?;
         (self.header, self.is_header_stale) = (committed, false);
         Ok(())
@@ -136,11 +136,7 @@ impl Writer {
         let backing = &*file.backing()?;
         self.mark_dirty(backing, true)?;
         let before = self.free()?.clone();
-        self.retired.retain(|(tree, _)| tree.strong_count() > 0);
-        let writable = self
-            .retired
-            .iter()
-            .fold(before.clone(), |all, (_, free)| all.intersection(free));
+        let writable = self.writable()?;
         let end = writable.end();
         let mut pages = PageWriter::new(backing, &file.info, before.clone(), writable);
         // On a full disk, the pages would take the space that the WAL needs.
@@ -163,19 +159,51 @@ impl Writer {
         batch: Batch<'_, '_>,
         pages: &mut PageWriter<'_>,
     ) -> Result<(Commit, Vec<Range<u64>>), Abort> {
-        let (mut commit, mut replaced) = update(&self.tree, batch, pages)?;
+        let Updated {
+            mut commit,
+            mut replaced,
+            has_orphans,
+        } = update(&self.tree, batch, pages)?;
         pages.flush()?;
         replaced.extend(self.tree.commit.free_list.map(super::page::PageRef::extent));
         // No reader survives the process, so the stored list includes the blocks that readers still pin.
         for extent in &replaced {
             pages.free.insert(extent);
         }
+        let tree = Tree::new(&self.tree.file, commit);
+        if has_orphans && let Ok(free) = FreeList::computed(&tree) {
+            pages.free = free;
+        }
+        let mut copy = copy_system_rows(&tree)?;
+        commit.system_rows = checksum(&copy);
         let mut page = pages.free.encode(&commit);
-        push_system_rows(&Tree::new(&self.tree.file, commit), &mut page)?;
+        page.resize(page.len().next_multiple_of(BLOCK_BYTES), 0);
+        page.append(&mut copy);
         let free_list = pages.write(&mut page)?;
         pages.flush()?;
         (commit.free_list, commit.blocks) = (Some(free_list), pages.free.end());
         Ok((commit, replaced))
+    }
+
+    /// Returns the blocks that no tree uses which is still held.
+    fn writable(&mut self) -> Result<FreeList> {
+        let free = self.free()?.clone();
+        self.retired.retain(|(tree, _)| tree.strong_count() > 0);
+        Ok(self
+            .retired
+            .iter()
+            .fold(free, |all, (_, free)| all.intersection(free)))
+    }
+
+    /// Truncates the free end of the file.
+    pub fn trim(&mut self, backing: &dyn Backing) -> Result<()> {
+        self.mark_dirty(backing, self.is_dirty())?;
+        truncate(
+            backing,
+            self.writable()?.end().max(self.tree.commit.blocks),
+            0,
+        );
+        Ok(())
     }
 
     fn free(&mut self) -> Result<&FreeList> {
@@ -211,23 +239,22 @@ fn truncate(backing: &dyn Backing, end: u64, slack_bytes: u64) {
     }
 }
 
-/// Appends leaves with a copy of the system rows. Salvage could recover nothing without the catalog.
-fn push_system_rows(tree: &Tree, page: &mut Vec<u8>) -> Result<()> {
+/// Returns leaves with a copy of the system rows. Salvage could recover nothing without the catalog.
+fn copy_system_rows(tree: &Tree) -> Result<Vec<u8>> {
     let end = TableId::FIRST.to_bytes();
     let system_tables = (Bound::Unbounded, Bound::Excluded(&end[..]));
     let mut cursor = Cursor::new(tree, system_tables, Direction::Ascending);
     let mut rows = Vec::new();
     while cursor.advance()? {
-        if let Some(value) = cursor.value() {
-            rows.push((cursor.key().to_vec(), value.to_vec()));
-        }
+        rows.push((cursor.key().to_vec(), cursor.value().to_vec()));
     }
+    let mut pages = Vec::new();
     for rows in rows.chunks(LEAF_ROWS_MAX) {
-        page.resize(page.len().next_multiple_of(BLOCK_BYTES), 0);
         let rows = rows
             .iter()
-            .map(|(key, value)| (&key[..], RowChecksum::of(key, value), &value[..]));
-        Leaf::write(&rows.collect::<Vec<_>>(), page);
+            .map(|(key, value)| (&key[..], rows::checksum(key, value), &value[..]));
+        Leaf::write(&rows.collect::<Vec<_>>(), &mut pages);
+        pages.resize(pages.len().next_multiple_of(BLOCK_BYTES), 0);
     }
-    Ok(())
+    Ok(pages)
 }

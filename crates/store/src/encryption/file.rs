@@ -132,10 +132,6 @@ impl Backing for EncryptedFile {
     fn sync(&self) -> io::Result<()> {
         self.file.sync()
     }
-
-    fn is_encrypted(&self) -> bool {
-        true
-    }
 }
 
 /// Returns the path of a file in `folder` that is encrypted and belongs to a database of a `wanted` name, if there is one.

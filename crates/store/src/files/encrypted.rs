@@ -78,9 +78,14 @@ impl DatabaseFiles {
     pub(crate) fn renew_keys(&self) -> Result<()> {
         let _is_deleted = lock(&self.is_deleted);
         // A pending swap may still be completed, and a pending deletion rolled back.
-        [DATA_FILE, NEXT_FILE, DELETED_FILE]
-            .into_iter()
-            .try_for_each(|name| self.rewrap_key_of(name))
+        for name in [DATA_FILE, NEXT_FILE, DELETED_FILE] {
+            if self.exists(name)? {
+                // After an interrupted swap, a loss of power could bring back a file with the old key.
+                self.folder.sync_folder(&self.subfolder)?;
+                self.rewrap_key_of(name)?;
+            }
+        }
+        Ok(())
     }
 
     pub(crate) fn rewrap_key_of(&self, name: &str) -> Result<()> {

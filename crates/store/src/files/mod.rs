@@ -21,10 +21,12 @@ use std::sync::{Arc, Mutex, Weak};
 pub use self::spill::SpillFile;
 use self::swap::Replaced;
 pub(crate) use self::swap::SwapError;
-use crate::btree::{BTreeFile, FileInfo, was_closed};
+use crate::btree::{BTreeFile, FileInfo, OnDamage, wal_time};
+use crate::disk_space::{DiskSpace, LoanKind};
 use crate::encryption::MasterKeys;
 use crate::error::{Error, Result};
 use crate::fs::{Backing, DATA_FILE, Folder, OpenMode, database_folder, parent};
+use crate::ids::WalTime;
 use crate::memory::MemoryBudget;
 use crate::sync::lock;
 
@@ -56,6 +58,9 @@ pub(crate) struct DatabaseFiles {
     is_deleted: Mutex<bool>,
     /// Held during step 3 of a [swap], so that a search cannot miss both names. The store shares it.
     pub(crate) swap_lock: Arc<Mutex<()>>,
+    /// Whether a loss of power may still take the name of the file or its folder.
+    pub(crate) has_unsynced_names: AtomicBool,
+    pub(crate) on_damage: Arc<OnDamage>,
 }
 
 impl DatabaseFiles {
@@ -75,6 +80,8 @@ impl DatabaseFiles {
             btrees: Mutex::new(Vec::new()),
             is_deleted: Mutex::new(false),
             swap_lock: Arc::default(),
+            has_unsynced_names: AtomicBool::new(false),
+            on_damage: Arc::default(),
         }
     }
 
@@ -94,7 +101,10 @@ impl DatabaseFiles {
 
     fn btree(&self, file: Arc<dyn Backing>, read_only: bool) -> Result<Arc<BTreeFile>> {
         let path = self.data_path();
-        let info = FileInfo::new(self.database.clone(), path);
+        let mut info = FileInfo::new(self.database.clone(), path);
+        if !read_only {
+            info.on_damage = Arc::clone(&self.on_damage);
+        }
         let btree = Arc::new(BTreeFile::open(info, file, &self.memory, read_only)?);
         let mut btrees = lock(&self.btrees);
         btrees.retain(|btree| btree.strong_count() > 0);
@@ -118,16 +128,11 @@ impl DatabaseFiles {
         Ok(Some(file))
     }
 
-    /// Returns whether the file is dirty, so that some commits may be only in the WAL.
-    pub(crate) fn needs_wal(&self) -> Result<bool> {
-        let Some(file) = self.open_existing(OpenMode::Read)? else {
-            return Ok(false);
-        };
-        let path = self.path(DATA_FILE);
-        if self.io("read", &path, was_closed(&*file))? {
-            return Ok(false);
-        }
-        self.open(true).map(|_| true) // The flag of a damaged header says nothing.
+    /// Returns the time that the WAL must have reached, or `None` if the file is missing or needs no WAL.
+    pub(crate) fn wal_time(&self) -> Result<Option<WalTime>> {
+        let info = FileInfo::new(self.database.clone(), self.data_path());
+        self.open_existing(OpenMode::Read)?
+            .map_or(Ok(None), |file| wal_time(&*file, &info))
     }
 
     /// Opens the file, which must exist.
@@ -172,6 +177,16 @@ impl DatabaseFiles {
 
     pub(crate) fn data_path(&self) -> PathBuf {
         self.folder.locate(&self.path(DATA_FILE))
+    }
+
+    /// Makes the names of the file and its folder durable, unless they are known to be.
+    pub(crate) fn sync_names(&self) -> Result<()> {
+        if self.has_unsynced_names.load(Ordering::Acquire) {
+            self.folder.sync_folder(&self.subfolder)?;
+            self.folder.sync_folder(parent(&self.subfolder))?;
+            self.has_unsynced_names.store(false, Ordering::Release);
+        }
+        Ok(())
     }
 
     /// Renames a file durably.
@@ -223,13 +238,17 @@ impl DatabaseFiles {
     /// restores the name, unless `is_undecided` says that the outcome of `unregister` is unknown until reopening.
     pub(crate) fn delete<E: From<Error>>(
         &self,
+        space: Option<&DiskSpace>,
         unregister: impl FnOnce() -> Result<(), E>,
         is_undecided: impl FnOnce() -> bool,
     ) -> Result<(), E> {
         let mut is_deleted = lock(&self.is_deleted);
         // A leftover replacement would take the place of the file.
         self.settle_swap()?;
-        let renamed = self.rename(DATA_FILE, DELETED_FILE);
+        let rename = || self.rename(DATA_FILE, DELETED_FILE);
+        let renamed = space.map_or_else(rename, |space| {
+            space.with_reserve(LoanKind::Release, rename)
+        });
         if let Err(error) = renamed.map_err(E::from).and_then(|()| unregister()) {
             if !is_undecided() && matches!(self.exists(DATA_FILE), Ok(false)) {
                 // If this fails as well, the next opening does it.
@@ -252,7 +271,8 @@ impl DatabaseFiles {
     }
 
     /// Removes the remaining files of a deleted database, and its folder if that is then empty.
-    pub(crate) fn remove(&self) -> Result<()> {
+    /// Unless it `is_urgent`, the space of a large file returns gradually.
+    pub(crate) fn remove(&self, is_urgent: bool) -> Result<()> {
         self.remove_if_exists(SNAPSHOT_FILE)?;
         let deleted = self.folder.open(&self.path(DELETED_FILE), OpenMode::Write);
         self.remove_if_exists(DELETED_FILE)?;
@@ -265,7 +285,7 @@ impl DatabaseFiles {
         }
         let parent = parent(&self.subfolder);
         self.folder.sync_folder(parent)?;
-        if let Some(deleted) = deleted {
+        if let Some(deleted) = deleted.filter(|_| !is_urgent) {
             crate::fs::reclaim(deleted);
         }
         Ok(())

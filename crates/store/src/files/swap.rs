@@ -12,8 +12,9 @@
 
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
-use super::DatabaseFiles;
+use super::{COMPACT_FILE, DatabaseFiles};
 use crate::error::{Error, Result};
 use crate::fs::{Backing, DATA_FILE, NEXT_FILE, OpenMode, trash_path};
 use crate::sync::lock;
@@ -86,9 +87,13 @@ impl DatabaseFiles {
                 _ => SwapError::Undecided(error),
             });
         }
-        self.folder
-            .sync_folder(&self.subfolder)
-            .map_err(SwapError::Undecided)?;
+        match self.folder.sync_folder(&self.subfolder) {
+            // Both files have the same rows until the next commit, which syncs first.
+            Err(error) if error.is_transient() && name == COMPACT_FILE => {
+                self.has_unsynced_names.store(true, Ordering::Release);
+            }
+            synced => synced.map_err(SwapError::Undecided)?,
+        }
         Ok(Replaced(trash))
     }
 

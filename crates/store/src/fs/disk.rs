@@ -157,9 +157,25 @@ impl Folder for DiskFolder {
 /// Creates a folder and its parents durably. From `root` on they are private, to protect plaintext from other users.
 fn create_folder(path: &Path, root: &Path) -> io::Result<()> {
     if path.as_os_str().is_empty() || path.is_dir() {
-        return Ok(());
+        return match platform::sync_folder(folder_of(path)) {
+            // This process cannot have created a name there.
+            Err(error)
+                if matches!(
+                    error.kind(),
+                    ErrorKind::PermissionDenied
+                        | ErrorKind::ReadOnlyFilesystem
+                        | ErrorKind::InvalidInput
+                ) =>
+            {
+                Ok(())
+            }
+            synced => synced,
+        };
     }
-    if let Some(above) = path.parent() {
+    if let Some(above) = path
+        .parent()
+        .filter(|above| !above.as_os_str().is_empty() && !above.is_dir())
+    {
         create_folder(above, root)?;
     }
     let created = if path.starts_with(root) {

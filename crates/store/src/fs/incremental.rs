@@ -58,8 +58,4 @@ impl Backing for IncrementalSync {
         self.unsynced_bytes.store(0, Ordering::Relaxed);
         self.file.sync()
     }
-
-    fn is_encrypted(&self) -> bool {
-        self.file.is_encrypted()
-    }
 }

@@ -122,7 +122,8 @@ pub trait Folder: Debug + Send + Sync + 'static {
     /// Any I/O error.
     fn list(&self, path: &str) -> io::Result<Vec<String>>;
 
-    /// Creates a private folder, and its parents, unless it exists. The name is durable on return.
+    /// Creates a private folder, and its parents, unless it exists. The name is durable on return, also if an interrupted
+    /// call has created it.
     ///
     /// # Errors
     ///
@@ -255,11 +256,6 @@ pub trait Backing: Debug + Send + Sync + 'static {
 
     /// Returns whether the file is known to be unlinked.
     fn is_unlinked(&self) -> bool {
-        false
-    }
-
-    /// Returns whether the file is encrypted, so that one corrupt byte garbles its neighbours.
-    fn is_encrypted(&self) -> bool {
         false
     }
 }

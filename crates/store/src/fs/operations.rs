@@ -4,9 +4,11 @@ use std::io::{self, Write};
 use std::sync::Arc;
 
 use super::{
-    DATA_FILE, EntryKind, FileCursor, Folder, NEXT_FILE, OpenMode, join, parent, retry_while_busy,
+    Backing, DATA_FILE, EntryKind, FileCursor, Folder, NEXT_FILE, OpenMode, join, parent,
+    retry_while_busy,
 };
 use crate::error::{Error, Result, SYNC};
+use crate::platform;
 
 impl dyn Folder {
     /// Returns the contents of a small file, or `None` if there is none. Of a longer one, it returns the first MiB.
@@ -86,6 +88,17 @@ impl dyn Folder {
         })
     }
 
+    /// Opens a file for writing, and creates it if it is missing.
+    pub(crate) fn open_or_create(&self, path: &str) -> Result<Arc<dyn Backing>> {
+        let file = match self.open(path, OpenMode::Write) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                self.open(path, OpenMode::Create)
+            }
+            file => file,
+        };
+        file.map_err(|cause| self.error("open", path, cause))
+    }
+
     /// Adds the action and the full path to an I/O error.
     pub(crate) fn error(&self, action: &'static str, path: &str, cause: io::Error) -> Error {
         Error::Io {
@@ -124,8 +137,15 @@ impl dyn Folder {
 
     /// Like [`Folder::sync`], with the store's error type.
     pub(crate) fn sync_folder(&self, path: &str) -> Result<()> {
-        self.sync(path)
-            .map_err(|cause| self.error(SYNC, path, cause))
+        self.sync(path).map_err(|cause| {
+            // The folder has to be opened first, and without that nothing has happened.
+            let action = if platform::is_out_of_descriptors(&cause) {
+                "open"
+            } else {
+                SYNC
+            };
+            self.error(action, path, cause)
+        })
     }
 }
 

@@ -54,11 +54,11 @@ impl Instance {
         let opened = recover(&files, wal.map(Arc::as_ref), options, limits.freeze_bytes())?;
         let (name, published) = (files.database.clone(), Arc::new(opened.published));
         let was_replayed = !published.is_checkpointed();
-        let (applied, index) = (published.stored.progress.records, published.progress.index);
+        let (applied, index) = (opened.checkpointed, published.progress.index);
         let quorum = opened.raft_log.is_some().then(|| Quorum::new(index));
-        let stream = wal.map(|wal| (Arc::clone(wal), opened.stream));
+        let stream = wal.map(|wal| (Arc::clone(wal), opened.entry.stream));
         let pipeline = Pipeline::new(published, limits, stream, quorum);
-        let checkpointer = Checkpointer::new(pipeline, files, opened.stream, options);
+        let checkpointer = Checkpointer::new(pipeline, files, opened.entry, options);
         if let Some((wal, (stream, entries))) = wal.zip(opened.raft_log) {
             let raft_log = RaftLog::new(&name, wal, stream, entries);
             let _ = checkpointer.raft_log.set(Arc::new(raft_log));
@@ -88,7 +88,7 @@ impl Instance {
         }
         if let Some(wal) = wal {
             let client = Arc::downgrade(&this.checkpointer);
-            wal.register(opened.stream, &this.name, applied, client);
+            wal.register(opened.entry.stream, &this.name, applied, client);
         }
         if !options.read_only {
             this.raft_log().map_or(Ok(()), RaftLog::register)?;

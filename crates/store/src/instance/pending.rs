@@ -69,6 +69,11 @@ impl<T, E: From<Error>> Pending<T, E> {
         self.commit.database.pipeline.is_ready(&self.commit.entry)
     }
 
+    /// Returns the error of the plan, ahead of the commits that it may depend on.
+    pub fn error(&self) -> Option<&E> {
+        self.result.as_ref()?.as_ref().err()
+    }
+
     /// Transforms the plan's result. `change` runs now, before the commit is durable.
     pub fn map<U, F>(self, change: impl FnOnce(Result<T, E>) -> Result<U, F>) -> Pending<U, F> {
         Pending {

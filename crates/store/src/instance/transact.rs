@@ -9,12 +9,14 @@
 
 use std::cell::RefCell;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use super::pending::PendingCommit;
 use super::{Instance, Pending};
 use crate::error::{Error, Result};
 use crate::ids::LogIndex;
+use crate::make_room::make_room;
 use crate::txn::{
     Admission, Attempts, CommitQueueEntry, Draft, LeasePolicy, Plan, ReadView, WriteKind,
 };
@@ -41,7 +43,8 @@ impl Instance {
     pub(crate) fn finish(&self, entry: &CommitQueueEntry, changes_tables: bool) -> Result<()> {
         let finished = self.pipeline.wait_for(entry);
         self.checkpointer.start_due_checkpoint();
-        if finished.is_ok() && changes_tables {
+        if finished.is_ok() && (changes_tables || self.sweeper.needs_retry.load(Ordering::Relaxed))
+        {
             self.sweeper.start();
         }
         finished
@@ -89,9 +92,13 @@ impl Instance {
         self.check_write()?;
         let may_block = policy != LeasePolicy::NonBlocking;
         // The caller's thread may be the one that commits what back-pressure waits for.
+        let (mut stall, mut has_made_room) = (None, false);
         if may_block {
-            self.file.apply_back_pressure()?;
-        } else if self.pipeline.is_full() || self.file.is_over_budget() {
+            stall = self.await_checkpoint()?;
+        } else if self.pipeline.is_full()
+            || self.pipeline.is_stalled()
+            || self.file.is_over_budget()
+        {
             return Err(Error::WouldBlock);
         }
         let pending = |result, entry| Pending {
@@ -113,6 +120,25 @@ impl Instance {
                 // The error may depend on a write that is not durable yet.
                 failed => return Ok(pending(failed.map(|_| None), head.tail)),
             };
+            if !draft.is_empty() {
+                if !has_made_room
+                    && self
+                        .checkpointer
+                        .space()
+                        .is_some_and(|space| space.is_due(draft.uses_reserve))
+                {
+                    if !may_block {
+                        return Err(Error::WouldBlock);
+                    }
+                    drop((draft, head)); // The plan pins pages.
+                    self.pipeline
+                        .wal()
+                        .inspect(|(wal, _)| make_room(&self.file.cache, wal));
+                    (stall, has_made_room) = (self.await_checkpoint()?, true);
+                    continue;
+                }
+                self.check_room(&draft, stall.take())?;
+            }
             let changes_tables = draft.catalog.is_some();
             let since = (kind == WriteKind::Transaction).then(Instant::now);
             let admission = match self.checkpointer.admit(draft, &head) {
@@ -135,6 +161,40 @@ impl Instance {
                 }
             });
         }
+    }
+
+    /// Applies back-pressure. Returns the error of a checkpoint that some writes can help to succeed.
+    fn await_checkpoint(&self) -> Result<Option<Error>> {
+        match self.file.apply_back_pressure() {
+            Err(error) if error.is_disk_full() || matches!(error, Error::Corrupted { .. }) => {
+                Ok(Some(error))
+            }
+            waited => waited.map(|()| None),
+        }
+    }
+
+    /// Refuses a write that would take the room which deletions and repairs need.
+    fn check_room(&self, draft: &Draft, stall: Option<Error>) -> Result<()> {
+        let (space, is_derived) = (self.checkpointer.space(), draft.kind == WriteKind::Derived);
+        if let Some(error) = stall
+            && !(draft.uses_reserve
+                && (is_derived
+                    || draft.catalog.is_some()
+                    || error.is_disk_full() && space.is_some()))
+        {
+            return Err(error);
+        }
+        match space {
+            Some(space) if draft.uses_reserve => space.record_deletion(),
+            Some(space) if space.is_full() && !is_derived => {
+                space.refill_reserve().map_err(|error| {
+                    space.record_error(&error);
+                    Error::commit_failed(&self.name, &Arc::new(error))
+                })?;
+            }
+            _ => {}
+        }
+        Ok(())
     }
 
     /// Waits for an expected election, and returns whether this node leads. `deadline` spans all attempts.

@@ -23,6 +23,7 @@ use crate::instance::Instance;
 use crate::metadata::progress_rows;
 use crate::mvcc::{FrozenMemtable, Version};
 use crate::rows::split_row_key;
+use crate::write_set::Writes;
 
 /// The maximum bytes of keys and values copied per commit.
 const CHUNK_BYTES: usize = 4 << 20;
@@ -56,6 +57,7 @@ fn copy_and_swap(inner: &Instance, is_encrypted: bool, progress: OnProgress<'_>)
     };
     loop {
         inner.pipeline.check_usable()?;
+        inner.checkpointer.prepare(&compaction.target)?;
         let published = inner.pipeline.last_published();
         compaction.copy_chunk(&published)?;
         if progress(compaction.copied).is_break() {
@@ -111,9 +113,14 @@ impl Compaction {
             last = Some(row_key.to_vec());
             Ok(ControlFlow::Break(()))
         })?;
-        if let ControlFlow::Break(duplicate) = self.target.import(chunk.rows(), &self.packed)? {
-            // The old file has the row twice, or out of order.
-            return Err(published.damaged(duplicate.table, &duplicate.key));
+        if self
+            .target
+            .import(&Writes::default(), chunk.rows(), &self.packed)?
+            .is_break()
+        {
+            return Err(published
+                .info()
+                .corrupted("it has a row twice, or out of order"));
         }
         self.cursor = last;
         Ok(())

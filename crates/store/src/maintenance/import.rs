@@ -14,10 +14,12 @@ use std::ops::{Bound, ControlFlow};
 use crate::error::{Error, Result};
 use crate::ids::{Scope, TableId};
 use crate::instance::Instance;
+use crate::metadata::IMPORTS_KEY;
 use crate::mvcc::Layer;
 use crate::platform;
 use crate::rows::{Direction, DuplicateKey, Row, TABLE_BYTES, check_size};
 use crate::sync::lock;
+use crate::write_set::Writes;
 
 /// Rows to be [imported](crate::Database::import), in any order.
 #[derive(Debug, Default)]
@@ -230,11 +232,21 @@ pub(crate) fn import(inner: &Instance, rows: &mut Import) -> Result<Option<Dupli
     }
     let published = inner.pipeline.last_published();
     let btree = &published.stored.btree;
-    let written = btree.import(rows.rows(), &inner.checkpointer.packed_tables());
-    let after = match written.map_err(|error| inner.checkpointer.on_write_error(error))? {
+    let (imports, mut counter) = (
+        lock(&inner.checkpointer.entry).imports.saturating_add(1),
+        Writes::default(),
+    );
+    counter.put(TableId::NODE_META, IMPORTS_KEY, &imports.to_be_bytes());
+    let after = match inner
+        .checkpointer
+        .commit(btree, |packed| btree.import(&counter, rows.rows(), packed))?
+    {
         ControlFlow::Break(duplicate) => return Ok(Some(duplicate)),
         ControlFlow::Continue(after) => after,
     };
+    inner
+        .checkpointer
+        .update_manifest(|entry| entry.imports = imports);
     inner.checkpointer.publish_tree(after, btree);
     Ok(None)
 }

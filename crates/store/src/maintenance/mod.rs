@@ -3,6 +3,7 @@
 pub(crate) mod compact;
 pub(crate) mod import;
 pub(crate) mod rekey;
+pub(crate) mod repair;
 pub(crate) mod space;
 pub(crate) mod verify;
 

@@ -6,7 +6,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use super::OnProgress;
-use crate::error::{Error, KeyGap, Result, display_key};
+use crate::error::{Error, KeyGap, Result};
 use crate::ids::{LogIndex, TableId};
 use crate::instance::Instance;
 use crate::mvcc::{FileVersion, Merge, ScanItem, Version};
@@ -39,9 +39,7 @@ pub struct Verification {
 pub struct Problem {
     /// The name of the affected table, if any.
     pub table: Option<String>,
-    /// The affected key, if the problem concerns one value.
-    pub key: Option<Vec<u8>>,
-    /// The neighbouring keys, if a whole page is damaged.
+    /// The neighbouring keys, if a page is damaged.
     pub between: Option<KeyGap>,
     /// A description for people.
     pub detail: String,
@@ -65,7 +63,7 @@ impl Verification {
     fn add(&mut self, table: Option<&str>, detail: impl Display) {
         self.problems.push(Problem {
             table: table.map(str::to_owned),
-            key: None,
+
             between: None,
             detail: detail.to_string(),
         });
@@ -73,7 +71,7 @@ impl Verification {
 }
 
 /// Reads every row of the last state, from the disk. Checks that
-/// 1. every page with rows and every value matches its checksum,
+/// 1. every page matches its checksum,
 /// 2. every row belongs to a table that exists, or was dropped and is not swept yet,
 /// 3. the system rows match the catalog and progress in memory,
 /// 4. the file is not ahead of what was committed,
@@ -206,15 +204,9 @@ fn visit(
         }
         match row {
             ScanItem::Intact(key, value) => visitor(report, key, value),
-            ScanItem::Damaged { table, key, .. } => report.problems.push(Problem {
-                table: name(table),
-                key: Some(key.to_vec()),
-                between: None,
-                detail: format!("the value under key {} is damaged", display_key(key)),
-            }),
             ScanItem::LostPage(lost) => report.problems.push(Problem {
                 table: name(lost.table),
-                key: None,
+
                 between: Some(lost.keys.clone()),
                 detail: format!("a page is damaged, with its values{}", lost.keys),
             }),

@@ -123,14 +123,14 @@ impl PageCache {
         (key, checksum): (CacheKey, [u8; 16]),
         length: usize,
         (reuse, bytes_max): (Reuse, usize),
-        read: impl FnOnce(Option<Arc<[u8]>>) -> Result<(Arc<[u8]>, bool), E>,
+        read: impl FnOnce(Option<Arc<[u8]>>) -> Result<Arc<[u8]>, E>,
     ) -> Result<Arc<[u8]>, E> {
         let (lock, cost) = (&self.0[shard_of(key)], length.saturating_add(ENTRY_BYTES));
         let Some(bytes_left) = (bytes_max / SHARDS)
             .checked_sub(cost)
             .filter(|_| reuse != Reuse::Never)
         else {
-            return read(None).map(|(page, _)| page);
+            return read(None);
         };
         let mut shard = write(lock);
         let evicted = shard.shrink_to(bytes_left).or_else(|| shard.take_spare());
@@ -139,10 +139,10 @@ impl PageCache {
         drop(shard);
         let loaded = read(evicted.filter(|buffer| buffer.len() == length));
         match &loaded {
-            Ok((page, true)) => write(lock).insert(key, checksum, page, reuse),
-            _ => write(lock).bytes -= cost,
+            Ok(page) => write(lock).insert(key, checksum, page, reuse),
+            Err(_) => write(lock).bytes -= cost,
         }
-        loaded.map(|(page, _)| page)
+        loaded
     }
 
     pub fn shrink_to(&self, bytes_max: usize) {
@@ -249,7 +249,7 @@ mod tests {
     ) {
         cache
             .load(((1, page), [0; 16]), 4_096, (reuse, BYTES_MAX), |buffer| {
-                Ok::<_, ()>((read(buffer), true))
+                Ok::<_, ()>(read(buffer))
             })
             .unwrap();
     }

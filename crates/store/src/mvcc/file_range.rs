@@ -38,35 +38,15 @@ pub(crate) struct LostPage {
 #[derive(Clone, Copy)]
 pub(crate) enum ScanItem<'r> {
     Intact(&'r [u8], &'r [u8]),
-    Damaged {
-        table: TableId,
-        key: &'r [u8],
-        /// The key that an intact row would be returned with.
-        sort_key: &'r [u8],
-    },
     LostPage(&'r LostPage),
 }
 
 impl<'r> ScanItem<'r> {
-    /// A damaged row has no value.
-    #[inline]
-    fn of_row(row_key: &'r [u8], sort_key: &'r [u8], value: Option<&'r [u8]>) -> Self {
-        if let Some(value) = value {
-            return Self::Intact(sort_key, value);
-        }
-        let (table, key) = split_row_key(row_key).unwrap_or((TableId::META, &[]));
-        Self::Damaged {
-            table,
-            key,
-            sort_key,
-        }
-    }
-
     /// Returns the key that orders this item.
     pub(crate) fn sort_key(self) -> &'r [u8] {
         match self {
             Self::Intact(key, _) => key,
-            Self::Damaged { sort_key, .. } => sort_key,
+
             Self::LostPage(lost) => &lost.sort_key,
         }
     }
@@ -138,7 +118,7 @@ impl<'a> FileRange<'a> {
             return Some(ScanItem::LostPage(lost));
         }
         let (cursor, (sort_key, _)) = (self.cursor.as_ref()?, self.sort_key()?);
-        Some(ScanItem::of_row(cursor.key(), sort_key, cursor.value()))
+        Some(ScanItem::Intact(sort_key, cursor.value()))
     }
 
     /// Visits the rows after the current one that are in its leaf.
@@ -152,8 +132,7 @@ impl<'a> FileRange<'a> {
         };
         let start = if self.table.is_some() { TABLE_BYTES } else { 0 };
         cursor.visit_leaf(|key, value| {
-            visitor(ScanItem::of_row(
-                key,
+            visitor(ScanItem::Intact(
                 key.get(start..).unwrap_or_default(),
                 value,
             ))

@@ -6,7 +6,6 @@
 //!    there or right before it.
 //! 2. For equal keys the newest source wins. Only a max merge (a write that keeps the greater of its value and
 //!    the existing one) also reads the older ones.
-//! 3. A damaged row is ignored if a newer source overrides it.
 
 use std::cmp::Ordering;
 use std::ops::ControlFlow;
@@ -90,7 +89,7 @@ impl<'a> Merge<'a> {
         }
     }
 
-    /// Calls `visitor` with each row, damaged or not, until it breaks. It must not panic. Returns whether it broke.
+    /// Calls `visitor` with each row or damaged page, until it breaks. It must not panic. Returns whether it broke.
     pub(crate) fn visit(
         &mut self,
         mut visitor: &mut dyn FnMut(ScanItem<'_>) -> ControlFlow<()>,
@@ -182,9 +181,8 @@ impl<'a> Merge<'a> {
                 Layer::Memory(range, _) => value.apply_older_row(range.value()),
             };
         }
-        let below = match (&value, below) {
-            (Resolution::Open(_), damaged @ Some(ScanItem::Damaged { .. })) => return damaged,
-            (_, Some(ScanItem::Intact(_, below))) => Some(below),
+        let below = match below {
+            Some(ScanItem::Intact(_, below)) => Some(below),
             _ => None,
         };
         value

@@ -14,7 +14,7 @@ pub trait Read {
     ///
     /// # Errors
     ///
-    /// [`Error::TableMissing`], [`Error::Damaged`] when the value does not match its checksum,
+    /// [`Error::TableMissing`],
     /// [`Error::Closed`] or [`Error::DatabaseDeleted`] when the database was closed meanwhile,
     /// and [`Error::Io`] or [`Error::Corrupted`] when the file cannot be read.
     fn get(&self, table: TableId, key: &[u8]) -> Result<Option<Vec<u8>>>;
@@ -135,11 +135,11 @@ impl<'a> Entries<'a> {
         self.visit_all(|key, value| visitor(key, value?))
     }
 
-    /// Like [`visit`](Self::visit), but passes an error for each damaged value, and continues.
+    /// Like [`visit`](Self::visit), but passes an error for each page that [`Read::range_past_damage`] skips, and continues.
     ///
     /// # Errors
     ///
-    /// Those of [`Read::get`] but [`Error::Damaged`], and those of `visitor`. After an error there are no more entries.
+    /// Those of [`Read::get`] , and those of `visitor`. After an error there are no more entries.
     pub fn visit_all<E: From<Error>>(
         &mut self,
         mut visitor: impl FnMut(&[u8], Result<&[u8]>) -> Result<ControlFlow<()>, E>,
@@ -152,9 +152,6 @@ impl<'a> Entries<'a> {
         let visited = self.merge.visit(&mut |row| {
             let visited = match row {
                 ScanItem::Intact(key, value) => visitor(key, Ok(value)),
-                ScanItem::Damaged { table, key, .. } => {
-                    visitor(key, Err(published.damaged(table, key)))
-                }
                 ScanItem::LostPage(lost) => visitor(row.sort_key(), Err(published.lost(lost))),
             };
             visited.unwrap_or_else(|error| {

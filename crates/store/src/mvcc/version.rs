@@ -14,7 +14,7 @@ use super::file_range::{FileRange, LostPage};
 use super::{Entries, Layer, Merge};
 use crate::btree::{BTreeFile, Cursor, FileInfo, Tree};
 use crate::catalog::Catalog;
-use crate::error::{Error, Result, display_key};
+use crate::error::{Error, Result};
 use crate::ids::{Progress, TableId};
 use crate::memtable::Memtable;
 use crate::rows::{
@@ -155,13 +155,9 @@ impl Version {
             }
             let (mut visitor, mut found) = (Some(visitor), None);
             tree.find(row_key, &mut |value| {
-                found = visitor.take().map(|visitor| value.map(visitor));
+                found = visitor.take().map(|visitor| visitor(value));
             })?;
-            match found {
-                Some(None) => Err(self.damaged(table, key)),
-                Some(value) => Ok(value),
-                None => Ok(None),
-            }
+            Ok(found)
         })
     }
 
@@ -263,16 +259,6 @@ impl Version {
             continue_if(keys.len() < count)
         })?;
         Ok(keys)
-    }
-
-    /// Returns the error for a damaged row.
-    #[cold]
-    pub(crate) fn damaged(&self, table: TableId, key: &[u8]) -> Error {
-        Error::Damaged {
-            database: self.info().database.clone(),
-            table: self.catalog.describe(table),
-            key: display_key(key),
-        }
     }
 
     /// Returns the error for a damaged page.

@@ -133,3 +133,11 @@ pub(crate) fn finish_flushes(folder: &Path) -> io::Result<()> {
     #[cfg(not(target_os = "linux"))]
     sync_folder(folder)
 }
+
+/// Returns whether the process or the system has too many open files.
+pub(crate) fn is_out_of_descriptors(error: &io::Error) -> bool {
+    matches!(
+        Errno::from_io_error(error),
+        Some(Errno::MFILE | Errno::NFILE)
+    )
+}

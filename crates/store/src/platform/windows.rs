@@ -48,6 +48,12 @@ pub(crate) fn is_sharing_violation(error: &io::Error) -> bool {
     )
 }
 
+/// Returns whether the process or the system has too many open files.
+pub(crate) fn is_out_of_descriptors(error: &io::Error) -> bool {
+    const TOO_MANY_OPEN_FILES: i32 = 4;
+    error.raw_os_error() == Some(TOO_MANY_OPEN_FILES)
+}
+
 pub(crate) fn create_private_folder(path: &Path) -> io::Result<()> {
     fs::create_dir(path)?;
     let mut options = File::options();

@@ -20,6 +20,8 @@ pub(crate) struct RaftLogCache {
     pub(super) released: EntryId,
     /// The value of `released` in the last hard state record.
     pub(super) saved_released: EntryId,
+    /// The last obsolete record, according to the same record.
+    pub(super) saved_obsolete: u64,
     /// The LSN of the last record.
     pub(super) enqueued: SyncPoint,
     /// The caller's hard state.
@@ -37,8 +39,17 @@ pub(crate) struct RaftLogCache {
 }
 
 impl RaftLogCache {
-    /// Rebuilds the cache from recovered WAL records.
-    pub(crate) fn read(state: Vec<u8>, records: &[Record], files: &DatabaseFiles) -> Result<Self> {
+    /// Rebuilds the cache from recovered WAL records. Returns `None` if one that it needs is missing.
+    pub(crate) fn read(
+        state: Vec<u8>,
+        records: &[Record],
+        files: &DatabaseFiles,
+    ) -> Result<Option<Self>> {
+        // Another database may have retained an old segment, with entries that were replaced since.
+        let mut runs = records.chunk_by(|one, next| {
+            one.progress.records.checked_add(1) == Some(next.progress.records)
+        });
+        let records = runs.next_back().unwrap_or_default();
         let mut cache = Self {
             state: Arc::new(state),
             ..Self::default()
@@ -50,6 +61,13 @@ impl RaftLogCache {
             let (term, index) = (record.term, record.progress.index);
             cache.purge(EntryId { term, index });
             cache.saved_released = cache.released;
+            cache.saved_obsolete = record.progress.sequence.as_u64();
+        }
+        if records
+            .first()
+            .is_some_and(|first| first.progress.records.saturating_sub(1) > cache.saved_obsolete)
+        {
+            return Ok(None);
         }
         for record in records.iter().filter(|record| record.kind != HARD_STATE) {
             let index = record.progress.index;
@@ -63,7 +81,7 @@ impl RaftLogCache {
                 cache.push(record.progress.records, entry);
             }
         }
-        Ok(cache)
+        Ok(Some(cache))
     }
 
     /// Advances the start of the log to `id`, after bootstrap or a snapshot.
@@ -74,11 +92,11 @@ impl RaftLogCache {
         }
     }
 
-    /// Returns the number of the last record that is not needed any more.
-    pub(super) fn last_obsolete(&self) -> u64 {
+    /// Returns the number of the last record that is not needed any more, given that of the hard state.
+    pub(super) fn last_obsolete(&self, state_record: u64) -> u64 {
         let first = self.entries.get(self.count_up_to(self.released.index));
         let first = first.map_or(u64::MAX, |(record, _)| *record);
-        let first = match self.state_record {
+        let first = match state_record {
             0 => first,
             state => first.min(state),
         };

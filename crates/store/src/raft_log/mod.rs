@@ -6,7 +6,8 @@
 //! 3. A proposal is accepted only at its planned id, and only after the proposal it was planned on or as the first of a
 //!    leadership. Any other would depend on missing writes, and becomes an empty entry.
 //! 4. The cache *purges* entries, and the WAL *releases* them: purged ≤ released ≤ checkpointed ≤ durable.
-//! 5. The WAL retains the last durable hard state, and all entries that it has not released.
+//! 5. The WAL retains the last durable hard state, and all entries that it has not released. The hard state names
+//!    the last obsolete record, so that recovery notices the loss of a later one.
 //! 6. A full disk rolls back no record. Records stay queued in order, since other nodes may have committed the entries.
 
 mod cache;
@@ -217,16 +218,15 @@ impl RaftLog {
     }
 
     fn save_state(&self, cache: &mut RaftLogCache) -> Result<()> {
-        let progress = Progress {
-            records: cache.last_record + 1,
-            index: cache.released.index,
-            ..Progress::default()
-        };
+        let record = cache.last_record + 1;
+        let obsolete = cache.last_obsolete(record);
+        let progress = Progress::new(record, cache.released.index.as_u64(), obsolete);
         let state = Arc::clone(&cache.state);
         let kind = (HARD_STATE, cache.released.term);
         self.enqueue(cache, progress, kind, &state)?;
         cache.state_record = cache.last_record;
         cache.saved_released = cache.released;
+        cache.saved_obsolete = obsolete;
         Ok(())
     }
 
@@ -235,7 +235,7 @@ impl RaftLog {
         let mut cache = lock(&self.cache);
         let client = Arc::downgrade(self);
         self.wal
-            .register(self.stream, &self.database, cache.last_obsolete(), client);
+            .register(self.stream, &self.database, cache.saved_obsolete, client);
         if std::mem::take(&mut cache.has_unlogged_start) {
             // The next entry's sync makes this durable.
             self.save_state(&mut cache)?;
@@ -271,10 +271,13 @@ impl RaftLog {
     pub(crate) fn release(&self, stored: LogIndex, record: u64) -> Result<()> {
         let mut cache = lock(&self.cache);
         cache.released = cache.released.max(cache.last_up_to(stored, record));
-        if cache.released != cache.saved_released || (1..=record).contains(&cache.state_record) {
+        if cache.released != cache.saved_released
+            || cache.last_obsolete(cache.state_record) > cache.saved_obsolete
+            || (1..=record).contains(&cache.state_record)
+        {
             self.save_state(&mut cache)?;
         }
-        let (unneeded, point) = (cache.last_obsolete(), cache.enqueued);
+        let (unneeded, point) = (cache.saved_obsolete, cache.enqueued);
         drop(cache);
         // The only durable copy of the vote may be in a segment that is about to be removed.
         self.sync_up_to(point)?;

@@ -195,12 +195,10 @@ impl Replica {
         let _file_lock = self.inner.file.lock_file()?;
         self.inner.files.restore_name()?;
         self.inner.checkpointer.flush_locked()?;
-        self.inner
-            .pipeline
-            .last_published()
-            .stored
-            .btree
-            .mark_clean()
+        let btree = &self.inner.pipeline.last_published().stored.btree;
+        btree.set_wal_time(crate::ids::WalTime::default(), false);
+        btree.distrust_header();
+        btree.mark_clean()
     }
 
     /// Purges checkpointed entries through `index`. A follower that lacks them then needs a snapshot.

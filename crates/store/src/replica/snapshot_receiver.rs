@@ -11,13 +11,14 @@ use super::{RaftSnapshotMeta, Replica};
 use crate::btree::{BTreeFile, Cursor, PackedTables};
 use crate::error::{Error, Result};
 use crate::files::{DatabaseFiles, SNAPSHOT_FILE, SwapError};
-use crate::ids::{Progress, StreamId, TableId};
-use crate::metadata::{NAME_KEY, RAFT_LOG_KEY, progress_rows};
+use crate::ids::{Progress, StreamId, TableId, WalTime};
+use crate::metadata::{RAFT_LOG_KEY, initial_rows};
 use crate::raft_log::{EntryId, IncomingSnapshot, RaftLog};
 use crate::rows::{Direction, split_row_key};
 use crate::store::Store;
 use crate::sync::lock;
 use crate::txn::StopReason;
+use crate::wal::Wal;
 
 /// The bytes of rows per digest. One changed row causes this much to be resent.
 const BLOCK_BYTES: usize = 32 << 10;
@@ -67,8 +68,7 @@ impl SnapshotReceiver {
         let range = (Bound::Excluded(&after[..]), Bound::Unbounded);
         let mut rows = Cursor::new(&tree, range, Direction::Ascending);
         while bytes < Self::COMPARED_BYTES && rows.advance()? {
-            let damaged = || target.info.corrupted("a row does not match its checksum");
-            let (row_key, value) = (rows.key(), rows.value().ok_or_else(damaged)?);
+            let (row_key, value) = (rows.key(), rows.value());
             push_pair(row_key, value, &mut block);
             row_key.clone_into(&mut last);
             if block.len() >= BLOCK_BYTES {
@@ -212,7 +212,9 @@ impl Store {
         self.registry.check_open()?;
         receiver.is_resumable = false;
         if let Some(target) = &receiver.target {
-            write_metadata(target, &name, receiver.state, &raft_log.saved())?;
+            let now = self.registry.wal().map(Wal::now).unwrap_or_default();
+            let created = now.max(lock(&inner.checkpointer.entry).created);
+            write_metadata(target, &name, receiver.state, &raft_log.saved(), created)?;
         }
         receiver.files.close(false, true)?;
         receiver.files.rewrap_key_of(SNAPSHOT_FILE)?;
@@ -240,14 +242,14 @@ fn write_metadata(
     database: &str,
     state: RaftSnapshotMeta,
     hard_state: &[u8],
+    now: WalTime,
 ) -> Result<()> {
     let progress = Progress {
         records: 0,
         index: state.last.index,
         sequence: state.sequence,
     };
-    let mut writes = progress_rows(StreamId::random(), progress);
-    writes.put(TableId::META, NAME_KEY, database.as_bytes());
+    let mut writes = initial_rows(database, StreamId::random(), progress, now);
     let raft_log = StreamId::random().0.to_be_bytes();
     writes.put(
         TableId::NODE_META,

@@ -149,7 +149,6 @@ impl RaftSnapshot {
             outcome = match row {
                 ScanItem::LostPage(page) => Err(published.lost(page)),
                 _ if is_beyond(row.sort_key()) => Ok(None),
-                ScanItem::Damaged { table, key, .. } => Err(published.damaged(table, key)),
                 ScanItem::Intact(..) if rows.len() >= CHUNK_BYTES => Ok(Some(last.clone())),
                 ScanItem::Intact(row_key, value) => {
                     if split_row_key(row_key)

@@ -2,12 +2,12 @@
 //!
 //! 1. The corrupt file is never written. It is renamed once the new one is complete and durable.
 //! 2. A row is recovered exactly as written, or not at all.
-//! 3. The WAL is replayed onto the new file, unless the old file's WAL position is lost.
-//! 4. Any other obstacle to opening the store is reported before anything changes.
+//! 3. The WAL is replayed onto the new file up to its first lost record, unless the old file's WAL position is lost.
+//! 4. A damaged WAL is salvaged for all databases, since none opens otherwise.
 
 mod system_rows;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -18,12 +18,16 @@ use crate::error::{Error, Result};
 use crate::files::{DatabaseFiles, NEW_FILE};
 use crate::fs::Folder;
 use crate::fs::check_name;
-use crate::ids::TableId;
-use crate::memory::MemoryBudget;
-use crate::metadata::check_format;
+use crate::ids::{Scope, TableId};
+use crate::manifest::ManifestEntry;
+use crate::metadata::{LOST_KEY, check_format};
 use crate::options::Options;
+use crate::recovery::read_number;
+use crate::registry::Registry;
 use crate::rows::{split_row_key, to_row_key};
 use crate::store::Store;
+use crate::sync::lock;
+use crate::wal_loss::check_wal;
 use crate::write_set::{Effect, Writes};
 
 /// The bytes of rows per commit.
@@ -46,10 +50,12 @@ pub struct Salvaged {
     pub gaps: Vec<Gap>,
     /// The number of entries dropped because their table's name is lost.
     pub orphaned_rows: u64,
-    /// Whether deleted or overwritten entries may have reappeared.
+    /// Whether deleted or overwritten entries may have reappeared, in a table that is not derived.
     pub is_uncertain: bool,
-    /// Whether the last writes before a crash may be lost, because the WAL or the file's WAL position is missing.
+    /// Whether the last writes may be lost: the WAL is incomplete, or the file is outdated or lacks its position.
     pub lacks_wal: bool,
+    /// The other databases that may have lost their last writes with the WAL.
+    pub others_lacking_wal: Vec<String>,
     /// Whether the [mark](Mark) of an earlier salvage was present. That salvage's losses are not reported again.
     pub was_marked: bool,
 }
@@ -97,13 +103,10 @@ pub type IsNewer<'a> = &'a dyn Fn(&[u8], &[u8]) -> bool;
 /// Rebuilds a database file from its readable rows. The store must be closed. An encrypted file needs one intact copy
 /// of its data key.
 ///
-/// A folder that was not closed has to be opened afterwards with its WAL, as after any crash.
-///
 /// # Errors
 ///
-/// [`Error::CorruptedLog`] or [`Error::MissingLog`] if the store cannot be opened anyway, [`Error::DatabaseNotFound`]
-/// without a file, and [`Error::Lost`] without a readable catalog. Also [`Error::OtherDatabase`], [`Error::Encrypted`],
-/// [`Error::OtherFormat`] and [`Error::Io`]. Nothing has changed then.
+/// [`Error::DatabaseNotFound`] without a file, and [`Error::Lost`] without a readable catalog. Also [`Error::OtherDatabase`], [`Error::Encrypted`],
+/// [`Error::OtherFormat`] and [`Error::Io`]. The file is unchanged then.
 pub fn salvage(
     folder: &Arc<dyn Folder>,
     database: &str,
@@ -112,27 +115,42 @@ pub fn salvage(
     mark: Mark<'_>,
 ) -> Result<Salvaged> {
     check_name(database)?;
-    let has_wal = Store::open(Arc::clone(folder), options.to_read_only())?.has_wal();
-    let memory = MemoryBudget::new(options.memory_bytes);
-    let keys = options.master_keys.clone();
-    let files = DatabaseFiles::new(Arc::clone(folder), database, memory, keys);
+    let registry = Arc::new(Registry::open(Arc::clone(folder), options.for_salvage())?);
+    let files = registry.files(database);
     let damaged = files.open_damaged()?;
-
+    let expected = registry
+        .wal()
+        .map(|wal| lock(&wal.manifest).get(database).unwrap_or_default());
     let path = files.data_path();
-    let scan = Scan::new(&*damaged).ok_or(Error::Lost { path })?;
+    let scan = Scan::new(&*damaged, expected.map_or(0, |entry| entry.records))
+        .ok_or(Error::Lost { path })?;
+
     let btree = files.create_file(NEW_FILE, files.is_encrypted())?;
-    let salvage = Salvage::new(&btree, is_newer);
-    let salvaged = salvage.run(&scan, &files, has_wal, mark);
+    let salvaged = Salvage::new(&btree, is_newer, options).run(&scan, &files, expected, mark);
     let salvaged = salvaged.and_then(|(mut salvaged, continuation)| {
         files.close(false, continuation != WalContinuation::Replay)?;
+        // Only the old file knows how far the WAL had got.
+        salvaged.others_lacking_wal = check_wal(&registry)?;
         salvaged.damaged_file = files.install_salvaged()?;
         Ok(salvaged)
     });
-    if salvaged.is_err() {
+    let mut salvaged = salvaged.inspect_err(|_| {
         let _ = files.close(false, false);
         files.remove_salvaged();
+    })?;
+
+    let store = Store { registry };
+    salvaged.others_lacking_wal.retain(|name| name != database);
+    for name in &salvaged.others_lacking_wal {
+        // One that fails to open needs a salvage of its own.
+        let _ = store.database(name);
     }
-    salvaged
+    // The loss may have been accepted earlier, with the salvage of another database.
+    let replayed = store.database(database)?.inner.file.published()?;
+    salvaged.lacks_wal |=
+        read_number(&replayed, LOST_KEY)? == Some(replayed.progress.index.as_u64());
+    store.close()?;
+    Ok(salvaged)
 }
 
 /// A range of row keys, with an exclusive start and an inclusive end.
@@ -151,11 +169,13 @@ struct Salvage<'a> {
     damaged: Vec<Vec<u8>>,
     damaged_bytes: usize,
     gaps: Vec<RowRange>,
-    is_uncertain: bool,
+    /// The tables with rows that may be stale.
+    uncertain: BTreeSet<TableId>,
+    is_packed: fn(&str) -> bool,
 }
 
 impl<'a> Salvage<'a> {
-    fn new(btree: &'a BTreeFile, is_newer: IsNewer<'a>) -> Self {
+    fn new(btree: &'a BTreeFile, is_newer: IsNewer<'a>, options: &Options) -> Self {
         Self {
             btree,
             stored: None,
@@ -166,16 +186,18 @@ impl<'a> Salvage<'a> {
             damaged: Vec::new(),
             damaged_bytes: 0,
             gaps: Vec::new(),
-            is_uncertain: false,
+            uncertain: BTreeSet::new(),
+            is_packed: options.is_packed,
         }
     }
 
-    /// Writes all recovered rows. Returns the report and the new file's WAL continuation.
+    /// Writes all recovered rows. Returns the report and the new file's WAL continuation. Without a WAL,
+    /// nothing is `expected` of the file.
     fn run(
         mut self,
         scan: &Scan<'_>,
         files: &DatabaseFiles,
-        has_wal: bool,
+        expected: Option<ManifestEntry>,
         mark: Mark<'_>,
     ) -> Result<(Salvaged, WalContinuation)> {
         scan.rows(&mut |found| self.add_finding(found))?;
@@ -193,11 +215,13 @@ impl<'a> Salvage<'a> {
         }
         let continuation = match self.system_rows.is_progress_known() {
             true if scan.was_closed => WalContinuation::Clean,
-            true if has_wal => WalContinuation::Replay,
+            true if expected.is_some() => WalContinuation::Replay,
             _ => WalContinuation::SkipAhead,
         };
+        let lacks_imports = self.system_rows.allow_replay(expected.unwrap_or_default());
         let mut salvaged = self.finish(&files.database, continuation, mark)?;
-        salvaged.lacks_wal = !scan.was_closed && continuation == WalContinuation::SkipAhead;
+        salvaged.lacks_wal =
+            lacks_imports || !scan.was_closed && continuation == WalContinuation::SkipAhead;
         Ok((salvaged, continuation))
     }
 
@@ -233,9 +257,11 @@ impl<'a> Salvage<'a> {
         value: &[u8],
         is_certain: bool,
     ) -> Result<()> {
-        self.is_uncertain |= !is_certain;
+        if !is_certain {
+            self.uncertain.insert(table);
+        }
         // Duplicate keys occur only among uncertain rows.
-        let known = if self.is_uncertain {
+        let known = if self.uncertain.contains(&table) {
             self.find(table, key)?
         } else {
             None
@@ -269,7 +295,7 @@ impl<'a> Salvage<'a> {
         Ok(())
     }
 
-    /// Searches for stale versions of the system rows if some are lost.
+    /// Takes the copy of the system rows if some are lost, or else searches for stale versions.
     fn complete_system_rows(&mut self, scan: &Scan<'_>) -> Result<()> {
         let is_system = |key: &Vec<u8>| *key < to_row_key(TableId::FIRST, &[]);
         let mut gaps = self.gaps.iter();
@@ -278,6 +304,11 @@ impl<'a> Salvage<'a> {
         if !lacks_any && self.system_rows.is_progress_known() {
             return Ok(());
         }
+        let damaged = std::mem::take(&mut self.system_rows);
+        if scan.system_rows(&mut |found| self.add_finding(found))? {
+            return Ok(());
+        }
+        self.system_rows = damaged;
         scan.stale_rows(&mut |found| {
             if let Finding::Row(row_key, value, _) = found
                 && split_row_key(row_key).is_some_and(|(table, _)| table < TableId::FIRST)
@@ -359,10 +390,13 @@ impl<'a> Salvage<'a> {
                 !names.contains_key(table) && !dropped.contains(table) && !is_logged
             }),
             was_marked,
-            is_uncertain: self.is_uncertain
-                || self
-                    .system_rows
-                    .may_be_dropped(|id| self.counts.contains_key(&id)),
+            is_uncertain: self.uncertain.iter().any(|table| {
+                table.scope() == Scope::Replicated
+                    && !dropped.contains(table)
+                    && !names.get(table).is_some_and(|name| (self.is_packed)(name))
+            }) || self
+                .system_rows
+                .may_be_dropped(|id| self.counts.contains_key(&id)),
             ..Salvaged::default()
         })
     }

@@ -7,8 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::catalog::NEXT_TABLE_KEY;
 use crate::ids::{Progress, StreamId, TableId};
+use crate::manifest::ManifestEntry;
 use crate::metadata::{
-    FORMAT_KEY, NAME_KEY, SEQUENCE_KEY, WAL_POSITION_KEY, decode_wal_position, progress_rows,
+    FORMAT_KEY, IMPORTS_KEY, NAME_KEY, PARTIAL_KEY, SEQUENCE_KEY, WAL_POSITION_KEY,
+    decode_wal_position, progress_rows,
 };
 use crate::rows::{split_row_key, to_row_key};
 use crate::write_set::{Effect, Writes};
@@ -73,6 +75,21 @@ impl SystemRows {
             .into_iter()
             .map(|key| self.meta(key));
         rows.all(|row| row.is_some_and(|(is_certain, _)| *is_certain))
+    }
+
+    /// Lets the WAL be replayed as far as it goes, even if the result is inconsistent. Returns whether bulk loads are
+    /// missing.
+    pub(super) fn allow_replay(&mut self, expected: ManifestEntry) -> bool {
+        self.0.remove(&to_row_key(TableId::NODE_META, PARTIAL_KEY));
+        let (key, wanted) = (
+            to_row_key(TableId::NODE_META, IMPORTS_KEY),
+            expected.imports.to_be_bytes(),
+        );
+        let is_behind = self.0.get(&key).map_or(&[0; 8][..], |(_, found)| found) < &wanted[..];
+        if is_behind {
+            self.add(&key, &wanted, true);
+        }
+        is_behind
     }
 
     /// Returns the progress rows for a file whose WAL position is lost.

@@ -132,7 +132,7 @@ fn page_map(bytes: &[u8]) -> Vec<PageLocation> {
     let file = folder.open(&path(), OpenMode::Read).unwrap();
 
     let mut kinds = BTreeMap::<_, Vec<PageLocation>>::new();
-    for place in Scan::new(&*file).unwrap().page_map() {
+    for place in Scan::new(&*file, 0).unwrap().page_map() {
         kinds.entry(place.kind).or_default().push(place);
     }
     let parts = [(0, 4_096), (0, 64), (9, 1), (64, 128), (192, 128)];
@@ -195,8 +195,8 @@ fn every_kind_of_page_may_be_damaged() {
             let mut damaged = bytes.clone();
             damage(&mut damaged[place.offset..][..place.bytes]);
             let (salvaged, found) = salvaged(&damaged);
-            // The table catalog is in one leaf. If that is damaged, stale versions are used.
-            uncertain.extend(salvaged.is_uncertain.then_some(place.offset));
+
+            uncertain.extend(salvaged.is_uncertain.then_some(place.kind));
             for (key, value) in &found {
                 let is_of_now = expected.get(key) == Some(value);
                 assert!(
@@ -227,7 +227,7 @@ fn every_kind_of_page_may_be_damaged() {
             *counts = [counts[0] + 1, counts[1] + found.len(), counts[2] + count];
         }
     }
-    assert!(uncertain.len() <= 1, "{uncertain:?}");
+    assert_eq!(uncertain, ["branch", "leaf"].into());
     eprintln!("kind: times damaged, entries found, entries lost: {counts:#?}");
 }
 

@@ -46,6 +46,8 @@ pub(crate) struct Draft {
     pub(crate) sequence_min: Sequence,
     /// The table and the key prefix for the gap before a new [timeline](super::timeline).
     pub(crate) gaps: Option<(TableId, &'static [u8])>,
+    /// Whether it [frees space or repairs damage](super::Plan::use_reserve).
+    pub(crate) uses_reserve: bool,
 }
 
 /// An entry whose key begins with a number that is not known yet.
@@ -96,6 +98,7 @@ impl Draft {
             catalog: catalog.map(Box::new),
             sequence_min: Sequence::default(),
             gaps: None,
+            uses_reserve: false,
         }
     }
 

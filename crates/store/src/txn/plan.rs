@@ -55,6 +55,12 @@ impl<'a> Plan<'a> {
         writes.flat_map(|writes| writes.iter().map(|(key, _)| key.bytes()))
     }
 
+    /// Declares that this transaction frees space. On a full disk it may then use the store's reserve, and exceed the limit
+    /// of the memtables. So may the writes that prepare the repair of a [damaged page](crate::DamagedPage).
+    pub const fn use_reserve(&mut self) {
+        self.draft.uses_reserve = true;
+    }
+
     /// Forgets all writes and guards so far.
     pub fn discard(&mut self) {
         self.draft = Draft::internal(self.draft.kind, Writes::default(), None);

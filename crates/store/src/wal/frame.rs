@@ -88,6 +88,21 @@ impl Frame {
                 .get(4..self.total_bytes())
                 .is_some_and(|checked| seeded_crc(seed, checked) == self.checksum)
     }
+
+    /// Returns the seed with which the frame in `bytes` would be intact, by running its CRC-32 backwards.
+    pub(super) fn implied_seed(&self, bytes: &[u8]) -> u32 {
+        const POLYNOMIAL: u32 = 0xedb8_8320;
+        let undo_bit = |crc: u32, _| {
+            if crc >> 31 == 0 {
+                crc << 1
+            } else {
+                (crc ^ POLYNOMIAL) << 1 | 1
+            }
+        };
+        !bytes.iter().skip(4).rfold(!self.checksum, |crc, byte| {
+            (0..8).fold(crc, undo_bit) ^ u32::from(*byte)
+        })
+    }
 }
 
 #[cfg(test)]

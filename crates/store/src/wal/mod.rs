@@ -9,20 +9,23 @@
 //!
 //! Invariants, beside those of the queue:
 //! 1. At most one thread writes. A group is written only when the one before it is durable.
-//! 2. Nothing is written after a panic or a failed sync, or a write that failed for another reason than a full disk.
+//! 2. Nothing is written after a panic, or a failure that is not [transient](Error::is_transient).
 //! 3. A segment is written by one run only. Its number was never used before.
 //! 4. A rejected record is rolled back in its database before any waiter wakes.
 
 mod frame;
 mod queue;
+mod reader;
 mod record;
 mod replay;
 mod retention;
 mod segment;
+mod tail;
 mod writer;
 mod yielding;
 
 use std::collections::BTreeMap;
+use std::mem::take;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, Weak};
@@ -36,11 +39,15 @@ pub(crate) use self::record::{
 use self::replay::{Announcement, RecoveredStream};
 use self::retention::Retention;
 use self::segment::{HEADER_BYTES, path_of};
+use self::tail::UnsyncedTail;
 use self::writer::Writer;
+use crate::disk_space::{DiskSpace, LoanKind};
 use crate::error::{Error, Result};
 use crate::fs::{Folder, OpenMode, WAL_FOLDER};
 use crate::histogram::Histogram;
 use crate::ids::{StreamId, WalTime};
+use crate::manifest::Manifest;
+use crate::options::Options;
 use crate::statistics::Writing;
 use crate::sync::lock;
 
@@ -66,8 +73,15 @@ pub(crate) struct Wal {
     /// Whether the last group failed on a full disk.
     is_disk_full: AtomicBool,
     yielding: yielding::Yielding,
-    /// Whether the last segments were missing when the WAL was opened.
-    pub(crate) is_tail_missing: bool,
+    tail: Arc<UnsyncedTail>,
+    /// The end of the WAL when it was opened, or `None` if its last segments were missing.
+    pub(crate) found_end: Option<WalTime>,
+    /// The last segment that was found damaged, and its damage.
+    damage: Option<(u64, &'static str)>,
+    /// Whether this run has begun a segment.
+    has_begun: AtomicBool,
+    pub(crate) manifest: Mutex<Manifest>,
+    pub(crate) space: DiskSpace,
     /// The recovered records of databases that are not open yet.
     recovered: Mutex<BTreeMap<StreamId, RecoveredStream>>,
 }
@@ -85,7 +99,7 @@ pub(crate) trait WalClient: Send + Sync {
 #[derive(Clone, Debug)]
 pub(crate) struct WalError {
     pub(crate) cause: Arc<Error>,
-    /// Whether the WAL is poisoned. Otherwise the disk was full, and the record left no trace.
+    /// Whether the WAL is poisoned. Otherwise the record left no trace.
     pub(crate) is_fatal: bool,
     /// Whether the write was attempted.
     pub(crate) was_attempted: bool,
@@ -93,24 +107,45 @@ pub(crate) struct WalError {
 
 impl Wal {
     /// Opens the WAL of a store and reads its records.
-    pub(crate) fn open(
-        folder: &Arc<dyn Folder>,
-        segment_bytes: usize,
-        group_bytes: usize,
-    ) -> Result<Self> {
-        let recovered = replay::recover(folder)?;
-        let retention = Retention::new(recovered.segments, recovered.blank);
+    pub(crate) fn open(folder: &Arc<dyn Folder>, options: &Options) -> Result<Self> {
+        let (segment_bytes, group_bytes) = (options.log_segment_bytes, options.group_bytes_max);
+        let mut recovered = replay::recover(folder, options.accept_missing_log)?;
+        let manifest = Manifest::read(folder).or_else(|error| {
+            if !options.accept_missing_log || options.read_only {
+                return Err(error);
+            }
+            Manifest::read(folder).or_else(|_| Manifest::discard(folder))
+        })?;
+        let (segment, next) = recovered
+            .header
+            .as_ref()
+            .map_or((0, None), |header| (header.id, header.next));
+        // Closing has removed the groups.
+        let group = recovered
+            .tail
+            .as_ref()
+            .map_or(u64::MAX, |_| recovered.end.group);
+        let found_end = (segment > 0 && next.is_none()).then_some(WalTime { segment, group });
+
+        let mut retention =
+            Retention::new(take(&mut recovered.segments), take(&mut recovered.blank));
+        retention.durable.segment = segment;
         let retention = Arc::new(Mutex::new(retention));
         let segment_bytes = segment_bytes.max(SEGMENT_BYTES_MIN) as u64;
-
-        let writer = Writer::new(folder, segment_bytes, recovered.end, &retention);
+        let mut writer = Writer::new(folder, segment_bytes, &mut recovered, &retention);
+        writer.skip_past(manifest.last_segment().max(next.unwrap_or(0)));
         Ok(Self {
             folder: Arc::clone(folder),
             group_bytes,
             queue: Mutex::default(),
             obsolete: Mutex::default(),
             durable: AtomicU64::new(0),
-            is_tail_missing: recovered.is_tail_missing,
+            tail: Arc::clone(&writer.tail),
+            found_end,
+            damage: recovered.damage,
+            has_begun: AtomicBool::new(false),
+            manifest: Mutex::new(manifest),
+            space: DiskSpace::new(folder),
             recovered: Mutex::new(recovered.streams),
             syncs: Arc::clone(&writer.syncs),
             is_disk_full: AtomicBool::new(false),
@@ -120,9 +155,55 @@ impl Wal {
         })
     }
 
-    /// Returns whether any segment has a header.
-    pub(crate) fn exists(&self) -> bool {
-        lock(&self.retention).last_with_header().is_some()
+    /// Returns the error for a segment that was found damaged.
+    pub(crate) fn damage(&self) -> Option<Error> {
+        self.damage.map(|(segment, detail)| Error::CorruptedLog {
+            path: self.folder.locate(&path_of(segment)),
+            detail: detail.to_owned(),
+        })
+    }
+
+    /// Accepts that the WAL is damaged, or has lost its end up to the time `reached`. The next segment records that.
+    pub(crate) fn accept_loss(&self, reached: WalTime) {
+        let mut writer = lock(&self.writer);
+        writer.skip_past(reached.segment);
+        writer.accept_damage();
+    }
+
+    /// Makes the recovered records durable. Costs nothing after a clean close, or a second time.
+    pub(crate) fn sync_recovered(&self) -> Result<()> {
+        self.tail.sync(&*self.folder)
+    }
+
+    /// Returns a time that every later recovery must reach, once the [recovered records](Self::sync_recovered) are durable.
+    pub(crate) fn durable_time(&self) -> WalTime {
+        lock(&self.retention).durable
+    }
+
+    /// Queued records join the group of the next deletion, which has to fit into the reserve.
+    fn unwritten_bytes_max(&self) -> usize {
+        if !self.space.is_full() {
+            return UNWRITTEN_BYTES_MAX;
+        }
+        usize::try_from(self.space.reserve_bytes() / 4)
+            .unwrap_or(usize::MAX)
+            .min(UNWRITTEN_BYTES_MAX)
+    }
+
+    /// Returns whether a rotation would free nothing.
+    pub(crate) fn is_empty(&self) -> bool {
+        lock(&self.writer).is_empty()
+    }
+
+    /// Nothing is lost without the manifest, so a full disk does not keep segments from being removed.
+    fn sync_manifest(&self) -> Result<()> {
+        let synced = lock(&self.manifest).sync();
+        match synced {
+            Err(error) if error.is_disk_full() => {}
+            Err(error) if !error.is_transient() => self.fail(&Arc::new(error)),
+            synced => synced?,
+        }
+        Ok(())
     }
 
     /// Removes the segments before this one, durably, unless some database needs them. Returns whether they were
@@ -144,17 +225,25 @@ impl Wal {
         Ok(lock(&self.retention).last())
     }
 
-    /// Creates the first segment durably, if there is none. This precedes any write to a database, so a dirty file
-    /// without a WAL proves that the WAL was lost.
-    pub(crate) fn create(&self) -> Result<(), Arc<Error>> {
-        if self.exists() {
+    /// Begins the first segment of this run. This precedes any write to a database, so a dirty file proves that the
+    /// segment has existed.
+    pub(crate) fn begin_run(&self) -> Result<(), Arc<Error>> {
+        if self.has_begun.load(Ordering::Acquire) {
             return Ok(());
         }
         let mut writer = lock(&self.writer);
-        if self.exists() {
+        if self.has_begun.load(Ordering::Acquire) {
             return Ok(());
         }
-        self.begin_segment(&mut writer)
+        match self.begin_segment(&mut writer) {
+            // Queries can still update their indexes in memory. The first group begins the segment.
+            Err(error)
+                if error.is_transient() && self.found_end.is_some() && self.damage.is_none() =>
+            {
+                Ok(())
+            }
+            begun => begun,
+        }
     }
 
     fn begin_segment(&self, writer: &mut Writer) -> Result<(), Arc<Error>> {
@@ -163,7 +252,10 @@ impl Wal {
                 self.fail(&failure.cause);
             }
             failure.cause
-        })
+        })?;
+        self.has_begun.store(true, Ordering::Release);
+        self.space.grow_reserve(0);
+        Ok(())
     }
 
     /// Returns whether any database that is not open yet has recovered records.
@@ -261,7 +353,13 @@ impl Wal {
         if let Some(cause) = queue.stopped(stream) {
             return Err(WalError::transient(cause));
         }
-        Ok(queue.enqueue(stream, record, content, is_synced, UNWRITTEN_BYTES_MAX))
+        Ok(queue.enqueue(
+            stream,
+            record,
+            content,
+            is_synced,
+            self.unwritten_bytes_max(),
+        ))
     }
 
     /// Enqueues a record for the next group, without back-pressure, and returns its LSN. It is never rejected: on a
@@ -362,7 +460,13 @@ impl Wal {
         publish: &dyn Fn(),
         completed: &mut Vec<Arc<Waiter>>,
     ) {
-        let written = lock(&self.writer).write_group(&group);
+        let write = || lock(&self.writer).write_group(&group);
+        let written = if group.iter().any(|queued| queued.content.uses_reserve) {
+            self.space.with_reserve(LoanKind::Deletion, write)
+        } else {
+            write()
+        };
+        let bytes = group.iter().map(|queued| queued.content.len() as u64).sum();
         match written {
             Ok(_) => drop(group),
             Err(failure) if failure.is_fatal => return self.fail(&failure.cause),
@@ -370,6 +474,7 @@ impl Wal {
         }
         // A new segment has begun, so databases that pin old ones must checkpoint.
         if let Ok(true) = written {
+            self.has_begun.store(true, Ordering::Release);
             let lagging_clients = lock(&self.retention).lagging_clients();
             for database in lagging_clients.iter().filter_map(Weak::upgrade) {
                 database.request_checkpoint();
@@ -387,11 +492,13 @@ impl Wal {
         // The next write can start while this group's waiters are still waking.
         notify(next_leader);
         publish();
+        self.space.record_logged(bytes);
     }
 
-    /// Rejects a group that did not fit on the disk.
+    /// Rejects a group after a transient failure.
     fn reject(&self, group: Vec<QueuedRecord>, cause: &Arc<Error>) {
-        self.is_disk_full.store(true, Ordering::Relaxed);
+        self.is_disk_full
+            .store(self.space.record_error(cause), Ordering::Relaxed);
         let (streams, durable) = {
             let mut queue = lock(&self.queue);
             (queue.reject(group, cause), queue.durable)
@@ -467,7 +574,7 @@ impl Wal {
     }
 
     /// Removes obsolete segments. A failure only costs space for a while.
-    fn remove_obsolete(&self) {
+    pub(crate) fn remove_obsolete(&self) {
         let _ = self.remove_segments(false);
     }
 
@@ -475,15 +582,16 @@ impl Wal {
     /// `is_thorough`.
     fn remove_segments(&self, is_thorough: bool) -> Result<()> {
         let mut obsolete = lock(&self.obsolete);
+        self.sync_recovered()?;
         let purged = lock(&self.retention).purge();
         if purged.is_empty() && !is_thorough {
             return Ok(());
         }
         let may_have_trash = is_thorough || !obsolete.is_empty();
         obsolete.extend(purged);
-        // Recovery ignores a segment before a gap, so one that is in use need not retain the others.
+        self.sync_manifest()?;
         let mut result = Ok(());
-        for id in std::mem::take(&mut *obsolete) {
+        for id in take(&mut *obsolete) {
             if let Err(error) = self.folder.remove_if_exists(&path_of(id)) {
                 obsolete.push(id);
                 result = Err(error);
@@ -499,11 +607,18 @@ impl Wal {
     pub(crate) fn close(&self) {
         let mut writer = lock(&self.writer);
         let is_intact = writer.close();
+        let is_recorded = self.sync_manifest().is_ok();
         let has_failed = lock(&self.queue).close(Error::Closed);
         self.remove_obsolete();
         let retention = lock(&self.retention);
-        let last = retention.last();
-        if has_failed || !is_intact || last == 0 || retention.is_any_needed() {
+        let last = retention.last_with_header().unwrap_or(0);
+        if has_failed
+            || !is_intact
+            || !is_recorded
+            || last == 0
+            || retention.is_any_needed()
+            || self.sync_recovered().is_err()
+        {
             return;
         }
         // This only saves space, so errors are ignored.
@@ -514,6 +629,22 @@ impl Wal {
         {
             let _ = file.resize(HEADER_BYTES as u64);
         }
+    }
+}
+
+impl From<Error> for WalError {
+    fn from(error: Error) -> Self {
+        Self {
+            is_fatal: !error.is_transient(),
+            was_attempted: true,
+            cause: Arc::new(error),
+        }
+    }
+}
+
+impl std::borrow::Borrow<Error> for WalError {
+    fn borrow(&self) -> &Error {
+        &self.cause
     }
 }
 

@@ -147,7 +147,7 @@ impl Queue {
         has_failed
     }
 
-    /// Starts to reject a group on a full disk. Drops its awaited records and all later ones of the same streams, and
+    /// Starts to reject a group after a transient failure. Drops its awaited records and all later ones of the same streams, and
     /// puts the others back at the front. Returns the affected streams.
     pub(super) fn reject(&mut self, group: Vec<QueuedRecord>, cause: &Arc<Error>) -> Vec<StreamId> {
         let mut streams = HashSet::new();

@@ -79,6 +79,8 @@ pub(crate) struct EncodedRecord {
     /// The shared values, each with its insertion offset in `bytes`.
     shared: Vec<(usize, Arc<Vec<u8>>)>,
     shared_bytes: usize,
+    /// Whether it may be written into the space of the reserve.
+    pub(crate) uses_reserve: bool,
 }
 
 impl EncodedRecord {

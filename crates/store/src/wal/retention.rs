@@ -2,17 +2,18 @@
 //!
 //! Invariants:
 //! 1. A segment is purged only when all its records are checkpointed or belong to deleted databases.
-//! 2. Segments are purged oldest first, and never the last one with a header, which proves that the WAL was not lost.
+//! 2. The last segment with a header is never purged: it proves that the WAL was not lost.
+//! 3. A segment retains no later one. So a database that cannot checkpoint retains only those that it has written to.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Weak;
 
 use super::WalClient;
 use super::replay::LastRecords;
-use crate::ids::StreamId;
+use crate::ids::{StreamId, WalTime};
 
 /// The number of full segments that a database may retain before the WAL requests a checkpoint.
-const SEGMENTS_MAX: usize = 3;
+const SEGMENTS_MAX: u64 = 3;
 
 #[derive(Default)]
 pub(super) struct Retention {
@@ -22,6 +23,8 @@ pub(super) struct Retention {
     streams: BTreeMap<StreamId, StreamState>,
     /// Whether all databases with recovered records were opened.
     all_known: bool,
+    /// A time that every later recovery must reach.
+    pub(super) durable: WalTime,
 }
 
 /// The previous mark of a stream in a segment.
@@ -182,45 +185,39 @@ impl Retention {
 
     /// Forgets and returns the obsolete segments, except the current one.
     pub(super) fn purge(&mut self) -> Vec<u64> {
-        let mut purged = Vec::new();
-        while let Some((&id, marks)) = self.segments.first_key_value()
-            && Some(id) < self.last_with_header()
-            && !self.is_needed(marks)
-        {
-            self.segments.remove(&id);
-            purged.push(id);
+        let old = self.segments.range(..self.last_with_header().unwrap_or(0));
+        let purged = old
+            .filter(|(_, marks)| !self.is_needed(marks))
+            .map(|(id, _)| *id)
+            .collect();
+        for id in &purged {
+            self.segments.remove(id);
         }
-
         purged
+    }
+
+    fn overdue_segments(&self) -> impl Iterator<Item = &LastRecords> {
+        self.segments
+            .range(..=self.last().saturating_sub(SEGMENTS_MAX))
+            .map(|(_, marks)| marks)
     }
 
     /// Returns the stream's last record in segments that are overdue for removal, or 0.
     pub(super) fn overdue(&self, stream: StreamId) -> u64 {
-        let old = self.segments.values().rev().skip(SEGMENTS_MAX);
-        let found = old.filter_map(|marks| marks.get(&stream));
+        let found = self
+            .overdue_segments()
+            .filter_map(|marks| marks.get(&stream));
         found.copied().max().unwrap_or(0)
     }
 
-    /// Returns the databases that retain too many segments and should checkpoint.
+    /// Returns the databases that retain overdue segments, and should checkpoint.
     pub(super) fn lagging_clients(&self) -> Vec<Weak<dyn WalClient>> {
-        // Empty segments other than the last are left over from a full disk.
-        let last = self.last();
-        let is_used = |(id, marks): &(&u64, &LastRecords)| **id == last || !marks.is_empty();
-        let mut used = self.segments.iter().filter(is_used);
-        let Some((_, marks)) = used.next() else {
-            return Vec::new();
-        };
-        if used.count() < SEGMENTS_MAX {
-            return Vec::new();
-        }
-        marks
-            .iter()
-            .filter_map(|(stream, index)| {
-                let state = self.streams.get(stream)?;
-                let database = state.database.clone()?;
-                (state.checkpointed < *index).then_some(database)
-            })
-            .collect()
+        let marks = self.overdue_segments().flatten();
+        let lagging = marks.filter_map(|(stream, index)| {
+            (self.streams.get(stream)?.checkpointed < *index).then_some(*stream)
+        });
+        let streams = lagging.collect::<BTreeSet<_>>().into_iter();
+        streams.filter_map(|stream| self.database(stream)).collect()
     }
 }
 

@@ -44,6 +44,8 @@ pub(super) struct Header {
     pub(super) length: u64,
     /// The next segment that has a group, if linked.
     pub(super) next: Option<u64>,
+    /// The segment before which damage is known, and no longer an error.
+    pub(super) accepted: u32,
 }
 
 /// The result of decoding a header.
@@ -66,6 +68,7 @@ impl Header {
             before,
             length,
             next: None,
+            accepted: 0,
         }
     }
 
@@ -95,7 +98,7 @@ impl Header {
         let mut bytes = [0; HEADER_BYTES];
         bytes[..8].copy_from_slice(MAGIC);
         bytes[8..12].copy_from_slice(&FORMAT.to_le_bytes());
-        // 12 to 15: zero.
+        bytes[12..16].copy_from_slice(&self.accepted.to_le_bytes());
         bytes[16..24].copy_from_slice(&self.id.to_le_bytes());
         bytes[24..40].copy_from_slice(&self.salt);
         bytes[40..48].copy_from_slice(&self.before.segment.to_le_bytes());
@@ -103,9 +106,12 @@ impl Header {
         bytes[56..64].copy_from_slice(&self.before.group.to_le_bytes());
         bytes[64..68].copy_from_slice(&self.before.chain.to_le_bytes());
         bytes[68..76].copy_from_slice(&self.length.to_le_bytes());
-        // 76 to 87: the next segment, none so far; 88 to 91: zero.
+        // 76 to 87: the next segment; 88 to 91: zero.
         let checksum = crc32fast::hash(&bytes[..CHECKED_BYTES]);
         bytes[CHECKED_BYTES..].copy_from_slice(&checksum.to_le_bytes());
+        if let Some(next) = self.next {
+            bytes[NEXT].copy_from_slice(&Self::encode_next(next));
+        }
         bytes
     }
 
@@ -141,6 +147,7 @@ impl Header {
                 chain: short(64),
             },
             length: number(68),
+            accepted: short(12),
             next: link
                 .first_chunk()
                 .map(|next| u64::from_le_bytes(*next))

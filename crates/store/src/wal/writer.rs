@@ -17,8 +17,8 @@
 //! 4. A segment announces a stream before its first record, unless that record's group began in an earlier segment. The
 //!    first group of a segment also announces all streams that need earlier segments, so that recovery detects their
 //!    loss.
-//! 5. When a group is durable, the header of each segment before the last names the next one, unless another program
-//!    has kept it from being written.
+//! 5. Once a segment has a durable group, the header before it names it, or else the files that depend on it do.
+//! 6. Nothing after the last sync of a group can fail that group.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -29,10 +29,12 @@ use super::WalError;
 use super::frame::{FRAGMENT_BYTES, Frame, OVERHEAD_BYTES};
 use super::queue::QueuedRecord;
 use super::record;
+use super::replay::Recovered;
 use super::retention::{PreviousMark, Retention};
 use super::segment::{HEADER_BYTES, Header, NEXT, Position, STEP_BYTES, path_of};
+use super::tail::UnsyncedTail;
 use crate::error::SYNC;
-use crate::fs::{Backing, Folder, OpenMode, WAL_FOLDER, is_busy};
+use crate::fs::{Backing, Folder, OpenMode, WAL_FOLDER};
 use crate::histogram::Histogram;
 use crate::ids::{StreamId, WalTime};
 use crate::sync::lock;
@@ -66,7 +68,13 @@ pub(super) struct Writer {
     announced: BTreeSet<StreamId>,
     /// Whether a full disk left a partial, unsynced write.
     is_torn: bool,
-    is_closed: bool,
+    /// The reason why nothing more is written.
+    failure: Option<WalError>,
+    /// Whether the last run was closed, and this one has not tried to write yet.
+    is_clean: bool,
+    /// The value of [`Header::accepted`].
+    accepted: u32,
+    pub(super) tail: Arc<UnsyncedTail>,
     buffer: Vec<u8>,
     /// Sync latencies.
     pub(super) syncs: Arc<Histogram>,
@@ -84,28 +92,34 @@ struct OpenSegment {
 struct WriteAttempt {
     /// The retention marks that it overwrote.
     marks: Vec<PreviousMark>,
-    /// The end of the WAL at each rotation.
-    begun: Vec<Position>,
+    /// The end of the WAL at each rotation, and the new segment.
+    begun: Vec<(Position, u64)>,
 }
 
 impl Writer {
     pub(super) fn new(
         folder: &Arc<dyn Folder>,
         segment_bytes: u64,
-        end: Position,
+        recovered: &mut Recovered,
         retention: &Arc<Mutex<Retention>>,
     ) -> Self {
         Self {
             folder: Arc::clone(folder),
             segment_bytes,
-            end,
+            end: recovered.end,
             current: None,
             last_id: lock(retention).last(),
             retention: Arc::clone(retention),
             unlinked: Vec::new(),
             announced: BTreeSet::new(),
             is_torn: false,
-            is_closed: false,
+            failure: None,
+            is_clean: recovered.tail.is_none(),
+            accepted: recovered
+                .header
+                .as_ref()
+                .map_or(0, |header| header.accepted),
+            tail: Arc::new(UnsyncedTail(Mutex::new(recovered.tail.take()))),
             buffer: Vec::new(),
             syncs: Arc::default(),
         }
@@ -113,20 +127,52 @@ impl Writer {
 
     /// Starts an empty segment.
     pub(super) fn begin(&mut self) -> Result<(), WalError> {
-        if self.is_closed {
-            return Err(WalError::closed());
-        }
+        self.check_usable()?;
         self.begin_segment(&mut WriteAttempt::default())
+            .inspect_err(|failure| self.fail(failure))?;
+        self.is_torn = false;
+        lock(&self.retention).durable = WalTime {
+            segment: self.last_id,
+            group: 0,
+        };
+        Ok(())
+    }
+
+    /// Returns whether the last segment has nothing but its header.
+    pub(super) const fn is_empty(&self) -> bool {
+        self.end.offset <= HEADER_BYTES as u64 && !self.is_torn
+    }
+
+    /// Numbers the next segment after `segment`, which has existed.
+    pub(super) fn skip_past(&mut self, segment: u64) {
+        self.last_id = self.last_id.max(segment);
+    }
+
+    /// Makes the next segment declare all damage before it as known.
+    pub(super) fn accept_damage(&mut self) {
+        self.accepted = self
+            .last_id
+            .saturating_add(1)
+            .try_into()
+            .unwrap_or(u32::MAX);
+    }
+
+    fn check_usable(&self) -> Result<(), WalError> {
+        self.failure.clone().map_or(Ok(()), Err)
+    }
+
+    /// Stops writing if a failure is fatal.
+    fn fail(&mut self, failure: &WalError) {
+        if failure.is_fatal {
+            self.failure = Some(failure.clone());
+        }
     }
 
     /// Writes one group and syncs it. Returns whether it rotated the segment.
     ///
-    /// On a full disk it restores the previous state.
+    /// After a transient failure it restores the previous state.
     pub(super) fn write_group(&mut self, group: &[QueuedRecord]) -> Result<bool, WalError> {
-        if self.is_closed {
-            // Another process may have opened the folder since.
-            return Err(WalError::closed());
-        }
+        self.check_usable()?;
         let (start, mut attempt) = (self.end, WriteAttempt::default());
         let written = self.try_group(group, &mut attempt);
         self.buffer.clear();
@@ -134,11 +180,15 @@ impl Writer {
         match written {
             Ok(()) => {
                 self.is_torn = false;
+                lock(&self.retention).durable = self.now();
+                self.link_segments();
                 self.check();
                 Ok(!attempt.begun.is_empty())
             }
             Err(failure) => {
-                if !failure.is_fatal {
+                if failure.is_fatal {
+                    self.fail(&failure);
+                } else {
                     self.roll_back(start, attempt);
                 }
                 Err(failure)
@@ -148,17 +198,19 @@ impl Writer {
 
     /// Returns a time that is at or after all written groups, and before all that follow the next one.
     pub(super) fn now(&self) -> WalTime {
-        let Position { segment, group, .. } = self.end;
         // Without a current segment, the next group begins a new one.
-        let group = self.current.as_ref().map_or(u64::MAX, |_| group);
-        WalTime { segment, group }
+        let group = self.current.as_ref().map_or(u64::MAX, |_| self.end.group);
+        WalTime {
+            segment: self.last_id,
+            group,
+        }
     }
 
-    /// Stops writing. Returns false if a partial write remains.
+    /// Stops writing. Returns false after a failure, or if a partial write remains.
     pub(super) fn close(&mut self) -> bool {
         self.current = None;
-        self.is_closed = true;
-        !self.is_torn
+        // Another process may open the folder from now on.
+        self.failure.replace(WalError::closed()).is_none() && !self.is_torn
     }
 
     fn try_group(
@@ -181,26 +233,23 @@ impl Writer {
             self.write_frames(&mut content, &mut fragment)?;
         }
         self.end.group += 1;
-        self.link_segments()
+        Ok(())
     }
 
-    /// Links each new segment from its predecessor's header, durably.
-    fn link_segments(&mut self) -> Result<(), WalError> {
-        for (before, id) in std::mem::take(&mut self.unlinked) {
+    /// Links each new segment from its predecessor's header, durably. A link only reveals a lost segment, so a failure
+    /// concerns at most the next group.
+    fn link_segments(&mut self) {
+        while let Some((before, id)) = self.unlinked.pop() {
             let path = path_of(before);
-            let file = match self.folder.open(&path, OpenMode::Write) {
-                // It was fully checkpointed and removed.
-                Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
-                // The link only detects a lost segment, which is not worth failing all writes.
-                Err(error) if is_busy(&error) => continue,
-                file => file.map_err(|source| self.failed_at(&path, "open", source))?,
-            };
-            let written = file.write(NEXT.start as u64, &Header::encode_next(id));
-            written.map_err(|source| self.failed_at(&path, "write", source))?;
-            let synced = file.sync();
-            synced.map_err(|source| self.failed_at(&path, SYNC, source))?;
+            if let Ok(file) = self.folder.open(&path, OpenMode::Write)
+                && file
+                    .write(NEXT.start as u64, &Header::encode_next(id))
+                    .is_ok()
+                && let Err(source) = file.sync()
+            {
+                return self.fail(&self.failed_at(&path, SYNC, source));
+            }
         }
-        Ok(())
     }
 
     /// Returns whether the next frame needs another segment.
@@ -329,11 +378,19 @@ impl Writer {
 
     /// Creates the next segment durably.
     fn begin_segment(&mut self, attempt: &mut WriteAttempt) -> Result<(), WalError> {
-        let id = self.last_id + 1;
+        let id = self.last_id.saturating_add(1);
         let path = path_of(id);
-        let created = self.folder.create_folder(WAL_FOLDER);
-        created.map_err(|source| self.failed_at(&path, "create", source))?;
-        let header = Header::new(id, self.end, self.segment_bytes);
+        // After a clean close, each database records this segment in its own header before it writes to it.
+        let needs_link = !std::mem::take(&mut self.is_clean) && self.end.segment > 0;
+        self.tail.sync(&*self.folder)?;
+        if self.end.segment == 0 {
+            let created = self.folder.create_folder(WAL_FOLDER);
+            created.map_err(|source| self.failed_at(&path, "create", source))?;
+        }
+        let header = Header {
+            accepted: self.accepted,
+            ..Header::new(id, self.end, self.segment_bytes)
+        };
         let file = self.folder.open(&path, OpenMode::Create);
         let file = file.map_err(|source| self.failed_at(&path, "create", source))?;
         let extent = self.segment_bytes.min(STEP_BYTES);
@@ -347,14 +404,20 @@ impl Writer {
             let _ = self.folder.remove_if_exists(&path);
             return Err(self.failed_at(&path, action, source));
         }
-        let synced = file.sync().and_then(|()| self.folder.sync(WAL_FOLDER));
-        synced.map_err(|source| self.failed_at(&path, SYNC, source))?;
+        file.sync()
+            .map_err(|source| self.failed_at(&path, SYNC, source))?;
+        // The header ends the previous segment, even if this one is given up. The next one then skips it.
+        (self.current, self.last_id) = (None, id);
+        if let Err(error) = self.folder.sync_folder(WAL_FOLDER) {
+            let _ = self.folder.remove_if_exists(&path);
+            return Err(error.into());
+        }
         lock(&self.retention).add_segment(id);
-        attempt.begun.push(self.end);
-        if self.end.segment > 0 {
+        attempt.begun.push((self.end, id));
+        if needs_link {
             self.unlinked.push((self.end.segment, id));
         }
-        self.last_id = id;
+
         self.current = Some(OpenSegment {
             file,
             seed: header.seed(),
@@ -378,7 +441,7 @@ impl Writer {
         match attempt.begun.as_slice() {
             [] => self.current = segment,
             // The only new segment starts with this group, so it can be reused.
-            [began_at] if *began_at == start && segment.is_some() => {
+            [(began_at, _)] if *began_at == start && segment.is_some() => {
                 self.current = segment;
                 self.end.segment = self.last_id;
                 self.end.offset = HEADER_BYTES as u64;
@@ -386,8 +449,14 @@ impl Writer {
             begun => {
                 // Remove the newest first, since each links to its predecessor. Truncating is unsafe: a crash could
                 // reorder it with pending writes.
-                for id in (0..begun.len() as u64).map(|nth| self.last_id - nth) {
-                    if self.folder.remove_if_exists(&path_of(id)).is_err() {
+                for &(_, id) in begun.iter().rev() {
+                    // The previous segment may have been purged, and the WAL must not end before it.
+                    if !retention
+                        .segments()
+                        .iter()
+                        .any(|other| (retention.durable.segment..id).contains(other))
+                        || self.folder.remove_if_exists(&path_of(id)).is_err()
+                    {
                         break;
                     }
                     self.unlinked.retain(|(_, begun)| *begun != id);
@@ -404,13 +473,7 @@ impl Writer {
     }
 
     fn failed_at(&self, path: &str, action: &'static str, source: io::Error) -> WalError {
-        let error = self.folder.error(action, path, source);
-        WalError {
-            // Every failed sync is fatal: its effect on earlier writes is unknown.
-            is_fatal: !error.is_disk_full(),
-            was_attempted: true,
-            cause: Arc::new(error),
-        }
+        self.folder.error(action, path, source).into()
     }
 
     /// Checks the invariants that need no I/O, in debug builds.
@@ -489,7 +552,7 @@ mod tests {
     #[test]
     fn a_closed_log_is_not_written_beside_the_next_one() {
         let folder = Arc::new(MemoryFolder::new()) as Arc<dyn Folder>;
-        let mut writer = Writer::new(&folder, 4_096, Position::default(), &Arc::default());
+        let mut writer = Writer::new(&folder, 4_096, &mut Recovered::default(), &Arc::default());
         let group = [QueuedRecord {
             lsn: 1,
             stream: StreamId(1),

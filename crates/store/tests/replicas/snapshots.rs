@@ -267,3 +267,18 @@ fn a_completed_file_has_its_usual_name() {
     up.replica.complete_file().unwrap();
     assert_eq!(folder.list("test").unwrap(), ["data.btree"]);
 }
+
+/// It would open with old rows, and with its first vote.
+#[test]
+fn the_file_from_before_a_snapshot_is_refused() {
+    let folder = Arc::new(FaultyFolder::new(2));
+    let up = single_node(&folder, 0);
+    let older = folder.content("test/data.btree").unwrap();
+    let (received, _) = transfer(&source(3).replica, &up.store, usize::MAX).unwrap();
+    up.store.install(received).unwrap();
+    up.store.database("test").unwrap();
+    up.store.close().unwrap();
+    folder.set_content("test/data.btree", older);
+    let error = open_with(&folder, small()).unwrap_err();
+    assert!(matches!(error, Error::OutdatedFile { .. }), "{error}");
+}

@@ -8,10 +8,10 @@ mod output_file;
 mod sqlite;
 
 use std::collections::BTreeSet;
+use std::env;
 use std::io::{BufWriter, Write};
 use std::ops::ControlFlow;
 use std::path::Path;
-use std::{env, fs};
 
 use bonsaidb_core::connection::HasSchema;
 use bonsaidb_core::request::Service;
@@ -21,7 +21,7 @@ pub use self::error::ExportError;
 use self::error::{Result, writing};
 use self::input::Input;
 pub use self::input::Progress;
-use self::output_file::{OutputFile, check_vacant};
+use self::output_file::{OutputFile, check_vacant, create_folder};
 pub use crate::dump::Dump;
 use crate::dump::manifest::{Manifest, Outline};
 use crate::dump::reader::DumpReader;
@@ -151,7 +151,7 @@ impl<'a> Export<'a> {
         files
             .iter()
             .try_for_each(|(_, name)| check_vacant(&folder.join(name), self.overwrites))?;
-        fs::create_dir_all(folder).map_err(writing(folder))?;
+        create_folder(folder)?;
         let mut exported = Vec::new();
         for (outline, name) in files {
             let (path, unreadable) = (folder.join(&name), self.input.unreadable);

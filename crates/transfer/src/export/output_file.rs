@@ -1,6 +1,7 @@
 //! Atomic creation of an exported file: it is written under a temporary name, synced, and renamed.
 
-use std::fs::File;
+use std::fs::{self, File};
+use std::io::ErrorKind::{InvalidInput, PermissionDenied, ReadOnlyFilesystem, Unsupported};
 use std::path::{Path, PathBuf};
 
 use tempfile::NamedTempFile;
@@ -49,9 +50,32 @@ impl OutputFile {
             check_vacant(&path, overwrites)?;
             return Err(writing(&path)(failure.error));
         }
+        sync_folder(folder_of(&path))
+    }
+}
+
+/// Creates a folder and its parents durably.
+pub fn create_folder(path: &Path) -> Result<()> {
+    let above = folder_of(path);
+    if above != path && !above.is_dir() {
+        create_folder(above)?;
+    }
+    fs::create_dir_all(path).map_err(writing(path))?;
+    sync_folder(above)
+}
+
+fn sync_folder(path: &Path) -> Result<()> {
+    match File::open(path).and_then(|folder| folder.sync_all()) {
         // Windows and some file systems cannot sync a folder.
-        let _ = File::open(folder_of(&path)).and_then(|folder| folder.sync_all());
-        Ok(())
+        Err(error)
+            if matches!(
+                error.kind(),
+                InvalidInput | PermissionDenied | ReadOnlyFilesystem | Unsupported
+            ) =>
+        {
+            Ok(())
+        }
+        synced => synced.map_err(writing(path)),
     }
 }
 

@@ -28,6 +28,8 @@ pub(super) struct Disk {
     /// Creating a folder is durable at once.
     pub folders: BTreeSet<String>,
     pub faults: Faults,
+    /// The number of files when the faults were set.
+    pub old_files: usize,
     pub counts: Counts,
     pub failed_call: Option<FailedCall>,
     pub is_off: bool,
@@ -56,6 +58,7 @@ impl Disk {
             pending_names: Vec::new(),
             folders: BTreeSet::new(),
             faults: Faults::default(),
+            old_files: 0,
             counts: Counts::default(),
             failed_call: None,
             is_off: false,
@@ -158,6 +161,19 @@ impl Disk {
             return Err(error(io::ErrorKind::Other, "the call failed"));
         }
         Ok(())
+    }
+
+    pub fn check_readable(&self, file: usize, span: std::ops::Range<usize>) -> io::Result<()> {
+        match self.faults.bad_sector {
+            Some((end, at))
+                if file < self.old_files
+                    && span.contains(&at)
+                    && self.is_named(file, Some(end)) =>
+            {
+                Err(error(io::ErrorKind::Other, "the sector is unreadable"))
+            }
+            _ => Ok(()),
+        }
     }
 
     pub fn write(&mut self, file: usize, offset: usize, bytes: &[u8]) -> io::Result<()> {

@@ -75,6 +75,8 @@ pub struct Faults {
     pub full_at_write: Option<u64>,
     /// The n-th write succeeds without effect.
     pub lost_write: Option<u64>,
+    /// Each read of this offset fails, in the files with this suffix that exist when the faults are set.
+    pub bad_sector: Option<(&'static str, usize)>,
     /// From the n-th call that needs a file descriptor on, there is none left.
     pub no_descriptors_from: Option<u64>,
     /// The size of the disk. Unlike with `room_bytes`, overwrites are free, and removals return their space.
@@ -146,6 +148,7 @@ impl FaultyFolder {
     /// Replaces the fault schedule, and resets the counters.
     pub fn set_faults(&self, faults: Faults) {
         let mut disk = self.disk();
+        disk.old_files = disk.files.len();
         disk.faults = faults;
         disk.counts = Counts::default();
         disk.failed_call = None;
@@ -381,6 +384,7 @@ impl Backing for FaultyFile {
         let mut disk = self.folder.disk();
         disk.plain_call("read", Target::File(self.file))?;
         let start = position(offset)?;
+        disk.check_readable(self.file, start..start + buffer.len())?;
         let content = &disk.files[self.file].current;
         content
             .read(start, buffer)

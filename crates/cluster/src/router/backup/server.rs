@@ -139,7 +139,7 @@ impl Output {
     /// Sends the damage of one value in its place. Any other error ends the response.
     fn push_row(&mut self, key: impl Serialize, value: Result<impl Serialize>) -> Result<()> {
         let row: Row<_, _> = match value {
-            Err(error) if error.is_damaged_value() => (key, Err(error.to_string())),
+            Err(error) if error.is_damaged_data() => (key, Err(error.to_string())),
             value => (key, Ok(value?)),
         };
         self.push(&row)

@@ -248,6 +248,24 @@ impl<'a> TreeMaintainer<'a> {
         })
     }
 
+    /// Discards the tree and the dirty log of an eager view without reading them, since a page of them is damaged.
+    pub fn abandon(&self, store: &Database) -> Result<()> {
+        store.derive(|plan| {
+            plan.use_reserve();
+            plan.delete(self.dirty_log.tables.dirty_log, TRACKING_MARK.to_vec());
+            self.put(
+                plan,
+                Meta {
+                    phase: Phase::Stale,
+                    shape: Shape::new(),
+                    applied: 0,
+                    root: None,
+                },
+            );
+            Ok(())
+        })
+    }
+
     /// Drops an unused tree, and disables its dirty log.
     fn drop_tree(&self, store: &Database, meta: &Meta) -> Result<()> {
         tracing::debug!(view = %self.reducer.name, "dropping an unused reduce tree");

@@ -1,7 +1,7 @@
 //! A test that the scan for salvaging a corrupt B+ tree terminates on a crafted file whose pages share their children.
 
 use super::*;
-use crate::btree::page::{checksum, offset_of};
+use crate::btree::page::offset_of;
 use crate::fs::{Folder, MemoryFolder, OpenMode};
 
 /// The pages have valid checksums and share their children, which gives 100^20 paths.
@@ -10,7 +10,7 @@ fn shared_child_pages_are_visited_once() {
     let file = MemoryFolder::new().open("f", OpenMode::Create).unwrap();
     let (mut page, mut root) = (Vec::new(), None);
     Leaf::write(
-        &[(b"a", crate::btree::leaf::RowChecksum::of(b"a", b"c"), b"b")],
+        &[(b"a", crate::rows::checksum(b"a", b"c"), b"b")],
         &mut page,
     );
     for block in 1..=21 {
@@ -39,7 +39,7 @@ fn shared_child_pages_are_visited_once() {
     )
     .unwrap();
 
-    let scan = Scan::new(&*file).unwrap();
+    let scan = Scan::new(&*file, 0).unwrap();
     let (mut damaged, mut lost) = (0, 0);
     let take = &mut |found: Finding<'_>| {
         match found {

@@ -83,6 +83,7 @@ impl Pipeline {
         let record = wal.map(|(_, stream)| {
             let mut record = crate::wal::encode(*stream, progress, &draft.writes, is_local);
             record.encrypt(self.keys.get());
+            record.uses_reserve = draft.uses_reserve;
             record
         });
         let mut state = lock(&self.state);

@@ -13,7 +13,7 @@
 //! 2. Every published write set is in the memtables, or in the file.
 //! 3. `writable` is the active memtable unless a freeze is pending. Then nothing is frozen, `freeze_point` is after
 //!    `committed`, and earlier write sets go to the active memtable.
-//! 4. A failed commit or checkpoint poisons the pipeline, unless the disk was full. Then the commit and all later ones
+//! 4. A failed commit or checkpoint poisons the pipeline, unless the cause is transient. Then the commit and all later ones
 //!    are rolled back, and the checkpoint is retried.
 
 mod admission;
@@ -382,11 +382,11 @@ impl Pipeline {
         is_full
     }
 
-    /// Records a failed checkpoint, which the next write retries.
-    pub(crate) fn stall(&self) {
+    /// Records a failed checkpoint, and whether the next write retries it.
+    pub(crate) fn stall(&self, retries: bool) {
         let _state = lock(&self.state);
         self.is_stalled.store(true, Ordering::Release);
-        self.checkpoint_due.store(true, Ordering::Release);
+        self.checkpoint_due.store(retries, Ordering::Release);
         self.changed.notify_all();
     }
 

@@ -1,0 +1,271 @@
+//! Freeing space on a disk that is full or nearly so: it checkpoints all databases, drops the WAL, and truncates the
+//! files. A writer does it, and others wait for it.
+//!
+//! A checkpoint writes all its pages before it frees any. If that does not fit, it is committed *in steps*, deletions
+//! first, each of which reuses the blocks that the last one has freed. Until the last step, the file is partly ahead of
+//! its WAL position. That is harmless: the memtables hide those rows, and after a crash the replay does.
+
+use std::collections::VecDeque;
+use std::sync::{Arc, MutexGuard};
+use std::thread;
+use std::time::Duration;
+
+use crate::btree::BTreeFile;
+use crate::checkpoint::Checkpointer;
+use crate::disk_space::{DiskSpace, LoanKind};
+use crate::error::Result;
+use crate::file_cache::FileCache;
+use crate::ids::TableId;
+use crate::memtable::MemtableRow;
+use crate::metadata::{PARTIAL_KEY, progress_rows};
+use crate::rows::{ALL_KEYS, Direction, split_row_key};
+use crate::sync::lock;
+use crate::wal::Wal;
+use crate::write_set::{Effect, Writes};
+
+/// The limits of one step.
+const STEP_ROWS_MAX: usize = 4_096;
+const STEP_BYTES_MAX: usize = 1 << 20;
+/// A larger step is halved before it borrows from the reserve.
+const LOAN_ROWS_MAX: usize = 4;
+/// The limits on what one round takes off a file.
+const SHRINK_BYTES_MIN: u64 = 32 << 10;
+const SHRINK_BYTES_MAX: u64 = 64 << 20;
+/// On a full disk, the wait for a file is long enough for a checkpoint, and not for a compaction.
+const LOCK_PAUSE: Duration = Duration::from_millis(2);
+const LOCK_ATTEMPTS: usize = 1_000;
+
+/// Frees what it can. The writes that follow report what has failed.
+pub(crate) fn make_room(cache: &FileCache, wal: &Wal) {
+    let space = &wal.space;
+    let _making_room = lock(&space.making_room);
+    if !space.is_due(false) {
+        return;
+    }
+    let mut databases = cache.all();
+    databases.retain(|database| lock_file(&database.checkpointer).is_some());
+    let for_each = |work: &dyn Fn(&FileSpace<'_>) -> Result<()>| {
+        databases.iter().fold(true, |has_fitted, database| {
+            let checkpointer = &*database.checkpointer;
+            let result = lock_file(checkpointer).map_or(Ok(()), |_file_lock| {
+                let btree = Arc::clone(&checkpointer.pipeline.last_published().stored.btree);
+                work(&FileSpace {
+                    checkpointer,
+                    btree,
+                    space,
+                })
+            });
+            has_fitted && !result.is_err_and(|error| error.is_disk_full())
+        })
+    };
+    let (checkpoint, shrink) = (
+        || for_each(&|file| file.checkpoint()),
+        || for_each(&|file| file.shrink()),
+    );
+    // The deletions of one database may make room for the checkpoint of another.
+    let is_checkpointed = checkpoint() || {
+        shrink();
+        checkpoint()
+    };
+    if is_checkpointed
+        && !wal.is_empty()
+        && space
+            .with_reserve(LoanKind::Release, || wal.rotate())
+            .is_ok()
+    {
+        checkpoint(); // Other commits may have been under way.
+    }
+    wal.remove_obsolete();
+    if is_checkpointed && space.is_full() {
+        shrink();
+    }
+    space.record_room();
+}
+
+/// Locks the file of a database that can be written, and is not about to be deleted.
+fn lock_file(checkpointer: &Checkpointer) -> Option<MutexGuard<'_, ()>> {
+    let pipeline = &checkpointer.pipeline;
+    let attempts = if checkpointer.space()?.is_full() {
+        LOCK_ATTEMPTS
+    } else {
+        1
+    };
+    let file_lock = (0..attempts).find_map(|_| {
+        checkpointer
+            .file_lock
+            .try_lock()
+            .inspect_err(|_| thread::sleep(LOCK_PAUSE))
+            .ok()
+    });
+    file_lock.filter(|_| {
+        pipeline.check_usable().is_ok()
+            && !pipeline.is_suspended()
+            && matches!(checkpointer.files.is_being_deleted(), Ok(false))
+    })
+}
+
+/// The work on one locked file.
+struct FileSpace<'a> {
+    checkpointer: &'a Checkpointer,
+    btree: Arc<BTreeFile>,
+    space: &'a DiskSpace,
+}
+
+impl FileSpace<'_> {
+    /// Drops the snapshots that the caller caches, which pin freed pages.
+    fn release_snapshots(&self) {
+        self.checkpointer
+            .on_checkpoint
+            .get()
+            .inspect(|release| release());
+    }
+
+    fn checkpoint(&self) -> Result<()> {
+        self.release_snapshots();
+        match self.checkpointer.flush_locked() {
+            Err(error) if error.is_disk_full() => self.checkpoint_in_steps(),
+            flushed => flushed,
+        }
+    }
+
+    /// Checkpoints both memtables, since the deletions are usually in the newer one.
+    fn checkpoint_in_steps(&self) -> Result<()> {
+        let (checkpointer, btree) = (self.checkpointer, &self.btree);
+        let published = checkpointer.pipeline.last_published();
+        let Some(frozen) = published.frozen.clone() else {
+            return Ok(());
+        };
+        let (active, position, progress) = (
+            Arc::clone(&published.active),
+            published.position,
+            published.progress,
+        );
+        drop(published);
+        self.space
+            .with_reserve(LoanKind::Deletion, || checkpointer.pipeline.sync())?;
+        let rows = || {
+            let older = frozen
+                .memtable
+                .range(u64::MAX, ALL_KEYS, Direction::Ascending);
+            let older = older.filter(|row| active.find(row.row_key(), position).is_none());
+            older.chain(active.range(position, ALL_KEYS, Direction::Ascending))
+        };
+        let is_system = |row: &MemtableRow| row.row_key() < &TableId::FIRST.to_bytes()[..];
+        let changes = |are_puts| {
+            rows().filter(move |row| {
+                let is_stored = || {
+                    btree
+                        .tree()
+                        .and_then(|tree| tree.get(row.row_key()))
+                        .is_ok_and(|stored| stored.as_deref() == row.value())
+                };
+                row.value().is_some() == are_puts && !is_system(row) && !is_stored()
+            })
+        };
+        self.write_steps(
+            &mut changes(false),
+            progress.records,
+            Some(LoanKind::Release),
+        )?;
+
+        // A loan that cannot complete the checkpoint would only be missed by the next deletions.
+        self.space.refill_reserve().ok();
+        let bytes = changes(true).map(|row| row_bytes(&row) as u64).sum::<u64>();
+        let purpose = (bytes < self.space.reserve_bytes() / 2).then_some(LoanKind::Checkpoint);
+        self.write_steps(&mut changes(true), progress.records, purpose)?;
+
+        let mut writes = Writes::default();
+        rows()
+            .filter(is_system)
+            .for_each(|row| add(&row, &mut writes));
+        writes.append(progress_rows(checkpointer.stream, progress));
+        let tree = self.space.with_reserve(LoanKind::Release, || {
+            checkpointer.commit(btree, |packed| {
+                let tree = btree.write_packed(&writes, packed)?;
+                checkpointer.files.check_present().map(|()| tree)
+            })
+        })?;
+        checkpointer.publish_checkpoint(tree, btree, progress);
+        Ok(())
+    }
+
+    /// Commits rows of the WAL records up to `records`, in steps as large as fit.
+    fn write_steps(
+        &self,
+        rows: &mut dyn Iterator<Item = MemtableRow>,
+        records: u64,
+        purpose: Option<LoanKind>,
+    ) -> Result<()> {
+        let (mut pending, mut rows_max) = (VecDeque::new(), STEP_ROWS_MAX);
+        loop {
+            pending.extend((&mut *rows).take(rows_max.saturating_sub(pending.len())));
+            let (mut writes, mut count) = (Writes::default(), 0);
+            while let Some(row) = pending
+                .get(count)
+                .filter(|_| count < rows_max && writes.bytes() < STEP_BYTES_MAX)
+            {
+                add(row, &mut writes);
+                count += 1;
+            }
+            if count == 0 {
+                return Ok(());
+            }
+            writes.put(TableId::NODE_META, PARTIAL_KEY, &records.to_be_bytes());
+            self.release_snapshots();
+            let write = || {
+                self.checkpointer.commit(&self.btree, |packed| {
+                    self.btree.write_packed(&writes, packed)
+                })
+            };
+            match purpose
+                .filter(|_| count <= LOAN_ROWS_MAX)
+                .map_or_else(write, |purpose| self.space.with_reserve(purpose, write))
+            {
+                Err(error) if error.is_disk_full() && count > 1 => rows_max = count / 2,
+                tree => {
+                    self.checkpointer.publish_tree(tree?, &self.btree);
+                    pending.drain(..count);
+                    rows_max = (2 * rows_max).min(STEP_ROWS_MAX);
+                }
+            }
+        }
+    }
+
+    /// Moves the last pages into free blocks, and returns the end of the file to the file system.
+    fn shrink(&self) -> Result<()> {
+        let (checkpointer, btree) = (self.checkpointer, &self.btree);
+        let start = btree.end_bytes();
+        let mut goal = SHRINK_BYTES_MAX;
+        loop {
+            self.release_snapshots();
+            if btree.is_dirty() {
+                checkpointer.commit(btree, |_| btree.trim())?;
+            }
+            // The parents of the pages need free blocks too.
+            let end = btree.end_bytes();
+            goal = goal.min(end.saturating_sub(btree.used_bytes()? + SHRINK_BYTES_MIN) / 4 * 3);
+            if goal < SHRINK_BYTES_MIN || end + SHRINK_BYTES_MAX <= start {
+                return Ok(());
+            }
+            match checkpointer.commit(btree, |packed| btree.vacate(end - goal, packed)) {
+                Err(error) if error.is_disk_full() => {}
+                tree => checkpointer.publish_tree(tree?, btree),
+            }
+            if btree.end_bytes() + goal / 2 > end {
+                goal /= 2;
+            }
+        }
+    }
+}
+
+fn row_bytes(row: &MemtableRow) -> usize {
+    row.row_key().len() + row.value().map_or(0, <[u8]>::len)
+}
+
+fn add(row: &MemtableRow, writes: &mut Writes) {
+    match (split_row_key(row.row_key()), row.value()) {
+        (Some((table, key)), Some(value)) => writes.put(table, key, value),
+        (Some((table, key)), None) => writes.set(table, key, Effect::Delete),
+        (None, _) => {}
+    }
+}

@@ -1,0 +1,89 @@
+//! The check of a store's WAL against its database files, and the acceptance of a loss.
+//!
+//! A lost or damaged part of the WAL may have had records of any database that was not closed. Accepting the loss marks
+//! all of them in the manifest, so that none opens later as if it were complete.
+
+use std::sync::atomic::Ordering;
+
+use crate::error::{Error, Result};
+use crate::fs::{WAL_FOLDER, check_name};
+use crate::ids::WalTime;
+use crate::manifest::ManifestEntry;
+use crate::registry::Registry;
+use crate::sync::lock;
+use crate::wal::Wal;
+
+/// Fails if the WAL is damaged, or ends earlier than a file has seen it end, unless no file needs it or the options accept
+/// the loss. Returns the databases for which they do. It reads the header of each file.
+pub(crate) fn check_wal(registry: &Registry) -> Result<Vec<String>> {
+    let databases = registry.wal().map(|wal| check(registry, wal)).transpose()?;
+    registry.is_wal_checked.store(true, Ordering::Release);
+    Ok(databases.unwrap_or_default())
+}
+
+fn check(registry: &Registry, wal: &Wal) -> Result<Vec<String>> {
+    let (mut databases, mut unreadable) = (Vec::new(), Vec::new());
+    let (mut reached, mut failure) = (WalTime::default(), None);
+    for name in registry.folder.database_names()? {
+        match registry.files(&name).wal_time() {
+            Ok(None) => {}
+            Ok(Some(time)) => {
+                reached = reached.max(time);
+                databases.push(name);
+            }
+            Err(Error::Corrupted { .. }) => unreadable.push(name),
+            // The file may need the WAL, and be readable later or with other keys.
+            Err(error) => failure = Some(error),
+        }
+    }
+    if wal.found_end >= Some(reached) && wal.damage().is_none() {
+        return Ok(Vec::new());
+    }
+    failure.map_or(Ok(()), Err)?;
+    databases.sort_unstable();
+    if !databases.is_empty() && !registry.options.accept_missing_log {
+        let path = registry.folder.locate(WAL_FOLDER);
+        return Err(wal
+            .damage()
+            .unwrap_or(Error::MissingLog { path, databases }));
+    }
+    if !registry.options.read_only {
+        for name in wal.recovered_names() {
+            if check_name(&name).is_ok() && !registry.files(&name).has_data_file()? {
+                unreadable.push(name);
+            }
+        }
+        accept(
+            registry,
+            wal,
+            reached,
+            &[&databases[..], &unreadable].concat(),
+        )?;
+    }
+    Ok(databases)
+}
+
+fn accept(registry: &Registry, wal: &Wal, reached: WalTime, databases: &[String]) -> Result<()> {
+    wal.accept_loss(reached);
+    if databases.is_empty() {
+        return Ok(());
+    }
+    let folder = &registry.folder;
+    folder
+        .create_folder(WAL_FOLDER)
+        .map_err(|cause| folder.error("create", WAL_FOLDER, cause))?;
+    let mut manifest = lock(&wal.manifest);
+    for name in databases {
+        let entry = ManifestEntry {
+            lacks_wal: true,
+            ..manifest.get(name).unwrap_or_default()
+        };
+        manifest.set(name, Some(entry));
+    }
+    manifest.sync()?;
+    drop(manifest);
+    folder.sync_folder(WAL_FOLDER)?;
+    wal.rotate()
+        .map(drop)
+        .map_err(|cause| Error::commit_failed(&databases.join(", "), &cause))
+}
