@@ -23,13 +23,12 @@ pub(crate) enum BackupRequest {
 /// The methods of [`SnapshotReader`](bonsaidb_local::internal::SnapshotReader), with their arguments.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum SnapshotRead {
-    Documents(CollectionName, bool),
+    Documents(CollectionName),
     Keys,
     Values(Vec<Vec<u8>>),
     Presence(Vec<Vec<u8>>),
     History,
     TransactionsAfter(u64),
-    Transaction(u64),
     Marks(String),
     WriteMarks(String, Vec<u8>),
 }

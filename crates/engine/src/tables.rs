@@ -144,3 +144,20 @@ pub fn split_row_key(mut row: &[u8]) -> Option<(&str, &str)> {
 pub fn scan(reader: &impl Read, table: TableId) -> Result<Entries<'_>, store::Error> {
     reader.range(table, store::ALL_KEYS, Direction::Ascending)
 }
+
+/// Returns the first keys of a range, without those in damaged pages.
+pub(crate) fn intact_keys(
+    snapshot: &Snapshot,
+    table: TableId,
+    range: store::KeyRange<'_>,
+    limit: usize,
+) -> Result<Vec<Vec<u8>>> {
+    let mut keys = Vec::new();
+    snapshot
+        .range_past_damage(table, range, Direction::Ascending)?
+        .visit_all(|key, value| {
+            keys.extend(value.map(|_| key.to_vec()));
+            Ok::<_, Error>(continue_if(keys.len() < limit))
+        })?;
+    Ok(keys)
+}

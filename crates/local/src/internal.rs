@@ -72,6 +72,7 @@ pub fn open_salvaged<T>(
     mut configuration: StorageConfiguration,
     salvage: impl FnOnce(&Arc<dyn Folder>, &Options) -> Result<T>,
 ) -> Result<(Store, T)> {
+    configuration.accept_missing_log = true;
     let LockedFolder {
         id,
         folder,

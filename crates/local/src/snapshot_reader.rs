@@ -9,7 +9,6 @@ use std::collections::BTreeMap;
 use bonsaidb_core::connection::{Page, TransactionsAfter};
 use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::schema::{CollectionName, SchemaName};
-use bonsaidb_core::transaction::Executed;
 use bonsaidb_engine::kv::Entry;
 use bonsaidb_engine::transactions::gaps::Gap;
 use bonsaidb_engine::write::IdCounters;
@@ -64,12 +63,11 @@ pub type Visitor<'a, T> = &'a mut dyn FnMut(&[u8], Result<T>) -> Result<()>;
 pub trait SnapshotReader: Send + Sync {
     fn info(&self) -> &SnapshotInfo;
 
-    /// Visits the pages of a collection, which report damaged documents. With `needs_ids`, it fails at a damaged page,
-    /// whose document ids are unknown.
+    /// Visits the pages of a collection, which report damaged documents. A damaged page counts as one.
     fn visit_documents(
         &self,
         collection: &CollectionName,
-        needs_ids: bool,
+
         visit: &mut dyn FnMut(Page) -> Result<()>,
     ) -> Result<()>;
 
@@ -90,9 +88,6 @@ pub trait SnapshotReader: Send + Sync {
 
     /// Returns a page of the transaction log.
     fn transactions_after(&self, id: u64) -> Result<TransactionsAfter>;
-
-    /// Returns the record of a transaction, unless it was trimmed.
-    fn transaction(&self, id: u64) -> Result<Option<Executed>>;
 
     /// Returns the marks that a repository of incremental backups has left in this replica.
     fn marks(&self, repository: &str) -> Result<Vec<u8>>;

@@ -180,12 +180,12 @@ fn incremental_backups_store_the_readable_data_and_continue() {
         note(COUNT + 1).push_into(&db).unwrap();
     }
 
-    // If a full copy is needed, the previous backup has more data than is still readable.
+    // A full copy continues past the pages too.
     let objects = files(backups.path()).into_iter();
     let largest = objects.max_by_key(|object| fs::metadata(object).unwrap().len());
     fs::remove_file(largest.unwrap()).unwrap();
     let added = repository.add();
-    let Err(Error::IncompleteBackup { count: 1, .. }) = added else {
+    let Err(Error::IncompleteBackup { count: 3, .. }) = added else {
         panic!("{added:?}");
     };
 }

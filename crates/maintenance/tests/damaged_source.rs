@@ -130,7 +130,7 @@ fn a_damaged_transaction_record_forces_one_full_copy() {
     let storage = fixture.damage(storage, "deleted-and-damaged");
     let repository = fixture.repository(&storage);
     let first = first(repository.add());
-    assert!(first.contains("transactions"), "{first}");
+    assert!(first.contains("transaction log"), "{first}");
     assert!(first.contains("everything was copied"), "{first}");
     write(&storage, "c", "third");
     let last = repository.add().unwrap();
@@ -142,33 +142,31 @@ fn a_damaged_transaction_record_forces_one_full_copy() {
     assert_eq!(take(&storage, "work"), expected);
 }
 
-/// Regression: the whole history since the last backup was lost.
 #[test]
-fn a_damaged_history_row_loses_only_its_documents() {
+fn a_damaged_page_of_the_history_loses_only_earlier_states() {
     let fixture = Fixture::new(true);
     let storage = fixture.open();
     write(&storage, "a", "what a was before");
-    write(&storage, "b", "what b was before");
+    write(&storage, "b", "second");
     fixture.repository(&storage).add().unwrap();
     let before = write(&storage, "c", "third");
     let after = write(&storage, "a", "later");
-    delete(&storage, "b");
     let storage = fixture.damage(storage, "what a was before");
+    delete(&storage, "b");
     let repository = fixture.repository(&storage);
     let damage = first(repository.add());
     assert!(damage.contains("history"), "{damage}");
 
-    let damage = first(repository.restore_until("work", before, "before"));
-    assert!(
-        damage.starts_with("document `a` of `private.notes`"),
-        "{damage}"
-    );
-    let expected = texts(&[("b", "what b was before"), ("c", "third")]);
-    assert_eq!(take(&storage, "before"), expected);
+    let error = repository
+        .restore_until("work", before, "before")
+        .unwrap_err();
+    assert!(matches!(error, Error::StateNotInBackups { .. }), "{error}");
+    write(&storage, "b", "again");
+    repository.add().unwrap(); // The page is reported once.
     repository.restore_until("work", after, "after").unwrap();
-    let expected = texts(&[("a", "later"), ("b", "what b was before"), ("c", "third")]);
+    let expected = texts(&[("a", "later"), ("b", "second"), ("c", "third")]);
     assert_eq!(take(&storage, "after"), expected);
-    repository.add().unwrap(); // The damaged row is gone.
+    storage.close().unwrap(); // Its checkpoint appends to the history.
 }
 
 #[test]
@@ -179,16 +177,16 @@ fn history_continues_after_an_unreadable_transaction() {
     fixture.repository(&storage).add().unwrap();
     let before = write(&storage, "b", "second");
     // In the record and in the history.
-    let after = write(&storage, "deleted-and-damaged", "");
-    delete(&storage, "a");
+    write(&storage, "deleted-and-damaged", "");
+    let after = delete(&storage, "deleted-and-damaged");
     let storage = fixture.damage(storage, "deleted-and-damaged");
+    delete(&storage, "a");
     let repository = fixture.repository(&storage);
     first(repository.add());
     let error = repository
         .restore_until("work", before, "before")
         .unwrap_err();
     assert!(matches!(error, Error::StateNotInBackups { .. }), "{error}");
-    // The document itself is damaged as well.
     repository.restore_until("work", after, "after").unwrap();
     let expected = texts(&[("a", "first"), ("b", "second")]);
     assert_eq!(take(&storage, "after"), expected);
@@ -275,16 +273,14 @@ fn the_last_copy_of_a_damaged_document_stays_in_the_backups() {
         texts(&[("a", "what is there of a"), ("b", "second")])
     );
 
-    // Each is reported until it is rewritten.
+    // Both documents of the page and the key are reported each time, and new ones are copied.
     write(&storage, "c", "third");
     let is_incomplete = |expected| {
         let added = repository.add();
         matches!(added, Err(Error::IncompleteBackup { count, .. }) if count == expected)
     };
-    assert!(is_incomplete(2));
-    write(&storage, "a", "whole again");
-    assert!(is_incomplete(1));
-    let expected = texts(&[("a", "whole again"), ("b", "second"), ("c", "third")]);
+    assert!(is_incomplete(3));
+    let expected = texts(&[("a", "what is there of a"), ("b", "second"), ("c", "third")]);
     assert_eq!(restored(), expected);
 }
 

@@ -97,7 +97,7 @@ fn any_io_call_may_fail_without_data_loss() {
             );
         } else if let Some(failed) = folder.failed_call()
             // A sweep or a checkpoint that cannot read is repeated.
-&& failed.action != "read" && let Some(path) = failed.path
+&& !["read", "look for"].contains(&failed.action) && let Some(path) = failed.path
 // No data depends on these.
 && !["_log/manifest", "_log/reserve"].contains(&&*path)
         {

@@ -49,8 +49,15 @@ impl Monitor {
             .databases()
             .filter(|name| status.leader_of(name).is_none());
         let electing = electing.map(str::to_owned).collect::<Vec<_>>();
+        // A move can be without a leader for a moment too, and its progress must stay visible.
+        let is_settling = |status: &Status, name: &str| {
+            status.step(name).is_some()
+                && status
+                    .replicas_of(name)
+                    .all(|(_, replica)| replica.snapshot_progress.is_none())
+        };
         while status.leader.is_some()
-            && electing.iter().any(|name| status.step(name).is_some())
+            && electing.iter().any(|name| is_settling(&status, name))
             && status
                 .nodes
                 .iter()

@@ -378,8 +378,12 @@ fn what_another_node_encrypts_is_encrypted_in_a_series_or_refused() {
 fn a_backup_reads_the_replica_with_the_least_damage() {
     let [mut a, mut b] = cluster(Mode::Leader);
     let values = ["the first value", "the second value"];
+    let in_own_page = |value| format!("{value:20000}");
     for (key, value) in ["1", "2"].iter().zip(values) {
-        a.notes().set_key(*key, &value).execute().unwrap();
+        a.notes()
+            .set_key(*key, &in_own_page(value))
+            .execute()
+            .unwrap();
     }
     b.expect([]);
     b.damage(&values);
@@ -393,7 +397,7 @@ fn a_backup_reads_the_replica_with_the_least_damage() {
     for copy in [copy, restored(full.path())] {
         assert_eq!(
             copy.notes().get_key("1").into().unwrap(),
-            Some(values[0].to_owned())
+            Some(in_own_page(values[0]))
         );
     }
 

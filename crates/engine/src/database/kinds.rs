@@ -19,7 +19,7 @@ pub(super) const KINDS: &[&dyn IndexKind] = &[
 
 /// Returns whether a table holds index entries that the store should prefix-compress.
 pub fn is_packed_table(name: &str) -> bool {
-    KINDS.iter().any(|kind| kind.packs_table(name))
+    name == crate::kv::EXPIRATIONS_TABLE || KINDS.iter().any(|kind| kind.packs_table(name))
 }
 
 /// Lists the indexes in a snapshot.

@@ -55,7 +55,7 @@ pub(super) fn update_local_tables(store: &store::Database, schematic: &Schematic
 /// whether there was such a page.
 pub(super) fn drop_damaged_indexes(store: &store::Database) -> Result<bool> {
     let pages = store.damaged_pages()?;
-    let Some(page) = pages.iter().find(|page| page.is_derived()) else {
+    let Some(mut page) = pages.into_iter().find(store::DamagedPage::is_derived) else {
         return Ok(false);
     };
     let has_eager = store
@@ -79,6 +79,7 @@ pub(super) fn drop_damaged_indexes(store: &store::Database) -> Result<bool> {
             kinds::drop_indexes(plan, Scope::Replicated)
         })?;
     }
-    store.replace_page(page)?;
+    crate::kv::repair(store, &mut page)?;
+    store.replace_page(&page)?;
     Ok(true)
 }

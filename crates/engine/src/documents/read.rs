@@ -28,8 +28,6 @@ pub struct List {
     ids: Range<DocumentId>,
     order: Sort,
     limit: usize,
-    /// Whether a damaged page fails the scan, instead of appearing as one damaged document.
-    pub fails_at_damaged_pages: bool,
     /// The documents to omit.
     pub hidden: Option<Hidden>,
 }
@@ -45,7 +43,6 @@ impl List {
             ids,
             order,
             limit,
-            fails_at_damaged_pages: false,
             hidden: None,
         }
     }
@@ -199,12 +196,9 @@ impl<R: Read> Documents<'_, R> {
             return Ok(());
         }
         let (ids, order) = (bounds(&list.ids), direction(list.order));
-        let mut entries = if list.fails_at_damaged_pages {
-            self.reader.range(self.collection.documents, ids, order)?
-        } else {
-            self.reader
-                .range_past_damage(self.collection.documents, ids, order)?
-        };
+        let mut entries = self
+            .reader
+            .range_past_damage(self.collection.documents, ids, order)?;
         if capacity.bypasses_cache {
             entries.bypass_cache();
         }

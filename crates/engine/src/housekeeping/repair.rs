@@ -10,7 +10,7 @@ use crate::context::Context;
 use crate::index::Indexes;
 use crate::sync::{WaitPolicy, lock};
 use crate::write::PendingWrite;
-use crate::{Error, Result, user_code};
+use crate::{Error, Result, kv, user_code};
 
 /// The repairer of one database's indexes.
 pub struct Repairer {
@@ -56,7 +56,8 @@ impl Repairer {
         if !page.is_derived() {
             return Ok(false);
         }
-        let (store, mut supplied) = (&self.context.store, Vec::new());
+        let store = &self.context.store;
+        let mut supplied = vec![kv::repair(store, &mut page)?];
         for index in self.indexes.iter() {
             supplied.extend(index.repair(&self.context, &mut page)?);
         }

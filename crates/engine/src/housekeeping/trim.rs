@@ -4,14 +4,14 @@ use std::ops::Bound;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, TryLockError};
 
-use bonsaidb_store::{Direction, Plan, Read, Scope, TableId};
+use bonsaidb_store::{Plan, Scope, TableId};
 
 use crate::context::Context;
 use crate::documents::changes::ChangePosition;
 use crate::idempotency;
 use crate::index::Indexes;
 use crate::sync::lock;
-
+use crate::tables::intact_keys;
 use crate::transactions::gaps;
 use crate::transactions::retention::{self, HISTORY_SEGMENTS, SEGMENTS, Segment};
 use crate::{Error, Result};
@@ -173,8 +173,7 @@ impl Trimmer {
             self.context.check_open()?;
             let snapshot = self.context.store.snapshot()?;
             let range = (start.as_ref().map(Vec::as_slice), Bound::Excluded(end));
-            let rows = snapshot.range(table, range, Direction::Ascending)?;
-            let keys = rows.keys(self.trim_batch())?;
+            let keys = intact_keys(&snapshot, table, range, self.trim_batch())?;
             drop(snapshot);
             let Some(last) = keys.last().cloned() else {
                 return Ok(());
@@ -204,6 +203,7 @@ mod tests {
 
     use bonsaidb_core::schema::Collection;
     use bonsaidb_core::transaction::{Operation, Transaction, WriteToken};
+    use bonsaidb_store::{Direction, Read};
     use serde::{Deserialize, Serialize};
 
     use super::*;

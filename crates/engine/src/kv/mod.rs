@@ -9,6 +9,7 @@ mod command;
 mod entry;
 mod flush;
 mod journal;
+mod repair;
 mod snapshot;
 mod store;
 mod tables;
@@ -16,6 +17,7 @@ mod transaction;
 mod verify;
 
 pub use entry::{Entry, row_key_of};
+pub(crate) use repair::repair;
 pub use snapshot::KvSnapshot;
 pub use store::KeyValueStore;
 pub use tables::{EXPIRATIONS_TABLE, KEYS_TABLE};

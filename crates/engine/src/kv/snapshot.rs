@@ -64,8 +64,8 @@ impl<T> KvSnapshot<T> {
                     if let Some(entry) = entry {
                         flow = visit(changed, Ok(entry))?;
                     }
-                    // A dirty entry hides the stored one.
-                    if flow.is_break() || **changed == *key {
+                    // A dirty entry hides the stored one, but not the rest of a damaged page.
+                    if flow.is_break() || **changed == *key && value.is_ok() {
                         return Ok(flow);
                     }
                 }

@@ -6,13 +6,13 @@
 
 use std::ops::ControlFlow;
 
-use bonsaidb_store::{Plan, Scope, Snapshot, TableId};
+use bonsaidb_store::{ALL_KEYS, Direction, Plan, Read, Scope, Snapshot, TableId};
 
 use super::PIECE_BYTES;
 use super::gaps::{self, Gap};
 use super::retention::{HISTORY_SEGMENTS, Segment};
 use crate::changeset::{self, Changeset, State, key_of, split_key};
-use crate::tables::{META_TABLE, replicated_table, scan};
+use crate::tables::{META_TABLE, intact_keys, replicated_table};
 use crate::{Error, Result};
 
 /// The table of the history.
@@ -45,7 +45,7 @@ pub fn find(snapshot: &Snapshot) -> Option<TableId> {
 /// Returns the gaps before the transactions of the history. Damage hides them, so that it prevents no backup.
 pub fn gaps(snapshot: &Snapshot) -> Result<Vec<Gap>> {
     let read = |history| -> Result<_> {
-        let first = scan(snapshot, history)?.keys(1)?.pop();
+        let first = intact_keys(snapshot, history, ALL_KEYS, 1)?.pop();
         let first = first
             .and_then(|key| key.first_chunk().copied())
             .map_or(u64::MAX, u64::from_be_bytes);
@@ -85,31 +85,41 @@ pub fn append(plan: &mut Plan<'_>, history: TableId, changes: &[u8]) {
     }
 }
 
-/// Calls `visit` with each transaction id and its changeset or read error, in order.
+/// Calls `visit` with each transaction id and its changeset, in order. A damaged page gives one error, with an id that
+/// is not below those in it.
 pub fn visit(
     snapshot: &Snapshot,
     history: TableId,
     mut visit: impl FnMut(u64, Result<Vec<u8>>) -> Result<()>,
 ) -> Result<()> {
-    let mut rows = scan(snapshot, history)?;
+    let mut rows = snapshot.range_past_damage(history, ALL_KEYS, Direction::Ascending)?;
     let mut last = None;
     rows.visit_all(|key, piece| {
         let (transaction, number) = key.split_first_chunk().ok_or_else(damaged)?;
         let transaction = u64::from_be_bytes(*transaction);
-        if number.is_empty() {
-            let piece = piece.map(<[u8]>::to_vec).map_err(Error::from);
-            let record = last.replace((transaction, piece));
-            record.map_or(Ok(()), |(transaction, changes)| visit(transaction, changes))?;
-        } else if let Some((_, changes)) = last.as_mut().filter(|last| last.0 == transaction) {
-            match (&mut *changes, piece) {
-                (Ok(changes), Ok(piece)) => changes.extend_from_slice(piece),
-                (Ok(_), Err(error)) => *changes = Err(error.into()),
-                (Err(_), _) => {}
+        match piece {
+            Err(error) => {
+                last = None; // The page may have its other pieces.
+                visit(transaction, Err(error.into()))?;
             }
-        } // Other pieces belong to a partly trimmed record.
+            Ok(piece) if number.is_empty() => {
+                let record = last.replace((transaction, piece.to_vec()));
+                record.map_or(Ok(()), |(transaction, changes)| {
+                    visit(transaction, Ok(changes))
+                })?;
+            }
+            // Other pieces belong to a partly trimmed record.
+            Ok(piece) => {
+                if let Some((_, changes)) = last.as_mut().filter(|last| last.0 == transaction) {
+                    changes.extend_from_slice(piece);
+                }
+            }
+        }
         Ok::<_, Error>(ControlFlow::Continue(()))
     })?;
-    last.map_or(Ok(()), |(transaction, changes)| visit(transaction, changes))
+    last.map_or(Ok(()), |(transaction, changes)| {
+        visit(transaction, Ok(changes))
+    })
 }
 
 /// A key and its before-image.

@@ -5,11 +5,11 @@
 //!
 //! The clock is read only while planning, so replay is deterministic.
 
-use std::ops::ControlFlow;
+use std::ops::{Bound, ControlFlow};
 use std::time::Duration;
 
 use bonsaidb_store::environment;
-use bonsaidb_store::{Read, TableId};
+use bonsaidb_store::{Direction, Read, TableId};
 
 use super::damaged;
 use crate::{Error, Result};
@@ -90,11 +90,18 @@ impl Segment {
         now_ms: u64,
     ) -> Result<(Vec<Self>, u64)> {
         let start = (last + 1).to_be_bytes();
-        let mut rows = reader.range_from(transactions, &start)?;
+        let mut rows = reader.range_past_damage(
+            transactions,
+            (Bound::Included(&start[..]), Bound::Unbounded),
+            Direction::Ascending,
+        )?;
         let mut segments = Vec::new();
         let mut open = Self::default();
-        // A damaged record must not prevent trimming.
         rows.visit_all(|key, value| {
+            // A damaged page must not prevent trimming.
+            let Ok(value) = value else {
+                return Ok(ControlFlow::Continue(()));
+            };
             let (sequence, _) = key.split_first_chunk().ok_or_else(damaged)?;
             let sequence = u64::from_be_bytes(*sequence);
             // A segment never splits a record.
@@ -102,7 +109,7 @@ impl Segment {
                 segments.push(std::mem::take(&mut open));
             }
             open.last = sequence;
-            open.bytes += (key.len() + value.map_or(0, <[u8]>::len)) as u64;
+            open.bytes += (key.len() + value.len()) as u64;
             open.measured_at_ms = now_ms;
             Ok::<_, Error>(ControlFlow::Continue(()))
         })?;

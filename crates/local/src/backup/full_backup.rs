@@ -59,7 +59,14 @@ pub(super) fn write(storage: &Storage, objects: &dyn ObjectStore) -> Result<()> 
     let list = DatabaseList::of(objects);
     let Some(earlier) = list.previous()? else {
         list.begin()?;
-        return write_all(storage, objects, &databases, Pass::Rewrite)?.check();
+        return write_all(
+            storage,
+            objects,
+            &databases,
+            Pass::Rewrite,
+            &Manifest::default(),
+        )?
+        .check();
     };
     Lineage::check_descendant(storage, &earlier)?;
     if !earlier.is_v05 {
@@ -68,12 +75,18 @@ pub(super) fn write(storage: &Storage, objects: &dyn ObjectStore) -> Result<()> 
     let pass = if earlier.is_staged {
         Pass::Rewrite
     } else {
-        write_all(storage, objects, &databases, Pass::Stage)?;
+        write_all(
+            storage,
+            objects,
+            &databases,
+            Pass::Stage,
+            &Manifest::default(),
+        )?;
         Pass::Update
     };
-    let staged = list.read()?.databases;
-    let omissions = write_all(storage, objects, &databases, pass)?;
-    if let Err(error) = remove_staged(storage, objects, &staged) {
+    let staged = list.read()?;
+    let omissions = write_all(storage, objects, &databases, pass, &staged)?;
+    if let Err(error) = remove_staged(storage, objects, &staged.databases) {
         tracing::warn!(%error, "the backup is finished, but its staged copy was not removed");
     }
     omissions.check()
@@ -85,6 +98,7 @@ fn write_all(
     objects: &dyn ObjectStore,
     databases: &[connection::Database],
     pass: Pass,
+    staged: &Manifest,
 ) -> Result<Omissions> {
     let (mut reporter, mut omissions) = (storage.backup_reporter(), Omissions::default());
     let mut inventories = BTreeMap::new();
@@ -106,6 +120,12 @@ fn write_all(
     for (database, result) in results {
         match result {
             Ok(Some(checksum)) => _ = inventories.insert(database.name.clone(), checksum),
+            // Its final copy is half written, so the staged one must stay.
+            Err(error @ crate::Error::Store(bonsaidb_store::Error::Io { .. }))
+                if staged.inventories.contains_key(&database.name) =>
+            {
+                return Err(error);
+            }
             // It stays listed, since an earlier backup may have it.
             Err(error) if error.is_damage() => omissions.add(&error),
             Ok(None) | Err(_) => unavailable.push(&*database.name),
@@ -211,7 +231,7 @@ impl Writer<'_> {
                 compat_v05::document_name(layout, &id).ok(),
             ))
         })?;
-        source.visit_documents(collection, false, &mut |page| {
+        source.visit_documents(collection, &mut |page| {
             for document in page.documents {
                 let name = match compat_v05::document_name(layout, &document.header.id) {
                     Ok(name) => name,

@@ -7,10 +7,9 @@ use bonsaidb_core::connection::{Page, Range, Sort, TransactionsAfter};
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
 use bonsaidb_core::keyvalue::Timestamp;
 use bonsaidb_core::schema::CollectionName;
-use bonsaidb_core::transaction::Executed;
 use bonsaidb_engine::limits::PageCapacity;
 use bonsaidb_engine::tables::{has_rows, stored_collections};
-use bonsaidb_engine::transactions::{self, history};
+use bonsaidb_engine::transactions::history;
 use bonsaidb_engine::write::IdCounters;
 use bonsaidb_store::{Read, Scope, Snapshot};
 
@@ -121,12 +120,11 @@ impl SnapshotReader for LocalSnapshot {
     fn visit_documents(
         &self,
         collection: &CollectionName,
-        needs_ids: bool,
+
         visit: &mut dyn FnMut(Page) -> Result<()>,
     ) -> Result<()> {
         let (reader, collection) = (&self.kv.snapshot, self.collection(collection)?);
         let mut list = List::new(Range::from(..), Sort::Ascending, None);
-        list.fails_at_damaged_pages = needs_ids;
         loop {
             let mut capacity = PageCapacity::of(PAGE_BYTES);
             visit(Documents { reader, collection }.list(&mut list, &mut capacity)?)?;
@@ -172,12 +170,6 @@ impl SnapshotReader for LocalSnapshot {
     fn transactions_after(&self, id: u64) -> Result<TransactionsAfter> {
         let log = &self.database.state.transaction_log;
         log.after(&self.kv.snapshot, id, None)
-    }
-
-    fn transaction(&self, id: u64) -> Result<Option<Executed>> {
-        let table = self.database.state.transaction_log.table;
-        let executed = transactions::list(&self.kv.snapshot, table, Some(id), Some(1))?;
-        Ok(executed.into_iter().find(|executed| executed.id == id))
     }
 
     fn marks(&self, repository: &str) -> Result<Vec<u8>> {

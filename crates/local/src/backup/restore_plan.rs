@@ -182,7 +182,7 @@ fn deletions(source: &Source) -> Result<(Transaction, KeyTransaction)> {
         .keys()
         .filter(|name| **name != catalog)
     {
-        source.visit_documents(collection, true, &mut |mut page| {
+        source.visit_documents(collection, &mut |mut page| {
             for document in page.documents {
                 documents.push(Operation::delete(collection.clone(), document.header));
             }
@@ -191,7 +191,12 @@ fn deletions(source: &Source) -> Result<(Transaction, KeyTransaction)> {
                 .map_or(Ok(()), |damaged| Err(damaged.error.into()))
         })?;
     }
-    source.visit_keys(&mut |row, _| {
+    source.visit_keys(&mut |row, stored| {
+        if let Err(error) = stored
+            && error.is_damaged_page()
+        {
+            return Err(error);
+        }
         let entry = split_row_key(row).filter(|(namespace, _)| *namespace != journal::NAMESPACE);
         keys.operations
             .extend(entry.map(|(namespace, key)| KeyOperation {

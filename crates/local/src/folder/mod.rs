@@ -163,10 +163,14 @@ fn lock_folder(
     };
     if guesses_id && file.length().map_err(at)? > 0 {
         let stored = StorageId::read(file).ok().flatten().map(|(id, _)| id);
+        // After a rotation, a retired key with another name may decrypt older master keys.
+        let confirmed =
+            stored.filter(|id| folder.exists(&format!("vault-keys/{id}")).unwrap_or(false));
         let unimportant = (!has("master-keys")?).then(StorageId::random);
         return Ok((
             lock,
             given
+                .or(confirmed)
                 .or_else(|| id_of_vault(folder))
                 .or(stored)
                 .or(unimportant)

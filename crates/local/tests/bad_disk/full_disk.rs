@@ -61,7 +61,12 @@ fn deletions_make_room() {
             fill(&mut workload, &databases, bytes);
             assert!(
                 workload.model[0].len() * bytes > capacity / 4,
-                "the WAL takes the room"
+                "{} documents of {bytes} bytes fill the disk: {:?}",
+                workload.model[0].len(),
+                disk.files()
+                    .into_iter()
+                    .map(|name| (disk.content(&name).map(|bytes| bytes.len()), name))
+                    .collect::<Vec<_>>()
             );
             if workload.random.chance(50) {
                 if workload.random.chance(50) {

@@ -3,4 +3,5 @@
 mod damage;
 mod failures;
 mod full_disk;
+mod tables;
 mod workload;

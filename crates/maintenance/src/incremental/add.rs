@@ -201,6 +201,7 @@ impl BackupWriter<'_> {
             omissions,
             reporter,
             copied: 0,
+            last: Vec::new(),
             damaged: ChangedKeys::new(source),
             fits: true,
         }
@@ -214,7 +215,12 @@ impl BackupWriter<'_> {
             damaged.push(key, None)?;
         }
         let damaged = damaged.finish(transaction)?;
-        let history = history::copy(source, &mut self.dedup, omissions)?;
+        let history = history::copy(
+            source,
+            ancestor.map(|ancestor| ancestor.transaction),
+            &mut self.dedup,
+            omissions,
+        )?;
         // Without a mark, the next backup reads everything again. A read-only storage cannot write one.
         let make_mark = |_| marks::write(source, &self.repository, ancestor).ok();
         Ok(StoredDatabase {
@@ -260,7 +266,9 @@ impl BackupWriter<'_> {
             }
         }
         if let Some(damage) = damage {
-            omissions.add(&format_args!("{damage}, so everything was copied"));
+            omissions.add(&format_args!(
+                "the transaction log cannot be read, so everything was copied: {damage}"
+            ));
         }
         Ok((0, None))
     }

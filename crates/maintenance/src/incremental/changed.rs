@@ -87,17 +87,3 @@ pub(super) fn after(source: &Source, mut id: u64) -> Result<Option<ChangedKeys>>
         .all(|row| changed.add(key_of(KEYS, row)));
     Ok(fits.then_some(changed))
 }
-
-/// Returns the keys that one transaction changed, unless its record is damaged or trimmed.
-pub(super) fn in_transaction(source: &Source, id: u64) -> Result<Option<ChangedKeys>> {
-    let executed = match source.transaction(id) {
-        Err(error) if error.is_damaged_data() => return Ok(None),
-        executed => executed?,
-    };
-    let mut changed = ChangedKeys::new(source);
-    let Some(executed) = executed else {
-        return Ok(None);
-    };
-    let fits = changed.add_changes(&executed.changes)?;
-    Ok(fits.then_some(changed))
-}

@@ -10,10 +10,8 @@ use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::schema::{CollectionName, Qualified};
 use bonsaidb_engine::changeset::{KEYS, State, key_of};
 use bonsaidb_engine::progress::ProgressReporter;
-use bonsaidb_local::Error;
 use bonsaidb_local::config::BackupProgress;
-use bonsaidb_local::internal::{Omissions, Source, document_value};
-use bonsaidb_store as store;
+use bonsaidb_local::internal::{Omissions, Presence, Source, document_value};
 
 use super::changed::ChangedKeys;
 use super::fallback::Fallback;
@@ -33,6 +31,8 @@ pub(super) struct Copier<'a, 'b> {
     pub omissions: &'a mut Omissions,
     pub reporter: ProgressReporter<BackupProgress>,
     pub copied: u64,
+    /// The last key that was copied, or found damaged.
+    pub last: Vec<u8>,
     /// The keys of damaged values, and whether all of them fit in memory.
     pub damaged: ChangedKeys,
     pub fits: bool,
@@ -68,26 +68,26 @@ impl Copier<'_, '_> {
             self.copy_documents(&container, collection)?;
         }
         let source = self.source;
-        source.visit_keys(&mut |row, entry| {
-            let value = entry.map(|entry| Some(entry.encode(None)));
-            self.push_result(&key_of(KEYS, row), value)
+        source.visit_keys(&mut |row, entry| match entry {
+            Err(error) if error.is_damaged_data() => {
+                self.carry_page_forward(&key_of(KEYS, row), &error)
+            }
+            entry => self.push(&key_of(KEYS, row), Some(&entry?.encode(None))),
         })
     }
 
     fn copy_documents(&mut self, container: &str, collection: &CollectionName) -> Result<()> {
-        // The ids on a damaged page are unknown, so its documents cannot fall back one by one.
-        let (source, needs_ids) = (self.source, self.fallback.has_any());
-        source.visit_documents(collection, needs_ids, &mut |page| {
+        self.source.visit_documents(collection, &mut |page| {
             let mut damaged = page.damaged.into_iter().peekable();
             for (index, document) in page.documents.iter().enumerate() {
                 while let Some(damaged) = damaged.next_if(|damaged| damaged.after <= index) {
-                    self.carry_forward(&key_of(container, &damaged.id), &damaged.error)?;
+                    self.carry_page_forward(&key_of(container, &damaged.id), &damaged.error)?;
                 }
                 let key = key_of(container, &document.header.id);
                 self.push(&key, Some(&document_value(document)))?;
             }
             for damaged in damaged {
-                self.carry_forward(&key_of(container, &damaged.id), &damaged.error)?;
+                self.carry_page_forward(&key_of(container, &damaged.id), &damaged.error)?;
             }
             Ok(())
         })
@@ -100,19 +100,34 @@ impl Copier<'_, '_> {
 
     fn push_result(&mut self, key: &[u8], value: Result<Option<Vec<u8>>>) -> Result<()> {
         match value {
-            Err(error @ Error::Store(store::Error::DamagedPage { .. }))
-                if self.fallback.has_any() =>
-            {
-                Err(error)
-            }
             Err(error) if error.is_damaged_data() => self.carry_forward(key, &error),
             value => self.push(key, value?.as_deref()),
         }
     }
 
+    /// Handles the damage that a scan reports at `end`. The keys of a damaged page are unknown, so it tries those of the last backup.
+    fn carry_page_forward(&mut self, end: &[u8], reason: &dyn Display) -> Result<()> {
+        if *self.last == *end {
+            self.omissions.add(reason); // A newer value hides the last key of the page.
+            return Ok(());
+        }
+        while let Some(key) = self
+            .fallback
+            .key_after(&self.last)?
+            .filter(|key| **key < *end)
+        {
+            if let [Presence::Damaged] = self.source.presence(std::slice::from_ref(&key))?[..] {
+                self.carry_forward(&key, reason)?;
+            }
+            self.last = key;
+        }
+        self.carry_forward(end, reason)
+    }
+
     /// Copies the last backup's version of a damaged value.
     fn carry_forward(&mut self, key: &[u8], reason: &dyn Display) -> Result<()> {
         self.omissions.add(reason);
+        key.clone_into(&mut self.last);
         self.fits &= self.damaged.add(key.to_vec());
         match self.fallback.find(key, self.collections)? {
             Some(State::Value(value)) => self.push(key, Some(&value)),
@@ -124,6 +139,7 @@ impl Copier<'_, '_> {
 
     fn push(&mut self, key: &[u8], value: Option<&[u8]>) -> Result<()> {
         self.run.push(key, value)?;
+        key.clone_into(&mut self.last);
         self.copied += 1;
         if self.copied.is_multiple_of(PROGRESS_INTERVAL) {
             self.report(false);

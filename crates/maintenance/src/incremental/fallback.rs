@@ -36,9 +36,10 @@ impl<'a> Fallback<'a> {
         }
     }
 
-    /// Whether a lookup can succeed.
-    pub fn has_any(&self) -> bool {
-        !self.runs.is_empty()
+    /// Returns the first key after `key`.
+    pub fn key_after(&mut self, key: &[u8]) -> Result<Option<Vec<u8>>> {
+        self.seek(&[key, &[0]].concat())?;
+        Ok(self.next.as_ref().map(|next| next.0.clone()))
     }
 
     /// Returns the state of a key, if it is known. Keys must ascend from call to call.
@@ -50,19 +51,26 @@ impl<'a> Fallback<'a> {
         let has_same_ids = split_key(key).is_some_and(|(container, _)| {
             self.collections.get(container) == collections.get(container)
         });
-        if !has_same_ids || self.runs.is_empty() {
+        if !has_same_ids {
             return Ok(None);
         }
-        let found = self.advance(key);
-        if found.as_ref().is_err_and(Damage::is_permanent_error) {
-            self.runs.clear();
-            return Ok(None);
-        }
-        found?;
+        self.seek(key)?;
         Ok(self.next.take_if(|next| next.0 == key).map(|next| next.1))
     }
 
-    /// Seeks to the first key that is not less than `key`.
+    /// Seeks to the first key that is not less than `key`. Damaged runs end the cursor.
+    fn seek(&mut self, key: &[u8]) -> Result<()> {
+        if self.runs.is_empty() {
+            return Ok(());
+        }
+        let found = self.advance(key);
+        if found.as_ref().is_err_and(Damage::is_permanent_error) {
+            (self.runs, self.next) = (Vec::new(), None);
+            return Ok(());
+        }
+        found
+    }
+
     fn advance(&mut self, key: &[u8]) -> Result<()> {
         let merged = match &mut self.merged {
             Some(merged) => merged,

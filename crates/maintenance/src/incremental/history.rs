@@ -9,7 +9,6 @@ use bonsaidb_engine::transactions::history;
 use bonsaidb_local::internal::{Omissions, Source};
 use serde::{Deserialize, Serialize};
 
-use super::changed;
 use super::dedup::DedupWriter;
 use super::run::{Run, RunWriter};
 use crate::Result;
@@ -30,9 +29,10 @@ pub(super) struct History {
     pub gaps: Vec<Gap>,
 }
 
-/// Copies the history of a database, if it keeps one.
+/// Copies the history of a database, if it keeps one. `backed_up` is the last transaction of the previous backup.
 pub(super) fn copy(
     source: &Source,
+    backed_up: Option<u64>,
     dedup: &mut DedupWriter<'_>,
     omissions: &mut Omissions,
 ) -> Result<Option<History>> {
@@ -50,17 +50,14 @@ pub(super) fn copy(
         copied.since = copied.since.min(transaction.saturating_sub(1));
         match changes.and_then(|changes| batch.push_all(transaction, &changes)) {
             Err(error) if error.is_damaged_data() => {
-                omissions.add(&error);
-                // The transaction log names the affected keys. Without it, no earlier state is restorable.
-                if let Some(changed) = changed::in_transaction(source, transaction)? {
-                    for key in changed.keys {
-                        batch.push(key, transaction, State::Damaged);
-                    }
-                } else {
-                    batch = Batch::default();
-                    copied.since = transaction;
-                    copied.runs.clear();
+                // The page cannot be trimmed, so later backups meet it again.
+                if Some(transaction) > backed_up {
+                    omissions.add(&error);
                 }
+                // Without these before-images, no earlier state can be restored.
+                batch = Batch::default();
+                copied.since = last;
+                copied.runs.clear();
             }
             pushed => pushed?,
         }

@@ -110,7 +110,15 @@ pub fn recover_database(
             .others_lacking_wal
             .iter()
             .any(|name| name == ADMIN_DATABASE_NAME);
-    let recovered = repair::repair(&store.database(database)?, salvaged)?;
+    // The meta table has the position from which the journal is replayed.
+    let lacks_journal = salvaged.gaps.iter().any(|gap| gap.table == META_TABLE)
+        && store.journaled().iter().any(|name| name == database);
+    let mut recovered = repair::repair(&store.database(database)?, salvaged)?;
+    recovered.lacks_keys |= lacks_journal;
+    // Opening accepts their loss. It comes last, so that a repeated recovery still names them.
+    for name in &recovered.others_lacking_wal {
+        let _ = store.database(name); // One that fails to open needs a salvage of its own.
+    }
     store.close()?;
     if may_lack_databases
         && let Err(error) = Storage::recover(configuration).and_then(Storage::close)

@@ -4,7 +4,8 @@
 //! 1. The pending keys of a level sort after those of all higher levels.
 //! 2. Pages are full. Only the last two before an unchanged subtree split their rows evenly, except at the end of a
 //!    table, where appends are expected.
-//! 3. Derived rows share no leaf with others, so that a damaged one can be rebuilt.
+//! 3. The fences of a leaf stay within its [`section`], and end at the last row of that. [Empty](PageRef::EMPTY) children
+//!    have the keys in between. So a damaged leaf affects neither other tables nor appends.
 
 use std::ops::Range;
 
@@ -15,7 +16,7 @@ use super::page::{BLOCK_BYTES, Branch, PageRef};
 use super::page_writer::PageWriter;
 use super::row_buffer::RowBuffer;
 use crate::error::Result;
-use crate::ids::{Scope, TableId};
+use crate::ids::TableId;
 use crate::rows::{self, TABLE_BYTES, split_row_key};
 
 /// The maximum size of a multi-row leaf, which grows only to avoid wasted space. A longer row gets its own leaf.
@@ -43,8 +44,8 @@ pub(super) struct Builder<'w, 'a> {
     /// The pages of each height that have no parent yet, and the bytes that they take in one.
     levels: Vec<(Vec<Child>, usize)>,
     page: Vec<u8>,
-    /// The table of the last row.
-    table: TableId,
+    /// The section of the last row or fence. `None` after the last subtree of the tree.
+    section: Option<TableId>,
 }
 
 impl<'w, 'a> Builder<'w, 'a> {
@@ -56,7 +57,7 @@ impl<'w, 'a> Builder<'w, 'a> {
             checksums: Vec::new(),
             levels: Vec::new(),
             page: Vec::new(),
-            table: TableId::META,
+            section: Some(TableId::META),
         }
     }
 
@@ -67,11 +68,7 @@ impl<'w, 'a> Builder<'w, 'a> {
         value: &[u8],
         stored: Option<RowChecksum>,
     ) -> Result<()> {
-        if let Some((table, _)) = split_row_key(key)
-            && table != self.table
-        {
-            self.begin_table(table, key)?;
-        }
+        self.enter(key, key.len() > TABLE_BYTES)?;
         let length = key.len() + value.len();
         let checksum = || stored.unwrap_or_else(|| rows::checksum(key, value));
         if length > LEAF_BYTES_MAX {
@@ -83,33 +80,29 @@ impl<'w, 'a> Builder<'w, 'a> {
         self.checksums.push((!is_packed).then(checksum));
         self.rows.push(key, value);
         if self.rows.bytes.len() > 3 * LOOKAHEAD_BYTES {
-            self.write_leaves(None)?;
+            self.write_leaves(None, false)?;
         }
         Ok(())
     }
 
-    /// Tables of different classes share no leaf.
-    fn class(&self, table: TableId) -> Option<Scope> {
-        self.packed.is_derived(table).then_some(table.scope())
+    /// Moves to the section of a key. Its number is the fence before it, unless that is the key of a row itself.
+    #[inline]
+    fn enter(&mut self, key: &[u8], has_fence: bool) -> Result<()> {
+        if let Some(next) = section(key).filter(|next| Some(*next) != self.section) {
+            self.end_section()?;
+            self.section = Some(next);
+            if has_fence {
+                self.push_child(0, (PageRef::EMPTY, next.to_bytes().to_vec()))?;
+            }
+        }
+        Ok(())
     }
 
     #[cold]
-    fn begin_table(&mut self, table: TableId, key: &[u8]) -> Result<()> {
-        let before = std::mem::replace(&mut self.table, table);
-        if self.rows.len() == 0 || self.class(before) == self.class(table) {
-            return Ok(());
-        }
-        if self.class(table).is_some() {
-            return self.end_leaves_before(key);
-        }
-        // The fences of a derived leaf must not reach into this table.
-        let next = TableId::new(before.as_u32().saturating_add(1));
-        let end = if self.packed.is_derived(next) {
-            next.to_bytes().to_vec()
-        } else {
-            self.rows.key(self.rows.len() - 1).to_vec()
-        };
-        self.write_leaves(Some(&end))
+    fn end_section(&mut self) -> Result<()> {
+        let last = self.rows.len().checked_sub(1);
+        let end = last.map(|last| self.rows.key(last).to_vec());
+        self.write_leaves(end.as_deref(), false)
     }
 
     /// Copies a leaf to a lower block, if there is room for it.
@@ -122,6 +115,7 @@ impl<'w, 'a> Builder<'w, 'a> {
 
     /// Adds an unchanged leaf with a single row.
     pub fn push_single(&mut self, leaf: PageRef, key: &[u8]) -> Result<()> {
+        self.enter(key, key.len() > TABLE_BYTES)?;
         self.end_leaves_before(key)?;
         self.push_child(0, (leaf, key.to_vec()))
     }
@@ -133,23 +127,21 @@ impl<'w, 'a> Builder<'w, 'a> {
         height: usize,
         [lower, upper]: [&[u8]; 2],
     ) -> Result<()> {
-        self.write_leaves(Some(lower))?;
+        self.enter(lower, true)?;
+        self.write_leaves(Some(lower), true)?;
+        self.section = section(upper);
         (0..height).try_for_each(|below| self.end_branches(below))?;
         self.push_child(height, (root, upper.to_vec()))
     }
 
     /// Returns whether a subtree of this height and lower fence would end a page that is nearly empty.
     pub fn is_underfull(&self, height: usize, lower: Option<&[u8]>) -> bool {
-        let table = lower
-            .and_then(split_row_key)
-            .map_or(self.table, |(table, _)| table);
         let bytes_min = if self.checksums.last() == Some(&None) {
             BLOCK_BYTES
         } else {
             UNDERFULL_BYTES
         };
-        (1..bytes_min).contains(&self.rows.bytes.len())
-            && self.class(table) == self.class(self.table)
+        (1..bytes_min).contains(&self.rows.bytes.len()) && lower.and_then(section) == self.section
             || self
                 .levels
                 .iter()
@@ -159,7 +151,10 @@ impl<'w, 'a> Builder<'w, 'a> {
 
     /// Returns the root, unless there are no rows.
     pub fn finish(mut self) -> Result<Option<PageRef>> {
-        self.write_leaves(Some(&[]))?;
+        self.end_section()?;
+        if self.section.is_some() && !self.levels.is_empty() {
+            self.push_child(0, (PageRef::EMPTY, Vec::new()))?;
+        }
         let mut height = 0;
         loop {
             let mut waiting = self.levels.iter().flat_map(|(children, _)| children);
@@ -173,19 +168,20 @@ impl<'w, 'a> Builder<'w, 'a> {
 
     fn end_leaves_before(&mut self, next: &[u8]) -> Result<()> {
         match self.rows.len().checked_sub(1) {
-            Some(last) => self.write_leaves(Some(&separator(self.rows.key(last), next))),
+            Some(last) => self.write_leaves(Some(&separator(self.rows.key(last), next)), true),
             None => Ok(()),
         }
     }
 
     /// Writes the waiting rows: all of them, given the separator at their `end`, or else those that later ones cannot affect.
-    fn write_leaves(&mut self, end: Option<&[u8]>) -> Result<()> {
+    fn write_leaves(&mut self, end: Option<&[u8]>, has_more: bool) -> Result<()> {
         let (mut start, all) = (0, self.rows.len());
         while start < all && (end.is_some() || self.rows.bytes_from(start) > LOOKAHEAD_BYTES) {
             let mut count = self.fill_leaf(start..all);
-            let is_inside_table = end.is_some_and(|end| {
-                end.get(..TABLE_BYTES) == self.rows.key(start).get(..TABLE_BYTES)
-            });
+            let is_inside_table = has_more
+                && end.is_some_and(|end| {
+                    end.get(..TABLE_BYTES) == self.rows.key(start).get(..TABLE_BYTES)
+                });
             if is_inside_table && (1..count / 2).contains(&(all - start - count)) {
                 count = self.fill_leaf(start..start.midpoint(all));
             }
@@ -285,6 +281,17 @@ impl<'w, 'a> Builder<'w, 'a> {
             .map(|(_, separator)| separator);
         self.push_page(height + 1, separator.unwrap_or_default())
     }
+}
+
+/// Returns the first table of a key's *section*: all system tables, all node-local ones, or any other single table.
+#[inline]
+pub(super) fn section(key: &[u8]) -> Option<TableId> {
+    let (table, _) = split_row_key(key)?;
+    Some(if table < TableId::FIRST {
+        TableId::META
+    } else {
+        table.min(TableId::NODE_FIRST)
+    })
 }
 
 const fn child_bytes((_, separator): &Child) -> usize {

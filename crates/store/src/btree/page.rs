@@ -38,6 +38,17 @@ pub(super) struct PageRef {
 }
 
 impl PageRef {
+    /// A leaf without rows, which has no block and so cannot be damaged.
+    pub const EMPTY: Self = Self {
+        block: 0,
+        blocks: 0,
+        checksum: [0; 16],
+    };
+
+    pub const fn is_empty(self) -> bool {
+        self.blocks == 0
+    }
+
     /// Reads a page number and a checksum.
     pub fn read(bytes: &[u8]) -> Option<Self> {
         let (number, rest) = bytes.split_first_chunk()?;
@@ -47,6 +58,9 @@ impl PageRef {
     /// A page number has 40 bits for the block, and 19 for further blocks.
     fn decode(number: [u8; 8], checksum: Checksum) -> Self {
         let number = u64::from_le_bytes(number);
+        if number == u64::MAX {
+            return Self::EMPTY;
+        }
         Self {
             block: 1 + (number & 0xff_ffff_ffff),
             blocks: 1 + ((number >> 40) & 0x7_ffff),
@@ -55,6 +69,10 @@ impl PageRef {
     }
 
     pub const fn number(self) -> [u8; 8] {
+        if self.is_empty() {
+            return [u8::MAX; 8];
+        }
+
         ((self.block - 1) | (self.blocks - 1) << 40).to_le_bytes()
     }
 

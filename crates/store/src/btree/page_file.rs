@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex};
 
 use super::FileInfo;
 use super::damage::DamagedPages;
-use super::page::{PageRef, offset_of};
+use super::page::{LEAF, PageRef, offset_of};
 use super::read_ahead::RandomReadAhead;
 use crate::error::{Error, Result};
 use crate::fs::Backing;
@@ -66,6 +66,9 @@ impl PageFile {
     /// Like `page`, and prefetches the bytes before `offset`.
     #[inline]
     pub fn page_near(&self, at: PageRef, offset: usize, reuse: Reuse) -> Result<Page> {
+        if at.is_empty() {
+            return Ok(Arc::new([LEAF, 0, 0, 0, 0, 0]));
+        }
         match self
             .memory
             .cache

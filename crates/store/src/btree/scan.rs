@@ -138,7 +138,7 @@ impl TreeWalk {
 impl<'f> Scan<'f> {
     /// Finds the last commit of a file, which has had at least `records_min` WAL records.
     pub(crate) fn new(file: &'f dyn Backing, records_min: u64) -> Option<Self> {
-        let header = Header::read(file).unwrap_or(Header::BLANK);
+        let header = retry(|| Header::read(file)).unwrap_or(Header::BLANK);
         let was_closed = header.is_valid() && !header.is_dirty();
         let mut commits = [header, header.flipped()]
             .iter()
@@ -203,9 +203,9 @@ impl<'f> Scan<'f> {
         Ok(true)
     }
 
-    /// Reads blocks. An I/O error counts as damage.
+    /// Reads blocks. A lasting I/O error counts as damage.
     fn read(&self, block: u64, count: u64) -> Option<Page> {
-        read_page(self.file, block..block + count, None).ok()
+        retry(|| read_page(self.file, block..block + count, None))
     }
 
     fn read_intact(&self, at: PageRef) -> Option<Page> {
@@ -294,6 +294,9 @@ impl<'f> Scan<'f> {
         walk: &mut TreeWalk,
         emit: &mut OnFinding<'_, E>,
     ) -> Result<(), E> {
+        if at.is_empty() {
+            return Ok(());
+        }
         let page = (!walk.seen.contains(at.block))
             .then(|| self.read(at.block, at.blocks))
             .flatten();
@@ -355,6 +358,11 @@ impl<'f> Scan<'f> {
         let page = is_possible.then(|| self.read_rest(block, first))??;
         Leaf::new(&page).has_intact_row().then_some(page)
     }
+}
+
+/// Repeats a read that fails, since salvage leaves out for good what it cannot read.
+fn retry<T>(read: impl Fn() -> std::io::Result<T>) -> Option<T> {
+    (0..3).find_map(|_| read().ok())
 }
 
 /// Returns the file's WAL record count, big-endian, if this leaf has that row.

@@ -68,6 +68,16 @@ fn check(tree: &Tree, model: &Model, range: KeyRange<'_>) {
     }
 }
 
+/// Checks that both fences of each leaf are in one table.
+fn check_sections(tree: &Tree) {
+    tree.visit_bottom_up(&mut |at, fences, _| {
+        let is_branch = tree.file.page(at, crate::memory::Reuse::Never).unwrap()[0] == page::BRANCH;
+        assert!(is_branch || fences.0.unwrap()[..4] == fences.1.unwrap()[..4]);
+        false
+    })
+    .unwrap();
+}
+
 /// Edits of evenly spaced rows: removals, or values up to a given length.
 fn run() -> impl Strategy<Value = (u32, u32, u32, u32, Option<u32>)> {
     let length = prop::option::weighted(
@@ -118,6 +128,7 @@ proptest! {
                 };
             }
             assert_eq!(tree.commit.rows, model.len() as u64);
+            check_sections(&tree);
             assert!(model.iter().step_by(7).all(|(key, value)| tree.get(key).unwrap().as_ref() == Some(value)));
             check(&tree, &model, range.unwrap_or(ALL));
             held.push((tree, model.clone()));

@@ -200,6 +200,9 @@ impl Tree {
         pages_left: &mut u64,
         visitor: &mut PageVisitor<'_>,
     ) -> Result<bool> {
+        if at.is_empty() {
+            return Ok(false);
+        }
         // Branches of a crafted file may share their children.
         *pages_left = pages_left
             .checked_sub(1)
@@ -236,6 +239,9 @@ impl Tree {
         let span = KeySpan::new(range);
         let mut pending = vec![(root, self.height(root)?)];
         while let Some((at, height)) = pending.pop() {
+            if at.is_empty() {
+                continue;
+            }
             if !each(at.extent(), height) {
                 return Err(self.file.damaged(at));
             }

@@ -3,7 +3,7 @@
 use std::iter::Peekable;
 use std::ops::Range;
 
-use super::builder::{Builder, LEAF_BYTES_MAX};
+use super::builder::{Builder, LEAF_BYTES_MAX, section};
 use super::cursor::KeySpan;
 use super::header::Commit;
 use super::leaf::Leaf;
@@ -95,7 +95,7 @@ pub(super) fn update(
         rows: tree.commit.rows,
     };
     if let Some(root) = tree.commit.root {
-        update.subtree(root, tree.height(root)?, (None, None))?;
+        update.subtree(root, tree.height(root)?, (None, None), false)?;
     }
     update.apply_while(|_| true)?;
     let commit = Commit {
@@ -124,9 +124,18 @@ struct Update<'u, 'a, 'f> {
 }
 
 impl Update<'_, '_, '_> {
-    fn subtree(&mut self, at: PageRef, height: usize, fences: Fences<'_>) -> Result<(), Abort> {
+    fn subtree(
+        &mut self,
+        at: PageRef,
+        height: usize,
+        fences: Fences<'_>,
+        ends_section: bool,
+    ) -> Result<(), Abort> {
         let (lower, upper) = fences;
         let is_in_page = |key: &[u8]| upper.is_none_or(|upper| !is_less(upper, key));
+        if at.is_empty() {
+            return self.apply_while(is_in_page);
+        }
         let cleared = self
             .cleared
             .iter()
@@ -134,7 +143,14 @@ impl Update<'_, '_, '_> {
         let cleared = cleared.filter(|span| upper.is_none_or(|upper| !span.starts_after(upper)));
         let is_touched =
             cleared.is_some() || self.edits.peek().is_some_and(|edit| is_in_page(edit.key()));
-        let is_merged = at.blocks == 1 && self.builder.is_underfull(height, lower);
+        let is_appended_to = ends_section
+            && offset_of(at.blocks) <= LEAF_BYTES_MAX as u64
+            && self
+                .edits
+                .peek()
+                .is_some_and(|edit| section(edit.key()) == upper.and_then(section));
+        let is_merged =
+            is_appended_to || at.blocks == 1 && self.builder.is_underfull(height, lower);
         let is_moved = self.moved.binary_search(&at.block).is_ok();
         let bounds = [lower, upper].map(Option::unwrap_or_default);
         match (is_touched || is_merged || is_moved).then(|| self.read(at, height, fences)) {
@@ -143,7 +159,9 @@ impl Update<'_, '_, '_> {
                 let branch = Branch::new(&page);
                 (0..=branch.separators).try_for_each(|index| {
                     let fences = branch.fences(index, fences);
-                    self.subtree(branch.child(index), height - 1, fences)
+                    let ends_section =
+                        index < branch.separators && branch.child(index + 1).is_empty();
+                    self.subtree(branch.child(index), height - 1, fences, ends_section)
                 })
             }
             Some(Ok(page)) if !is_touched && !is_merged => {

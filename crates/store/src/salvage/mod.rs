@@ -54,7 +54,7 @@ pub struct Salvaged {
     pub is_uncertain: bool,
     /// Whether the last writes may be lost: the WAL is incomplete, or the file is outdated or lacks its position.
     pub lacks_wal: bool,
-    /// The other databases that may have lost their last writes with the WAL.
+    /// The other databases that may have lost their last writes with the WAL. Their next opening has to accept that.
     pub others_lacking_wal: Vec<String>,
     /// Whether the [mark](Mark) of an earlier salvage was present. That salvage's losses are not reported again.
     pub was_marked: bool,
@@ -130,7 +130,7 @@ pub fn salvage(
     let salvaged = salvaged.and_then(|(mut salvaged, continuation)| {
         files.close(false, continuation != WalContinuation::Replay)?;
         // Only the old file knows how far the WAL had got.
-        salvaged.others_lacking_wal = check_wal(&registry)?;
+        check_wal(&registry)?;
         salvaged.damaged_file = files.install_salvaged()?;
         Ok(salvaged)
     });
@@ -139,12 +139,18 @@ pub fn salvage(
         files.remove_salvaged();
     })?;
 
-    let store = Store { registry };
-    salvaged.others_lacking_wal.retain(|name| name != database);
-    for name in &salvaged.others_lacking_wal {
-        // One that fails to open needs a salvage of its own.
-        let _ = store.database(name);
+    if let Some(wal) = registry.wal() {
+        let mut others = folder.database_names()?;
+        others.retain(|name| {
+            name != database
+                && lock(&wal.manifest)
+                    .get(name)
+                    .is_some_and(|entry| entry.lacks_wal)
+        });
+        others.sort_unstable();
+        salvaged.others_lacking_wal = others;
     }
+    let store = Store { registry };
     // The loss may have been accepted earlier, with the salvage of another database.
     let replayed = store.database(database)?.inner.file.published()?;
     salvaged.lacks_wal |=

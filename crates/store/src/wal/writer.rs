@@ -366,7 +366,7 @@ impl Writer {
             current.filled = (end + ahead).min(current.extent);
             if let Err(source) = write_zeros(&*current.file, start, current.filled) {
                 current.filled = end;
-                let failure = self.failed("extend", source);
+                let failure = self.failed("write", source);
                 // The group itself may still fit.
                 if failure.is_fatal {
                     return Err(failure);

@@ -7,7 +7,6 @@ use bonsaidb_core as core;
 use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::connection::{Page, TransactionsAfter};
 use bonsaidb_core::schema::CollectionName;
-use bonsaidb_core::transaction::Executed;
 use bonsaidb_engine::Error;
 use bonsaidb_engine::kv::Entry;
 use bonsaidb_local::internal::{Presence, SnapshotInfo, SnapshotReader, Visitor};
@@ -168,13 +167,10 @@ impl SnapshotReader for RemoteSnapshot {
     fn visit_documents(
         &self,
         collection: &CollectionName,
-        needs_ids: bool,
+
         visit: &mut dyn FnMut(Page) -> Result<()>,
     ) -> Result<()> {
-        self.visit(
-            SnapshotRead::Documents(collection.clone(), needs_ids),
-            visit,
-        )
+        self.visit(SnapshotRead::Documents(collection.clone()), visit)
     }
 
     fn visit_keys(&self, visit: Visitor<'_, Entry>) -> Result<()> {
@@ -206,10 +202,6 @@ impl SnapshotReader for RemoteSnapshot {
 
     fn transactions_after(&self, id: u64) -> Result<TransactionsAfter> {
         self.get(SnapshotRead::TransactionsAfter(id))
-    }
-
-    fn transaction(&self, id: u64) -> Result<Option<Executed>> {
-        self.get(SnapshotRead::Transaction(id))
     }
 
     fn marks(&self, repository: &str) -> Result<Vec<u8>> {

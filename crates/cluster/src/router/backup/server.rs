@@ -101,8 +101,8 @@ impl Router {
 
 fn read(snapshot: &LocalSnapshot, request: SnapshotRead, output: &mut Output) -> Result<()> {
     match request {
-        SnapshotRead::Documents(collection, needs_ids) => {
-            snapshot.visit_documents(&collection, needs_ids, &mut |page| output.push(&page))
+        SnapshotRead::Documents(collection) => {
+            snapshot.visit_documents(&collection, &mut |page| output.push(&page))
         }
         SnapshotRead::Keys => snapshot.visit_keys(&mut |key, entry| {
             output.push_row(key, entry.map(|entry| Bytes::from(entry.encode(None))))
@@ -115,7 +115,6 @@ fn read(snapshot: &LocalSnapshot, request: SnapshotRead, output: &mut Output) ->
             snapshot.visit_history(&mut |id, changes| output.push_row(id, changes.map(Bytes::from)))
         }
         SnapshotRead::TransactionsAfter(id) => output.push(&snapshot.transactions_after(id)?),
-        SnapshotRead::Transaction(id) => output.push(&snapshot.transaction(id)?),
         SnapshotRead::Marks(repository) => output.push(&snapshot.marks(&repository)?),
         SnapshotRead::WriteMarks(repository, marks) => snapshot.write_marks(&repository, &marks),
     }

@@ -28,7 +28,8 @@ impl Scan<'_> {
                     pending.extend(
                         (0..=branch.separators)
                             .rev()
-                            .map(|index| branch.child(index)),
+                            .map(|index| branch.child(index))
+                            .filter(|child| !child.is_empty()),
                     );
                     "branch"
                 }
