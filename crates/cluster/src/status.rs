@@ -166,7 +166,10 @@ impl Status {
     }
 
     /// The healthy replicas on live nodes.
-    fn replicas_of(&self, database: &str) -> impl Iterator<Item = (NodeId, &ReplicaStatus)> {
+    pub(crate) fn replicas_of(
+        &self,
+        database: &str,
+    ) -> impl Iterator<Item = (NodeId, &ReplicaStatus)> {
         let up = self.nodes.iter().filter(|(_, node)| node.is_up);
         up.filter_map(move |(id, node)| Some((*id, node.replicas.get(database)?)))
             .filter(|(_, replica)| !replica.has_failed)

@@ -455,15 +455,19 @@ impl Error {
 
     /// Whether the error is corruption of one database, which leaves the others readable.
     #[doc(hidden)]
-    pub const fn is_damage(&self) -> bool {
+    pub fn is_damage(&self) -> bool {
         use store::Error::{Encrypted, Io, MissingLog, OtherDatabase, OutdatedFile};
+        if let Self::Store(Io { cause, .. }) = self {
+            // `ENFILE` and `EMFILE`, too many open files, have no `ErrorKind`.
+            return !(cfg!(unix) && matches!(cause.raw_os_error(), Some(23 | 24)));
+        }
+
         self.is_damaged_data()
             || matches!(
                 self,
                 Self::MissingDatabase { .. }
                     | Self::Store(
                         Encrypted { .. }
-                            | Io { .. }
                             | MissingLog { .. }
                             | OtherDatabase { .. }
                             | OutdatedFile { .. }

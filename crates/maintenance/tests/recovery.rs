@@ -437,3 +437,13 @@ fn a_database_can_be_recovered_again() {
     let missing = bonsaidb_maintenance::recover_database(configuration(folder.path()), "missing");
     assert!(missing.unwrap_err().to_string().contains("missing"));
 }
+
+#[test]
+fn a_mistyped_folder_is_not_created() {
+    let parent = tempfile::tempdir().unwrap();
+    let folder = parent.path().join("typo");
+    let error = bonsaidb_maintenance::recover_database(StorageConfiguration::new(&folder), "work")
+        .unwrap_err();
+    assert!(error.to_string().contains("typo"), "{error}");
+    assert!(!folder.exists());
+}

@@ -11,7 +11,9 @@ use crate::maintenance::import::Import;
 use crate::maintenance::repair::{self, DamagedPage};
 use crate::maintenance::verify::Verification;
 use crate::maintenance::{compact, import, rekey, space, verify};
+use crate::metadata::LOST_KEY;
 use crate::mvcc::Snapshot;
+use crate::recovery::read_number;
 use crate::registry::Registry;
 use crate::rows::DuplicateKey;
 use crate::txn::{LeasePolicy, Plan, Quorum, WriteKind};
@@ -137,6 +139,31 @@ impl Database {
     /// database. Only the first call has an effect.
     pub fn on_damage(&self, notify: impl Fn() + Send + Sync + 'static) {
         let _ = self.inner.files.on_damage.set(Box::new(notify));
+    }
+
+    /// Frees space on a full disk, if the next transaction would have to. Call it before taking a snapshot that is held
+    /// during that transaction, and would pin the freed pages.
+    #[inline]
+    pub fn make_room(&self) {
+        if self
+            .inner
+            .checkpointer
+            .space()
+            .is_some_and(|space| space.is_due(true))
+            && self.inner.check_write().is_ok()
+        {
+            self.inner.make_room();
+        }
+    }
+
+    /// Returns whether a loss of its last writes was accepted, and no transaction has followed.
+    ///
+    /// # Errors
+    ///
+    /// Those of reading.
+    pub fn lacks_last_writes(&self) -> Result<bool> {
+        let published = self.inner.file.published()?;
+        Ok(read_number(&published, LOST_KEY)? == Some(published.progress.index.as_u64()))
     }
 
     /// Returns the damaged pages that were found: derived ones until they are replaced, and others once. Unless there

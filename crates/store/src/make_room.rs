@@ -217,8 +217,16 @@ impl FileSpace<'_> {
                     self.btree.write_packed(&writes, packed)
                 })
             };
+            // A step frees nothing while a reader pins the pages that it replaces.
             match purpose
                 .filter(|_| count <= LOAN_ROWS_MAX)
+                .map(|purpose| {
+                    if self.btree.has_pinned_pages() {
+                        LoanKind::Checkpoint
+                    } else {
+                        purpose
+                    }
+                })
                 .map_or_else(write, |purpose| self.space.with_reserve(purpose, write))
             {
                 Err(error) if error.is_disk_full() && count > 1 => rows_max = count / 2,

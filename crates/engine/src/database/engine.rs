@@ -66,6 +66,12 @@ impl Engine {
         options: &EngineOptions,
         outdated: Option<&Self>,
     ) -> Result<Self> {
+        if outdated.is_none() && store.lacks_last_writes()? {
+            tracing::warn!(
+                db.namespace = name,
+                "the last writes may be missing: their loss was accepted"
+            );
+        }
         let may_repair = outdated.is_none() && !options.read_only;
         loop {
             match Self::try_open(

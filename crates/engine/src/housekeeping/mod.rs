@@ -145,7 +145,8 @@ impl Housekeeper {
 
     fn build(&self, index: &dyn Index) {
         let built = index.catch_up(&self.context);
-        self.context.warn_if_failed("building an index", built);
+        self.context
+            .warn_if_failed(&format!("building the index `{}`", index.name()), built);
     }
 
     fn is_large(&self) -> Result<bool> {

@@ -177,6 +177,9 @@ impl Writer {
         {
             return self.submit_read(write);
         }
+        if write.wait != WaitPolicy::Inline {
+            self.context.store.make_room(); // A write by filter holds a snapshot from here on.
+        }
         let token = write.token.filter(|_| write.needs_outcome());
         let mut idempotent = token.map(|token| self.idempotent(token, write));
         self.plan(write, idempotent.as_mut(), 0).or_else(|error| {

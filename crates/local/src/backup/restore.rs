@@ -104,7 +104,11 @@ fn restore_merging<T>(
         let name = &restore.selected.name;
         let layout = planner.layout(&restore.selected, planner.recorded_layout(name))?;
         if name == ADMIN_DATABASE_NAME || !restore.create(&layout, fill, |_| Ok(()))? {
-            restore.merge(Transaction::new(), KeyTransaction::new(), fill)?;
+            restore.merge(Transaction::new(), KeyTransaction::new(), fill).inspect_err(|error| {
+if matches!(error, crate::Error::Core(core::Error::DocumentConflict(..))) {
+options.warn(name, "it already has documents of the backup, so the restore stops here: select other databases, or rename or replace this one");
+}
+})?;
         }
         if planner.journal.contains_key(name) {
             journal::set(storage, name, None)?;

@@ -144,7 +144,8 @@ fn lock_folder(
         path: id_file.clone(),
         id: id_of_vault(folder).map(StorageId::as_u64),
     };
-    if !read_only {
+    // Salvage creates no storage.
+    if !read_only && !guesses_id {
         if !has(ID_FILE)? {
             folder.create_folder("").map_err(in_folder)?;
         }

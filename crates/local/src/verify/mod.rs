@@ -259,6 +259,7 @@ impl Verifier<'_> {
         let owner = table.split('/').nth(1).unwrap_or_default();
         let detail = match (collection_of(table), &problem.between) {
             (Some(collection), Some(keys)) => lost(&collection, keys),
+            (None, Some(_)) if owner.is_empty() => problem.to_string(),
             _ => problem.detail,
         };
         let (collection, view) = (owner.parse().ok(), owner.parse().ok());

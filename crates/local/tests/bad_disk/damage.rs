@@ -79,7 +79,7 @@ fn damage(bytes: &mut Vec<u8>, older: Option<Vec<u8>>, random: &mut Random) -> S
     let at = sector + random.below(SECTOR_BYTES.min(bytes.len() - sector));
     let size = [SECTOR_BYTES, BLOCK_BYTES][random.below(2)];
     let span = at / size * size..bytes.len().min(at / size * size + size);
-    match (random.below(6), older) {
+    match (random.below(7), older) {
         (0, Some(older)) => {
             *bytes = older;
             "an older file".to_owned()
@@ -87,6 +87,12 @@ fn damage(bytes: &mut Vec<u8>, older: Option<Vec<u8>>, random: &mut Random) -> S
         (1 | 2, Some(older)) if span.end <= older.len() => {
             bytes[span.clone()].copy_from_slice(&older[span.clone()]);
             format!("stale {span:?}")
+        }
+        (4 | 5, _) => {
+            // The offsets and keys of a page come first, and are few of its bytes.
+            let at = at.min(at / BLOCK_BYTES * BLOCK_BYTES + random.below(48));
+            bytes[at] ^= 1 << random.below(8);
+            format!("a bit at {at}")
         }
         (3, _) => {
             bytes[span.clone()].fill(0);

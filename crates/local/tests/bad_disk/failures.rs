@@ -69,3 +69,21 @@ fn faults_in_sequence_lose_nothing() {
         }
     });
 }
+
+/// A copy-on-write file system can refuse any write, even one that follows the commit point.
+#[test]
+fn each_write_of_a_commit_may_find_the_disk_full() {
+    with_seeds(1, |seed| {
+        let (mut workload, mut disk) = (Workload::new(seed), FaultyFolder::new(seed));
+        for nth in 1..12 {
+            let databases = workload.open(&disk).unwrap();
+            disk.set_faults(Faults {
+                full_at_write: Some(nth),
+                ..Faults::default()
+            });
+            let _ = (0..nth).try_for_each(|_| workload.write(&databases, 0));
+            disk = disk.kill();
+            workload.assert_intact(&disk.fork());
+        }
+    });
+}

@@ -2,6 +2,7 @@
 
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::{Connection, StorageConnection};
+use bonsaidb_core::find::Findable;
 use bonsaidb_core::schema::SerializedCollection;
 use bonsaidb_local::Database;
 use bonsaidb_testkit::disk::{Faults, FaultyFolder};
@@ -14,6 +15,18 @@ fn set_capacity(disk: &FaultyFolder, bytes: usize) {
         capacity_bytes: Some(bytes),
         ..Faults::default()
     });
+}
+
+/// Prints the sizes of the files, for the output of a failure.
+fn print_sizes(disk: &FaultyFolder, step: impl std::fmt::Display) {
+    let sizes = disk
+        .files()
+        .into_iter()
+        .filter_map(|name| Some((disk.content(&name)?.len() >> 10, name)));
+    println!(
+        "{step}, KiB: {:?}",
+        sizes.filter(|(size, _)| *size > 0).collect::<Vec<_>>()
+    );
 }
 
 /// Appends documents to the busy database.
@@ -38,6 +51,37 @@ fn fill(workload: &mut Workload, databases: &[Database; 2], bytes: usize) {
     }
 }
 
+fn delete_by_filter(workload: &mut Workload, db: &Database, ids: &[u64]) {
+    let tags = ids
+        .iter()
+        .map(|id| workload.model[0].remove(id).unwrap().tag)
+        .collect::<Vec<_>>();
+    let deleted = Plant::find(db)
+        .filter(|plant| plant.tag.is_in(tags))
+        .delete();
+    assert_eq!(deleted.expect("a filter can delete"), ids.len() as u64);
+}
+
+/// Regression: the snapshot of the filter pinned the pages that a checkpoint freed, so that took the whole reserve.
+#[test]
+fn scattered_deletions_by_filter_keep_the_reserve() {
+    let (mut workload, disk) = (Workload::new(0), FaultyFolder::new(0));
+    let databases = workload.open(&disk).unwrap();
+    append(&mut workload, &databases, 1_000, 1_000).unwrap();
+    check_indexes(&databases[0], &workload.model[0]).unwrap();
+    databases[0].compact().unwrap();
+    set_capacity(&disk, 3 << 20);
+    fill(&mut workload, &databases, 1_000);
+    for first in 0..7 {
+        delete_by_filter(
+            &mut workload,
+            &databases[0],
+            &(first..1_000).step_by(7).collect::<Vec<_>>(),
+        );
+    }
+    append(&mut workload, &databases, 100, 1_000).unwrap();
+}
+
 #[test]
 fn deletions_make_room() {
     with_seeds(2, |seed| {
@@ -59,14 +103,18 @@ fn deletions_make_room() {
         let drops_archive_in = workload.random.below(3);
         for round in 0..3 {
             fill(&mut workload, &databases, bytes);
+            print_sizes(
+                &disk,
+                format_args!("{capacity} bytes are full of documents of {bytes}"),
+            );
+            let archived = if round <= drops_archive_in {
+                800_000
+            } else {
+                0
+            };
             assert!(
-                workload.model[0].len() * bytes > capacity / 4,
-                "{} documents of {bytes} bytes fill the disk: {:?}",
-                workload.model[0].len(),
-                disk.files()
-                    .into_iter()
-                    .map(|name| (disk.content(&name).map(|bytes| bytes.len()), name))
-                    .collect::<Vec<_>>()
+                archived + workload.model[0].len() * bytes > capacity / 4,
+                "the WAL takes the room"
             );
             if workload.random.chance(50) {
                 if workload.random.chance(50) {
@@ -92,7 +140,14 @@ fn deletions_make_room() {
                     .step_by(step)
                     .take(plants.len() / 2)
                     .collect::<Vec<_>>();
+                let has_filter = workload.random.chance(40);
                 for ids in ids.chunks([3, 40, 300][workload.random.below(3)]) {
+                    print_sizes(&disk, format_args!("deleting {}", ids.len()));
+                    if has_filter {
+                        delete_by_filter(&mut workload, &databases[0], ids);
+                        continue;
+                    }
+
                     let changes = ids.iter().map(|id| (*id, None)).collect();
                     workload
                         .apply(&databases, 0, changes)

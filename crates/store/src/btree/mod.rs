@@ -207,6 +207,11 @@ impl BTreeFile {
         self.tree()
     }
 
+    /// Returns whether a snapshot of an earlier commit keeps its pages from being reused.
+    pub(crate) fn has_pinned_pages(&self) -> bool {
+        lock(&self.writer).has_pinned_pages()
+    }
+
     /// Truncates the end of the file that no snapshot needs.
     pub(crate) fn trim(&self) -> Result<()> {
         lock(&self.writer).trim(&*self.file.backing()?)

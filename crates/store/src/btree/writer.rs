@@ -195,6 +195,10 @@ impl Writer {
             .fold(free, |all, (_, free)| all.intersection(free)))
     }
 
+    pub fn has_pinned_pages(&self) -> bool {
+        self.retired.iter().any(|(tree, _)| tree.strong_count() > 0)
+    }
+
     /// Truncates the free end of the file.
     pub fn trim(&mut self, backing: &dyn Backing) -> Result<()> {
         self.mark_dirty(backing, self.is_dirty())?;

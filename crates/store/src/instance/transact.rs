@@ -131,9 +131,7 @@ impl Instance {
                         return Err(Error::WouldBlock);
                     }
                     drop((draft, head)); // The plan pins pages.
-                    self.pipeline
-                        .wal()
-                        .inspect(|(wal, _)| make_room(&self.file.cache, wal));
+                    self.make_room();
                     (stall, has_made_room) = (self.await_checkpoint()?, true);
                     continue;
                 }
@@ -161,6 +159,12 @@ impl Instance {
                 }
             });
         }
+    }
+
+    pub(crate) fn make_room(&self) {
+        self.pipeline
+            .wal()
+            .inspect(|(wal, _)| make_room(&self.file.cache, wal));
     }
 
     /// Applies back-pressure. Returns the error of a checkpoint that some writes can help to succeed.

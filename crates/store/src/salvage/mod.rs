@@ -20,9 +20,8 @@ use crate::fs::Folder;
 use crate::fs::check_name;
 use crate::ids::{Scope, TableId};
 use crate::manifest::ManifestEntry;
-use crate::metadata::{LOST_KEY, check_format};
+use crate::metadata::check_format;
 use crate::options::Options;
-use crate::recovery::read_number;
 use crate::registry::Registry;
 use crate::rows::{split_row_key, to_row_key};
 use crate::store::Store;
@@ -125,7 +124,9 @@ pub fn salvage(
     let scan = Scan::new(&*damaged, expected.map_or(0, |entry| entry.records))
         .ok_or(Error::Lost { path })?;
 
-    let btree = files.create_file(NEW_FILE, files.is_encrypted())?;
+    let btree = files
+        .create_file(NEW_FILE, files.is_encrypted())
+        .inspect_err(|_| files.remove_salvaged())?;
     let salvaged = Salvage::new(&btree, is_newer, options).run(&scan, &files, expected, mark);
     let salvaged = salvaged.and_then(|(mut salvaged, continuation)| {
         files.close(false, continuation != WalContinuation::Replay)?;
@@ -152,9 +153,7 @@ pub fn salvage(
     }
     let store = Store { registry };
     // The loss may have been accepted earlier, with the salvage of another database.
-    let replayed = store.database(database)?.inner.file.published()?;
-    salvaged.lacks_wal |=
-        read_number(&replayed, LOST_KEY)? == Some(replayed.progress.index.as_u64());
+    salvaged.lacks_wal |= store.database(database)?.lacks_last_writes()?;
     store.close()?;
     Ok(salvaged)
 }
