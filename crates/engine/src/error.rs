@@ -457,11 +457,9 @@ impl Error {
     #[doc(hidden)]
     pub fn is_damage(&self) -> bool {
         use store::Error::{Encrypted, Io, MissingLog, OtherDatabase, OutdatedFile};
-        if let Self::Store(Io { cause, .. }) = self {
-            // `ENFILE` and `EMFILE`, too many open files, have no `ErrorKind`.
-            return !(cfg!(unix) && matches!(cause.raw_os_error(), Some(23 | 24)));
+        if let Self::Store(error @ Io { .. }) = self {
+            return !error.is_too_many_open_files();
         }
-
         self.is_damaged_data()
             || matches!(
                 self,

@@ -85,7 +85,7 @@ mod tests {
         let (disk, folder) = (FaultyFolder::new(0), tempfile::tempdir().unwrap());
         let storage = open(&disk, &folder);
         disk.set_faults(Faults {
-            error_at_call: Some(1),
+            error_at: Some(("sync", 1)),
             ..Faults::default()
         });
         storage.create_user("ada").unwrap_err();

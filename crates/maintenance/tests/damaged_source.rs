@@ -361,3 +361,40 @@ fn a_restore_warns_of_documents_that_the_backup_could_not_read() {
         2
     );
 }
+
+#[test]
+fn recent_writes_to_a_damaged_page_hide_none_of_its_documents() {
+    let fixture = Fixture::new(false);
+    let storage = fixture.open();
+    for id in ["a", "b", "c", "d"] {
+        write(&storage, id, "in the page");
+    }
+    fixture.repository(&storage).add().unwrap();
+    write(&storage, "deleted-and-damaged", "");
+    delete(&storage, "deleted-and-damaged");
+    let storage = fixture.damage(storage, "deleted-and-damaged"); // Everything is copied.
+    write(&storage, "c", "in the WAL");
+    delete(&storage, "d");
+    // A crash, and damage.
+    bonsaidb_testkit::disk::copy_folder(&fixture.path("one"), &fixture.path("crashed")).unwrap();
+    storage.close().unwrap();
+    fs::remove_dir_all(fixture.path("one")).unwrap();
+    fs::rename(fixture.path("crashed"), fixture.path("one")).unwrap();
+    damage(&fixture.path("one/work/data.btree"), "in the page");
+
+    let storage = fixture.open();
+    let repository = fixture.repository(&storage);
+    first(repository.add());
+    let options = RestoreOptions::default()
+        .only("work")
+        .rename("work", "last");
+    repository.restore_backup(2, &options).unwrap();
+    assert_eq!(
+        take(&storage, "last"),
+        texts(&[
+            ("a", "in the page"),
+            ("b", "in the page"),
+            ("c", "in the WAL")
+        ])
+    );
+}

@@ -188,7 +188,7 @@ mod tests {
             [META_TABLE, &field_names_table(&collection)].map(|name| store.table(name).unwrap());
         let separate = |plan: &mut Plan<'_>| {
             plan.put(tables[1], vec![0], vec![0; 20_000]);
-            plan.put(tables[1], vec![1], b"a neighbour".to_vec());
+            plan.put(tables[1], vec![u8::MAX], b"a neighbour".to_vec());
             Ok::<_, Error>(())
         };
         store.transact(separate).unwrap();

@@ -211,10 +211,13 @@ pub fn expired(
 ) -> Result<Vec<Vec<u8>>> {
     let range = (Bound::Excluded(after), Bound::Unbounded);
     let mut keys = Vec::new();
-    let mut rows = snapshot.range(table, range, Direction::Ascending)?;
-    rows.visit(|key, row| {
+    let mut rows = snapshot.range_past_damage(table, range, Direction::Ascending)?;
+    rows.visit_all(|key, row| {
         // Longer keys are overflow rows.
-        if key.len() == size_of::<SlotKey>() && decode_row(row)?.is_expired(now_ms) {
+        if key.len() == size_of::<SlotKey>()
+            && let Ok(row) = row
+            && decode_row(row)?.is_expired(now_ms)
+        {
             keys.push(key.to_vec());
         }
         Ok::<_, Error>(continue_if(keys.len() < count))

@@ -95,6 +95,9 @@ pub fn visit(
     let mut rows = snapshot.range_past_damage(history, ALL_KEYS, Direction::Ascending)?;
     let mut last = None;
     rows.visit_all(|key, piece| {
+        if key.is_empty() {
+            return Ok(ControlFlow::Continue(())); // a damaged branch that ends before this table
+        }
         let (transaction, number) = key.split_first_chunk().ok_or_else(damaged)?;
         let transaction = u64::from_be_bytes(*transaction);
         match piece {

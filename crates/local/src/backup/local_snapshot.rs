@@ -179,6 +179,7 @@ impl SnapshotReader for LocalSnapshot {
     fn write_marks(&self, repository: &str, marks: &[u8]) -> Result<()> {
         let store = &self.database.state.store;
         store.derive(|plan| {
+            plan.use_reserve(); // Without the mark, the next backup could not carry damaged data forward.
             let table = plan.table(MARKS_TABLE, Scope::Node)?;
             plan.put(table, repository.as_bytes().to_vec(), marks.to_vec());
             Ok::<_, Error>(())

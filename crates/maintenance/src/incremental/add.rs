@@ -164,7 +164,7 @@ impl BackupWriter<'_> {
         &mut self,
         source: &Source,
         last: Option<&StoredDatabase>,
-        reporter: ProgressReporter<BackupProgress>,
+        mut reporter: ProgressReporter<BackupProgress>,
         omissions: &mut Omissions,
     ) -> Result<StoredDatabase> {
         let (info, transaction) = (source.info(), source.info().transaction);
@@ -193,19 +193,27 @@ impl BackupWriter<'_> {
             Some(ancestor) => self.changed_keys(source, ancestor, omissions)?,
             None => (0, None),
         };
-        let copied = Copier {
-            source,
-            collections: &collections,
-            run: RunWriter::new(&mut self.dedup),
-            fallback: Fallback::new(self.archive, ancestor, reused),
-            omissions,
-            reporter,
-            copied: 0,
-            last: Vec::new(),
-            damaged: ChangedKeys::new(source),
-            fits: true,
-        }
-        .copy(changed)?;
+        let is_full = changed.is_none();
+        let mut copy = |changed, expects_damage| {
+            Copier {
+                expects_damage,
+                source,
+                collections: &collections,
+                run: RunWriter::new(&mut self.dedup),
+                fallback: Fallback::new(self.archive, ancestor, reused),
+                omissions,
+                reporter: &mut reporter,
+                copied: 0,
+                last: Vec::new(),
+                damaged: ChangedKeys::new(source),
+                fits: true,
+            }
+            .copy(changed)
+        };
+        let copied = match copy(changed, false) {
+            Err(error) if is_full && error.is_damaged_data() => copy(None, true),
+            copied => copied,
+        }?;
         let runs = ancestor
             .iter()
             .flat_map(|ancestor| &ancestor.runs[..reused]);

@@ -10,6 +10,7 @@ use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::schema::{CollectionName, Qualified};
 use bonsaidb_engine::changeset::{KEYS, State, key_of};
 use bonsaidb_engine::progress::ProgressReporter;
+use bonsaidb_local::Error;
 use bonsaidb_local::config::BackupProgress;
 use bonsaidb_local::internal::{Omissions, Presence, Source, document_value};
 
@@ -29,9 +30,11 @@ pub(super) struct Copier<'a, 'b> {
     pub run: RunWriter<'a, 'b>,
     pub fallback: Fallback<'b>,
     pub omissions: &'a mut Omissions,
-    pub reporter: ProgressReporter<BackupProgress>,
+    pub reporter: &'a mut ProgressReporter<BackupProgress>,
     pub copied: u64,
-    /// The last key that was copied, or found damaged.
+    /// Whether a full copy reads the last backup alongside, for the keys of damaged pages. Otherwise it fails at damage.
+    pub expects_damage: bool,
+    /// The last key that a full copy has passed.
     pub last: Vec<u8>,
     /// The keys of damaged values, and whether all of them fit in memory.
     pub damaged: ChangedKeys,
@@ -72,7 +75,7 @@ impl Copier<'_, '_> {
             Err(error) if error.is_damaged_data() => {
                 self.carry_page_forward(&key_of(KEYS, row), &error)
             }
-            entry => self.push(&key_of(KEYS, row), Some(&entry?.encode(None))),
+            entry => self.push_scanned(&key_of(KEYS, row), &entry?.encode(None)),
         })
     }
 
@@ -84,7 +87,7 @@ impl Copier<'_, '_> {
                     self.carry_page_forward(&key_of(container, &damaged.id), &damaged.error)?;
                 }
                 let key = key_of(container, &document.header.id);
-                self.push(&key, Some(&document_value(document)))?;
+                self.push_scanned(&key, &document_value(document))?;
             }
             for damaged in damaged {
                 self.carry_page_forward(&key_of(container, &damaged.id), &damaged.error)?;
@@ -100,34 +103,49 @@ impl Copier<'_, '_> {
 
     fn push_result(&mut self, key: &[u8], value: Result<Option<Vec<u8>>>) -> Result<()> {
         match value {
-            Err(error) if error.is_damaged_data() => self.carry_forward(key, &error),
+            Err(error) if error.is_damaged_data() => {
+                self.omissions.add(&error);
+                self.carry_forward(key)
+            }
             value => self.push(key, value?.as_deref()),
         }
     }
 
-    /// Handles the damage that a scan reports at `end`. The keys of a damaged page are unknown, so it tries those of the last backup.
+    /// Handles the damage that a scan reports at `end`: of that key, or of a page up to it.
     fn carry_page_forward(&mut self, end: &[u8], reason: &dyn Display) -> Result<()> {
-        if *self.last == *end {
-            self.omissions.add(reason); // A newer value hides the last key of the page.
-            return Ok(());
+        if !self.expects_damage && self.fallback.has_any() {
+            return Err(Error::damaged(reason.to_string()));
         }
-        while let Some(key) = self
-            .fallback
-            .key_after(&self.last)?
-            .filter(|key| **key < *end)
+        self.omissions.add(reason);
+        self.fits &= self.damaged.add(end.to_vec());
+        self.carry_skipped_forward(&[end, &[0]].concat())
+    }
+
+    /// Copies the damaged ones of the last backup's keys that a scan has skipped before `next`.
+    fn carry_skipped_forward(&mut self, next: &[u8]) -> Result<()> {
+        while self.expects_damage
+            && let Some(key) = self
+                .fallback
+                .key_after(&self.last)?
+                .filter(|key| **key < *next)
         {
             if let [Presence::Damaged] = self.source.presence(std::slice::from_ref(&key))?[..] {
-                self.carry_forward(&key, reason)?;
+                self.carry_forward(&key)?;
             }
             self.last = key;
         }
-        self.carry_forward(end, reason)
+        Ok(())
+    }
+
+    /// Copies a value of a scan. A recent one may lie within a damaged page, and comes before the report of that.
+    fn push_scanned(&mut self, key: &[u8], value: &[u8]) -> Result<()> {
+        self.carry_skipped_forward(key)?;
+        key.clone_into(&mut self.last);
+        self.push(key, Some(value))
     }
 
     /// Copies the last backup's version of a damaged value.
-    fn carry_forward(&mut self, key: &[u8], reason: &dyn Display) -> Result<()> {
-        self.omissions.add(reason);
-        key.clone_into(&mut self.last);
+    fn carry_forward(&mut self, key: &[u8]) -> Result<()> {
         self.fits &= self.damaged.add(key.to_vec());
         match self.fallback.find(key, self.collections)? {
             Some(State::Value(value)) => self.push(key, Some(&value)),
@@ -139,7 +157,6 @@ impl Copier<'_, '_> {
 
     fn push(&mut self, key: &[u8], value: Option<&[u8]>) -> Result<()> {
         self.run.push(key, value)?;
-        key.clone_into(&mut self.last);
         self.copied += 1;
         if self.copied.is_multiple_of(PROGRESS_INTERVAL) {
             self.report(false);

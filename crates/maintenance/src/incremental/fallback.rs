@@ -36,6 +36,11 @@ impl<'a> Fallback<'a> {
         }
     }
 
+    /// Whether a lookup can succeed.
+    pub fn has_any(&self) -> bool {
+        !self.runs.is_empty()
+    }
+
     /// Returns the first key after `key`.
     pub fn key_after(&mut self, key: &[u8]) -> Result<Option<Vec<u8>>> {
         self.seek(&[key, &[0]].concat())?;

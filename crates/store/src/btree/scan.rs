@@ -360,7 +360,7 @@ impl<'f> Scan<'f> {
     }
 }
 
-/// Repeats a read that fails, since salvage leaves out for good what it cannot read.
+/// Repeats a read that fails, since salvage permanently leaves out what it cannot read.
 fn retry<T>(read: impl Fn() -> std::io::Result<T>) -> Option<T> {
     (0..3).find_map(|_| read().ok())
 }

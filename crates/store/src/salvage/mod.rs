@@ -340,7 +340,7 @@ impl<'a> Salvage<'a> {
                 };
                 Gap {
                     table: name.clone(),
-                    start: key(start),
+                    start: key(start).filter(|key| !key.is_empty()),
                     end: key(end),
                 }
             }));
