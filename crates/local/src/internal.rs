@@ -71,8 +71,8 @@ pub fn stored_parts(storage: &Storage, name: &str) -> Result<(Database, Vec<Data
 pub fn open_salvaged<T>(
     mut configuration: StorageConfiguration,
     salvage: impl FnOnce(&Arc<dyn Folder>, &Options) -> Result<T>,
+    open: fn(Arc<dyn Folder>, Options) -> Result<Store, bonsaidb_store::Error>,
 ) -> Result<(Store, T)> {
-    configuration.accept_missing_log = true;
     let LockedFolder {
         id,
         folder,
@@ -87,7 +87,7 @@ pub fn open_salvaged<T>(
         id.write(file)
             .map_err(|error| Error::io_at(&folder.locate(ID_FILE), &error))?;
     }
-    Ok((Store::open(folder, options)?, salvaged))
+    Ok((open(folder, options)?, salvaged))
 }
 
 /// Checks that the folder of a closed storage can be locked and has this format.

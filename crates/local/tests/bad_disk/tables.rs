@@ -136,3 +136,28 @@ fn a_salvage_that_meets_a_failed_read_loses_nothing() {
         workload.assert_intact(&disk.kill());
     }
 }
+
+#[test]
+fn salvage_leaves_another_damaged_or_outdated_database_alone() {
+    for is_outdated in [false, true] {
+        let mut workload = Workload::new(0);
+        let mut plant = Plant::new(&mut workload.random, 0);
+        plant.notes = "MARKER".to_owned();
+        let disk = closed(&workload, |_| ());
+        let older = disk.content("busy/data.btree").unwrap();
+        let [db, _] = workload.open(&disk).unwrap();
+        plant.insert_into(&1, &db).unwrap();
+        db.storage().close().unwrap();
+        let disk = disk.kill();
+        let databases = workload.open(&disk).unwrap();
+        workload.fill(&databases, 0, 1..2, 0).unwrap();
+        let disk = disk.kill();
+        if is_outdated {
+            disk.set_content("busy/data.btree", older);
+        } else {
+            damage(&disk, has_marker);
+        }
+        recover_database(workload.configuration(&disk), "quiet").unwrap();
+        assert_eq!(workload.open(&disk).is_err(), is_outdated);
+    }
+}

@@ -96,15 +96,19 @@ pub fn recover_database(
     if configuration.read_only {
         return Err(store::Error::ReadOnly.into());
     }
-    let (store, salvaged) = internal::open_salvaged(configuration.clone(), |folder, options| {
-        Ok(store::salvage(
-            folder,
-            database,
-            options,
-            &packed::is_newer,
-            UNFINISHED,
-        )?)
-    })?;
+    let (store, salvaged) = internal::open_salvaged(
+        configuration.clone(),
+        |folder, options| {
+            Ok(store::salvage(
+                folder,
+                database,
+                options,
+                &packed::is_newer,
+                UNFINISHED,
+            )?)
+        },
+        store::Store::open_salvaged,
+    )?;
     let may_lack_databases = database == ADMIN_DATABASE_NAME && !salvaged.is_lossless()
         || salvaged
             .others_lacking_wal

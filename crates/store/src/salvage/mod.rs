@@ -158,6 +158,21 @@ pub fn salvage(
     Ok(salvaged)
 }
 
+impl Store {
+    /// Opens a store after [`salvage`]. It opens no database by itself, since others may be damaged or outdated too. Those
+    /// that the caller opens accept a loss of the WAL.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`open`](Self::open).
+    pub fn open_salvaged(folder: Arc<dyn Folder>, mut options: Options) -> Result<Self> {
+        options.accept_missing_log = true;
+        let registry = Arc::new(Registry::open(folder, options)?);
+        check_wal(&registry)?;
+        Ok(Self { registry })
+    }
+}
+
 /// A range of row keys, with an exclusive start and an inclusive end.
 type RowRange = (Option<Vec<u8>>, Option<Vec<u8>>);
 
