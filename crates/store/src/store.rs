@@ -457,6 +457,12 @@ fn create<E: From<Error>>(
         manifest.set(name, None);
         manifest.sync()?;
     }
+    // This one must not survive a loss of power without the caller's catalog, whose creation may have been interrupted.
+    for other in registry.open.all() {
+        if other.pipeline.check_usable().is_ok() {
+            other.checkpointer.files.sync_names()?;
+        }
+    }
     registry.files(name).create(&*made, is_encrypted)?;
     if let Some(manifest) = manifest {
         lock(manifest).set(

@@ -55,19 +55,21 @@ fn run(workload: &mut Workload, disk: &FaultyFolder) -> Result<FaultyFolder> {
     Ok(disk.kill())
 }
 
+fn run_in_sequence(seed: u64) {
+    let (mut workload, mut disk) = (Workload::new(seed), FaultyFolder::new(seed));
+    for _ in 0..6 {
+        disk = run(&mut workload, &disk).unwrap_or_else(|_| disk.kill());
+        let after_power_loss = disk.crash_image(workload.random.number());
+        workload.assert_intact(&after_power_loss.fork());
+        if workload.random.chance(25) {
+            disk = after_power_loss;
+        }
+    }
+}
+
 #[test]
 fn faults_in_sequence_lose_nothing() {
-    with_seeds(6, |seed| {
-        let (mut workload, mut disk) = (Workload::new(seed), FaultyFolder::new(seed));
-        for _ in 0..6 {
-            disk = run(&mut workload, &disk).unwrap_or_else(|_| disk.kill());
-            let after_power_loss = disk.crash_image(workload.random.number());
-            workload.assert_intact(&after_power_loss.fork());
-            if workload.random.chance(25) {
-                disk = after_power_loss;
-            }
-        }
-    });
+    with_seeds(6, run_in_sequence);
 }
 
 /// A copy-on-write file system can refuse any write, even one that follows the commit point.
@@ -86,4 +88,10 @@ fn each_write_of_a_commit_may_find_the_disk_full() {
             workload.assert_intact(&disk.fork());
         }
     });
+}
+
+/// Regression: a database became durable before the name of `_admin`, which a failed first run had left unsynced.
+#[test]
+fn a_creation_may_be_interrupted_twice() {
+    run_in_sequence(7_030_049);
 }
