@@ -1,7 +1,7 @@
 //! Damage to any file of a closed or crashed storage: every answer is right or an error, and salvage reports its losses.
 
 use bonsaidb_core::Result;
-use bonsaidb_core::connection::Connection;
+use bonsaidb_core::connection::{Connection, StorageConnection};
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::schema::SerializedCollection;
 use bonsaidb_maintenance::{RecoveredDatabase, recover_database};
@@ -141,8 +141,12 @@ fn salvage(workload: &Workload, disk: &FaultyFolder) {
         recover_database(workload.configuration(disk), name).expect("the folder can be salvaged")
     };
     let reports = DATABASES.map(recover);
-    recover("_admin");
+    let admin = recover("_admin");
     let databases = workload.open(disk).expect("the salvaged folder opens");
+    if admin.lacks_wal {
+        // The lost writes may include its removal from the list of databases.
+        let _ = databases[0].storage().delete_database("scratch");
+    }
     for ((db, plants), report) in databases.iter().zip(&workload.model).zip(reports) {
         let found = read(db).unwrap();
         let is_current = found
