@@ -329,11 +329,6 @@ impl Error {
         }
     }
 
-    /// Returns whether the process or the system has run out of file descriptors.
-    pub fn is_too_many_open_files(&self) -> bool {
-        matches!(self, Self::Io { cause, .. } if crate::platform::is_too_many_open_files(cause))
-    }
-
     pub(crate) fn commit_failed(database: &str, cause: &Arc<Self>) -> Self {
         let (database, cause) = (database.to_owned(), Arc::clone(cause));
         Self::CommitFailed { database, cause }

@@ -15,6 +15,7 @@ pub use self::names::is_portable_name;
 pub(crate) use self::unix::*;
 #[cfg(windows)]
 pub(crate) use self::windows::*;
+use crate::error::Error;
 
 /// Whether the allocator is glibc's, with ample address space, in which untouched pages cost nothing.
 pub(crate) const IS_GLIBC_64: bool = cfg!(all(
@@ -40,4 +41,11 @@ pub fn resolve(path: &Path) -> PathBuf {
     });
     // Drop a trailing slash.
     found.unwrap_or(path).components().collect()
+}
+
+impl Error {
+    /// Returns whether the process or the system has run out of file descriptors.
+    pub fn is_too_many_open_files(&self) -> bool {
+        matches!(self, Self::Io { cause, .. } if is_too_many_open_files(cause))
+    }
 }
