@@ -273,13 +273,13 @@ fn the_last_copy_of_a_damaged_document_stays_in_the_backups() {
         texts(&[("a", "what is there of a"), ("b", "second")])
     );
 
-    // Both documents of the page and the key are reported each time, and new ones are copied.
+    // The pages of the documents and of the key are reported each time, and new ones are copied.
     write(&storage, "c", "third");
     let is_incomplete = |expected| {
         let added = repository.add();
         matches!(added, Err(Error::IncompleteBackup { count, .. }) if count == expected)
     };
-    assert!(is_incomplete(3));
+    assert!(is_incomplete(2));
     let expected = texts(&[("a", "what is there of a"), ("b", "second"), ("c", "third")]);
     assert_eq!(restored(), expected);
 }
@@ -397,4 +397,25 @@ fn recent_writes_to_a_damaged_page_hide_none_of_its_documents() {
             ("c", "in the WAL")
         ])
     );
+}
+
+/// Regression: the next backup retried only the last key of the page, and called itself complete.
+#[test]
+fn a_page_that_is_readable_again_is_copied_whole() {
+    let fixture = Fixture::new(false);
+    let storage = fixture.open();
+    for id in ["a", "b", "c"] {
+        write(&storage, id, "in page 0");
+    }
+    work(&storage).set_key("intact", &1).execute().unwrap();
+    let storage = fixture.damage(storage, "in page 0");
+    first(fixture.repository(&storage).add());
+    let storage = fixture.damage(storage, "in page 1"); // Flips the bits back.
+    let repository = fixture.repository(&storage);
+    repository.add().unwrap();
+    let options = RestoreOptions::default()
+        .only("work")
+        .rename("work", "last");
+    repository.restore_backup(2, &options).unwrap();
+    assert_eq!(take(&storage, "last").len(), 3);
 }

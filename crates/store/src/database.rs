@@ -367,7 +367,7 @@ impl Database {
     /// # Errors
     ///
     /// Those of [`transact`](Self::transact), [`Error::ReplicatedInImport`] and [`Error::ImportConflict`]. When [the
-    /// disk was full](Error::is_disk_full), the rows may still have been stored, atomically.
+    /// disk was full](Error::is_transient), the rows may still have been stored, atomically.
     pub fn import(&self, rows: &mut Import) -> Result<Option<DuplicateKey>> {
         import::import(&self.inner, rows)
     }

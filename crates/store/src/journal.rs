@@ -19,7 +19,7 @@ use std::io;
 use std::sync::Arc;
 
 use crate::database::Database;
-use crate::error::{Error, Result};
+use crate::error::{Error, Result, WRITE};
 use crate::fs::{Backing, OpenMode};
 use crate::journal_files::journal_path;
 use crate::rows::seeded_crc;
@@ -114,7 +114,7 @@ impl Journal {
         self.prepare(committed)?;
         if let Some(file) = &mut self.files[self.active] {
             if let Err(source) = file.backing.write(file.end, &self.buffer) {
-                return Err(self.failed("write", source));
+                return Err(self.failed(WRITE, source));
             }
             file.end += self.buffer.len() as u64;
             file.last = number;
@@ -145,7 +145,7 @@ impl Journal {
             keys.encrypt(&associated, &mut self.buffer, HEADER_BYTES);
         }
         let length = u32::try_from(self.buffer.len() - HEADER_BYTES)
-            .map_err(|_| self.failed("write", io::ErrorKind::FileTooLarge.into()))?;
+            .map_err(|_| self.failed(WRITE, io::ErrorKind::FileTooLarge.into()))?;
         self.buffer[4..8].copy_from_slice(&length.to_le_bytes());
         self.buffer[8..HEADER_BYTES].copy_from_slice(&number.to_le_bytes());
         let checksum = seeded_crc(self.salt, &self.buffer[4..]);

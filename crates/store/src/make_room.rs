@@ -90,12 +90,11 @@ fn lock_file(checkpointer: &Checkpointer) -> Option<MutexGuard<'_, ()>> {
     } else {
         1
     };
-    let file_lock = (0..attempts).find_map(|_| {
-        checkpointer
-            .file_lock
-            .try_lock()
-            .inspect_err(|_| thread::sleep(LOCK_PAUSE))
-            .ok()
+    let file_lock = (0..attempts).find_map(|attempt| {
+        if attempt > 0 {
+            thread::sleep(LOCK_PAUSE);
+        }
+        checkpointer.file_lock.try_lock().ok()
     });
     file_lock.filter(|_| {
         pipeline.check_usable().is_ok()

@@ -25,7 +25,7 @@ pub fn begin(plan: &mut Plan<'_>, meta: TableId) -> Result<()> {
     Ok(())
 }
 
-/// Returns the epoch, or 0 if the row is lost. A damaged row counts as none, so that documents stay readable.
+/// Returns the epoch, or 0 if the row is lost.
 pub fn read(reader: &impl Read, meta: TableId) -> Result<u64> {
     if meta == ABSENT {
         return Ok(0);
@@ -33,7 +33,7 @@ pub fn read(reader: &impl Read, meta: TableId) -> Result<u64> {
     read_counter(reader, meta, KEY)
 }
 
-/// Returns the key for page tokens. If its row is lost or damaged, the key is a new one, and earlier tokens expire.
+/// Returns the key for page tokens. If its row is lost, the key is a new one, and earlier tokens expire.
 #[cfg(feature = "access")]
 pub(super) fn secret(reader: &impl Read, meta: TableId) -> Result<[u8; 16]> {
     if meta == ABSENT {

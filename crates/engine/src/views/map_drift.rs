@@ -64,7 +64,7 @@ impl Indexer<'_> {
             stored.map_differs(snapshot, self.view, &ids)
         };
         match compare() {
-            // A query that reads the damaged rows reports them.
+            // A query that reads the damaged pages reports them.
             Err(error) if error.is_damaged_data() => Ok(false),
             differs => differs,
         }

@@ -21,7 +21,9 @@ impl ViewIndex {
     pub(crate) fn is_warm(&self, context: &Context) -> bool {
         let is_warm = || {
             let snapshot = context.store.snapshot().ok()?;
-            if self.current_before.load(Ordering::Acquire) > snapshot.index().as_u64() {
+            let current_before = self.current_before.load(Ordering::Acquire);
+            if (snapshot.index().as_u64() + 1..super::snapshot::UNCACHED).contains(&current_before)
+            {
                 return Some(true);
             }
             let cursor = Some(self.state(&snapshot).ok()??.cursor)

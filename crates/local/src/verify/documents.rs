@@ -142,10 +142,7 @@ pub fn id_above_counter(
     name: &CollectionName,
     documents: TableId,
 ) -> Result<Option<[Vec<u8>; 2]>> {
-    let counter = match read_row(snapshot, META_TABLE, &greatest_id_key(name)) {
-        Err(error) if error.is_damaged_value() => return Ok(None),
-        counter => counter?,
-    };
+    let counter = read_row(snapshot, META_TABLE, &greatest_id_key(name))?;
     let key = Description::of_collection(snapshot, name)?.map(|described| described.key);
     // Without a row, the first new document is given the id after the last one.
     let (Some(counter), Some(key)) = (counter, key) else {

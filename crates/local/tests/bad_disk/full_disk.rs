@@ -10,7 +10,7 @@ use bonsaidb_testkit::seeds::with_seeds;
 
 use super::workload::{Plant, Workload, check_indexes};
 
-fn set_capacity(disk: &FaultyFolder, bytes: usize) {
+pub fn set_capacity(disk: &FaultyFolder, bytes: usize) {
     disk.set_faults(Faults {
         capacity_bytes: Some(bytes),
         ..Faults::default()

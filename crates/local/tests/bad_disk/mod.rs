@@ -3,5 +3,6 @@
 mod damage;
 mod failures;
 mod full_disk;
+mod full_disk_rules;
 mod tables;
 mod workload;

@@ -23,7 +23,7 @@ use super::copier::Copier;
 use super::dedup::DedupWriter;
 use super::fallback::Fallback;
 use super::manifest::{Manifest, StoredDatabase};
-use super::run::{MergeReader, Run, RunReader, RunWriter};
+use super::run::{MergeReader, Run, RunWriter};
 use super::{changed, history, marks};
 use crate::Result;
 
@@ -186,6 +186,7 @@ impl BackupWriter<'_> {
         let base = ancestor.filter(|ancestor| {
             self.has_same_key
                 && are_complete
+                && !ancestor.has_damage
                 && ancestor.schema == info.schema
                 && ancestor.collections == collections
         });
@@ -205,8 +206,7 @@ impl BackupWriter<'_> {
                 reporter: &mut reporter,
                 copied: 0,
                 last: Vec::new(),
-                damaged: ChangedKeys::new(source),
-                fits: true,
+                has_damage: false,
             }
             .copy(changed)
         };
@@ -218,19 +218,12 @@ impl BackupWriter<'_> {
             .iter()
             .flat_map(|ancestor| &ancestor.runs[..reused]);
         let runs = runs.cloned().chain(copied.run).collect();
-        let mut damaged = RunWriter::new(&mut self.dedup);
-        for key in copied.damaged.iter().flat_map(|damaged| &damaged.keys) {
-            damaged.push(key, None)?;
-        }
-        let damaged = damaged.finish(transaction)?;
         let history = history::copy(
             source,
             ancestor.map(|ancestor| ancestor.transaction),
             &mut self.dedup,
             omissions,
         )?;
-        // Without a mark, the next backup reads everything again. A read-only storage cannot write one.
-        let make_mark = |_| marks::write(source, &self.repository, ancestor).ok();
         Ok(StoredDatabase {
             name: info.name.clone(),
             schema: info.schema.clone(),
@@ -243,8 +236,9 @@ impl BackupWriter<'_> {
             is_stale: info.is_stale,
             transaction,
             history,
-            mark: copied.damaged.and_then(make_mark),
-            damaged,
+            // Without a mark, the next backup reads everything again. A read-only storage cannot write one.
+            mark: marks::write(source, &self.repository, ancestor).ok(),
+            has_damage: copied.has_damage,
         })
     }
 
@@ -265,9 +259,7 @@ impl BackupWriter<'_> {
             match changed::after(source, run.transaction) {
                 Err(error) if error.is_damaged_data() => damage = Some(error),
                 changed => {
-                    if let Some(mut changed) = changed?
-                        && self.add_damaged(last, &mut changed).unwrap_or(false)
-                    {
+                    if let Some(changed) = changed? {
                         return Ok((reused, Some(changed)));
                     }
                 }
@@ -279,20 +271,6 @@ impl BackupWriter<'_> {
             ));
         }
         Ok((0, None))
-    }
-
-    /// Adds the keys that were damaged during the last backup. Returns whether they fit in memory.
-    fn add_damaged(&self, last: &StoredDatabase, changed: &mut ChangedKeys) -> Result<bool> {
-        let Some(run) = &last.damaged else {
-            return Ok(true);
-        };
-        let mut keys = RunReader::new(self.archive, run)?;
-        while let Some((key, _)) = keys.next()? {
-            if !changed.add(key) {
-                return Ok(false);
-            }
-        }
-        Ok(true)
     }
 
     /// Returns the last backup's copy of an unreadable database, unless that copy is damaged too.
@@ -320,7 +298,6 @@ impl BackupWriter<'_> {
             runs: run.finish(last.transaction)?.into_iter().collect(),
             history: None,
             mark: None,
-            damaged: None,
             ..last.clone()
         })
     }

@@ -25,7 +25,7 @@ pub(super) struct ChangedKeys {
 }
 
 impl ChangedKeys {
-    pub fn new(source: &Source) -> Self {
+    fn new(source: &Source) -> Self {
         Self {
             keys: BTreeSet::new(),
             bytes: 0,
@@ -34,7 +34,7 @@ impl ChangedKeys {
     }
 
     /// Adds a key. Returns whether the set is within its budget.
-    pub fn add(&mut self, key: Vec<u8>) -> bool {
+    fn add(&mut self, key: Vec<u8>) -> bool {
         let bytes = KEY_BYTES + key.len();
         if self.keys.insert(key) {
             self.bytes += bytes;

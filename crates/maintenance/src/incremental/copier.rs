@@ -36,16 +36,13 @@ pub(super) struct Copier<'a, 'b> {
     pub expects_damage: bool,
     /// The last key that a full copy has passed.
     pub last: Vec<u8>,
-    /// The keys of damaged values, and whether all of them fit in memory.
-    pub damaged: ChangedKeys,
-    pub fits: bool,
+    pub has_damage: bool,
 }
 
 /// The result of copying a database.
 pub(super) struct CopyResult {
     pub run: Option<Run>,
-    /// The keys of damaged values, unless they are too many.
-    pub damaged: Option<ChangedKeys>,
+    pub has_damage: bool,
 }
 
 impl Copier<'_, '_> {
@@ -59,7 +56,7 @@ impl Copier<'_, '_> {
         let transaction = self.source.info().transaction;
         Ok(CopyResult {
             run: self.run.finish(transaction)?,
-            damaged: self.fits.then_some(self.damaged),
+            has_damage: self.has_damage,
         })
     }
 
@@ -117,7 +114,7 @@ impl Copier<'_, '_> {
             return Err(Error::damaged(reason.to_string()));
         }
         self.omissions.add(reason);
-        self.fits &= self.damaged.add(end.to_vec());
+        self.has_damage = true;
         self.carry_skipped_forward(&[end, &[0]].concat())
     }
 
@@ -146,7 +143,7 @@ impl Copier<'_, '_> {
 
     /// Copies the last backup's version of a damaged value.
     fn carry_forward(&mut self, key: &[u8]) -> Result<()> {
-        self.fits &= self.damaged.add(key.to_vec());
+        self.has_damage = true;
         match self.fallback.find(key, self.collections)? {
             Some(State::Value(value)) => self.push(key, Some(&value)),
             Some(State::Absent) => self.push(key, None),

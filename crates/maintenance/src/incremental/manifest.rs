@@ -64,9 +64,9 @@ pub(super) struct StoredDatabase {
     pub history: Option<History>,
     /// The [mark](super::marks) that successors of this state have.
     pub mark: Option<String>,
-    /// The keys of unreadable values. The next backup retries them.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub damaged: Option<Run>,
+    /// Whether some data was unreadable. A damaged page hides its keys, so the next backup reads everything again.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_damage: bool,
     /// The placement policy, if a cluster had one for it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub placement: Option<serde_json::Value>,
@@ -84,10 +84,10 @@ impl StoredDatabase {
             && !gaps.any(|gap| gap.contains(transaction))
     }
 
-    /// Returns the runs of data, history and damaged keys.
+    /// Returns the runs of data and history.
     pub fn all_runs(&self) -> impl Iterator<Item = &Run> {
         let history = self.history.iter().flat_map(|history| &history.runs);
-        self.runs.iter().chain(history).chain(&self.damaged)
+        self.runs.iter().chain(history)
     }
 }
 

@@ -235,7 +235,7 @@ fn fill(
     check_key_types(database, &schematic)?;
     if database.is_stale && until.is_none() {
         omissions.add(&writer.report_stale(&database.name)?);
-    } else if database.damaged.is_some() {
+    } else if database.has_damage {
         writer.report_damage();
     }
     writer.add_counters(&database.counters);

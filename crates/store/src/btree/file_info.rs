@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use crate::error::{Error, Result, is_full};
+use crate::error::{Error, Result, WRITE, is_full};
 use crate::fs::WAL_FOLDER;
 
 const OPEN: u8 = 0;
@@ -45,9 +45,9 @@ impl FileInfo {
     /// Wraps a write error. A full disk is retryable; anything else is fatal.
     pub(super) fn write_failed(&self, cause: io::Error) -> Error {
         if !is_full(&cause) {
-            return self.io("write", cause);
+            return self.io(WRITE, cause);
         }
-        Error::commit_failed(&self.database, &Arc::new(self.io("write", cause)))
+        Error::commit_failed(&self.database, &Arc::new(self.io(WRITE, cause)))
     }
 
     pub(crate) fn corrupted(&self, detail: impl Into<String>) -> Error {

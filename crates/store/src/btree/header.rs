@@ -30,7 +30,6 @@ pub(super) struct Commit {
     pub number: u64,
     /// `None` without rows.
     pub root: Option<PageRef>,
-    pub rows: u64,
     /// `None` if it has to be computed from the tree.
     pub free_list: Option<PageRef>,
     /// The end of the last page, in blocks.
@@ -50,7 +49,7 @@ impl Commit {
                 slot[at + 8..at + 24].copy_from_slice(&page.checksum);
             }
         }
-        for (at, number) in [(32, self.rows), (64, self.blocks), (104, self.number)] {
+        for (at, number) in [(64, self.blocks), (104, self.number)] {
             slot[at..at + 8].copy_from_slice(&number.to_le_bytes());
         }
         slot[72..88].copy_from_slice(&self.system_rows);
@@ -65,7 +64,6 @@ impl Commit {
         (slot[112..] == checksum(&slot[..112])).then_some(Self {
             number: u64_at(slot, 104)?,
             root: page(1, 8),
-            rows: u64_at(slot, 32)?,
             free_list: page(2, 40),
             blocks: u64_at(slot, 64)?,
             system_rows: *slot[72..].first_chunk()?,

@@ -19,6 +19,8 @@ use crate::sync::lock;
 /// The largest page that is allocated without checking the length of the file.
 const UNCHECKED_BYTES: u64 = 1 << 20;
 
+const EMPTY_LEAF: [u8; 6] = [LEAF, 0, 0, 0, 0, 0];
+
 pub(super) type Page = Arc<[u8]>;
 
 pub(super) struct PageFile {
@@ -67,7 +69,11 @@ impl PageFile {
     #[inline]
     pub fn page_near(&self, at: PageRef, offset: usize, reuse: Reuse) -> Result<Page> {
         if at.is_empty() {
-            return Ok(Arc::new([LEAF, 0, 0, 0, 0, 0]));
+            // Threads would contend for the reference count of a shared one.
+            thread_local!(static EMPTY: Page = Arc::new(EMPTY_LEAF));
+            return Ok(EMPTY
+                .try_with(Arc::clone)
+                .unwrap_or_else(|_| Arc::new(EMPTY_LEAF)));
         }
         match self
             .memory

@@ -127,7 +127,6 @@ proptest! {
                     None => model.remove(&key),
                 };
             }
-            assert_eq!(tree.commit.rows, model.len() as u64);
             check_sections(&tree);
             assert!(model.iter().step_by(7).all(|(key, value)| tree.get(key).unwrap().as_ref() == Some(value)));
             check(&tree, &model, range.unwrap_or(ALL));

@@ -92,7 +92,6 @@ pub(super) fn update(
         edits: (edits as &mut dyn Iterator<Item = _>).peekable(),
         builder: Builder::new(pages, batch.packed),
         replaced: Vec::new(),
-        rows: tree.commit.rows,
     };
     if let Some(root) = tree.commit.root {
         update.subtree(root, tree.height(root)?, (None, None), false)?;
@@ -101,7 +100,6 @@ pub(super) fn update(
     let commit = Commit {
         root: update.builder.finish()?,
         number: tree.commit.number.saturating_add(1),
-        rows: update.rows,
         ..Commit::default()
     };
     Ok(Updated {
@@ -120,7 +118,6 @@ struct Update<'u, 'a, 'f> {
     edits: Peekable<&'u mut (dyn Iterator<Item = Edit<'a>> + 'u)>,
     builder: Builder<'u, 'f>,
     replaced: Vec<Range<u64>>,
-    rows: u64,
 }
 
 impl Update<'_, '_, '_> {
@@ -286,7 +283,6 @@ impl Update<'_, '_, '_> {
                 edit => survives &= edit.is_none(),
             }
         }
-        self.rows = self.rows.saturating_sub((!survives).into());
         Ok(survives)
     }
 
@@ -301,7 +297,6 @@ impl Update<'_, '_, '_> {
                 return Err(error.into());
             }
             if let Some(value) = edit.value() {
-                self.rows = self.rows.saturating_add(1);
                 self.builder.push_row(edit.key(), value, None)?;
             }
         }

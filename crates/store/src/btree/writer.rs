@@ -21,7 +21,7 @@ use super::page_file::PageFile;
 use super::page_writer::PageWriter;
 use super::update::{Abort, Batch, Updated, update};
 use super::{Cursor, Tree};
-use crate::error::Result;
+use crate::error::{Result, SYNC};
 use crate::fs::Backing;
 use crate::ids::{TableId, WalTime};
 use crate::rows::{self, Direction};
@@ -110,7 +110,7 @@ impl Writer {
     fn write_header(&mut self, backing: &dyn Backing, header: &Header) -> Result<()> {
         let info = &self.tree.file.info;
         if self.has_failed_sync {
-            return Err(info.io("sync", io::Error::other("an earlier sync has failed")));
+            return Err(info.io(SYNC, io::Error::other("an earlier sync has failed")));
         }
         self.is_header_stale = true;
         backing
@@ -118,7 +118,7 @@ impl Writer {
             .map_err(|source| info.write_failed(source))?;
         let synced = backing.sync();
         self.has_failed_sync = synced.is_err();
-        synced.map_err(|source| info.io("sync", source))
+        synced.map_err(|source| info.io(SYNC, source))
     }
 
     /// Writes a commit to the spare slot, and flips the header.

@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering;
 use super::{DELETED_FILE, DatabaseFiles};
 use crate::encryption;
 use crate::encryption::MasterKeys;
-use crate::error::{Error, Result};
+use crate::error::{Error, Result, WRITE};
 use crate::fs::{Backing, DATA_FILE, NEXT_FILE, OpenMode};
 use crate::sync::lock;
 use crate::wal::Record;
@@ -41,7 +41,7 @@ impl DatabaseFiles {
         if !is_encrypted {
             return Ok(file);
         }
-        self.io("write", path, self.keys()?.create_file(file))
+        self.io(WRITE, path, self.keys()?.create_file(file))
     }
 
     /// Returns the master keys, or an error if the store has none.
@@ -94,7 +94,7 @@ impl DatabaseFiles {
             && self.io("read", &path, encryption::is_encrypted(&*file))?
         {
             let renewed = self.keys()?.rewrap_file_key(&*file);
-            renewed.map_err(|source| self.key_error("write", &path, source))?;
+            renewed.map_err(|source| self.key_error(WRITE, &path, source))?;
         }
         Ok(())
     }

@@ -24,7 +24,7 @@ pub(crate) use self::swap::SwapError;
 use crate::btree::{BTreeFile, FileInfo, OnDamage, wal_time};
 use crate::disk_space::{DiskSpace, LoanKind};
 use crate::encryption::MasterKeys;
-use crate::error::{Error, Result};
+use crate::error::{Error, Result, SYNC, WRITE};
 use crate::fs::{Backing, DATA_FILE, Folder, OpenMode, database_folder, parent};
 use crate::ids::WalTime;
 use crate::memory::MemoryBudget;
@@ -163,8 +163,8 @@ impl DatabaseFiles {
         let path = self.path(NEW_FILE);
         let file = self.io("create", &path, self.folder.open(&path, OpenMode::Create))?;
         let file = self.init_encryption(&path, file, is_encrypted)?;
-        self.io("write", &path, copy(content, &*file))?;
-        self.io("sync", &path, file.sync())?;
+        self.io(WRITE, &path, copy(content, &*file))?;
+        self.io(SYNC, &path, file.sync())?;
         self.rename(NEW_FILE, DATA_FILE)
     }
 
@@ -214,7 +214,7 @@ impl DatabaseFiles {
             return Ok(());
         }
         let source = io::Error::new(io::ErrorKind::NotFound, "it was removed while in use");
-        self.io("write", &self.path(DATA_FILE), Err(source))
+        self.io(WRITE, &self.path(DATA_FILE), Err(source))
     }
 
     fn exists(&self, name: &str) -> Result<bool> {

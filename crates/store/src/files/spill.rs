@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use super::DatabaseFiles;
-use crate::error::{Error, Result};
+use crate::error::{Error, Result, WRITE};
 use crate::fs::{Backing, DiskFolder, Folder};
 
 /// The size of a block's header: its length and its CRC-32, little-endian.
@@ -39,7 +39,7 @@ impl SpillFile {
         let (length, checksum) = (block.len() as u64, crc32fast::hash(block));
         let bytes = [&length.to_le_bytes()[..], &checksum.to_le_bytes(), block].concat();
         let written = self.file.write(self.end, &bytes);
-        written.map_err(|cause| self.error("write", cause))?;
+        written.map_err(|cause| self.error(WRITE, cause))?;
         self.end += bytes.len() as u64;
         Ok(())
     }

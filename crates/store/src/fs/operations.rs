@@ -139,7 +139,7 @@ impl dyn Folder {
     pub(crate) fn sync_folder(&self, path: &str) -> Result<()> {
         self.sync(path).map_err(|cause| {
             // The folder has to be opened first, and without that nothing has happened.
-            let action = if platform::is_out_of_descriptors(&cause) {
+            let action = if platform::is_too_many_open_files(&cause) {
                 "open"
             } else {
                 SYNC

@@ -139,7 +139,7 @@ impl<'a> Entries<'a> {
     ///
     /// # Errors
     ///
-    /// Those of [`Read::get`] , and those of `visitor`. After an error there are no more entries.
+    /// Those of [`Read::get`], and those of `visitor`. After an error there are no more entries.
     pub fn visit_all<E: From<Error>>(
         &mut self,
         mut visitor: impl FnMut(&[u8], Result<&[u8]>) -> Result<ControlFlow<()>, E>,

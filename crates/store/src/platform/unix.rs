@@ -25,11 +25,6 @@ pub(crate) fn is_sharing_violation(_: &io::Error) -> bool {
     false
 }
 
-/// Returns whether an error is `ENFILE` or `EMFILE`. No `ErrorKind` stands for that.
-pub(crate) fn is_too_many_open_files(error: &io::Error) -> bool {
-    matches!(error.raw_os_error(), Some(23 | 24))
-}
-
 /// Creates a folder that only its owner can access.
 pub(crate) fn create_private_folder(path: &Path) -> io::Result<()> {
     DirBuilder::new().mode(0o700).create(path)
@@ -140,7 +135,7 @@ pub(crate) fn finish_flushes(folder: &Path) -> io::Result<()> {
 }
 
 /// Returns whether the process or the system has too many open files.
-pub(crate) fn is_out_of_descriptors(error: &io::Error) -> bool {
+pub(crate) fn is_too_many_open_files(error: &io::Error) -> bool {
     matches!(
         Errno::from_io_error(error),
         Some(Errno::MFILE | Errno::NFILE)

@@ -48,13 +48,8 @@ pub(crate) fn is_sharing_violation(error: &io::Error) -> bool {
     )
 }
 
-/// Returns whether an error is `ERROR_TOO_MANY_OPEN_FILES`. No `ErrorKind` stands for that.
-pub(crate) fn is_too_many_open_files(error: &io::Error) -> bool {
-    matches!(error.raw_os_error(), Some(4))
-}
-
 /// Returns whether the process or the system has too many open files.
-pub(crate) fn is_out_of_descriptors(error: &io::Error) -> bool {
+pub(crate) fn is_too_many_open_files(error: &io::Error) -> bool {
     const TOO_MANY_OPEN_FILES: i32 = 4;
     error.raw_os_error() == Some(TOO_MANY_OPEN_FILES)
 }

@@ -166,7 +166,7 @@ impl RaftLog {
     ///
     /// # Errors
     ///
-    /// [`Error::CommitFailed`]. If [the disk was full](Error::is_disk_full), everything stays queued: try again.
+    /// [`Error::CommitFailed`]. If [the disk was full](Error::is_transient), everything stays queued: try again.
     pub fn sync(&self) -> Result<()> {
         self.sync_up_to(self.sync_point())
     }

@@ -111,7 +111,7 @@ impl RaftSnapshot {
     ///
     /// # Errors
     ///
-    /// Read errors, including any damaged row.
+    /// Read errors, including any damaged page.
     pub fn next_chunk(&mut self) -> Result<Option<Vec<u8>>> {
         while let Some(PendingRange {
             mut through,

@@ -13,7 +13,9 @@
 //! 3. A segment is written by one run only. Its number was never used before.
 //! 4. A rejected record is rolled back in its database before any waiter wakes.
 
+mod error;
 mod frame;
+mod group_commit;
 mod queue;
 mod reader;
 mod record;
@@ -26,12 +28,12 @@ mod yielding;
 
 use std::collections::BTreeMap;
 use std::mem::take;
-use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, Weak};
 
-use self::queue::{Queue, QueuedRecord, Waiter};
-use self::record::EncodedRecord;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, Weak};
+
+pub(crate) use self::error::WalError;
+use self::queue::Queue;
 pub(crate) use self::record::{
     EMPTY_ENTRY, ENTRY, HARD_STATE, MEMBERS_ENTRY, Record, encode, encode_entry, encode_local,
     encode_replicated, for_each_write,
@@ -41,7 +43,7 @@ use self::retention::Retention;
 use self::segment::{HEADER_BYTES, path_of};
 use self::tail::UnsyncedTail;
 use self::writer::Writer;
-use crate::disk_space::{DiskSpace, LoanKind};
+use crate::disk_space::DiskSpace;
 use crate::error::{Error, Result};
 use crate::fs::{Folder, OpenMode, WAL_FOLDER};
 use crate::histogram::Histogram;
@@ -53,8 +55,6 @@ use crate::sync::lock;
 
 /// The minimum segment size.
 const SEGMENT_BYTES_MIN: usize = 1024;
-/// The limit on queued bytes above which even derived writes wait for a flush.
-const UNWRITTEN_BYTES_MAX: usize = 512 << 10;
 
 pub(crate) struct Wal {
     folder: Arc<dyn Folder>,
@@ -93,16 +93,6 @@ pub(crate) trait WalClient: Send + Sync {
 
     /// Rolls back all commits that need an LSN above `durable`, because the WAL rejected them.
     fn roll_back(&self, durable: u64, cause: &Arc<Error>);
-}
-
-/// A failed WAL write.
-#[derive(Clone, Debug)]
-pub(crate) struct WalError {
-    pub(crate) cause: Arc<Error>,
-    /// Whether the WAL is poisoned. Otherwise the record left no trace.
-    pub(crate) is_fatal: bool,
-    /// Whether the write was attempted.
-    pub(crate) was_attempted: bool,
 }
 
 impl Wal {
@@ -178,16 +168,6 @@ impl Wal {
     /// Returns a time that every later recovery must reach, once the [recovered records](Self::sync_recovered) are durable.
     pub(crate) fn durable_time(&self) -> WalTime {
         lock(&self.retention).durable
-    }
-
-    /// Queued records join the group of the next deletion, which has to fit into the reserve.
-    fn unwritten_bytes_max(&self) -> usize {
-        if !self.space.is_full() {
-            return UNWRITTEN_BYTES_MAX;
-        }
-        usize::try_from(self.space.reserve_bytes() / 4)
-            .unwrap_or(usize::MAX)
-            .min(UNWRITTEN_BYTES_MAX)
     }
 
     /// Returns whether a rotation would free nothing.
@@ -337,192 +317,6 @@ impl Wal {
         self.remove_obsolete();
     }
 
-    /// Enqueues the next record of a stream. Returns its LSN if it must be durable before readers see it; otherwise it
-    /// is flushed with the next group.
-    pub(crate) fn enqueue(
-        &self,
-        stream: StreamId,
-        record: u64,
-        content: EncodedRecord,
-        is_synced: bool,
-    ) -> Result<Option<u64>, WalError> {
-        let mut queue = lock(&self.queue);
-        if let Some(cause) = &queue.failure {
-            return Err(WalError::fatal(cause, false));
-        }
-        if let Some(cause) = queue.stopped(stream) {
-            return Err(WalError::transient(cause));
-        }
-        Ok(queue.enqueue(
-            stream,
-            record,
-            content,
-            is_synced,
-            self.unwritten_bytes_max(),
-        ))
-    }
-
-    /// Enqueues a record for the next group, without back-pressure, and returns its LSN. It is never rejected: on a
-    /// full disk it stays queued.
-    pub(crate) fn enqueue_unsynced(
-        &self,
-        stream: StreamId,
-        record: u64,
-        content: EncodedRecord,
-    ) -> Result<u64, WalError> {
-        let mut queue = lock(&self.queue);
-        if let Some(cause) = &queue.failure {
-            return Err(WalError::fatal(cause, false));
-        }
-        queue.enqueue(stream, record, content, false, usize::MAX);
-        Ok(queue.enqueued)
-    }
-
-    /// Returns the LSN up to which all records are durable or rolled back.
-    pub(crate) fn durable(&self) -> u64 {
-        self.durable.load(Ordering::Acquire)
-    }
-
-    /// Waits until `lsn` is durable or `rollback_cause` is set. Leads the group commit if no other thread does.
-    ///
-    /// The leader calls `publish` after each sync, before it wakes the waiters.
-    pub(crate) fn wait(
-        &self,
-        lsn: u64,
-        rollback_cause: &OnceLock<Arc<Error>>,
-        publish: &dyn Fn(),
-    ) -> Result<(), WalError> {
-        loop {
-            // A rollback precedes the advance of `durable`, so read them in the opposite order.
-            let is_passed = lsn <= self.durable();
-            if let Some(cause) = rollback_cause.get() {
-                return Err(WalError::transient(cause));
-            }
-            if is_passed {
-                return Ok(());
-            }
-            self.advance_to(lsn, publish)?;
-        }
-    }
-
-    /// Makes all enqueued records durable.
-    pub(crate) fn sync(&self, publish: &dyn Fn()) -> Result<(), WalError> {
-        let (end, rejected) = {
-            let queue = lock(&self.queue);
-            (queue.enqueued, queue.rejected.0)
-        };
-        while self.durable() < end {
-            self.advance_to(end, publish)?;
-            if let (now, Some(cause)) = &lock(&self.queue).rejected
-                && *now != rejected
-            {
-                return Err(WalError::transient(cause));
-            }
-        }
-        Ok(())
-    }
-
-    /// Leads or waits for one group commit, unless `lsn` is already durable.
-    fn advance_to(&self, lsn: u64, publish: &dyn Fn()) -> Result<(), WalError> {
-        let mut queue = lock(&self.queue);
-        if lsn <= queue.durable {
-            return Ok(());
-        }
-        if let Some(cause) = &queue.failure {
-            return Err(WalError::fatal(cause, lsn <= queue.taken));
-        }
-        if lsn > queue.taken && queue.may_write() {
-            let group = queue.take(self.group_bytes);
-            drop(queue);
-            self.lead(group, publish);
-        } else {
-            let waiter = queue.register_waiter(lsn);
-            drop(queue);
-            self.yielding.wait(&waiter);
-        }
-        Ok(())
-    }
-
-    /// Writes a group and wakes its waiters. A panic poisons the WAL like a failed sync, or they would wait for ever.
-    fn lead(&self, group: Vec<QueuedRecord>, publish: &dyn Fn()) {
-        let mut completed = Vec::new();
-        let write = AssertUnwindSafe(|| self.write_group(group, publish, &mut completed));
-        if catch_unwind(write).is_err() {
-            self.fail(&Arc::new(Error::Panicked));
-        }
-        notify(completed);
-    }
-
-    /// Writes a group and records the outcome in the queue. On success, `completed` receives its waiters.
-    fn write_group(
-        &self,
-        group: Vec<QueuedRecord>,
-        publish: &dyn Fn(),
-        completed: &mut Vec<Arc<Waiter>>,
-    ) {
-        let write = || lock(&self.writer).write_group(&group);
-        let written = if group.iter().any(|queued| queued.content.uses_reserve) {
-            self.space.with_reserve(LoanKind::Deletion, write)
-        } else {
-            write()
-        };
-        let bytes = group.iter().map(|queued| queued.content.len() as u64).sum();
-        match written {
-            Ok(_) => drop(group),
-            Err(failure) if failure.is_fatal => return self.fail(&failure.cause),
-            Err(failure) => return self.reject(group, &failure.cause),
-        }
-        // A new segment has begun, so databases that pin old ones must checkpoint.
-        if let Ok(true) = written {
-            self.has_begun.store(true, Ordering::Release);
-            let lagging_clients = lock(&self.retention).lagging_clients();
-            for database in lagging_clients.iter().filter_map(Weak::upgrade) {
-                database.request_checkpoint();
-            }
-        }
-        if self.is_disk_full.load(Ordering::Relaxed) {
-            self.is_disk_full.store(false, Ordering::Relaxed);
-        }
-        let next_leader = {
-            let mut queue = lock(&self.queue);
-            *completed = queue.synced();
-            self.durable.store(queue.durable, Ordering::Release);
-            queue.next_leader()
-        };
-        // The next write can start while this group's waiters are still waking.
-        notify(next_leader);
-        publish();
-        self.space.record_logged(bytes);
-    }
-
-    /// Rejects a group after a transient failure.
-    fn reject(&self, group: Vec<QueuedRecord>, cause: &Arc<Error>) {
-        self.is_disk_full
-            .store(self.space.record_error(cause), Ordering::Relaxed);
-        let (streams, durable) = {
-            let mut queue = lock(&self.queue);
-            (queue.reject(group, cause), queue.durable)
-        };
-        for stream in streams {
-            let database = lock(&self.retention).database(stream);
-            if let Some(database) = database.and_then(|database| database.upgrade()) {
-                database.roll_back(durable, cause);
-            }
-        }
-        let waiters = {
-            let mut queue = lock(&self.queue);
-            let waiters = queue.finish_rejection();
-            self.durable.store(queue.durable, Ordering::Release);
-            waiters
-        };
-        notify(waiters);
-    }
-
-    /// Refuses all further records, and wakes every waiter.
-    fn fail(&self, cause: &Arc<Error>) {
-        notify(lock(&self.queue).failed(cause));
-    }
-
     /// Returns whether the WAL is poisoned or closed. The last group may or may not be durable.
     pub(crate) fn has_failed(&self) -> bool {
         lock(&self.queue).failure.is_some()
@@ -548,11 +342,6 @@ impl Wal {
             file.length().ok()
         });
         files.sum()
-    }
-
-    /// Accepts records of a stream again, after its database has rolled back the rejected ones.
-    pub(crate) fn resume(&self, stream: StreamId) {
-        lock(&self.queue).resume(stream);
     }
 
     /// Returns the stream's last record in segments that are overdue for removal, or 0.
@@ -629,49 +418,5 @@ impl Wal {
         {
             let _ = file.resize(HEADER_BYTES as u64);
         }
-    }
-}
-
-impl From<Error> for WalError {
-    fn from(error: Error) -> Self {
-        Self {
-            is_fatal: !error.is_transient(),
-            was_attempted: true,
-            cause: Arc::new(error),
-        }
-    }
-}
-
-impl std::borrow::Borrow<Error> for WalError {
-    fn borrow(&self) -> &Error {
-        &self.cause
-    }
-}
-
-impl WalError {
-    fn closed() -> Self {
-        Self::fatal(&Arc::new(Error::Closed), true)
-    }
-
-    fn fatal(cause: &Arc<Error>, was_attempted: bool) -> Self {
-        Self {
-            cause: Arc::clone(cause),
-            is_fatal: true,
-            was_attempted,
-        }
-    }
-
-    fn transient(cause: &Arc<Error>) -> Self {
-        Self {
-            cause: Arc::clone(cause),
-            is_fatal: false,
-            was_attempted: true,
-        }
-    }
-}
-
-fn notify(waiters: impl IntoIterator<Item = Arc<Waiter>>) {
-    for waiter in waiters {
-        let _ = waiter.set(());
     }
 }

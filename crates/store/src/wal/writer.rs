@@ -33,7 +33,7 @@ use super::replay::Recovered;
 use super::retention::{PreviousMark, Retention};
 use super::segment::{HEADER_BYTES, Header, NEXT, Position, STEP_BYTES, path_of};
 use super::tail::UnsyncedTail;
-use crate::error::SYNC;
+use crate::error::{SYNC, WRITE};
 use crate::fs::{Backing, Folder, OpenMode, WAL_FOLDER};
 use crate::histogram::Histogram;
 use crate::ids::{StreamId, WalTime};
@@ -297,7 +297,7 @@ impl Writer {
             }
             self.prefill()?;
             let written = self.current().file.write(offset, &self.buffer);
-            written.map_err(|source| self.failed("write", source))?;
+            written.map_err(|source| self.failed(WRITE, source))?;
         }
         let begun = Instant::now();
         let synced = self.current().file.sync();
@@ -366,7 +366,7 @@ impl Writer {
             current.filled = (end + ahead).min(current.extent);
             if let Err(source) = write_zeros(&*current.file, start, current.filled) {
                 current.filled = end;
-                let failure = self.failed("write", source);
+                let failure = self.failed(WRITE, source);
                 // The group itself may still fit.
                 if failure.is_fatal {
                     return Err(failure);
@@ -397,7 +397,7 @@ impl Writer {
         let resized = file.resize(extent).map_err(|source| ("extend", source));
         let initialized = resized.and_then(|()| {
             let written = file.write(0, &header.encode());
-            written.map_err(|source| ("write", source))
+            written.map_err(|source| (WRITE, source))
         });
         if let Err((action, source)) = initialized {
             // Recovery ignores a file without a header.
