@@ -67,7 +67,6 @@ pub trait SnapshotReader: Send + Sync {
     fn visit_documents(
         &self,
         collection: &CollectionName,
-
         visit: &mut dyn FnMut(Page) -> Result<()>,
     ) -> Result<()>;
 

@@ -419,3 +419,32 @@ fn a_page_that_is_readable_again_is_copied_whole() {
     repository.restore_backup(2, &options).unwrap();
     assert_eq!(take(&storage, "last").len(), 3);
 }
+
+/// Regression: such a storage cannot write marks, so each backup took the last one for that of another database.
+#[test]
+fn backups_of_a_read_only_storage_carry_damaged_documents_forward() {
+    let fixture = Fixture::new(false);
+    let storage = fixture.open();
+    write(&storage, "a", "in page 0");
+    storage.close().unwrap();
+    let configuration = StorageConfiguration::new(fixture.path("one")).with_schema::<Note>();
+    let configuration = configuration.unwrap().read_only();
+    let add = || {
+        fixture
+            .repository(&Storage::open(configuration.clone()).unwrap())
+            .add()
+    };
+    add().unwrap();
+    damage(&fixture.path("one").join("work/data.btree"), "in page 0");
+    first(add());
+    first(add());
+    let storage = fixture.open();
+    let options = RestoreOptions::default()
+        .only("work")
+        .rename("work", "last");
+    fixture
+        .repository(&storage)
+        .restore_backup(3, &options)
+        .unwrap();
+    assert_eq!(take(&storage, "last"), texts(&[("a", "in page 0")]));
+}

@@ -5,8 +5,12 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
 use crate::error::Result;
-use crate::fs::{Folder, WAL_FOLDER};
+use crate::fs::{Folder, OpenMode, WAL_FOLDER};
+use crate::options::Options;
 use crate::sync::lock;
+
+/// The limit on the start of a file: the length of a name, and the name.
+const NAME_BYTES_MAX: u64 = 256;
 
 /// The journal files in the WAL's folder.
 pub(crate) struct JournalFiles {
@@ -14,16 +18,32 @@ pub(crate) struct JournalFiles {
     read_only: bool,
     /// The names of the databases that have journal files.
     pub(crate) databases: Mutex<BTreeSet<String>>,
+    /// The paths of the files with an unreadable sector, if the options accept their loss.
+    pub(crate) unreadable: Vec<String>,
 }
 
 impl JournalFiles {
     /// Finds the journals that an earlier run has left.
-    pub(crate) fn find(folder: &Arc<dyn Folder>, read_only: bool) -> Result<Self> {
+    pub(crate) fn find(folder: &Arc<dyn Folder>, options: &Options) -> Result<Self> {
         let (files, mut names) = (folder.names(WAL_FOLDER)?, BTreeSet::new());
+        let (accepts_loss, mut unreadable) = (options.accept_missing_log, Vec::new());
+        let limit = if accepts_loss {
+            u64::MAX
+        } else {
+            NAME_BYTES_MAX
+        };
         for file in files.iter().filter(|file| file.starts_with("keys-")) {
             let path = format!("{WAL_FOLDER}/{file}");
-            let failed = |source| folder.error("read", &path, source);
-            if let Some([length, rest @ ..]) = folder.read_file(&path).map_err(failed)?.as_deref()
+            let read = || folder.read_start(&path, limit);
+            let bytes = match read().or_else(|_| read()) {
+                // A lack of file descriptors or permissions is no damage.
+                Err(_) if accepts_loss && folder.open(&path, OpenMode::Read).is_ok() => {
+                    unreadable.push(path);
+                    continue;
+                }
+                bytes => bytes.map_err(|source| folder.error("read", &path, source))?,
+            };
+            if let Some([length, rest @ ..]) = bytes.as_deref()
                 && let Some(Ok(name)) = rest.get(..usize::from(*length)).map(str::from_utf8)
                 && (0..2).any(|side| journal_path(name, side) == path)
             {
@@ -32,8 +52,9 @@ impl JournalFiles {
         }
         Ok(Self {
             folder: Arc::clone(folder),
-            read_only,
+            read_only: options.read_only,
             databases: Mutex::new(names),
+            unreadable,
         })
     }
 

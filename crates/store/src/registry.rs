@@ -86,7 +86,7 @@ impl Registry {
             options.memory_bytes,
         ));
         Ok(Self {
-            journals: JournalFiles::find(&folder, options.read_only)?,
+            journals: JournalFiles::find(&folder, &options)?,
             process: Process::current(),
             folder,
             options,

@@ -11,13 +11,12 @@ use bonsaidb_core::keyvalue::{KeyTransaction, Output, Timestamp};
 use bonsaidb_store::{Plan, Read, Snapshot, TableId};
 
 use super::cache::{Changes, Key};
-
 use super::entry::{Entry, decode_time, encode_time};
 use super::store::{damaged, now};
 use super::transaction::{evaluate, row_keys};
 use crate::changeset::{Changeset, KEYS, key_of};
 use crate::context::Context;
-use crate::tables::{ABSENT, scan};
+use crate::tables::{ABSENT, has_row, scan};
 use crate::transactions::{KeyRecord, history};
 use crate::{Error, Result};
 
@@ -119,7 +118,11 @@ impl KvTables {
                 next = Some(time);
                 return Ok::<_, Error>(ControlFlow::Break(()));
             }
-            expired.push((time, key.to_vec()));
+            match has_row(snapshot, self.keys, key) {
+                // It stays until a salvage, and must not hold up the others.
+                Err(error) if error.is_damaged_page() => {}
+                _ => expired.push((time, key.to_vec())),
+            }
             Ok(ControlFlow::Continue(()))
         })?;
         Ok((expired, next))

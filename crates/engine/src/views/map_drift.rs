@@ -11,7 +11,6 @@ use std::sync::atomic::Ordering;
 use bonsaidb_store::{Direction, Read, Snapshot, TableId};
 
 use crate::Result;
-
 use crate::views::entry::{self, Layout};
 use crate::views::update::Indexer;
 use crate::views::{State, StoredView};

@@ -4,7 +4,6 @@ use bonsaidb_core::document::DocumentId;
 use bonsaidb_store::{Direction, Plan, Read};
 
 use crate::Result;
-
 use crate::views::entry::EntryRange;
 use crate::views::{ViewIndex, emitted};
 

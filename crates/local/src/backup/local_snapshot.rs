@@ -120,7 +120,6 @@ impl SnapshotReader for LocalSnapshot {
     fn visit_documents(
         &self,
         collection: &CollectionName,
-
         visit: &mut dyn FnMut(Page) -> Result<()>,
     ) -> Result<()> {
         let (reader, collection) = (&self.kv.snapshot, self.collection(collection)?);

@@ -104,11 +104,13 @@ fn restore_merging<T>(
         let name = &restore.selected.name;
         let layout = planner.layout(&restore.selected, planner.recorded_layout(name))?;
         if name == ADMIN_DATABASE_NAME || !restore.create(&layout, fill, |_| Ok(()))? {
-            restore.merge(Transaction::new(), KeyTransaction::new(), fill).inspect_err(|error| {
-if matches!(error, crate::Error::Core(core::Error::DocumentConflict(..))) {
-options.warn(name, "it already has documents of the backup, so the restore stops here: select other databases, or rename or replace this one");
-}
-})?;
+            let merged = restore.merge(Transaction::new(), KeyTransaction::new(), fill);
+            if let Err(crate::Error::Core(core::Error::DocumentConflict(..))) = merged {
+                let advice = "it already has documents of the backup, so the restore stops here: \
+                              select other databases, or rename or replace this one";
+                options.warn(name, advice);
+            }
+            merged?;
         }
         if planner.journal.contains_key(name) {
             journal::set(storage, name, None)?;

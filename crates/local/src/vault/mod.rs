@@ -127,8 +127,10 @@ impl Vault {
                 files
                     .sync("")
                     .map_err(|error| crate::Error::io_at(&files.locate(""), &error))?;
+                // If the former key is unreadable, the current one has to be durable.
                 let former = storage
-                    .retired(id)?
+                    .retired(id)
+                    .or_else(|_| storage.store_again(id).map(|()| Vec::new()))?
                     .pop()
                     .filter(|former| encrypted.decrypt(former).is_ok());
                 if let Some(former) = former

@@ -22,7 +22,6 @@ use bonsaidb_store::{self as store, Snapshot};
 
 pub use self::documents::id_above_counter;
 use crate::config::{ProgressListener, ProgressReporter, VerificationProgress};
-
 use crate::documents::lost;
 use crate::shards::{self, Part};
 

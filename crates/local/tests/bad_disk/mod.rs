@@ -5,4 +5,5 @@ mod failures;
 mod full_disk;
 mod full_disk_rules;
 mod tables;
+mod two_faults;
 mod workload;

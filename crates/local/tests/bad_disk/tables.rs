@@ -1,6 +1,6 @@
 //! A damaged page of one table leaves the others, and the rest of its own, usable.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bonsaidb_core::connection::{Connection, StorageConnection};
 use bonsaidb_core::keyvalue::KeyValue;
@@ -73,6 +73,43 @@ fn the_expiration_index_is_rebuilt() {
     expire(&db, 300, 1);
     db.compact().unwrap();
     assert_eq!(db.verify().unwrap(), []);
+}
+
+/// Returns a closed storage whose first and last key have expired since, each in a page of its own.
+fn with_due_keys(workload: &Workload, lifetime: Duration) -> FaultyFolder {
+    let due = Instant::now() + lifetime;
+    let disk = closed(workload, |db| {
+        db.set_binary_key("b", &vec![0; 20_000]).execute().unwrap();
+        for (key, value) in [("a", "MARKER"), ("c", "intact")] {
+            let set = db.set_key(key, &value).expire_in(lifetime);
+            set.execute().unwrap();
+        }
+    });
+    let Some(rest) = due.checked_duration_since(Instant::now()) else {
+        return with_due_keys(workload, 2 * lifetime);
+    };
+    std::thread::sleep(rest);
+    disk
+}
+
+#[test]
+fn a_due_key_in_a_damaged_page_lets_the_others_expire() {
+    let workload = Workload::new(0);
+    let disk = with_due_keys(&workload, Duration::from_millis(500));
+    damage(&disk, has_marker);
+    let [db, _] = workload.open(&disk).unwrap();
+    let deleted = || {
+        let log = db.list_executed_transactions(None, None).unwrap();
+        let keys = log.iter().filter_map(|one| one.changes.keys()).flatten();
+        let keys = keys.filter(|key| key.deleted).map(|key| key.key.clone());
+        keys.collect::<Vec<_>>()
+    };
+    let start = Instant::now();
+    while deleted().is_empty() {
+        assert!(start.elapsed().as_secs() < 30, "no key has expired");
+        std::thread::sleep(Duration::from_millis(20));
+    }
+    assert_eq!(deleted(), ["c"]);
 }
 
 /// Returns a storage whose journal has a change of the last key of a damaged page.

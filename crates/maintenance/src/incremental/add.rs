@@ -191,17 +191,21 @@ impl BackupWriter<'_> {
                 && ancestor.collections == collections
         });
         let (reused, changed) = match base {
-            Some(ancestor) => self.changed_keys(source, ancestor, omissions)?,
+            Some(ancestor) => changed_keys(source, ancestor, omissions)?,
             None => (0, None),
         };
         let is_full = changed.is_none();
+        // A mark may be unwritable or damaged. Transaction ids begin at the epoch, so they identify the database too.
+        let own_ids = info.epoch..=transaction;
+        let fallback =
+            ancestor.or(last.filter(|last| info.epoch > 0 && own_ids.contains(&last.transaction)));
         let mut copy = |changed, expects_damage| {
             Copier {
                 expects_damage,
                 source,
                 collections: &collections,
                 run: RunWriter::new(&mut self.dedup),
-                fallback: Fallback::new(self.archive, ancestor, reused),
+                fallback: Fallback::new(self.archive, fallback, reused),
                 omissions,
                 reporter: &mut reporter,
                 copied: 0,
@@ -242,37 +246,6 @@ impl BackupWriter<'_> {
         })
     }
 
-    /// Returns the number of runs to reuse, and the keys that changed after them. `None` calls for a full copy.
-    fn changed_keys(
-        &self,
-        source: &Source,
-        last: &StoredDatabase,
-        omissions: &mut Omissions,
-    ) -> Result<(usize, Option<ChangedKeys>)> {
-        let mut damage = None;
-        for reused in [runs_to_reuse(&last.runs), last.runs.len()] {
-            let runs = &last.runs[..reused];
-            let Some(run) = runs.last().filter(|_| reused < RUNS_MAX) else {
-                break;
-            };
-            // The transaction log may be trimmed or damaged before the last run.
-            match changed::after(source, run.transaction) {
-                Err(error) if error.is_damaged_data() => damage = Some(error),
-                changed => {
-                    if let Some(changed) = changed? {
-                        return Ok((reused, Some(changed)));
-                    }
-                }
-            }
-        }
-        if let Some(damage) = damage {
-            omissions.add(&format_args!(
-                "the transaction log cannot be read, so everything was copied: {damage}"
-            ));
-        }
-        Ok((0, None))
-    }
-
     /// Returns the last backup's copy of an unreadable database, unless that copy is damaged too.
     fn carry_forward(&mut self, last: Option<&StoredDatabase>) -> Result<Option<StoredDatabase>> {
         let Some(last) = last else { return Ok(None) };
@@ -301,6 +274,36 @@ impl BackupWriter<'_> {
             ..last.clone()
         })
     }
+}
+
+/// Returns the number of runs to reuse, and the keys that changed after them. `None` calls for a full copy.
+fn changed_keys(
+    source: &Source,
+    last: &StoredDatabase,
+    omissions: &mut Omissions,
+) -> Result<(usize, Option<ChangedKeys>)> {
+    let mut damage = None;
+    for reused in [runs_to_reuse(&last.runs), last.runs.len()] {
+        let runs = &last.runs[..reused];
+        let Some(run) = runs.last().filter(|_| reused < RUNS_MAX) else {
+            break;
+        };
+        // The transaction log may be trimmed or damaged before the last run.
+        match changed::after(source, run.transaction) {
+            Err(error) if error.is_damaged_data() => damage = Some(error),
+            changed => {
+                if let Some(changed) = changed? {
+                    return Ok((reused, Some(changed)));
+                }
+            }
+        }
+    }
+    if let Some(damage) = damage {
+        omissions.add(&format_args!(
+            "the transaction log cannot be read, so everything was copied: {damage}"
+        ));
+    }
+    Ok((0, None))
 }
 
 /// Returns the number of runs that remain when trailing runs of similar size are replaced.

@@ -25,7 +25,7 @@ pub(super) struct Fallback<'a> {
 }
 
 impl<'a> Fallback<'a> {
-    /// `last` must be an ancestor of the database. The cursor skips its first `reused` runs.
+    /// `last` must be an earlier state of the database. The cursor skips its first `reused` runs.
     pub fn new(archive: Archive<'a>, last: Option<&StoredDatabase>, reused: usize) -> Self {
         Self {
             archive,

@@ -44,6 +44,7 @@ pub(super) struct Manifest {
 
 /// A database in a backup.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(clippy::struct_excessive_bools)] // independent facts
 pub(super) struct StoredDatabase {
     pub name: String,
     pub schema: SchemaName,

@@ -28,7 +28,6 @@ mod yielding;
 
 use std::collections::BTreeMap;
 use std::mem::take;
-
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 
@@ -120,6 +119,10 @@ impl Wal {
         let mut retention =
             Retention::new(take(&mut recovered.segments), take(&mut recovered.blank));
         retention.durable.segment = segment;
+        // New segments announce them, even if their databases never open.
+        for (stream, recovered) in &recovered.streams {
+            retention.register(*stream, recovered.name().unwrap_or_default(), 0, None);
+        }
         let retention = Arc::new(Mutex::new(retention));
         let segment_bytes = segment_bytes.max(SEGMENT_BYTES_MIN) as u64;
         let mut writer = Writer::new(folder, segment_bytes, &mut recovered, &retention);

@@ -65,7 +65,7 @@ impl RecoveredStream {
     }
 }
 
-/// The database name of a stream, and the time of its announcement.
+/// The database name of a stream, and the time of its first announcement.
 #[derive(Debug)]
 pub(super) struct Announcement {
     pub(super) name: String,
@@ -338,10 +338,9 @@ impl Replay {
                 }
             }
             if let Some((name, last)) = announced {
-                stream.announced = Some(Announcement {
-                    name,
-                    at: WalTime { segment, group },
-                });
+                // A later one does not show that the database still existed.
+                let at = WalTime { segment, group };
+                stream.announced.get_or_insert(Announcement { name, at });
                 if last > 0 {
                     stream.expected = last;
                 }

@@ -38,7 +38,7 @@ struct StreamState {
     name: String,
     /// The last checkpointed record.
     checkpointed: u64,
-    /// `None` for a deleted database.
+    /// `None` for a database that is deleted, or not open yet.
     database: Option<Weak<dyn WalClient>>,
 }
 
@@ -51,7 +51,7 @@ impl Retention {
         }
     }
 
-    /// Registers an open database.
+    /// Registers a stream, or replaces its state.
     pub(super) fn register(
         &mut self,
         stream: StreamId,
@@ -67,7 +67,7 @@ impl Retention {
         self.streams.insert(stream, state);
     }
 
-    /// Returns the name of an open database.
+    /// Returns the name of a stream's database, unless that is unknown or deleted.
     pub(super) fn name(&self, stream: StreamId) -> Option<String> {
         let state = self.streams.get(&stream)?;
         (!state.name.is_empty()).then(|| state.name.clone())

@@ -125,7 +125,7 @@ impl Writer {
         }
     }
 
-    /// Starts an empty segment.
+    /// Starts a segment without records.
     pub(super) fn begin(&mut self) -> Result<(), WalError> {
         self.check_usable()?;
         self.begin_segment(&mut WriteAttempt::default())
@@ -135,7 +135,11 @@ impl Writer {
             segment: self.last_id,
             group: 0,
         };
-        Ok(())
+        // The announcements cannot wait for a record, which may never come. After a transient failure, they have to.
+        match self.write_group(&[]) {
+            Err(failure) if failure.is_fatal => Err(failure),
+            _ => Ok(()),
+        }
     }
 
     /// Returns whether the last segment has nothing but its header.
@@ -181,7 +185,9 @@ impl Writer {
             Ok(()) => {
                 self.is_torn = false;
                 lock(&self.retention).durable = self.now();
-                self.link_segments();
+                if self.end.group > start.group {
+                    self.link_segments();
+                }
                 self.check();
                 Ok(!attempt.begun.is_empty())
             }
@@ -223,6 +229,9 @@ impl Writer {
         }
         let announcements = self.announcements(group);
         let mut content = Content::new(&announcements, group);
+        if content.length == 0 {
+            return Ok(());
+        }
         let mut fragment = 0;
         while content.length > 0 {
             if self.is_full() {

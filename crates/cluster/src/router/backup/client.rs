@@ -167,7 +167,6 @@ impl SnapshotReader for RemoteSnapshot {
     fn visit_documents(
         &self,
         collection: &CollectionName,
-
         visit: &mut dyn FnMut(Page) -> Result<()>,
     ) -> Result<()> {
         self.visit(SnapshotRead::Documents(collection.clone()), visit)
