@@ -17,9 +17,11 @@ use crate::sync::lock;
 
 const PATH: &str = "_log/reserve";
 /// The reserve has an eighth of the largest file, within these limits.
-const RESERVE_BYTES_MIN: u64 = 128 << 10;
+const RESERVE_BYTES_MIN: u64 = 160 << 10;
 const RESERVE_BYTES_MAX: u64 = 1 << 20;
 const SCARCE_RESERVE_BYTES_MAX: u64 = 8 << 20;
+/// The last part of the reserve is lent only to the deletion of a database, which is sure to free space.
+const LAST_RESORT_BYTES: u64 = 32 << 10;
 /// The unit in which the reserve grows and shrinks.
 const STEP_BYTES: usize = 16 << 10;
 /// With less free space than this, a checkpoint of full memtables might not fit.
@@ -212,12 +214,12 @@ impl DiskSpace {
         let Ok((file, bytes)) = self.open_reserve(&mut full_bytes) else {
             return false;
         };
+        let shared = *full_bytes - LAST_RESORT_BYTES;
         let kept = match purpose {
-            LoanKind::Checkpoint => *full_bytes / 2,
-            LoanKind::Deletion if self.deleting_databases.load(Relaxed) == 0 => {
-                RESERVE_BYTES_MAX.min(*full_bytes) / 4
-            }
-            LoanKind::Deletion | LoanKind::Release => 0,
+            LoanKind::Checkpoint => LAST_RESORT_BYTES + shared / 2,
+            _ if self.deleting_databases.load(Relaxed) > 0 => 0,
+            LoanKind::Deletion => LAST_RESORT_BYTES + RESERVE_BYTES_MAX.min(shared) / 4,
+            LoanKind::Release => LAST_RESORT_BYTES,
         };
         bytes > kept && file.resize(bytes.saturating_sub(wanted).max(kept)).is_ok()
     }

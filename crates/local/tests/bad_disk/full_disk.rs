@@ -4,7 +4,7 @@ use bonsaidb_core::Error;
 use bonsaidb_core::connection::{Connection, StorageConnection};
 use bonsaidb_core::find::Findable;
 use bonsaidb_core::schema::SerializedCollection;
-use bonsaidb_local::Database;
+use bonsaidb_local::{Database, Storage};
 use bonsaidb_testkit::disk::{Faults, FaultyFolder};
 use bonsaidb_testkit::seeds::with_seeds;
 
@@ -176,4 +176,29 @@ fn deletions_make_room() {
         }
         workload.assert_intact(&disk.restart(seed));
     });
+}
+
+/// Regression: deletions and their checkpoints used up the reserve, even if they freed nothing.
+#[test]
+fn a_database_can_be_deleted_after_deletions_that_freed_nothing() {
+    let (mut workload, disk) = (Workload::new(0), FaultyFolder::new(0));
+    let databases = workload.open(&disk).unwrap();
+    append(&mut workload, &databases, 200, 2_000).unwrap();
+    databases[0].compact().unwrap();
+    let mut delete = |id| workload.apply(&databases, 0, [(id, None)].into());
+    delete(0).unwrap();
+    // Another program takes all space that is released.
+    disk.set_faults(Faults {
+        room_bytes: Some(0),
+        ..Faults::default()
+    });
+    (1..4).for_each(|id| drop(delete(id).unwrap_err()));
+    let disk = disk.kill();
+    set_capacity(&disk, disk.used_bytes());
+    let storage = Storage::open(workload.configuration(&disk)).unwrap();
+    storage.delete_database("busy").unwrap();
+    let quiet = storage.database::<Plant>("quiet").unwrap();
+    Plant::new(&mut workload.random, 1_000)
+        .push_into(&quiet)
+        .unwrap();
 }

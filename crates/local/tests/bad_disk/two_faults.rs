@@ -66,6 +66,8 @@ fn a_segment_is_missed_by_a_file_that_was_away() {
         storage.close().unwrap();
         disk = disk.kill();
     }
+    let error = recover_database(workload.configuration(&disk.fork()), "busy").unwrap_err();
+    assert!(error.to_string().contains("put its file back"), "{error}");
     disk.rename("away", BUSY).unwrap();
     assert_loss_is_reported(&workload, &disk, &segment);
 }

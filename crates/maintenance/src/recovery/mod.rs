@@ -99,13 +99,14 @@ pub fn recover_database(
     let (store, salvaged) = internal::open_salvaged(
         configuration.clone(),
         |folder, options| {
-            Ok(store::salvage(
-                folder,
-                database,
-                options,
-                &packed::is_newer,
-                UNFINISHED,
-            )?)
+            let salvaged = store::salvage(folder, database, options, &packed::is_newer, UNFINISHED);
+            salvaged.map_err(|error| match error {
+                store::Error::DatabaseNotFound(_) if folder.exists(database).unwrap_or(false) => {
+                    let path = folder.locate(database);
+                    bonsaidb_local::Error::MissingDatabase { path }
+                }
+                error => error.into(),
+            })
         },
         store::Store::open_salvaged,
     )?;
@@ -138,7 +139,11 @@ impl Display for RecoveredDatabase {
         for collection in &self.collections {
             writeln!(f, "  {collection}")?;
         }
-        write!(f, "  keys: {} saved, {} lost", self.keys, self.lost_keys)?;
+        write!(
+            f,
+            "  keys: {} saved, {} known to be lost",
+            self.keys, self.lost_keys
+        )?;
         if self.lacks_keys {
             write!(f, "; others may be missing")?;
         }
@@ -175,7 +180,10 @@ impl Display for RecoveredDatabase {
 impl Display for RecoveredCollection {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (name, saved, lost) = (&self.name, self.documents, self.lost_count);
-        write!(f, "`{name}`: {saved} documents saved, {lost} lost")?;
+        write!(
+            f,
+            "`{name}`: {saved} documents saved, {lost} known to be lost"
+        )?;
         for (number, id) in self.lost.iter().take(SHOWN_MAX).enumerate() {
             let before = if number == 0 { ":" } else { "," };
             write!(f, "{before} {}", display::Id(id))?;
