@@ -54,8 +54,9 @@ pub(crate) struct DiskSpace {
     is_exhausted: AtomicBool,
     /// Whether the next writer has to make room.
     is_due: AtomicBool,
-    /// Whether deletions have left space to free.
-    has_deletions: AtomicBool,
+    /// The number of deletions, and of those whose space was freed.
+    deletions: AtomicU64,
+    freed_deletions: AtomicU64,
     /// The number of databases that are being deleted. Their catalog entries may use up the reserve.
     pub deleting_databases: AtomicU64,
     /// Held while a thread makes room.
@@ -72,7 +73,8 @@ impl DiskSpace {
             is_full: is_full.into(),
             is_exhausted: is_full.into(),
             is_due: is_full.into(),
-            has_deletions: false.into(),
+            deletions: AtomicU64::new(0),
+            freed_deletions: AtomicU64::new(0),
             deleting_databases: AtomicU64::new(0),
             making_room: Mutex::default(),
         }
@@ -89,11 +91,21 @@ impl DiskSpace {
     }
 
     pub fn has_deletions(&self) -> bool {
-        self.is_exhausted.load(Relaxed) && self.has_deletions.load(Relaxed)
+        self.is_exhausted.load(Relaxed) && self.deletions() > self.freed_deletions.load(Relaxed)
     }
 
+    pub fn deletions(&self) -> u64 {
+        self.deletions.load(Relaxed)
+    }
+
+    /// Counts a deletion, once a checkpoint would include it.
     pub fn record_deletion(&self) {
-        self.has_deletions.store(true, Relaxed);
+        self.deletions.fetch_add(1, Relaxed);
+    }
+
+    /// Records that no more space is to be had from this number of [deletions](Self::deletions).
+    pub fn record_freed(&self, deletions: u64) {
+        self.freed_deletions.fetch_max(deletions, Relaxed);
     }
 
     /// Records a failed write, and returns whether the disk was full.
@@ -117,7 +129,7 @@ impl DiskSpace {
         }
     }
 
-    /// Records that all the room there is has been made.
+    /// Records the end of a round of making room.
     pub fn record_room(&self) {
         let free = self
             .refill_reserve()
@@ -128,7 +140,6 @@ impl DiskSpace {
         }
         self.is_full.store(is_full, Relaxed);
         self.logged_bytes.store(0, Relaxed);
-        self.has_deletions.store(false, Relaxed);
         self.is_due.store(false, Relaxed);
     }
 

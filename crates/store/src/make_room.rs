@@ -5,10 +5,11 @@
 //! first, each of which reuses the blocks that the last one has freed. Until the last step, the file is partly ahead of
 //! its WAL position. That is harmless: the memtables hide those rows, and after a crash the replay does.
 
+use std::cell::Cell;
 use std::collections::VecDeque;
 use std::sync::{Arc, MutexGuard};
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use crate::btree::BTreeFile;
 use crate::checkpoint::Checkpointer;
@@ -34,14 +35,41 @@ const SHRINK_BYTES_MAX: u64 = 64 << 20;
 /// On a full disk, the wait for a file is long enough for a checkpoint, and not for a compaction.
 const LOCK_PAUSE: Duration = Duration::from_millis(2);
 const LOCK_ATTEMPTS: usize = 1_000;
+/// The wait for snapshots that pin the pages of deleted rows is long enough for a batch of an indexer.
+const READERS_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Frees what it can. The writes that follow report what has failed.
+/// Frees what it can, and waits for readers that keep deletions from freeing their space. The writes that follow report
+/// what has failed.
 pub(crate) fn make_room(cache: &FileCache, wal: &Wal) {
+    let (deletions, started) = (wal.space.deletions(), Instant::now());
+    try_make_room(cache, wal);
+    while wal.space.has_deletions() && started.elapsed() < READERS_TIMEOUT {
+        thread::sleep(LOCK_PAUSE);
+        if !cache.all().iter().any(|file| is_pinned(&file.checkpointer)) {
+            try_make_room(cache, wal);
+        }
+    }
+    wal.space.record_freed(deletions);
+}
+
+/// Drops the snapshots that the caller caches, and returns whether others still pin freed pages.
+fn is_pinned(checkpointer: &Checkpointer) -> bool {
+    checkpointer
+        .on_checkpoint
+        .get()
+        .inspect(|release| release());
+    let btree = Arc::clone(&checkpointer.pipeline.last_published().stored.btree);
+    btree.has_pinned_pages()
+}
+
+/// Frees what no reader pins. If one was in the way, the deletions stay due for the next writer.
+pub(crate) fn try_make_room(cache: &FileCache, wal: &Wal) {
     let space = &wal.space;
     let _making_room = lock(&space.making_room);
     if !space.is_due(false) {
         return;
     }
+    let (deletions, was_pinned) = (space.deletions(), &Cell::new(false));
     let mut databases = cache.all();
     databases.retain(|database| lock_file(&database.checkpointer).is_some());
     let for_each = |work: &dyn Fn(&FileSpace<'_>) -> Result<()>| {
@@ -53,6 +81,7 @@ pub(crate) fn make_room(cache: &FileCache, wal: &Wal) {
                     checkpointer,
                     btree,
                     space,
+                    was_pinned,
                 })
             });
             has_fitted && !result.is_err_and(|error| error.is_disk_full())
@@ -80,6 +109,9 @@ pub(crate) fn make_room(cache: &FileCache, wal: &Wal) {
         shrink();
     }
     space.record_room();
+    if !was_pinned.get() {
+        space.record_freed(deletions);
+    }
 }
 
 /// Locks the file of a database that can be written, and is not about to be deleted.
@@ -108,15 +140,15 @@ struct FileSpace<'a> {
     checkpointer: &'a Checkpointer,
     btree: Arc<BTreeFile>,
     space: &'a DiskSpace,
+    was_pinned: &'a Cell<bool>,
 }
 
 impl FileSpace<'_> {
     /// Drops the snapshots that the caller caches, which pin freed pages.
     fn release_snapshots(&self) {
-        self.checkpointer
-            .on_checkpoint
-            .get()
-            .inspect(|release| release());
+        if is_pinned(self.checkpointer) {
+            self.was_pinned.set(true);
+        }
     }
 
     fn checkpoint(&self) -> Result<()> {

@@ -17,7 +17,7 @@ use crate::histogram::Histogram;
 use crate::instance::{Instance, WalWriter};
 use crate::journal_files::JournalFiles;
 use crate::lock::Lock;
-use crate::make_room::make_room;
+use crate::make_room::try_make_room;
 use crate::options::Options;
 use crate::process::Process;
 use crate::statistics::Counters;
@@ -170,7 +170,7 @@ impl Registry {
         // Another thread that closes waits here, and finds nothing to do.
         let mut held = lock(&self.lock);
         if let Some(wal) = self.wal().filter(|wal| wal.space.has_deletions()) {
-            make_room(&self.open, wal);
+            try_make_room(&self.open, wal);
         }
         let databases = std::mem::take(&mut *lock(&self.databases));
         let mut result = Ok(());

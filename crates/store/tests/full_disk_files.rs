@@ -229,3 +229,52 @@ fn a_failed_database_creation_leaves_no_files() {
     store.database("other").unwrap();
     drop(database);
 }
+
+/// Fills a small disk, and deletes most of its rows while a snapshot pins their pages.
+fn delete_under_a_snapshot() -> (Store, Database, TableId, bonsaidb_store::Snapshot) {
+    let folder = Arc::new(FaultyFolder::new(0));
+    folder.set_faults(Faults {
+        capacity_bytes: Some(3 << 20),
+        ..Faults::default()
+    });
+    let (store, database) = open_with(&folder, Options::default()).unwrap();
+    let table = database.table("things").unwrap();
+    crate::support::node_table(&database, "derived").unwrap();
+    let mut keys = 0_u32..;
+    for _ in 0..3 {
+        keys.find(|key| try_put(&database, table, &key.to_be_bytes(), &[1; 9_000]).is_err());
+    }
+    let snapshot = database.snapshot().unwrap();
+    let deleted = database.transact(|plan| {
+        plan.use_reserve();
+        (0..150_u32).for_each(|key| plan.delete(table, key.to_be_bytes().to_vec()));
+        Ok::<_, Error>(())
+    });
+    deleted.unwrap();
+    (store, database, table, snapshot)
+}
+
+/// Regression: an indexer made room while its own snapshot pinned the freed pages, and nobody tried again.
+#[test]
+fn deletions_make_room_after_a_derived_write_could_not() {
+    let (_store, database, table, snapshot) = delete_under_a_snapshot();
+    let derived = crate::support::find_table(&database, "derived").unwrap();
+    let _ = database.derive(|plan| {
+        plan.put(derived, b"a".to_vec(), Vec::new());
+        Ok::<_, Error>(())
+    });
+    drop(snapshot);
+    put(&database, table, b"new", &vec![2; 300_000]);
+}
+
+#[test]
+fn a_write_after_deletions_waits_for_a_short_reader() {
+    let (_store, database, table, snapshot) = delete_under_a_snapshot();
+    thread::scope(|scope| {
+        scope.spawn(|| {
+            thread::sleep(std::time::Duration::from_millis(300));
+            drop(snapshot);
+        });
+        put(&database, table, b"new", &vec![2; 300_000]);
+    });
+}

@@ -16,7 +16,7 @@ use super::pending::PendingCommit;
 use super::{Instance, Pending};
 use crate::error::{Error, Result};
 use crate::ids::LogIndex;
-use crate::make_room::make_room;
+use crate::make_room::{make_room, try_make_room};
 use crate::txn::{
     Admission, Attempts, CommitQueueEntry, Draft, LeasePolicy, Plan, ReadView, WriteKind,
 };
@@ -120,18 +120,19 @@ impl Instance {
                 // The error may depend on a write that is not durable yet.
                 failed => return Ok(pending(failed.map(|_| None), head.tail)),
             };
+            let is_deletion = draft.uses_reserve;
             if !draft.is_empty() {
                 if !has_made_room
                     && self
                         .checkpointer
                         .space()
-                        .is_some_and(|space| space.is_due(draft.uses_reserve))
+                        .is_some_and(|space| space.is_due(is_deletion))
                 {
                     if !may_block {
                         return Err(Error::WouldBlock);
                     }
                     drop((draft, head)); // The plan pins pages.
-                    self.make_room();
+                    self.make_room(kind == WriteKind::Transaction && !is_deletion);
                     (stall, has_made_room) = (self.await_checkpoint()?, true);
                     continue;
                 }
@@ -146,6 +147,9 @@ impl Instance {
             };
             return Ok(match admission {
                 Admission::Admitted(entry) => {
+                    if let Some(space) = self.checkpointer.space().filter(|_| is_deletion) {
+                        space.record_deletion();
+                    }
                     let mut pending = pending(Ok(Some(entry.progress.index)), entry);
                     pending.commit.changes_tables = changes_tables;
                     pending.commit.since = since;
@@ -161,10 +165,13 @@ impl Instance {
         }
     }
 
-    pub(crate) fn make_room(&self) {
-        self.pipeline
-            .wal()
-            .inspect(|(wal, _)| make_room(&self.file.cache, wal));
+    /// Frees space on a full disk. Indexers and deletions do not wait for readers: they may hold a snapshot themselves.
+    pub(crate) fn make_room(&self, awaits_readers: bool) {
+        match self.pipeline.wal() {
+            Some((wal, _)) if awaits_readers => make_room(&self.file.cache, wal),
+            Some((wal, _)) => try_make_room(&self.file.cache, wal),
+            None => {}
+        }
     }
 
     /// Applies back-pressure. Returns the error of a checkpoint that some writes can help to succeed.
@@ -189,8 +196,7 @@ impl Instance {
             return Err(error);
         }
         match space {
-            Some(space) if draft.uses_reserve => space.record_deletion(),
-            Some(space) if space.is_full() && !is_derived => {
+            Some(space) if space.is_full() && !is_derived && !draft.uses_reserve => {
                 space.refill_reserve().map_err(|error| {
                     space.record_error(&error);
                     Error::commit_failed(&self.name, &Arc::new(error))
