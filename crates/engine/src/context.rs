@@ -24,6 +24,12 @@ pub trait ChangeObserver: Send + Sync {
     /// Called after a transaction has changed `count` documents or keys.
     fn on_write(self: Arc<Self>, count: u64);
 
+    /// Returns whether the indexes are so far behind that writers should wait.
+    fn has_full_backlog(&self) -> bool;
+
+    /// Delays a writer of `count` documents while that is so.
+    fn apply_back_pressure(&self, count: u64);
+
     /// Called periodically with the current [`Context::change_count`].
     fn on_change_count(&self, change_count: u64);
 }
@@ -122,6 +128,19 @@ impl Context {
         self.count_changes(count);
         if let Some(observer) = self.observer() {
             observer.on_write(count);
+        }
+    }
+
+    /// See [`ChangeObserver::has_full_backlog`].
+    pub(crate) fn has_full_backlog(&self) -> bool {
+        self.observer()
+            .is_some_and(|observer| observer.has_full_backlog())
+    }
+
+    /// See [`ChangeObserver::apply_back_pressure`].
+    pub(crate) fn apply_back_pressure(&self, count: u64) {
+        if let Some(observer) = self.observer() {
+            observer.apply_back_pressure(count);
         }
     }
 

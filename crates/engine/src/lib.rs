@@ -45,6 +45,7 @@ pub mod search;
 #[path = "search/disabled.rs"]
 mod search;
 pub mod sort;
+mod sorter;
 pub mod statistics;
 pub mod sync;
 pub mod tables;

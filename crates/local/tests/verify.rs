@@ -149,14 +149,13 @@ const CHANGES: [(Change, &[&str]); 14] = [
     ),
     (
         |plan| {
-            let documents = table(plan, "documents/private.items");
-            let (key, mut value) = row(plan, documents, &9_u64.to_be_bytes());
-            let last = value.last_mut().unwrap();
-            *last = b'!';
-            plan.put(documents, key, value);
+            let contents = table(plan, "contents/private.items");
+            let (key, mut value) = row(plan, contents, &5_u64.to_be_bytes());
+            value[100] ^= 1;
+            plan.put(contents, key, value);
             Ok(())
         },
-        &["document 9 has contents that do not match its revision"],
+        &["document 5 has contents that do not match its revision"],
     ),
     (
         |plan| {

@@ -2,7 +2,8 @@
 //! that the whole collection shares.
 //!
 //! The *stripped* form of a value is the number of its *shape* and its other atoms. A shape has all bytes up to the root, and if that
-//! is a struct, its header and the names of its fields. Each other name is replaced by the number of its entry.
+//! is a struct, its header and the names of its fields. Each other name is replaced by the number of its entry. A sentence or paragraph
+//! becomes a float that is too long to be one, and holds its header and its [byte pairs](crate::byte_pairs).
 //!
 //! Invariants:
 //! 1. Restoring is lossless for any input.
@@ -12,6 +13,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use crate::atom::{self, Header, MAGIC, ROOT};
+use crate::byte_pairs;
 
 /// From this length on, a dictionary takes no further entries.
 const BYTES_MAX: usize = 32 << 10;
@@ -19,7 +21,9 @@ const BYTES_MAX: usize = 32 << 10;
 const STRUCT_BYTES_MAX: usize = BYTES_MAX / 2;
 const ENTRY_BYTES_MAX: usize = 4 << 10;
 /// Copies up to this length use a fixed size, which avoids a call to `memcpy`.
-const SHORT: usize = 16;
+const SHORT: usize = byte_pairs::SLACK_BYTES;
+/// The lengths of text that is encoded. Filters read shorter text in place, and longer text is left to general compression.
+const ENCODED_BYTES: Range<u64> = 48..4_096;
 
 /// Shapes and names. An entry is a list of byte strings; that of a name has one.
 #[derive(Clone, Debug, Default)]
@@ -146,14 +150,48 @@ impl Dictionary {
                 end = copy_to(&self.bytes[name.start..], name.len(), value, end)?;
                 (rest, next) = (after, number + 1);
             } else {
-                let after = after.get(usize::try_from(header.content_length()).ok()?..)?;
-                end = copy_to(rest, rest.len() - after.len(), value, end)?;
+                let (content, after) =
+                    after.split_at_checked(header.content_length().try_into().ok()?)?;
+                end = if is_encoded_text(header) {
+                    end + decode_text(content, value.get_mut(end..)?)?
+                } else {
+                    copy_to(rest, rest.len() - after.len(), value, end)?
+                };
                 rest = after;
             }
             open = atoms_remaining(open, header);
         }
         Some(end)
     }
+}
+
+/// Returns whether a stripped atom is encoded text.
+#[inline]
+pub(crate) const fn is_encoded_text(header: Header) -> bool {
+    header.kind == atom::FLOAT && header.argument >= 16
+}
+
+/// Writes the atom that the content of encoded text stands for, and returns its length.
+#[inline(never)]
+pub(crate) fn decode_text(content: &[u8], target: &mut [u8]) -> Option<usize> {
+    let (header, codes) = Header::split(content)?;
+    let start = copy_to(content, content.len() - codes.len(), target, 0)?;
+    let length = byte_pairs::decode(codes, target.get_mut(start..)?)?;
+    (header.kind == atom::BYTES && header.argument == length as u64).then_some(start + length)
+}
+
+/// Appends an atom that has no name, and encodes it if it is text that shrinks by an eighth.
+fn push_atom(header: Header, atom: &[u8], content: &[u8], stripped: &mut Vec<u8>) {
+    if header.kind == atom::BYTES && ENCODED_BYTES.contains(&header.argument) {
+        let mut encoded = Vec::with_capacity(atom.len());
+        encoded.extend_from_slice(&atom[..atom.len() - content.len()]);
+        byte_pairs::encode(content, &mut encoded);
+        if encoded.len() <= atom.len() / 8 * 7 {
+            Header::new(atom::FLOAT, encoded.len() - 1).push(stripped);
+            return stripped.append(&mut encoded);
+        }
+    }
+    stripped.extend_from_slice(atom);
 }
 
 /// Updates the number of atoms that remain in a value, after one atom.
@@ -232,8 +270,10 @@ fn strip_atoms(
             push_part(rest, after, &mut shape);
             (rest, fields) = (after, fields - 1);
         }
-        let (header, _, after) = split(rest)?;
-        if header.defines_symbol() {
+        let (header, content, after) = split(rest)?;
+        if is_encoded_text(header) {
+            return Err(Unstripped::Unsuitable);
+        } else if header.defines_symbol() {
             name.clear();
             push_part(rest, after, &mut name);
             name.push(atom::END);
@@ -243,7 +283,12 @@ fn strip_atoms(
             Header::new(atom::SYMBOL, argument).push(&mut stripped);
             next = number + 1;
         } else {
-            stripped.extend_from_slice(&rest[..rest.len() - after.len()]);
+            push_atom(
+                header,
+                &rest[..rest.len() - after.len()],
+                content,
+                &mut stripped,
+            );
         }
         (rest, open) = (after, atoms_remaining(open, header));
     }

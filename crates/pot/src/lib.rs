@@ -19,6 +19,7 @@
 //! ```
 
 mod atom;
+mod byte_pairs;
 mod de;
 mod dictionary;
 mod erased;

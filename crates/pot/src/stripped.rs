@@ -4,8 +4,8 @@
 use std::ops::Range;
 
 use crate::atom::{self, Header, MAGIC, REPEATED_NAME_MAX};
-use crate::dictionary::{Dictionary, atoms_remaining};
-use crate::{reader, scalar};
+use crate::dictionary::{Dictionary, atoms_remaining, decode_text, is_encoded_text};
+use crate::{byte_pairs, reader, scalar};
 
 /// The size of each value that its first byte determines, or 0.
 static SIZES: [u8; 256] = {
@@ -199,6 +199,31 @@ impl Dictionary {
         )
     }
 
+    /// Calls `each` with the name of every field whose value may differ between two stripped structs. Returns `None` if
+    /// they have different shapes, or cannot be compared otherwise.
+    pub fn diff(&self, one: &[u8], other: &[u8], each: &mut dyn FnMut(&[u8])) -> Option<()> {
+        let (one, other) = (FieldCursor::new(one)?, FieldCursor::new(other)?);
+        let names = self.parts(one.shape).filter(|_| one.shape == other.shape)?;
+        // Symbols refer to earlier ones, so equal bytes may differ in meaning once a symbol has changed.
+        let (mut rests, mut are_symbols_equal) = ([one.atoms, other.atoms], true);
+        for name in names.get(1..)? {
+            let mut has_symbols = false;
+            let [one, other] = rests.each_mut().map(|rest| {
+                let (length, _) = walk(rest, (0, 0), |header, _, _| {
+                    has_symbols |= header.kind == atom::SYMBOL;
+                    Some(())
+                })?;
+                rest.split_off(..length)
+            });
+            let name = self.name(name);
+            if one? != other? || !are_symbols_equal && (has_symbols || name.is_none()) {
+                are_symbols_equal &= !has_symbols;
+                each(name?);
+            }
+        }
+        rests.iter().all(|rest| rest.is_empty()).then_some(())
+    }
+
     #[inline]
     fn name(&self, part: &Range<usize>) -> Option<&[u8]> {
         let (header, name, _) = atom::split(self.as_bytes().get(part.clone())?)?;
@@ -210,6 +235,8 @@ impl Dictionary {
 #[derive(Debug, Default)]
 pub struct Extractor {
     value: Vec<u8>,
+    /// A decoded atom of text.
+    text: Vec<u8>,
     /// The place in the dictionary of each symbol of the row. They are collected when one is referred to.
     symbols: Vec<Range<usize>>,
 }
@@ -223,7 +250,11 @@ impl Extractor {
         fields: &mut FieldCursor<'_>,
         position: usize,
     ) -> Option<&[u8]> {
-        let Self { value, symbols } = self;
+        let Self {
+            value,
+            text,
+            symbols,
+        } = self;
         fields.seek(position)?;
         symbols.clear();
         value.clear();
@@ -234,6 +265,11 @@ impl Extractor {
             (fields.offset, fields.next_name),
             |mut header, content, number| {
                 let mut content = content;
+                if is_encoded_text(header) {
+                    text.resize(2 * content.len() + byte_pairs::SLACK_BYTES, 0);
+                    decode_text(content, text)?;
+                    (header, content, _) = atom::split(text)?;
+                }
                 if header.kind == atom::SYMBOL {
                     content = symbol(dictionary, fields, symbols, header, number)
                         .filter(|name| name.len() <= REPEATED_NAME_MAX)?;

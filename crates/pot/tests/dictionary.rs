@@ -18,7 +18,10 @@ crate::types! {
 }
 
 fn record() -> impl Strategy<Value = Vec<u8>> {
-    let leaf = prop_oneof![Just(Part::Empty), "[0-9]{0,40}".prop_map(Part::Text)];
+    let leaf = prop_oneof![
+        Just(Part::Empty),
+        "[0-9]{0,40}|(the |in|é){12,40}".prop_map(Part::Text)
+    ];
     let part = leaf.prop_recursive(3, 12, 3, |part| {
         vec(part, 0..3).prop_map(|children| Part::Nested { children })
     });
@@ -62,6 +65,20 @@ proptest! {
         }
     }
 
+    /// A field that is not reported has the same value.
+    #[test]
+    fn a_diff_names_every_field_that_differs(one in record(), other in record()) {
+        let mut dictionary = Dictionary::default();
+        let [first, second] = [&one, &other].map(|value| dictionary.learn(value, 0).unwrap());
+        let mut names = Vec::new();
+        let compared = dictionary.diff(&first, &second, &mut |name| names.push(name.to_vec()));
+        let [one, other] = [one, other].map(|value| bonsaidb_pot::from_slice::<Record>(&value).unwrap());
+        assert_eq!(compared.is_some(), one.optional.is_some() == other.optional.is_some());
+        let fields = [("optional", one.optional != other.optional), ("parts", one.parts != other.parts)];
+        let differing = fields.iter().filter(|(_, differs)| *differs).map(|(name, _)| name.as_bytes());
+        assert!(compared.is_none() || differing.eq(&names));
+    }
+
     /// Contents may be arbitrary bytes, even with Pot's prefix.
     #[test]
     fn malformed_values_are_restored_or_left_alone(value in record(), rounds in vec(vec(any::<(Index, u8)>(), 1..4), 100)) {
@@ -92,4 +109,29 @@ fn a_full_dictionary_stops_growing() {
         Err(Unstripped::Unsuitable)
     );
     assert!(dictionary.strip(&value(0), 4).is_ok());
+}
+
+#[test]
+fn a_sentence_shrinks_and_is_extracted_as_text() {
+    let sentence =
+        "The export button is missing on the page of the invoices, after the last update.";
+    let record = Record {
+        optional: None,
+        parts: vec![Part::Text(sentence.to_owned())],
+        labels: BTreeMap::new(),
+    };
+    let mut dictionary = Dictionary::default();
+    let stripped = dictionary.learn(&to_vec(&record).unwrap(), 0).unwrap();
+    assert!(
+        stripped.len() < sentence.len() * 3 / 4,
+        "{}",
+        stripped.len()
+    );
+    let fields = &mut bonsaidb_pot::FieldCursor::new(&stripped).unwrap();
+    let mut extractor = bonsaidb_pot::Extractor::default();
+    let parts = extractor.extract(&dictionary, fields, 0).unwrap();
+    assert_eq!(
+        bonsaidb_pot::from_slice::<Vec<Part>>(parts).unwrap(),
+        record.parts
+    );
 }

@@ -3,6 +3,10 @@
 //! A checkpoint is one atomic B+ tree commit of the memtable's rows and their WAL position. Once it is durable, readers
 //! switch to the new tree, and the WAL may drop the records.
 //!
+//! A commit cannot reuse the pages that it replaces. So a checkpoint that may replace many is committed *in steps* of
+//! ascending keys, and the last step has the WAL position. Until then the file is partly ahead of that position. This is
+//! harmless: the frozen memtable hides those rows, and after a crash the replay does.
+//!
 //! After a transient failure the memtable stays, and each later write retries. At a damaged page it stays until that is
 //! repaired. Writes fail once the memtables reach their limit.
 //!
@@ -11,30 +15,30 @@
 //! 2. For a frozen memtable a checkpoint is under way or due, or the pipeline is poisoned.
 //! 3. The WAL never drops records for a checkpoint into a file that was unlinked.
 
+use std::ops::Bound;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex, OnceLock, Weak};
-use std::thread;
-use std::time::Duration;
 
-use crate::btree::{BTreeFile, DamagedRange, PackedTables, Tree};
+use crate::btree::{BLOCK_BYTES, BTreeFile, DamagedRange, PackedTables, Tree};
 use crate::disk_space::{DiskSpace, LoanKind};
 use crate::error::{Error, Result};
 use crate::files::DatabaseFiles;
 use crate::ids::{Progress, StreamId, TableId};
 use crate::manifest::ManifestEntry;
-use crate::memtable::Memtable;
-use crate::metadata::progress_rows;
+use crate::metadata::{partial_row, progress_rows};
 use crate::mvcc::{FileVersion, FrozenMemtable, Version};
 use crate::options::Options;
 use crate::raft_log::RaftLog;
+use crate::rows::Direction;
 use crate::sync::lock;
 use crate::txn::{Admission, Draft, Pipeline, ReadView, StopReason};
 use crate::wal::WalClient;
 use crate::worker::Worker;
 
-/// The number of pauses for which the thread waits for readers to release a checkpointed memtable.
-const RELEASE_ATTEMPTS: u32 = 50;
-const RELEASE_PAUSE: Duration = Duration::from_millis(1);
+/// The divisor of the file's size that gives the pages which one step replaces, and the limits on that.
+const STEP_SHARE: u64 = 64;
+const STEP_BYTES_MIN: u64 = 1 << 20;
+const STEP_BYTES_MAX: u64 = 8 << 20;
 
 /// The writer of one database's file.
 pub(crate) struct Checkpointer {
@@ -208,9 +212,8 @@ impl Checkpointer {
     /// The thread's work. A failure stalls or poisons the pipeline, and writers report it.
     fn write_all_frozen(&self) {
         let steps = AssertUnwindSafe(|| {
-            while let Ok(Some(written)) = self.flush_frozen() {
-                self.on_checkpoint.get().inspect(|release| release());
-                release(written);
+            while let Ok(true) = self.flush_frozen() {
+                self.release_snapshots();
             }
         });
         if catch_unwind(steps).is_err() {
@@ -219,10 +222,15 @@ impl Checkpointer {
         }
     }
 
-    /// Checkpoints and returns the frozen memtable, if there is one.
-    pub(crate) fn flush_frozen(&self) -> Result<Option<Arc<Memtable>>> {
+    /// Drops the snapshots that the caller caches, which pin memtables and freed pages.
+    pub(crate) fn release_snapshots(&self) {
+        self.on_checkpoint.get().inspect(|release| release());
+    }
+
+    /// Checkpoints the frozen memtable, and returns whether there was one.
+    pub(crate) fn flush_frozen(&self) -> Result<bool> {
         let _file_lock = lock(&self.file_lock);
-        self.flush_frozen_with(|_| Ok(()))
+        self.flush_frozen_with(|_| (), |_| Ok(()))
     }
 
     /// Checkpoints all committed writes. The caller holds `file_lock`.
@@ -231,10 +239,9 @@ impl Checkpointer {
     }
 
     fn flush_with(&self, before_last: impl FnOnce(&BTreeFile)) -> Result<()> {
-        while self.flush_frozen_with(|_| Ok(()))?.is_some() {}
+        while self.flush_frozen_with(|_| (), |_| Ok(()))? {}
         if self.pipeline.freeze()? {
-            before_last(&self.pipeline.last_published().stored.btree);
-            self.flush_frozen_with(|_| Ok(()))?;
+            self.flush_frozen_with(before_last, |_| Ok(()))?;
         }
         // The file may be marked as clean next.
         let btree = &self.pipeline.last_published().stored.btree;
@@ -251,28 +258,31 @@ impl Checkpointer {
         Ok(())
     }
 
-    /// Checkpoints the frozen memtable. The caller holds `file_lock`. `after_write` runs after the write, before its publication.
+    /// Checkpoints the frozen memtable, and returns whether there was one. The caller holds `file_lock`. `before_last` runs
+    /// before the last commit, and `after_write` between that and its publication.
     pub(crate) fn flush_frozen_with(
         &self,
+        before_last: impl FnOnce(&BTreeFile),
         after_write: impl FnOnce(&FrozenMemtable) -> Result<()>,
-    ) -> Result<Option<Arc<Memtable>>> {
+    ) -> Result<bool> {
         let published = self.pipeline.last_published();
-        let Some(frozen) = &published.frozen else {
-            return Ok(None);
+        let Some(frozen) = published.frozen.clone() else {
+            return Ok(false);
         };
         if self.read_only || self.pipeline.is_deleted() {
-            return Ok(None);
+            return Ok(false);
         }
         self.pipeline.check_poison()?;
-        let btree = &published.stored.btree;
-        let written = self.commit(btree, |packed| self.write(btree, frozen, packed));
-        let written = written.and_then(|rows| after_write(frozen).map(|()| rows));
+        let btree = &Arc::clone(&published.stored.btree);
+        drop(published); // It pins the pages that the steps free.
+        let written = self.write(btree, &frozen, before_last);
+        let written = written.and_then(|rows| after_write(&frozen).map(|()| rows));
         let rows = written.inspect_err(|error| {
             self.pipeline
                 .stall(!matches!(error, Error::Corrupted { .. }));
         })?;
         self.publish_checkpoint(rows, btree, frozen.progress);
-        Ok(Some(Arc::clone(&frozen.memtable)))
+        Ok(true)
     }
 
     /// Replaces the frozen memtable by a tree with all records up to `progress`, and lets the WAL drop them.
@@ -293,20 +303,58 @@ impl Checkpointer {
         self.start_due_checkpoint();
     }
 
+    /// Returns the size of the pages that one commit should replace at most.
+    pub(crate) fn step_bytes(&self, btree: &BTreeFile) -> u64 {
+        let least = STEP_BYTES_MIN.min(self.pipeline.limits.memtable as u64);
+        (btree.end_bytes() / STEP_SHARE).clamp(least, STEP_BYTES_MAX)
+    }
+
     fn write(
         &self,
-        btree: &BTreeFile,
+        btree: &Arc<BTreeFile>,
         frozen: &FrozenMemtable,
-        packed: &PackedTables,
+        before_last: impl FnOnce(&BTreeFile),
     ) -> Result<Arc<Tree>> {
         if let Some(raft_log) = self.raft_log.get() {
             // A Raft entry can be applied before it is durable locally. Without this sync, a crash could leave a different
             // entry at its index.
-            raft_log.sync()?;
+            raft_log
+                .sync()
+                .map_err(|error| self.on_write_error(error))?;
         }
-        let progress = progress_rows(self.stream, frozen.progress);
-        let tree = btree.write_memtable(&frozen.memtable, &|_| true, &progress, packed)?;
-        self.files.check_present().map(|()| tree)
+        let replaced_max = (frozen.memtable.len() as u64).saturating_mul(BLOCK_BYTES as u64);
+        let has_steps = replaced_max.min(btree.end_bytes()) > 2 * self.step_bytes(btree);
+        if has_steps {
+            self.write_steps(btree, frozen)?;
+        }
+        before_last(btree);
+        self.commit(btree, |packed| {
+            let progress = progress_rows(self.stream, frozen.progress);
+            let end = TableId::FIRST.to_bytes();
+            let end = has_steps.then_some(Bound::Excluded(&end[..]));
+            let end = end.unwrap_or(Bound::Unbounded);
+            let tree = btree.write_memtable(&frozen.memtable, end, &progress, packed)?;
+            self.files.check_present().map(|()| tree)
+        })
+    }
+
+    /// Commits all rows but those of the system tables, and lets writers proceed at the same pace.
+    fn write_steps(&self, btree: &Arc<BTreeFile>, frozen: &FrozenMemtable) -> Result<()> {
+        // The replay must reach every row that the file has, also a derived one.
+        self.pipeline.sync()?;
+        let (first, count) = (TableId::FIRST.to_bytes(), frozen.memtable.len());
+        let keys = (Bound::Included(&first[..]), Bound::Unbounded);
+        let rows = frozen.memtable.range(u64::MAX, keys, Direction::Ascending);
+        let (mut rows, mut written) = (rows.peekable(), 0);
+        while rows.peek().is_some() {
+            let (mark, bytes) = (partial_row(frozen.progress.records), self.step_bytes(btree));
+            let next = rows.by_ref().inspect(|_| written += 1);
+            let tree = self.commit(btree, |packed| btree.write_step(&mark, next, bytes, packed))?;
+            self.pipeline.pace_writers(written, count);
+            self.publish_tree(tree, btree);
+            self.release_snapshots();
+        }
+        Ok(())
     }
 
     /// Publishes a tree that was committed without a checkpoint. The caller holds `file_lock`.
@@ -338,17 +386,6 @@ impl Checkpointer {
         });
         let closed = self.files.close(stop == StopReason::Deleted, is_complete);
         stopped.and(flushed).and(closed)
-    }
-}
-
-/// Tries to free a memtable in this thread. That takes as long as many commits, which a short read should not pay.
-#[allow(clippy::needless_pass_by_value)] // it is dropped here
-fn release(written: Arc<Memtable>) {
-    for _ in 0..RELEASE_ATTEMPTS {
-        if Arc::strong_count(&written) == 1 {
-            break;
-        }
-        thread::sleep(RELEASE_PAUSE);
     }
 }
 

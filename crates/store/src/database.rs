@@ -156,6 +156,12 @@ impl Database {
         }
     }
 
+    /// Returns whether the disk is full or nearly so. A deletion should then write no more than it must.
+    pub fn is_disk_full(&self) -> bool {
+        let wal = self.inner.pipeline.wal();
+        wal.is_some_and(|(wal, _)| wal.space.is_full())
+    }
+
     /// Returns whether a loss of its last writes was accepted, and no transaction has followed.
     ///
     /// # Errors
@@ -406,13 +412,16 @@ impl Database {
         space::drop_tombstones(&self.inner)
     }
 
-    /// Returns the bytes that [`compact`](Self::compact) would copy, if writes have left a large file mostly free. It may write a checkpoint.
+    /// Returns free space to the file system, if writes have left more than a sixteenth of a large file free. It moves the last
+    /// pages in small commits, and needs no room for a copy. Reads and writes continue.
+    ///
+    /// It calls `proceed` with the bytes freed so far, and stops when that breaks.
     ///
     /// # Errors
     ///
     /// Those of [`checkpoint_if_due`](Self::checkpoint_if_due), and of reading.
-    pub fn sparse_bytes(&self) -> Result<Option<u64>> {
-        space::sparse_bytes(&self.inner)
+    pub fn shrink(&self, proceed: &mut dyn FnMut(u64) -> ControlFlow<()>) -> Result<()> {
+        space::shrink_file(&self.inner, proceed)
     }
 
     /// Returns the length of the database file. The latest writes may be only in the WAL.

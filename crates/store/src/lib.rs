@@ -75,6 +75,7 @@ mod replica;
 mod rows;
 #[cfg(feature = "salvage")]
 mod salvage;
+mod shrink;
 mod statistics;
 mod store;
 mod sweep;

@@ -1,12 +1,12 @@
 //! Freeing space on a disk that is full or nearly so: it checkpoints all databases, drops the WAL, and truncates the
 //! files. A writer does it, and others wait for it.
 //!
-//! A checkpoint writes all its pages before it frees any. If that does not fit, it is committed *in steps*, deletions
-//! first, each of which reuses the blocks that the last one has freed. Until the last step, the file is partly ahead of
-//! its WAL position. That is harmless: the memtables hide those rows, and after a crash the replay does.
+//! A checkpoint writes pages before it frees any. If even its usual [steps](crate::checkpoint) do not fit, they become
+//! smaller, take the deletions first, and borrow from the reserve.
 
 use std::cell::Cell;
 use std::collections::VecDeque;
+use std::ops::RangeInclusive;
 use std::sync::{Arc, MutexGuard};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -18,8 +18,9 @@ use crate::error::Result;
 use crate::file_cache::FileCache;
 use crate::ids::TableId;
 use crate::memtable::MemtableRow;
-use crate::metadata::{PARTIAL_KEY, progress_rows};
+use crate::metadata::{partial_row, progress_rows};
 use crate::rows::{ALL_KEYS, Direction, split_row_key};
+use crate::shrink::shrink;
 use crate::sync::lock;
 use crate::wal::Wal;
 use crate::write_set::{Effect, Writes};
@@ -30,8 +31,7 @@ const STEP_BYTES_MAX: usize = 1 << 20;
 /// A larger step is halved before it borrows from the reserve.
 const LOAN_ROWS_MAX: usize = 4;
 /// The limits on what one round takes off a file.
-const SHRINK_BYTES_MIN: u64 = 32 << 10;
-const SHRINK_BYTES_MAX: u64 = 64 << 20;
+const SHRINK_BYTES: RangeInclusive<u64> = 32 << 10..=64 << 20;
 /// On a full disk, the wait for a file is long enough for a checkpoint, and not for a compaction.
 const LOCK_PAUSE: Duration = Duration::from_millis(2);
 const LOCK_ATTEMPTS: usize = 1_000;
@@ -54,10 +54,7 @@ pub(crate) fn make_room(cache: &FileCache, wal: &Wal) {
 
 /// Drops the snapshots that the caller caches, and returns whether others still pin freed pages.
 fn is_pinned(checkpointer: &Checkpointer) -> bool {
-    checkpointer
-        .on_checkpoint
-        .get()
-        .inspect(|release| release());
+    checkpointer.release_snapshots();
     let btree = Arc::clone(&checkpointer.pipeline.last_published().stored.btree);
     btree.has_pinned_pages()
 }
@@ -241,7 +238,7 @@ impl FileSpace<'_> {
             if count == 0 {
                 return Ok(());
             }
-            writes.put(TableId::NODE_META, PARTIAL_KEY, &records.to_be_bytes());
+            writes.append(partial_row(records));
             self.release_snapshots();
             let write = || {
                 self.checkpointer.commit(&self.btree, |packed| {
@@ -270,30 +267,9 @@ impl FileSpace<'_> {
         }
     }
 
-    /// Moves the last pages into free blocks, and returns the end of the file to the file system.
     fn shrink(&self) -> Result<()> {
-        let (checkpointer, btree) = (self.checkpointer, &self.btree);
-        let start = btree.end_bytes();
-        let mut goal = SHRINK_BYTES_MAX;
-        loop {
-            self.release_snapshots();
-            if btree.is_dirty() {
-                checkpointer.commit(btree, |_| btree.trim())?;
-            }
-            // The parents of the pages need free blocks too.
-            let end = btree.end_bytes();
-            goal = goal.min(end.saturating_sub(btree.used_bytes()? + SHRINK_BYTES_MIN) / 4 * 3);
-            if goal < SHRINK_BYTES_MIN || end + SHRINK_BYTES_MAX <= start {
-                return Ok(());
-            }
-            match checkpointer.commit(btree, |packed| btree.vacate(end - goal, packed)) {
-                Err(error) if error.is_disk_full() => {}
-                tree => checkpointer.publish_tree(tree?, btree),
-            }
-            if btree.end_bytes() + goal / 2 > end {
-                goal /= 2;
-            }
-        }
+        let release = &|| self.release_snapshots();
+        shrink(self.checkpointer, &self.btree, SHRINK_BYTES, release)
     }
 }
 

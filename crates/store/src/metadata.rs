@@ -8,7 +8,7 @@ use crate::write_set::Writes;
 
 /// The format of a storage's folder, and the only one that is read. Raise it when any crate changes what it stores
 /// there. Database files, WAL segments and the file with the storage's id all record it.
-pub const FORMAT: u32 = 6;
+pub const FORMAT: u32 = 7;
 
 /// Checks the format that a file or folder has recorded.
 ///
@@ -90,6 +90,13 @@ pub(crate) fn progress_rows(stream: StreamId, progress: Progress) -> Writes {
     );
     let sequence = progress.sequence.as_u64();
     writes.put(TableId::META, SEQUENCE_KEY, &sequence.to_be_bytes());
+    writes
+}
+
+/// Returns the row that marks a file as partly ahead of its WAL position, up to a record.
+pub(crate) fn partial_row(records: u64) -> Writes {
+    let mut writes = Writes::default();
+    writes.put(TableId::NODE_META, PARTIAL_KEY, &records.to_be_bytes());
     writes
 }
 

@@ -281,7 +281,7 @@ fn begin_stream(
         LOST_KEY,
         &published.progress.index.as_u64().to_be_bytes(),
     );
-    btree.write_memtable(&published.active, &|_| true, &rows, packed)?;
+    btree.write_memtable(&published.active, Bound::Unbounded, &rows, packed)?;
     btree.mark_clean()
 }
 

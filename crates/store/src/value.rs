@@ -24,12 +24,22 @@ impl Default for WriteValue {
     }
 }
 
+impl From<&[u8]> for WriteValue {
+    #[inline]
+    fn from(bytes: &[u8]) -> Self {
+        let mut inline = [0; INLINE_BYTES];
+        let Some(start) = inline.get_mut(..bytes.len()) else {
+            return bytes.to_vec().into();
+        };
+        start.copy_from_slice(bytes);
+        Self::Inline(inline, bytes.len().to_le_bytes()[0])
+    }
+}
+
 impl From<Vec<u8>> for WriteValue {
     fn from(bytes: Vec<u8>) -> Self {
-        let mut inline = [0; INLINE_BYTES];
-        if let Some(start) = inline.get_mut(..bytes.len()) {
-            start.copy_from_slice(&bytes);
-            Self::Inline(inline, bytes.len().to_le_bytes()[0])
+        if bytes.len() <= INLINE_BYTES {
+            bytes[..].into()
         } else if bytes.len() < SHARED_BYTES_MIN {
             Self::Owned(bytes)
         } else {

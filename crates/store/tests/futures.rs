@@ -255,7 +255,7 @@ fn the_first_write_a_suspended_file_and_back_pressure_would_block() {
     // With the checkpoint held back, a missed warning would hang.
     let keys = (0..=255).take_while(|_| !database.submit_would_block());
     let written = keys.map(|key| put(&database, table, &[key], &[0; 100]));
-    assert!((60..90).contains(&written.collect::<Vec<_>>().len()));
+    assert!((120..160).contains(&written.collect::<Vec<_>>().len()));
 }
 
 #[test]

@@ -471,7 +471,7 @@ fn writers_wait_for_a_checkpoint_only_when_memory_is_full() {
         // Writes stop when the memtables are full: about 40,000 bytes, in values of 400 plus overhead.
         thread::sleep(Duration::from_millis(50));
         let stopped = written.load(Ordering::SeqCst);
-        assert!(stopped < 90, "{stopped}");
+        assert!(stopped < 101, "{stopped}");
         // Reads are not blocked.
         assert_eq!(content(&database, table).len(), stopped as usize);
         folder.open();

@@ -5,6 +5,7 @@
 
 use std::ops::Bound;
 
+use crate::evaluate::{FieldBits, ReadFields};
 use crate::filter::{Filter, Segment};
 use crate::key::range::Range;
 use crate::key::{ByteRange, ByteSource, CompositeKeyDecoder, append_field, descending};
@@ -72,6 +73,16 @@ pub enum ReductionKind {
 }
 
 impl IndexDefinition {
+    /// Returns the top-level fields that the entries depend on.
+    #[must_use]
+    pub fn read_fields(&self, fields: &FieldBits) -> ReadFields {
+        let columns = self.columns.iter().map(|column| &column.path[..]);
+        let reductions = self.reductions.iter();
+        let reduced = reductions.filter(|reduction| reduction.kind != ReductionKind::Count);
+        let paths = columns.chain(reduced.map(|reduction| &reduction.path[..]));
+        fields.read_by(paths, self.condition.as_ref())
+    }
+
     /// Returns the half-open range of the index keys whose first columns have the field keys `leading`, and whose next
     /// column, if there is one, lies within `next`. The bounds need not be valid keys. Returns `None` for an empty range.
     /// If all columns are leading, the range starts exactly at their key.

@@ -37,6 +37,7 @@ mod equality;
 mod errors;
 mod evaluator;
 mod field_key;
+mod field_sets;
 mod fingerprint;
 mod location;
 #[cfg(feature = "json")]
@@ -52,6 +53,7 @@ mod updater;
 pub use self::column::Column;
 pub use self::evaluator::Evaluator;
 pub(crate) use self::evaluator::Source;
+pub use self::field_sets::{ChangedFields, FieldBits, ReadFields};
 pub(crate) use self::location::path_of;
 #[cfg(feature = "json")]
 pub use self::named_fields::NamedField;

@@ -294,7 +294,7 @@ impl Engine {
         let remote_writes = self.store.foreign_writes();
         self.key_value.disable_cache()?;
         let pending = self.store.submit(|plan| {
-            plan_replicated_tables(plan, &self.schematic, true)?;
+            plan_replicated_tables(plan, &self.schematic)?;
             history::update(plan, self.options.keeps_history)
         })?;
         Ok(PendingWrite::Submitted(pending).map(|_| remote_writes))

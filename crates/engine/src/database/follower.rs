@@ -7,11 +7,13 @@
 use std::collections::BTreeMap;
 
 use bonsaidb_core::document::DocumentId;
-use bonsaidb_store::{self as store, Entry, Plan, Scope, TableId};
+use bonsaidb_core::evaluate::ChangedFields;
+use bonsaidb_store::{self as store, Entry, Plan, Read, Scope, TableId};
 
 use super::kinds::KINDS;
-use crate::documents::changes::ChangeList;
-use crate::tables::{change_log_table, collection_of};
+use crate::documents::changes::{Before, Change, ChangeList};
+use crate::documents::replaced;
+use crate::tables::{ABSENT, change_log_table, collection_of};
 
 /// Adds the node-local rows to an entry from another leader.
 pub fn apply_remote_entry(plan: &mut Plan<'_>, entry: &Entry) -> Result<(), store::Error> {
@@ -22,15 +24,26 @@ pub fn apply_remote_entry(plan: &mut Plan<'_>, entry: &Entry) -> Result<(), stor
     });
     let tables = plan.tables().filter_map(|(name, table)| {
         let ids = changed.get(&table)?;
-        let change_log = plan.find_table(&change_log_table(&collection_of(name)?), Scope::Node)?;
-        Some((change_log, ids))
+        let collection = collection_of(name)?;
+        let change_log = plan.find_table(&change_log_table(&collection), Scope::Node)?;
+        let replaced = plan.find_table(&replaced::table_name(&collection), Scope::Node);
+        Some((table, change_log, replaced, ids))
     });
-    for (change_log, ids) in tables.collect::<Vec<_>>() {
+    for (documents, change_log, replaced, ids) in tables.collect::<Vec<_>>() {
         let mut list = ChangeList::default();
         for id in ids {
-            list.push(id);
+            let stored = replaced.and_then(|_| plan.get(documents, id).ok());
+            let change = match &stored {
+                Some(stored) => Change::new(id, stored.as_deref(), ChangedFields::ALL),
+                None => Change {
+                    id,
+                    before: Before::Short, // Its row is unknown.
+                    fields: ChangedFields::ALL,
+                },
+            };
+            list.push(change, stored.as_ref().and_then(Option::as_deref));
         }
-        list.append_to(plan, change_log);
+        list.append_to(plan, change_log, replaced.unwrap_or(ABSENT));
     }
     let written = changed.into_keys().collect::<Vec<_>>();
     KINDS

@@ -33,11 +33,11 @@ pub fn stored_indexes(snapshot: &Snapshot) -> Result<Vec<Box<dyn StoredIndex>>> 
 
 /// Plans to drop the index tables of one scope. The next opening rebuilds the indexes.
 pub fn drop_indexes(plan: &mut Plan<'_>, scope: Scope) -> Result<()> {
-    table_update(None, false)(plan, scope)
+    table_update(None)(plan, scope)
 }
 
-pub(super) fn table_update(schematic: Option<&Schematic>, is_replicated: bool) -> TableUpdate {
-    let update = |kind: &&dyn IndexKind| kind.table_update(schematic, is_replicated);
+pub(super) fn table_update(schematic: Option<&Schematic>) -> TableUpdate {
+    let update = |kind: &&dyn IndexKind| kind.table_update(schematic);
     let updates = KINDS.iter().map(update).collect::<Vec<_>>();
     Box::new(move |plan, scope| updates.iter().try_for_each(|update| update(plan, scope)))
 }

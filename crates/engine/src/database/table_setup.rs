@@ -14,14 +14,13 @@ use crate::{Result, description, documents};
 /// Creates and drops tables to match a schema: first the replicated ones, then the node-local ones. Writes nothing if
 /// they match already.
 pub fn update_tables(store: &store::Database, schematic: &Schematic) -> Result<()> {
-    store.transact(|plan| plan_replicated_tables(plan, schematic, store.is_replicated()))?;
+    store.transact(|plan| plan_replicated_tables(plan, schematic))?;
     update_local_tables(store, schematic)
 }
 
 pub(super) fn plan_replicated_tables(
     plan: &mut store::Plan<'_>,
     schematic: &Schematic,
-    is_replicated: bool,
 ) -> Result<()> {
     let is_new = plan.find_table(META_TABLE, Scope::Replicated).is_none();
     let meta = plan.table(META_TABLE, Scope::Replicated)?;
@@ -39,12 +38,12 @@ pub(super) fn plan_replicated_tables(
     }
     documents::update(plan, schematic, Scope::Replicated)?;
     description::update(plan, meta, schematic)?;
-    kinds::table_update(Some(schematic), is_replicated)(plan, Scope::Replicated)
+    kinds::table_update(Some(schematic))(plan, Scope::Replicated)
 }
 
 /// Migrates the node-local tables.
 pub(super) fn update_local_tables(store: &store::Database, schematic: &Schematic) -> Result<()> {
-    let indexes = kinds::table_update(Some(schematic), store.is_replicated());
+    let indexes = kinds::table_update(Some(schematic));
     store.derive(|plan| {
         documents::update(plan, schematic, Scope::Node)?;
         indexes(plan, Scope::Node)

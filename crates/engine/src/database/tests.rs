@@ -114,7 +114,7 @@ impl IndexKind for Words {
         *collection == Article::collection_name()
     }
 
-    fn table_update(&self, schematic: Option<&Schematic>, _: bool) -> TableUpdate {
+    fn table_update(&self, schematic: Option<&Schematic>) -> TableUpdate {
         let is_wanted = schematic.is_some_and(|schema| {
             schema
                 .collections()
@@ -184,6 +184,14 @@ impl Index for WordIndex {
         _: &mut bonsaidb_store::DamagedPage,
     ) -> crate::Result<Vec<TableId>> {
         Ok(Vec::new())
+    }
+
+    fn follows_writes(&self) -> bool {
+        false
+    }
+
+    fn follow(&self, _: &Context) -> crate::Result<bool> {
+        Ok(true)
     }
 
     fn wait_until_idle(&self) {

@@ -1,14 +1,16 @@
 //! The change log of a collection: a table of the document ids that each transaction changed, from which lazily updated
 //! indexes catch up.
 //!
-//! Log index, 8 bytes big-endian ‖ piece number, 4 bytes big-endian -> for each document, id length (varint) ‖ id. A
-//! row for each id would double the write cost of small documents.
+//! Log index, 8 bytes big-endian ‖ piece number, 4 bytes big-endian -> for each document, id length (varint) ‖ id ‖ the form of
+//! its [former revision](Before), 1 byte ‖ if it had one, the changed fields, 4 bytes little-endian. A row for each id would double the
+//! write cost of small documents.
 
 use std::ops::ControlFlow;
 
-use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::evaluate::{ChangedFields, ReadFields};
 use bonsaidb_store::{LogIndex, Plan, Read, Snapshot, TableId};
 
+use super::packed;
 use crate::{Error, Result, varint};
 
 /// The size at which a piece ends.
@@ -20,7 +22,7 @@ pub struct ChangePosition {
     index: u64,
     piece: u32,
     /// The offset within the piece, in changes.
-    change: u32,
+    pub(super) change: u32,
 }
 
 impl ChangePosition {
@@ -68,28 +70,94 @@ impl ChangePosition {
     }
 }
 
+/// The revision of a document before a change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Before {
+    /// The document is new.
+    Absent = 0,
+    /// It was [short](super::replaced::SHORT_BYTES_MAX).
+    Short = 1,
+    /// It was longer.
+    Long = 2,
+}
+
+/// One change of one document.
+#[derive(Clone, Copy, Debug)]
+pub struct Change<'a> {
+    /// The id of the document.
+    pub id: &'a [u8],
+    /// Its former revision.
+    pub before: Before,
+    /// All fields, unless it is an update.
+    pub fields: ChangedFields,
+}
+
+impl<'a> Change<'a> {
+    /// Describes the change of a document that had the row `stored`.
+    pub(crate) fn new(id: &'a [u8], stored: Option<&[u8]>, fields: ChangedFields) -> Self {
+        let before = match stored.map(packed::is_short) {
+            None => Before::Absent,
+            Some(true) => Before::Short,
+            Some(false) => Before::Long,
+        };
+        Self { id, before, fields }
+    }
+
+    fn split(bytes: &mut &'a [u8]) -> Option<Self> {
+        let id = varint::split_bytes(bytes)?;
+        let forms = [Before::Absent, Before::Short, Before::Long];
+        let before = *forms.get(usize::from(*bytes.split_off_first()?))?;
+        let fields = match before {
+            Before::Absent => ChangedFields::ALL,
+            _ => ChangedFields(u32::from_le_bytes(bytes.split_off(..4)?.try_into().ok()?)),
+        };
+        Some(Self { id, before, fields })
+    }
+}
+
 /// The documents of a collection that one transaction changes, in pieces.
 #[derive(Debug, Default)]
 pub struct ChangeList {
-    pieces: Vec<Vec<u8>>,
+    pieces: Vec<Piece>,
+}
+
+#[derive(Debug, Default)]
+struct Piece {
+    changes: Vec<u8>,
+    count: u64,
+    /// The [replaced rows](super::replaced).
+    replaced: Vec<u8>,
 }
 
 impl ChangeList {
-    pub(crate) fn push(&mut self, id: &DocumentId) {
-        match self.pieces.last_mut() {
-            Some(piece) if piece.len() < PIECE_BYTES => varint::push_bytes(id, piece),
-            _ => {
-                let mut piece = Vec::with_capacity(id.len() + 3);
-                varint::push_bytes(id, &mut piece);
-                self.pieces.push(piece);
-            }
+    /// Adds a change, and the row that it replaces if an index needs that.
+    pub(crate) fn push(&mut self, change: Change<'_>, replaced: Option<&[u8]>) {
+        let has_room = |piece: &Piece| piece.changes.len().max(piece.replaced.len()) < PIECE_BYTES;
+        if !self.pieces.last().is_some_and(has_room) {
+            self.pieces.push(Piece::default());
         }
+        let last = self.pieces.len() - 1;
+        let piece = &mut self.pieces[last];
+        piece.changes.reserve(change.id.len() + 8);
+        varint::push_bytes(change.id, &mut piece.changes);
+        piece.changes.push(change.before as u8);
+        if change.before != Before::Absent {
+            piece.changes.extend(change.fields.0.to_le_bytes());
+        }
+        if let Some(row) = replaced.filter(|_| change.before == Before::Short) {
+            varint::push(piece.count, &mut piece.replaced);
+            varint::push_bytes(row, &mut piece.replaced);
+        }
+        piece.count += 1;
     }
 
-    /// Adds the rows to the transaction, and clears the list.
-    pub fn append_to(&mut self, plan: &mut Plan<'_>, changes: TableId) {
+    /// Adds the rows of the change log and the replaced rows to the transaction, and clears the list.
+    pub fn append_to(&mut self, plan: &mut Plan<'_>, changes: TableId, replaced: TableId) {
         for (number, piece) in (0_u32..).zip(self.pieces.drain(..)) {
-            plan.append(changes, &number.to_be_bytes(), piece);
+            plan.append(changes, &number.to_be_bytes(), piece.changes);
+            if !piece.replaced.is_empty() {
+                plan.append(replaced, &number.to_be_bytes(), piece.replaced);
+            }
         }
     }
 
@@ -103,7 +171,7 @@ pub fn visit(
     snapshot: &Snapshot,
     changes: TableId,
     from: ChangePosition,
-    mut visit: impl FnMut(ChangePosition, &[u8]) -> Result<ControlFlow<()>>,
+    mut visit: impl FnMut(ChangePosition, Change<'_>) -> Result<ControlFlow<()>>,
 ) -> Result<()> {
     let first = from.row();
     let mut rows = snapshot.range_from(changes, &first)?;
@@ -116,8 +184,8 @@ pub fn visit(
             change: 0,
         };
         while !ids.is_empty() {
-            let id = varint::split_bytes(&mut ids).ok_or_else(damaged)?;
-            if at >= from && visit(at, id)?.is_break() {
+            let change = Change::split(&mut ids).ok_or_else(damaged)?;
+            if at >= from && visit(at, change)?.is_break() {
                 return Ok(ControlFlow::Break(()));
             }
             at.change += 1;
@@ -128,9 +196,19 @@ pub fn visit(
 
 /// Counts the changes at or after `from`.
 pub fn count(snapshot: &Snapshot, changes: TableId, from: ChangePosition) -> Result<usize> {
+    count_affecting(snapshot, changes, from, &ReadFields::all())
+}
+
+/// Counts the changes at or after `from` that may affect these fields.
+pub fn count_affecting(
+    snapshot: &Snapshot,
+    changes: TableId,
+    from: ChangePosition,
+    fields: &ReadFields,
+) -> Result<usize> {
     let mut count = 0;
-    visit(snapshot, changes, from, |_, _| {
-        count += 1;
+    visit(snapshot, changes, from, |_, change| {
+        count += usize::from(fields.is_affected_by(change.fields));
         Ok(ControlFlow::Continue(()))
     })?;
     Ok(count)
@@ -140,6 +218,7 @@ pub fn count(snapshot: &Snapshot, changes: TableId, from: ChangePosition) -> Res
 mod tests {
     use std::sync::Arc;
 
+    use bonsaidb_core::document::DocumentId;
     use bonsaidb_store::{MemoryFolder, Options, Scope, Store};
 
     use super::*;
@@ -160,12 +239,12 @@ mod tests {
             let mut list = ChangeList::default();
             for number in 0..transaction {
                 let id = DocumentId::try_from(&vec![7; number % 40][..]).unwrap();
-                list.push(&id);
+                list.push(Change::new(&id, None, ChangedFields::ALL), None);
                 expected.push(id);
             }
             database
                 .transact(|plan| {
-                    list.append_to(plan, changes);
+                    list.append_to(plan, changes, changes);
                     plan.put(replicated, Vec::new(), Vec::new());
                     Ok::<_, Error>(())
                 })
@@ -173,10 +252,15 @@ mod tests {
         }
         let snapshot = database.snapshot().unwrap();
         let mut found = Vec::new();
-        visit(&snapshot, changes, ChangePosition::default(), |at, id| {
-            found.push((at, DocumentId::try_from(id)?));
-            Ok(ControlFlow::Continue(()))
-        })
+        visit(
+            &snapshot,
+            changes,
+            ChangePosition::default(),
+            |at, change| {
+                found.push((at, DocumentId::try_from(change.id)?));
+                Ok(ControlFlow::Continue(()))
+            },
+        )
         .unwrap();
         assert!(found.iter().map(|(_, id)| id).eq(&expected));
         assert!(found.is_sorted_by(|(one, _), (other, _)| one < other));

@@ -8,8 +8,10 @@ use std::sync::{Arc, OnceLock};
 
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::document::KeyId;
+use bonsaidb_core::evaluate::{ChangedFields, FieldBits, ReadFields};
 use bonsaidb_core::schema::checked;
 use bonsaidb_core::schema::contents::Decode;
+use bonsaidb_core::schema::view::{self, ViewKind};
 use bonsaidb_core::schema::{CollectionName, Schematic};
 use bonsaidb_store::{LogIndex, Plan, Scope, Snapshot, TableId};
 
@@ -18,9 +20,9 @@ use super::id_allocator::IdAllocator;
 use super::id_allocator::IdFilter;
 use crate::Result;
 use crate::compression::Compression;
-use crate::documents::Packing;
 use crate::documents::changes::{self, ChangePosition};
 use crate::documents::field_names::{FieldNames, field_names_table};
+use crate::documents::{Packing, packed, replaced};
 use crate::tables::{ABSENT, META_TABLE, change_log_table, id_keys, overflow_table, table_name};
 use crate::user_code;
 
@@ -34,12 +36,26 @@ pub fn update(plan: &mut Plan<'_>, schematic: &Schematic, scope: Scope) -> Resul
         for name in names {
             plan.table(&name(collection), scope)?;
         }
-        if scope == Scope::Replicated {
+        if scope == Scope::Node {
+            let name = replaced::table_name(collection);
+            if replaced::readers(schematic, collection).next().is_some() {
+                plan.table(&name, scope)?;
+            } else if let Some(table) = plan.find_table(&name, scope) {
+                plan.drop_table(table)?;
+            }
+        } else {
             FieldNames::new(collection, |name| plan.find_table(name, scope)).repair(plan);
             super::natural_ids::update(plan, schematic, collection)?;
         }
     }
     Ok(())
+}
+
+/// Returns the fields that the entries of a view depend on.
+pub(crate) fn fields_read_by(view: &dyn view::Serialized, fields: &FieldBits) -> ReadFields {
+    let definition = view.index_definition();
+    let definition = definition.filter(|_| view.kind() != ViewKind::Custom);
+    definition.map_or_else(ReadFields::all, |definition| definition.read_fields(fields))
 }
 
 /// A collection of an open database.
@@ -57,6 +73,14 @@ pub struct Collection {
     pub batch_bytes: usize,
     /// The [change log](super::changes).
     pub changes: TableId,
+    /// The [replaced rows](replaced).
+    pub replaced: TableId,
+    /// The fields whose change needs a replaced row, if an index reads those.
+    replaced_fields: Option<ReadFields>,
+    /// The top-level fields of the type.
+    pub(crate) fields: FieldBits,
+    /// The version of the type.
+    version: u16,
     /// Whether a lazy index reads the change log. Otherwise it is not written; an index added later starts with a full
     /// scan.
     pub has_lazy_views: bool,
@@ -95,7 +119,22 @@ impl Collection {
     ) -> Result<Self> {
         let [greatest_id_key, gap_key, free_id_key] = id_keys(name);
         let table = |name: &str, scope| snapshot.find_table(name, scope).unwrap_or(ABSENT);
+        let fields = user_code::call("deserialization", || {
+            let evaluator = schematic.evaluator(name);
+            evaluator.map(|evaluator| FieldBits::of(&evaluator))
+        });
+        let fields = fields.unwrap_or_default();
+        let (replaced, mut replaced_fields) =
+            (table(&replaced::table_name(name), Scope::Node), None);
+        for view in replaced::readers(schematic, name).filter(|_| replaced != ABSENT) {
+            let all: &mut ReadFields = replaced_fields.get_or_insert_default();
+            all.add(&fields_read_by(view, &fields));
+        }
         Ok(Self {
+            replaced,
+            replaced_fields,
+            fields,
+            version: schematic.collection_version(name).unwrap_or(1),
             name: name.clone(),
             documents: table(&table_name(name), Scope::Replicated),
             meta: table(META_TABLE, Scope::Replicated),
@@ -132,6 +171,28 @@ impl Collection {
         user_code::call("deserialization", || decode(contents))
             .ok()?
             .map(Box::new)
+    }
+
+    /// Returns the fields in which two rows of a document may differ.
+    pub(crate) fn changed_fields(&self, old: &[u8], new: &[u8]) -> ChangedFields {
+        let mut changed = ChangedFields::default();
+        let mut compare = || {
+            let (old, new) = (packed::stripped(old)?, packed::stripped(new)?);
+            let add = &mut |name: &[u8]| self.fields.add_changed(name, &mut changed);
+            self.packing.names.diff([&old, &new], self.version, add)
+        };
+        // A document that stops being short needs a row in each reverse index.
+        if packed::is_short(old) == packed::is_short(new) && compare().is_some() {
+            changed
+        } else {
+            ChangedFields::ALL
+        }
+    }
+
+    /// Returns whether an index needs the row that a change of these fields replaces.
+    pub(crate) fn keeps_replaced_row(&self, changed: ChangedFields) -> bool {
+        let fields = self.replaced_fields.as_ref();
+        fields.is_some_and(|fields| fields.is_affected_by(changed))
     }
 
     /// Records the log index of a transaction on this collection.

@@ -100,6 +100,18 @@ impl FieldNames {
         Some(versions::split(read(&self.cached).head_of(stripped)?).0)
     }
 
+    /// Calls `each` with the names of the fields that may differ between two stripped contents. Returns `None` unless both have this
+    /// `version`, and the same cached shape.
+    pub fn diff(
+        &self,
+        [one, other]: [&[u8]; 2],
+        version: u16,
+        each: &mut dyn FnMut(&[u8]),
+    ) -> Option<()> {
+        let names = read(&self.cached);
+        (versions::split(names.head_of(one)?).0 == version).then(|| names.diff(one, other, each))?
+    }
+
     /// Returns the contents without field names, or `None` if they must be stored verbatim. `uncommitted` is the plan's private
     /// dictionary, created at the first unknown name.
     pub fn strip(

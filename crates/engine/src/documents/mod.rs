@@ -14,7 +14,9 @@ pub mod overflow;
 pub mod packed;
 pub(crate) mod packing;
 mod read;
+pub mod replaced;
 
+pub(crate) use collection::fields_read_by;
 pub use collection::{Collection, update};
 pub(crate) use expiry_index::ExpiryIndex;
 pub use id_allocator::IdFilter;

@@ -8,6 +8,9 @@
 //! - `02`, with or without such bits: the length of the [`overflow`] contents, 8 bytes little-endian.
 //! - `09`, with or without such bits: their length, varint ‖ if encoded, their length without [field
 //!   names](super::field_names), varint ‖ the contents without field names. In this form, the counter is a varint.
+//! - `19`: the same without the SHA-256, which is computed when a small document is read.
+
+use std::borrow::Cow;
 
 use bonsaidb_core::document::{DocumentId, Header, OwnedDocument, Revision};
 use bonsaidb_core::evaluate::Contents;
@@ -27,6 +30,12 @@ const OVERFLOW: u8 = 2;
 
 /// The field names are stripped.
 const STRIPPED: u8 = 8;
+
+/// The hash is not stored.
+const UNHASHED: u8 = 16;
+
+/// The longest contents without a stored hash. They take three blocks of SHA-256, and it would be a fifth of their row or more.
+const UNHASHED_BYTES_MAX: usize = 183;
 
 /// The size of the header before verbatim contents.
 const HEADER_BYTES: usize = 1 + REVISION_BYTES;
@@ -68,9 +77,12 @@ pub(crate) fn pack_stripped(
 ) -> Vec<u8> {
     let (encoding, encoded) = packing.encode(stripped);
     let mut bytes = Vec::with_capacity(HEADER_BYTES + 7 + encoded.len());
-    bytes.push(INLINE | STRIPPED | encoding);
+    let has_hash = length > UNHASHED_BYTES_MAX;
+    bytes.push(INLINE | STRIPPED | encoding | if has_hash { 0 } else { UNHASHED });
     varint::push(revision.id.into(), &mut bytes);
-    bytes.extend_from_slice(&revision.sha256);
+    if has_hash {
+        bytes.extend_from_slice(&revision.sha256);
+    }
     varint::push(length as u64, &mut bytes);
     if encoding != PLAIN {
         varint::push(stripped.len() as u64, &mut bytes);
@@ -90,6 +102,7 @@ fn join(form: u8, revision: Revision, length: &[u8], contents: &[u8]) -> Vec<u8>
 
 /// The parts of a stored document.
 struct Parts<'b> {
+    /// Its hash is zeros unless it is stored.
     revision: Revision,
     encoding: u8,
     /// The decoded length of the contents.
@@ -97,6 +110,51 @@ struct Parts<'b> {
     /// The inline contents, or `None` for overflow.
     inline: Option<&'b [u8]>,
     is_stripped: bool,
+}
+
+impl<'b> Parts<'b> {
+    /// Returns the contents without field names, if the row has them.
+    #[inline]
+    fn stripped(&self, id: &[u8]) -> Result<Option<Cow<'b, [u8]>>> {
+        let Some(mut stripped) = self.inline.filter(|_| self.is_stripped) else {
+            return Ok(None);
+        };
+        if self.encoding == PLAIN {
+            return Ok(Some(stripped.into()));
+        }
+        let length = varint::split_length(&mut stripped).ok_or_else(|| damaged(id))?;
+        let mut decoded = Vec::new();
+        Packing::decode(self.encoding, stripped, length, id, &mut decoded)?;
+        Ok(Some(decoded.into()))
+    }
+
+    #[inline]
+    fn append_contents(
+        &self,
+        reader: &(impl Read + ?Sized),
+        packing: &Packing,
+        id: &[u8],
+        contents: &mut Vec<u8>,
+    ) -> Result<()> {
+        match (self.stripped(id)?, self.inline) {
+            (Some(stripped), _) => {
+                let names = &packing.names;
+                if !names.restore(reader, &stripped, self.length, contents)? {
+                    return Err(damaged(id));
+                }
+            }
+            (None, Some(stored)) => {
+                Packing::decode(self.encoding, stored, self.length, id, contents)?;
+            }
+            (None, None) => {
+                match overflow::read(reader, packing.overflow, id, self.encoding, self.length)? {
+                    overflow if contents.is_empty() => *contents = overflow,
+                    overflow => contents.extend_from_slice(&overflow),
+                }
+            }
+        }
+        Ok(())
+    }
 }
 
 /// Parses a row. `id` is for the error.
@@ -110,7 +168,10 @@ fn try_split(bytes: &[u8]) -> Option<Parts<'_>> {
     let (form, mut rest) = bytes.split_first()?;
     if form & (INLINE | OVERFLOW | STRIPPED) == INLINE | STRIPPED {
         let id = varint::split(&mut rest)?.try_into().ok()?;
-        let (sha256, mut rest) = rest.split_first_chunk()?;
+        let (sha256, mut rest) = match form & UNHASHED {
+            0 => rest.split_first_chunk()?,
+            _ => (&UNKNOWN.sha256, rest),
+        };
         let length =
             varint::split_length(&mut rest).filter(|length| *length <= INLINE_BYTES_MAX)?;
         let revision = Revision {
@@ -119,7 +180,7 @@ fn try_split(bytes: &[u8]) -> Option<Parts<'_>> {
         };
         return Some(Parts {
             revision,
-            encoding: form & !(INLINE | STRIPPED),
+            encoding: form & !(INLINE | STRIPPED | UNHASHED),
             length,
             inline: Some(rest),
             is_stripped: true,
@@ -167,14 +228,52 @@ pub fn is_newer(one: &[u8], other: &[u8]) -> bool {
         || (other.starts_with(one) && bonsaidb_pot::Dictionary::from_bytes(other).is_some())
 }
 
+/// Returns whether a row has a [short](super::replaced::SHORT_BYTES_MAX) document.
+pub(crate) fn is_short(bytes: &[u8]) -> bool {
+    try_split(bytes).is_none_or(|parts| parts.length <= super::replaced::SHORT_BYTES_MAX)
+}
+
+/// Returns the contents of a row without their field names, if it has that form.
+pub(super) fn stripped(bytes: &[u8]) -> Option<Cow<'_, [u8]>> {
+    try_split(bytes)?.stripped(&[]).ok()?
+}
+
+/// Adds the hash to a revision that was read without it.
+#[inline]
+pub(crate) fn with_hash(revision: Revision, contents: &[u8]) -> Revision {
+    if revision.sha256 == UNKNOWN.sha256 {
+        Revision::with_id(revision.id, contents)
+    } else {
+        revision
+    }
+}
+
 /// Reads the revision of a stored document; `id` is for the error.
-pub fn revision(bytes: &[u8], id: &[u8]) -> Result<Revision> {
-    split(bytes, id).map(|parts| parts.revision)
+pub fn revision(
+    reader: &(impl Read + ?Sized),
+    packing: &Packing,
+    bytes: &[u8],
+    id: &[u8],
+) -> Result<Revision> {
+    let (parts, mut contents) = (split(bytes, id)?, Vec::new());
+    if parts.revision.sha256 != UNKNOWN.sha256 {
+        return Ok(parts.revision);
+    }
+    match parts.append_contents(reader, packing, id, &mut contents) {
+        // A damaged document needs a revision too, by which it is replaced or deleted.
+        Err(error) if error.is_damaged_data() => Ok(with_hash(parts.revision, bytes)),
+        read => read.map(|()| with_hash(parts.revision, &contents)),
+    }
 }
 
 /// Reads the header of a stored document.
-pub fn header(bytes: &[u8], id: DocumentId) -> Result<Header> {
-    let revision = revision(bytes, &id)?;
+pub fn header(
+    reader: &(impl Read + ?Sized),
+    packing: &Packing,
+    bytes: &[u8],
+    id: DocumentId,
+) -> Result<Header> {
+    let revision = revision(reader, packing, bytes, &id)?;
     Ok(Header { id, revision })
 }
 
@@ -225,6 +324,22 @@ pub fn document(
     })
 }
 
+/// Like [`document`], but a small document lacks its [hash](with_hash).
+pub(crate) fn unhashed_document(
+    reader: &(impl Read + ?Sized),
+    packing: &Packing,
+    bytes: &[u8],
+    id: DocumentId,
+) -> Result<OwnedDocument> {
+    let (parts, mut contents) = (split(bytes, &id)?, Vec::new());
+    parts.append_contents(reader, packing, &id, &mut contents)?;
+    let revision = parts.revision;
+    Ok(OwnedDocument {
+        header: Header { id, revision },
+        contents: contents.into(),
+    })
+}
+
 /// Returns the contents of a row for evaluation. Only compressed and overflow contents are copied, to `buffer`.
 #[inline]
 pub(crate) fn contents<'a>(
@@ -242,7 +357,7 @@ pub(crate) fn contents<'a>(
         (Some(plain), PLAIN) => Contents::Plain(plain),
         _ => {
             buffer.clear();
-            append_contents(reader, packing, bytes, id.try_into()?, buffer)?;
+            parts.append_contents(reader, packing, id, buffer)?;
             Contents::Plain(buffer)
         }
     })
@@ -257,34 +372,10 @@ pub(crate) fn append_contents(
     id: DocumentId,
     contents: &mut Vec<u8>,
 ) -> Result<Header> {
-    let parts = split(bytes, &id)?;
-    match parts.inline {
-        Some(mut stripped) if parts.is_stripped => {
-            let mut decoded = Vec::new();
-            if parts.encoding != PLAIN {
-                let length = varint::split_length(&mut stripped).ok_or_else(|| damaged(&id))?;
-                Packing::decode(parts.encoding, stripped, length, &id, &mut decoded)?;
-                stripped = &decoded;
-            }
-            if !packing
-                .names
-                .restore(reader, stripped, parts.length, contents)?
-            {
-                return Err(damaged(&id));
-            }
-        }
-        Some(stored) => Packing::decode(parts.encoding, stored, parts.length, &id, contents)?,
-        None => {
-            match overflow::read(reader, packing.overflow, &id, parts.encoding, parts.length)? {
-                overflow if contents.is_empty() => *contents = overflow,
-                overflow => contents.extend_from_slice(&overflow),
-            }
-        }
-    }
-    Ok(Header {
-        id,
-        revision: parts.revision,
-    })
+    let (parts, start) = (split(bytes, &id)?, contents.len());
+    parts.append_contents(reader, packing, &id, contents)?;
+    let revision = with_hash(parts.revision, &contents[start..]);
+    Ok(Header { id, revision })
 }
 
 /// Appends a revision in [`REVISION_BYTES`] bytes.
@@ -372,7 +463,8 @@ mod tests {
                 };
                 assert_eq!(bytes[0], if before > 0 { 2 } else { 1 } | encoding);
                 let revision = Revision::with_id(7, &contents);
-                assert_eq!(super::revision(&bytes, ID).unwrap(), revision);
+                let stored = super::revision(&database.snapshot().unwrap(), &packing, &bytes, ID);
+                assert_eq!(stored.unwrap(), revision);
                 // Reads do not depend on the configured compression.
                 let packing = super::tests::packing(&database, None);
                 let copied = read(&database, &packing, &bytes).unwrap();

@@ -68,11 +68,15 @@ impl<R: Read> Documents<'_, R> {
         packed::document(self.reader, &self.collection.packing, bytes, id)
     }
 
+    fn header(&self, bytes: &[u8], id: DocumentId) -> Result<Header> {
+        packed::header(self.reader, &self.collection.packing, bytes, id)
+    }
+
     /// Returns the header and the decoded size of a document.
     pub fn header_and_size(&self, id: &DocumentId) -> Result<Option<(Header, usize)>> {
         self.visit_value(id, |bytes, id| {
             let length = packed::length(bytes, &id)?;
-            Ok((packed::header(bytes, id)?, length))
+            Ok((self.header(bytes, id)?, length))
         })
     }
 
@@ -161,7 +165,7 @@ impl<R: Read> Documents<'_, R> {
         let mut headers = Vec::new();
         let length = |_: &[u8], id: &[u8]| Ok(REVISION_BYTES + id.len());
         self.scan(list, capacity, length, |bytes, key| {
-            headers.push(packed::header(bytes?, DocumentId::try_from(key)?)?);
+            headers.push(self.header(bytes?, DocumentId::try_from(key)?)?);
             Ok(())
         })?;
         Ok(headers)

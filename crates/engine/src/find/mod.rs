@@ -24,14 +24,12 @@ mod order;
 mod parallel;
 mod plan;
 mod prepared;
-mod records;
 mod reduce;
 mod rows;
 mod scanner;
 mod scope;
 #[cfg(feature = "search")]
 mod search;
-mod sorter;
 mod suggest;
 
 pub use choose::Views;

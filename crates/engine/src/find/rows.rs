@@ -424,7 +424,12 @@ fn document(
             );
         }
         Stored::Overlay(document) if with_contents => return Ok(document.clone()),
-        Stored::Row(row) => packed::header(row, id.try_into()?)?,
+        Stored::Row(row) => packed::header(
+            &execution.sources.documents,
+            &execution.collection.packing,
+            row,
+            id.try_into()?,
+        )?,
         Stored::Overlay(document) => document.header.clone(),
     };
     Ok(OwnedDocument {

@@ -1,5 +1,6 @@
-//! The background work of a database: index builds and repairs, log truncation, and compaction when idle.
+//! The background work of a database: index builds and repairs, log truncation, and the return of free space.
 
+mod backlog;
 mod repair;
 mod trim;
 
@@ -7,6 +8,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::{Duration, Instant};
 
+use self::backlog::Backlog;
 use self::repair::Repairer;
 use self::trim::Trimmer;
 use crate::context::ChangeObserver;
@@ -20,14 +22,12 @@ use crate::{Error, Result};
 const IDLE: Duration = Duration::from_secs(3);
 /// The longest time that a busy database postpones reclaiming space.
 const RECLAIM_DELAY_MAX: Duration = Duration::from_secs(120);
-/// The backoff after a failure: each attempt to compact may fill the disk for a while.
-const BACKOFF: Duration = Duration::from_secs(60 * 60);
 /// The fewest changes after which an idle database is trimmed.
 const TRIMMED_CHANGES_MIN: u64 = 1_024;
-/// Closing waits for a compaction that copies up to this much.
-const COPIED_AT_CLOSE_MAX: u64 = 128 << 20;
-/// A smaller file is never compacted automatically.
-const COMPACTED_BYTES_MIN: u64 = 8 << 20;
+/// Closing waits for the file to shrink by up to this much.
+const SHRUNK_AT_CLOSE_MAX: u64 = 128 << 20;
+/// A smaller file is not examined after opening.
+const LARGE_BYTES_MIN: u64 = 8 << 20;
 
 /// The number of changed documents between two trims.
 const TRIM_EVERY: u64 = 16_384;
@@ -42,36 +42,49 @@ pub struct Housekeeper {
     pub repairer: Repairer,
     /// The housekeeper of the current engine, which takes over scheduled work.
     current: Arc<Mutex<Weak<Self>>>,
+    /// `None` if no index follows the writes.
+    backlog: Option<Backlog>,
+    /// Set while a job waits to build such indexes.
+    is_build_queued: AtomicBool,
     /// The number of changed documents and keys.
     written: AtomicU64,
     /// Set while a job waits for the database to be idle.
     is_scheduled: AtomicBool,
     /// The [number of changes](Context::change_count) from which garbage is removed again.
     trim_at: AtomicU64,
-    /// The time of the last failed compaction.
-    failed_at: Mutex<Option<Instant>>,
 }
 
 impl ChangeObserver for Housekeeper {
     fn on_write(self: Arc<Self>, count: u64) {
         self.reclaim_when_idle();
+        if self
+            .backlog
+            .as_ref()
+            .is_some_and(|backlog| backlog.add(count))
+        {
+            self.start_round();
+        }
         let before = self.written.fetch_add(count, Ordering::Relaxed);
         if before / TRIM_EVERY == (before + count) / TRIM_EVERY {
             return;
         }
         let jobs = Arc::clone(&self.context.options.jobs);
-        for index in self.indexes.iter() {
-            if before >= TRIM_EVERY && index.wants_catch_up() {
-                // One at a time: each update pins memtables, and each thread has its own allocator arena.
-                jobs.spawn_long(Instant::now(), self.catch_up_job(index));
-            }
-        }
         jobs.spawn(move || {
             // Waiting for a running trim would tie up a pool thread.
             if !self.trimmer.is_running() {
                 self.context.warn_if_failed("trimming", self.trimmer.trim());
             }
         });
+    }
+
+    fn has_full_backlog(&self) -> bool {
+        self.backlog.as_ref().is_some_and(Backlog::is_full)
+    }
+
+    fn apply_back_pressure(&self, count: u64) {
+        if let (Some(backlog), Ok(())) = (&self.backlog, self.context.check_open()) {
+            backlog.wait(count);
+        }
     }
 
     fn on_change_count(&self, change_count: u64) {
@@ -93,11 +106,15 @@ impl Housekeeper {
             repairer: Repairer::new(Arc::clone(context), indexes.clone()),
             trimmer: Trimmer::new(Arc::clone(context), indexes.clone()),
             current: previous.map_or_else(Arc::default, |previous| Arc::clone(&previous.current)),
+            backlog: indexes
+                .iter()
+                .any(|index| index.follows_writes())
+                .then(Backlog::default),
+            is_build_queued: AtomicBool::new(false),
             // The first write triggers a trim, so that short-lived programs trim too.
             written: AtomicU64::new(TRIM_EVERY - 1),
             is_scheduled: AtomicBool::new(false),
             trim_at: AtomicU64::new(0),
-            failed_at: Mutex::default(),
         });
         *lock(&this.current) = Arc::downgrade(&this);
         context.observer.get_or_init(|| Arc::downgrade(&this) as _);
@@ -131,6 +148,54 @@ impl Housekeeper {
         });
     }
 
+    /// Starts a round in which the indexes follow the writes so far.
+    fn start_round(self: &Arc<Self>) {
+        let this = Arc::clone(self);
+        self.context.options.jobs.spawn(move || {
+            let Some(backlog) = &this.backlog else { return };
+            let changes = backlog.changes();
+            // Writes are counted when they are admitted, and an empty transaction waits until they are visible.
+            let _ = this.context.store.transact(|_| Ok::<_, Error>(()));
+            let are_built = this.follow_writes();
+            if !are_built && !this.is_build_queued.swap(true, Ordering::Relaxed) {
+                let later = Arc::clone(&this);
+                this.context
+                    .options
+                    .jobs
+                    .spawn_long(Instant::now(), move || {
+                        later.followers().for_each(|index| later.build(index));
+                        later.is_build_queued.store(false, Ordering::Relaxed);
+                    });
+            }
+            if backlog.end_round(changes) {
+                this.start_round();
+            }
+            this.context
+                .warn_if_failed("trimming", this.trimmer.trim_change_logs());
+        });
+    }
+
+    fn followers(&self) -> impl Iterator<Item = &dyn Index> {
+        let indexes = self.indexes.iter().map(|index| &**index);
+        indexes.filter(|index| index.follows_writes())
+    }
+
+    /// Catches up the indexes that follow the writes, one at a time. Returns false if one needs a long build instead.
+    fn follow_writes(&self) -> bool {
+        let mut are_built = true;
+        // On a full disk, their rows would take the room that deletions need.
+        for index in self
+            .followers()
+            .filter(|_| !self.context.store.is_disk_full())
+        {
+            let followed = index
+                .follow(&self.context)
+                .map(|is_built| are_built &= is_built);
+            self.context.warn_if_failed("indexing", followed);
+        }
+        are_built
+    }
+
     /// Catches all indexes up in the background.
     pub fn catch_up_indexes(&self) {
         for index in self.indexes.iter() {
@@ -150,7 +215,7 @@ impl Housekeeper {
     }
 
     fn is_large(&self) -> Result<bool> {
-        Ok(self.context.store.file_bytes()? >= COMPACTED_BYTES_MIN)
+        Ok(self.context.store.file_bytes()? >= LARGE_BYTES_MIN)
     }
 
     /// Schedules space reclamation for the next idle period.
@@ -191,7 +256,7 @@ impl Housekeeper {
         }
     }
 
-    /// Compacts the file if it is mostly free, after removing garbage if it `trims`.
+    /// Shrinks the file if much of it is free, after removing garbage if it `trims`.
     fn reclaim_space(self: &Arc<Self>, trims: bool) {
         if !matches!(self.context.store.snapshot_if_open(), Ok(Some(_))) {
             return;
@@ -203,20 +268,16 @@ impl Housekeeper {
             self.context
                 .warn_if_failed("trimming", this.remove_garbage());
         }
-        let may_compact = lock(&self.failed_at).is_none_or(|at| at.elapsed() > BACKOFF);
         let store = &this.context.store;
-        let reclaimed = match store.drop_tombstones().and_then(|()| store.sparse_bytes()) {
-            Ok(Some(_)) if may_compact => this.compact().inspect_err(|_| {
-                *lock(&self.failed_at) = Some(Instant::now());
-                self.defer(BACKOFF, Self::reclaim_when_idle);
-            }),
-            other => other.map(drop).map_err(Error::from),
-        };
-        self.context.warn_if_failed("reclaiming space", reclaimed);
+        let proceed = &mut |_| continue_if(this.context.check_open().is_ok());
+        let reclaimed = store.drop_tombstones().and_then(|()| store.shrink(proceed));
+        self.context
+            .warn_if_failed("reclaiming space", reclaimed.map_err(Error::from));
     }
 
     /// Trims old records, and rebuilds the indexes whose documents are mostly deleted.
     fn remove_garbage(&self) -> Result<()> {
+        self.follow_writes();
         self.trimmer.trim()?;
         for index in self.indexes.iter() {
             if index.is_mostly_deleted(&self.context).unwrap_or(false) {
@@ -226,15 +287,16 @@ impl Housekeeper {
         Ok(())
     }
 
-    /// Compacts a file that is mostly free, if that is quick. A program that ends after its deletions is never idle.
+    /// Shrinks a file with much free space, as far as that is quick. A program that ends after its deletions is never idle.
     /// It also repairs the damage that the next program would only find again.
     pub fn finish(&self) {
         let _ = self.context.store.checkpoint_if_due();
         self.repairer.repair();
-        if let Ok(Some(..=COPIED_AT_CLOSE_MAX)) = self.context.store.sparse_bytes() {
-            // A failure that matters also fails the close.
-            let _ = self.context.store.compact();
-        }
+        // A failure that matters also fails the close.
+        let _ = self
+            .context
+            .store
+            .shrink(&mut |freed| continue_if(freed < SHRUNK_AT_CLOSE_MAX));
     }
 
     /// Removes garbage, and copies the live rows into a new file. Stops early when the storage closes.

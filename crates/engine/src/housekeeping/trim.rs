@@ -11,7 +11,7 @@ use crate::documents::changes::ChangePosition;
 use crate::idempotency;
 use crate::index::Indexes;
 use crate::sync::lock;
-use crate::tables::intact_keys;
+use crate::tables::{ABSENT, intact_keys};
 use crate::transactions::gaps;
 use crate::transactions::retention::{self, HISTORY_SEGMENTS, SEGMENTS, Segment};
 use crate::{Error, Result};
@@ -50,18 +50,7 @@ impl Trimmer {
     /// Deletes changes that no index needs, obsolete auxiliary rows of indexes, and records past their retention.
     pub fn trim(&self) -> Result<()> {
         let _trimming = lock(&self.trimming);
-        let index = self.context.store.snapshot()?.index();
-        for collection in self.context.collections.values() {
-            let mut needed = ChangePosition::after(index);
-            for index in self.indexes.iter() {
-                if index.name().collection == collection.name
-                    && let Some(first) = index.first_change_needed(&self.context)?
-                {
-                    needed = needed.min(first);
-                }
-            }
-            self.trim_range(collection.changes, &[], &needed.row())?;
-        }
+        self.trim_change_logs()?;
         for index in self.indexes.iter() {
             index.trim(&self.context)?;
         }
@@ -71,6 +60,29 @@ impl Trimmer {
         self.trim_transactions()?;
         self.trim_idempotency_records(retention::now_ms())?;
         self.warn_of_large_history()
+    }
+
+    /// Deletes the changes and the replaced rows that no index needs.
+    pub(super) fn trim_change_logs(&self) -> Result<()> {
+        let end = ChangePosition::after(self.context.store.snapshot()?.index());
+        for collection in self.context.collections.values() {
+            let (mut changes, mut replaced) = (end, end);
+            for index in self.indexes.iter() {
+                if index.name().collection == collection.name
+                    && let Some(first) = index.first_change_needed(&self.context)?
+                {
+                    changes = changes.min(first);
+                    if index.reads_replaced_rows() {
+                        replaced = replaced.min(first);
+                    }
+                }
+            }
+            self.trim_range(collection.changes, &[], &changes.row())?;
+            if collection.replaced != ABSENT {
+                self.trim_range(collection.replaced, &[], &replaced.row())?;
+            }
+        }
+        Ok(())
     }
 
     /// Deletes expired idempotency records.

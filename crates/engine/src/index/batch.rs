@@ -2,13 +2,14 @@
 //! and in bytes.
 
 use std::collections::BTreeSet;
-use std::ops::{Bound, ControlFlow};
+use std::ops::ControlFlow;
 
 use bonsaidb_core::document::{DocumentId, Header, OwnedDocument};
-use bonsaidb_store::{Direction, Read, Snapshot, TableId};
+use bonsaidb_store::{Read, Snapshot, TableId};
 
-use crate::documents::changes::{self, ChangePosition};
+use crate::documents::changes::{self, Before, Change, ChangePosition};
 use crate::documents::packed::UNKNOWN;
+use crate::documents::replaced::ReplacedRows;
 use crate::documents::{Collection, packed};
 use crate::index::{IndexProgress, multi_get};
 use crate::{Error, Result};
@@ -23,11 +24,32 @@ const MULTI_GET_MAX: usize = 1_024;
 /// The size of the first multi-get, while document sizes are unknown.
 const MULTI_GET_MIN: usize = 16;
 
+/// The replaced rows that an index needs for each document.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Replaced {
+    /// It needs none.
+    None,
+    /// That of its first change.
+    First,
+    /// Those of all its changes.
+    All,
+}
+
+/// The part of the change log that an index reads.
+pub struct Interest<'a> {
+    /// Returns whether a change can affect the index.
+    pub is_affected: &'a dyn Fn(Change<'_>) -> Result<bool>,
+    /// The rows that it needs of these changes.
+    pub replaced: Replaced,
+}
+
 /// Documents to index. `S` is the index's stored state, which contains its cursor.
 #[derive(Debug)]
 pub struct Batch<S> {
     /// The documents, in id order.
     pub documents: Vec<Changed>,
+    /// Former short revisions of them, each `None` if it is gone.
+    pub replaced: Vec<(DocumentId, Option<OwnedDocument>)>,
     /// The state of the index after this batch.
     pub next: S,
     /// Whether the index is current with the snapshot after this batch.
@@ -36,10 +58,24 @@ pub struct Batch<S> {
 
 impl<S: AsMut<IndexProgress>> Batch<S> {
     /// Reads the next batch after the cursor of `state`.
-    pub fn read(snapshot: &Snapshot, collection: &Collection, mut state: S) -> Result<Self> {
+    pub fn read(snapshot: &Snapshot, collection: &Collection, state: S) -> Result<Self> {
+        let interest = Interest {
+            is_affected: &|_| Ok(true),
+            replaced: Replaced::None,
+        };
+        Self::read_for(snapshot, collection, state, &interest)
+    }
+
+    /// Like [`read`](Self::read), but skips the changes that are of no interest.
+    pub fn read_for(
+        snapshot: &Snapshot,
+        collection: &Collection,
+        mut state: S,
+        interest: &Interest<'_>,
+    ) -> Result<Self> {
         match state.as_mut().scan_from.clone() {
             Some(from) => Self::scan(snapshot, collection, state, &from),
-            None => Self::changes(snapshot, collection, state),
+            None => Self::changes(snapshot, collection, state, interest),
         }
     }
 
@@ -68,60 +104,56 @@ impl<S: AsMut<IndexProgress>> Batch<S> {
         })?;
         Ok(Self {
             documents,
+            replaced: Vec::new(),
             next,
             // The changes since the start of the scan follow.
             is_last: false,
         })
     }
 
-    /// Adds the deleted documents in the batch's id range, which starts at `from`. `emitted` is a table keyed by
-    /// indexed ids.
-    pub fn add_deleted(
-        &mut self,
-        snapshot: &Snapshot,
-        emitted: TableId,
-        from: &[u8],
-    ) -> Result<()> {
-        let end = self.next.as_mut().scan_from.clone();
-        let end = end.as_deref().map_or(Bound::Unbounded, Bound::Excluded);
-        let mut deleted = Vec::new();
-        let rows = snapshot.range(emitted, (Bound::Included(from), end), Direction::Ascending)?;
-        for (count, row) in rows.enumerate() {
-            let (key, _) = row?;
-            let id = DocumentId::try_from(&key[..])?;
-            if count >= 2 * self.documents.len().max(MULTI_GET_MAX) {
-                self.documents.retain(|document| *document.id() < id);
-                self.next.as_mut().scan_from = Some(key);
-                break;
-            }
-            let found = self.documents.binary_search_by(|one| one.id().cmp(&id));
-            if found.is_err() {
-                deleted.push(Changed::Deleted(id));
-            }
-        }
-        self.documents.append(&mut deleted);
-        self.documents
-            .sort_by(|one, other| one.id().cmp(other.id()));
-        Ok(())
-    }
-
     /// Reads the next documents of the change log, each once.
-    fn changes(snapshot: &Snapshot, collection: &Collection, mut next: S) -> Result<Self> {
-        let mut ids = BTreeSet::new();
+    fn changes(
+        snapshot: &Snapshot,
+        collection: &Collection,
+        mut next: S,
+        interest: &Interest<'_>,
+    ) -> Result<Self> {
+        let (mut ids, mut replaced) = (BTreeSet::new(), Vec::new());
+        let (mut rows, mut replaced_bytes) = (ReplacedRows::new(snapshot, collection.replaced), 0);
         let mut loader = DocumentLoader::default();
         let mut is_last = true;
         let from = next.as_mut().next_change;
-        changes::visit(snapshot, collection.changes, from, |at, id| {
+        changes::visit(snapshot, collection.changes, from, |at, change| {
+            if !(interest.is_affected)(change)? {
+                return Ok(ControlFlow::Continue(()));
+            }
             if loader.is_full(collection) {
                 loader.read(snapshot, collection)?;
             }
-            if ids.len() >= documents_max(collection) || loader.bytes >= collection.batch_bytes {
+            if ids.len().max(replaced.len()) >= documents_max(collection)
+                || loader.bytes + replaced_bytes >= collection.batch_bytes
+            {
                 next.as_mut().next_change = at;
                 is_last = false;
                 return Ok(ControlFlow::Break(()));
             }
-            let id = DocumentId::try_from(id)?;
-            if ids.insert(id.clone()) {
+            let id = DocumentId::try_from(change.id)?;
+            let is_first = ids.insert(id.clone());
+            let is_wanted = interest.replaced == Replaced::All
+                || is_first && interest.replaced == Replaced::First;
+            if is_wanted && change.before == Before::Short {
+                let former = match rows
+                    .get(at)?
+                    .map(|row| read(snapshot, collection, id.clone(), row))
+                    .transpose()?
+                {
+                    Some(Changed::Present(document)) => Some(document),
+                    _ => None,
+                };
+                replaced_bytes += former.as_ref().map_or(0, |former| former.contents.len());
+                replaced.push((id.clone(), former));
+            }
+            if is_first {
                 loader.ids.push(id);
             }
             Ok(ControlFlow::Continue(()))
@@ -135,6 +167,7 @@ impl<S: AsMut<IndexProgress>> Batch<S> {
         }
         Ok(Self {
             documents: loader.documents,
+            replaced,
             next,
             is_last,
         })
@@ -215,16 +248,12 @@ fn read(
     id: DocumentId,
     value: &[u8],
 ) -> Result<Changed> {
-    let mut header = Header {
-        id,
-        revision: UNKNOWN,
-    };
-    let document = packed::revision(value, &header.id).and_then(|revision| {
-        header.revision = revision;
-        packed::document(snapshot, &collection.packing, value, header.id.clone())
-    });
-    match document {
-        Err(error) if error.is_damaged_value() => Ok(Changed::Damaged(header)),
+    match packed::unhashed_document(snapshot, &collection.packing, value, id.clone()) {
+        Err(error) if error.is_damaged_value() => {
+            let revision = packed::revision(snapshot, &collection.packing, value, &id);
+            let revision = revision.unwrap_or(UNKNOWN);
+            Ok(Changed::Damaged(Header { id, revision }))
+        }
         document => document.map(Changed::Present),
     }
 }
@@ -232,7 +261,7 @@ fn read(
 /// The current state of a document to index.
 #[derive(Debug)]
 pub enum Changed {
-    /// The document exists.
+    /// The document exists. The revision of a small one lacks its hash.
     Present(OwnedDocument),
     /// The document is unreadable; its revision may be unknown.
     Damaged(Header),

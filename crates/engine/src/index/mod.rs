@@ -17,7 +17,7 @@ pub(crate) mod single_flight;
 use std::any::Any;
 use std::sync::Arc;
 
-pub use batch::{Batch, Changed};
+pub use batch::{Batch, Changed, Interest, Replaced};
 use bonsaidb_core::document::Header;
 use bonsaidb_core::schema::{CollectionName, Schematic, ViewName};
 use bonsaidb_store::{DamagedPage, Plan, Scope, Snapshot, TableId};
@@ -45,7 +45,7 @@ pub trait IndexKind: Sync {
     fn follows_changes(&self, schematic: &Schematic, collection: &CollectionName) -> bool;
 
     /// Prepares the migration of the tables to `schematic`; `None` drops all indexes. User code runs here, and not in the plan.
-    fn table_update(&self, schematic: Option<&Schematic>, is_replicated: bool) -> TableUpdate;
+    fn table_update(&self, schematic: Option<&Schematic>) -> TableUpdate;
 
     /// Opens the indexes of the schema. A read-only database or a replica may lack their tables.
     fn open(&self, context: &Context, snapshot: &Snapshot) -> Result<Vec<Arc<dyn Index>>>;
@@ -100,8 +100,14 @@ pub trait Index: Any + Send + Sync {
         Ok(false)
     }
 
-    /// Returns whether the index should catch up in the background now. The engine calls this periodically under write load.
-    fn wants_catch_up(&self) -> bool {
+    /// Returns whether the engine catches the index up in the background, and delays writers that outrun it.
+    fn follows_writes(&self) -> bool;
+
+    /// Catches up for that purpose. Returns false at once if the index needs a long build instead.
+    fn follow(&self, context: &Context) -> Result<bool>;
+
+    /// Returns whether the index reads the [rows that changes have replaced](crate::documents::replaced).
+    fn reads_replaced_rows(&self) -> bool {
         false
     }
 

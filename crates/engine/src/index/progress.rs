@@ -56,8 +56,8 @@ impl IndexProgress {
         if is_lazy
             && let Some(log) = snapshot.find_table(&change_log_table(collection), Scope::Node)
         {
-            changes::visit(snapshot, log, self.next_change, |_, id| {
-                add(u64::from(self.has_scanned(id)))
+            changes::visit(snapshot, log, self.next_change, |_, change| {
+                add(u64::from(self.has_scanned(change.id)))
             })?;
         }
         Ok(lag.min(limit))

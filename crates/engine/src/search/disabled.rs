@@ -18,7 +18,7 @@ impl IndexKind for FullText {
         false
     }
 
-    fn table_update(&self, _: Option<&Schematic>, _: bool) -> TableUpdate {
+    fn table_update(&self, _: Option<&Schematic>) -> TableUpdate {
         Box::new(|plan, scope| drop_tables(plan, scope, |name, _| name.starts_with(SEARCH_PREFIX)))
     }
 

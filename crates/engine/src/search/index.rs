@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use bonsaidb_core::IncompleteView;
 use bonsaidb_core::evaluate::Column;
+use bonsaidb_core::evaluate::ReadFields;
 use bonsaidb_core::schema::{CollectionName, ViewName};
 use bonsaidb_core::search::SearchDefinition;
 use bonsaidb_search::Analyzer;
@@ -41,6 +42,8 @@ pub struct SearchIndex {
     /// The snapshots of paged searches.
     pub pins: Pins,
     pub(super) extractor: Extractor,
+    /// The fields that the index depends on.
+    pub(super) fields: ReadFields,
     pub(super) weights: Arc<[u32]>,
     /// The main table. A read-only database may lack one with this identity, and then builds the index in memory.
     pub(super) table: Option<TableId>,
@@ -63,7 +66,13 @@ impl SearchIndex {
         definition: &SearchDefinition,
     ) -> Result<Self> {
         let identity = Identity::of(definition)?;
+        let paths = definition.fields.iter().map(|field| &field.path);
+        let paths = paths.chain(&definition.within).map(|path| &path[..]);
         Ok(Self {
+            fields: match context.collections.get(collection) {
+                Some(collection) => collection.fields.read_by(paths, None),
+                None => ReadFields::all(),
+            },
             name: SearchDefinition::index_name(collection),
             definition: definition.clone(),
             pins: Pins::default(),

@@ -22,7 +22,7 @@ impl IndexKind for FullText {
         schematic.search_definition(collection).is_some()
     }
 
-    fn table_update(&self, schematic: Option<&Schematic>, _: bool) -> TableUpdate {
+    fn table_update(&self, schematic: Option<&Schematic>) -> TableUpdate {
         let wanted = schematic.into_iter().flat_map(definitions);
         let wanted = wanted
             .map(|(collection, definition)| (main_table(collection), definition.clone()))

@@ -9,7 +9,7 @@ use super::state::State;
 use super::update::Update;
 use crate::context::Context;
 use crate::documents::changes::{self, ChangePosition};
-use crate::index::Index;
+use crate::index::{Index, IndexProgress};
 use crate::statistics::{BEHIND_MAX, ViewStatistics};
 use crate::tables::{drop_tables, has_at_most};
 use crate::{Result, user_code};
@@ -20,13 +20,17 @@ const LONG_BACKLOG: u64 = 1_024;
 const RETAINED_CHANGES_MIN: usize = 65_536;
 
 impl SearchIndex {
-    fn documents_behind(&self, snapshot: &Snapshot, limit: u64) -> Result<u64> {
-        let progress = match (self.state(), self.table) {
+    fn progress(&self, snapshot: &Snapshot) -> Result<IndexProgress> {
+        Ok(match (self.state(), self.table) {
             (Some(state), _) => state.current.progress.clone(),
             (None, Some(table)) => Manifest::read_progress(snapshot, table)?,
             (None, None) => Manifest::empty(snapshot.index()).progress,
-        };
-        progress.documents_behind(snapshot, &self.name.collection, true, limit)
+        })
+    }
+
+    fn documents_behind(&self, snapshot: &Snapshot, limit: u64) -> Result<u64> {
+        self.progress(snapshot)?
+            .documents_behind(snapshot, &self.name.collection, true, limit)
     }
 
     /// Flushes the changes in memory, if there are any. The caller has a flight.
@@ -132,9 +136,19 @@ impl Index for SearchIndex {
         Ok(self.documents_behind(&snapshot, many)? == many || self.is_merge_due(context))
     }
 
-    /// Appending segments costs no more than one build afterwards, which the first search would wait for.
-    fn wants_catch_up(&self) -> bool {
+    fn follows_writes(&self) -> bool {
         true
+    }
+
+    fn follow(&self, context: &Context) -> Result<bool> {
+        let is_built = self
+            .progress(&context.store.snapshot()?)?
+            .scan_from
+            .is_none();
+        if !is_built && self.needs_long_build(context)? {
+            return Ok(false);
+        }
+        self.refresh(context).map(|_| true)
     }
 
     fn trim(&self, context: &Context) -> Result<()> {

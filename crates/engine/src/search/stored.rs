@@ -65,7 +65,7 @@ impl StoredSearch {
             snapshot,
             log.unwrap_or(ABSENT),
             progress.next_change,
-            |_, id| {
+            |_, changes::Change { id, .. }| {
                 changed.extend(progress.has_scanned(id).then(|| id.to_vec()));
                 Ok(ControlFlow::Continue(()))
             },
@@ -104,6 +104,7 @@ impl StoredIndex for StoredSearch {
             self.changed_since(snapshot, &manifest)?,
             replicated_table(snapshot, &table_name(&self.name.collection)),
         );
+        let packing = Packing::for_reading(snapshot, &self.name.collection);
         for id in manifest
             .segments
             .iter()
@@ -113,7 +114,7 @@ impl StoredIndex for StoredSearch {
             if !changed.contains(&id[..]) {
                 let row = snapshot.get(documents, &id).ok().flatten();
                 let revision = row
-                    .and_then(|row| packed::revision(&row, &id).ok())
+                    .and_then(|row| packed::revision(snapshot, &packing, &row, &id).ok())
                     .unwrap_or(packed::UNKNOWN);
                 found.push((
                     Header { id, revision },

@@ -14,7 +14,7 @@ use super::snapshot::SearchSnapshot;
 use super::state::State;
 use crate::context::Context;
 use crate::documents::Collection;
-use crate::index::{Batch, Changed};
+use crate::index::{Batch, Changed, Interest, Replaced};
 use crate::progress::{IndexingProgress, ProgressReporter};
 use crate::{Error, Result};
 
@@ -141,7 +141,17 @@ impl<'a> Update<'a> {
             while !is_last && !self.is_full(&builder) {
                 let progress = self.state.current.progress.clone();
                 let is_scan = progress.scan_from.is_some();
-                let batch = Batch::read(&documents, self.collection, progress)?;
+                let mut segments = self.state.current.segments.iter();
+                let has_unreadable =
+                    segments.any(|segment| segment.unreadable(&documents).next().is_some());
+                let interest = Interest {
+                    // Any change may repair a document.
+                    is_affected: &|change| {
+                        Ok(has_unreadable || self.index.fields.is_affected_by(change.fields))
+                    },
+                    replaced: Replaced::None,
+                };
+                let batch = Batch::read_for(&documents, self.collection, progress, &interest)?;
                 if !is_scan {
                     self.delete(&documents, &batch.documents)?;
                 }

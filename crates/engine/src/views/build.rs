@@ -1,23 +1,25 @@
-//! The initial build of a view (a map/reduce index), which scans all documents in id order and bulk-loads their
-//! entries.
+//! The build of a view (a map/reduce index), which scans all documents in id order and bulk-loads their entries.
 //!
-//! A large build sorts its rows in bounded chunks and [bulk-loads](bonsaidb_store::Database::import) them, bypassing
-//! the WAL and memtables.
+//! A large build [sorts](crate::sorter) all its rows, and [bulk-loads](bonsaidb_store::Database::import) them in key order. That bypasses
+//! the WAL and memtables, and writes each page once.
 //!
-//! 1. A document's rows in the entries, emitted and skipped tables are written atomically.
-//! 2. The cursor never passes an unindexed document. A crash or a [rescan](super::rescan) can leave rows at or beyond
-//!    the cursor; their documents are indexed as changed ones.
+//! 1. The cursor never passes an unindexed document.
+//! 2. While the cursor is at the start, the tables may have any rows, and the build discards them. It is there during a bulk load,
+//!    which a crash can leave unfinished.
 //! 3. No bulk load happens while a reduce tree tracks dirty entries.
 
 use std::thread;
 
-use bonsaidb_core::document::DocumentId;
-use bonsaidb_store::{DuplicateKey, Import, Plan, Snapshot, Usage};
+use bonsaidb_core::document::{DocumentId, Header};
+use bonsaidb_core::find::SortMethod;
+use bonsaidb_store::{Import, Plan, Snapshot, TableId, Usage};
 
 use crate::index::Batch;
-use crate::tables::has_rows_from;
-use crate::views::entry::Layout;
+use crate::sorter::{Records, Sorted, Sorter};
+use crate::tables::{has_rows, scan};
+use crate::views::entry::{Layout, key_part};
 use crate::views::index::Tables;
+use crate::views::indexed::Replacement;
 use crate::views::mapping::{Emissions, map_all, map_chunks};
 use crate::views::update::Indexer;
 use crate::views::write::EntryWriter;
@@ -26,115 +28,150 @@ use crate::{Error, Result};
 
 /// The fewest documents that justify the syncs of a bulk load.
 pub(super) const BULK_LOAD_MIN: usize = 1_024;
-/// The divisor of the memory budget that gives the buffer size of all builds together.
-const BUFFER_DIVISOR: usize = 5;
+/// The size of one commit of a bulk load, in batches of documents.
+const COMMIT_BATCHES: usize = 4;
+/// The rows that one write discards.
+const DISCARDED_ROWS_MAX: usize = 4_096;
 
-impl Indexer<'_> {
+/// The first byte of a sorted record: the position of its table in [`Tables::built`].
+const ENTRY: u8 = 0;
+const EMITTED: u8 = 1;
+const SKIPPED: u8 = 2;
+
+/// The rows of the documents that a scan has reached.
+pub(super) struct ScannedRows<'a> {
+    pub sorter: Sorter<'a>,
+    /// The state after these documents, if there are any.
+    pub state: Option<State>,
+    /// The error that has stopped the scan.
+    pub outcome: Result<()>,
+}
+
+impl<'a> Indexer<'a> {
     /// Indexes the next unscanned documents of `snapshot`.
     pub fn build_step(&mut self, snapshot: Snapshot, state: State) -> Result<()> {
-        let tables = self.index.tables()?;
-        let scan_from = state.cursor.scan_from.clone().unwrap_or_default();
-        let has_stale_rows = has_rows_from(&snapshot, tables.emitted, &scan_from)?;
-        let is_tracking = self.index.dirty_log()?.is_tracking(&snapshot)?;
-        let mut batch = Batch::read(&snapshot, self.collection, state)?;
-        if has_stale_rows {
-            batch.add_deleted(&snapshot, tables.emitted, &scan_from)?;
+        let (index, store) = (self.index, &self.context.store);
+        let is_at_start = state.cursor.scan_from.as_ref().is_none_or(Vec::is_empty);
+        if is_at_start && let Some(table) = self.first_table_with_rows(&snapshot)? {
+            let keys = scan(&snapshot, table)?.keys(DISCARDED_ROWS_MAX)?;
+            drop(snapshot);
+            return self.write_state(&state, |plan| {
+                EntryWriter::new(index, plan)?.delete_rows(plan, table, &keys)
+            });
         }
+        let batch = Batch::read(&snapshot, self.collection, state.clone())?;
         let is_small =
             batch.next.cursor.scan_from.is_none() && batch.documents.len() < BULK_LOAD_MIN;
-        // A bulk load is not replicated.
-        let is_replicated = self.index.policy.is_eager() && self.context.store.is_replicated();
-        if has_stale_rows || is_tracking || is_small || is_replicated {
+        // A bulk load is not replicated, and finds duplicates only among its own rows.
+        let needs_transactions = index.policy.is_eager() && store.is_replicated()
+            || index.layout == Layout::Unique && !is_at_start;
+        let is_tracking = index.dirty_log()?.is_tracking(&snapshot)?;
+        if is_small || needs_transactions || is_tracking || store.is_disk_full() {
             drop(snapshot);
-            return self.write(&batch, has_stale_rows);
+            return self.write(&batch);
         }
-        let (done, outcome) = self.import(tables, snapshot, batch)?;
-        if let Some(state) = done {
-            self.write_state(&state, |_| Ok(()))?;
-            self.context.store.flush()?;
+        store.flush()?; // Fail early if writes fail.
+        self.bulk_load(state, snapshot, batch)
+    }
+
+    /// Returns a table that a build fills, and that is not empty.
+    pub fn first_table_with_rows(&self, snapshot: &Snapshot) -> Result<Option<TableId>> {
+        for table in self.index.tables()?.built() {
+            if has_rows(snapshot, table)? {
+                return Ok(Some(table));
+            }
         }
-        outcome
+        Ok(None)
     }
 
     /// Commits the entries of one batch together with the state.
-    fn write(&mut self, batch: &Batch<State>, has_stale_rows: bool) -> Result<()> {
+    fn write(&mut self, batch: &Batch<State>) -> Result<()> {
         let mapped = map_all(self.index, self.context, &batch.documents)?;
+        let mapped = mapped
+            .into_iter()
+            .map(Replacement::from)
+            .collect::<Vec<_>>();
         self.write_state(&batch.next, |plan| {
-            let mut changes = EntryWriter::new(self.index, plan)?;
-            if has_stale_rows {
-                changes.rewrites = !batch.next.is_revalidating;
-                changes.stale_from = batch.next.cursor.scan_from.as_deref();
-                changes.replace_all(plan, &mapped)
-            } else {
-                changes.add_all(plan, &mapped)
-            }
+            EntryWriter::new(self.index, plan)?.add_all(plan, &mapped)
         })?;
         self.record_progress(batch.documents.len() as u64);
         Ok(())
     }
 
-    /// Bulk-loads `batch`, and further batches while memory lasts. Returns the state after the last loaded batch, and
-    /// the error that stopped the next one.
-    pub fn import(
+    /// Bulk-loads all documents from `batch` on. After a failure it keeps the batches before, so that they are not mapped again.
+    fn bulk_load(
         &mut self,
-        tables: Tables,
-        mut snapshot: Snapshot,
-        mut batch: Batch<State>,
-    ) -> Result<(Option<State>, Result<()>)> {
-        // Fail early if writes fail, and keep the durable cursor at most one bulk load behind.
-        self.context.store.flush()?;
-        let mut rows = Import::default();
-        let memory = self.context.store.memory();
-        let (reservation, mut done) = (memory.reserve(Usage::Imports), None);
-        let jobs = &self.context.options.jobs;
-        let outcome = loop {
-            // An old snapshot pins memtables. A lazy view follows the changes afterwards in any case.
-            if !self.index.policy.is_eager() {
-                snapshot = self.context.store.snapshot()?;
-            }
-            let (state, next_batch) = match self.map_batch(tables, &mut rows, &snapshot, batch) {
-                Ok(mapped) => mapped,
-                // Keep the batches before the failure, so that they are not mapped again.
-                Err(error) => break Err(error),
-            };
-            done = Some(state);
-            reservation.resize(rows.bytes());
-            let has_room = memory.reserved_bytes(Usage::Imports) < memory.bytes() / BUFFER_DIVISOR;
-            match next_batch {
-                Some(next_batch) if has_room && jobs.check_open().is_ok() => {
-                    batch = next_batch;
-                }
-                _ => break Ok(()),
-            }
+        mut start: State,
+        snapshot: Snapshot,
+        batch: Batch<State>,
+    ) -> Result<()> {
+        let ScannedRows {
+            sorter,
+            state,
+            outcome,
+        } = self.sort_rows(snapshot, batch);
+        // Closing must not wait for a long merge.
+        let is_kept = !sorter.has_spilled() || self.context.check_open().is_ok();
+        let Some(state) = state.filter(|_| is_kept) else {
+            return outcome;
         };
-        drop(snapshot);
-        match self.context.store.import(&mut rows)? {
-            Some(duplicate) => Err(self.violation(&self.context.store.snapshot()?, &duplicate)),
-            None => Ok((done, outcome)),
+        let mut rows = sorter.finish()?;
+        if self.index.layout == Layout::Unique {
+            self.check_unique(&mut rows)?;
+        }
+        start.cursor.scan_from = Some(Vec::new());
+        self.write_state(&start, |_| Ok(()))?;
+        self.load(self.index.tables()?, &mut rows)?;
+        self.write_state(&state, |_| Ok(()))?;
+        self.context.store.flush()?;
+        outcome
+    }
+
+    /// Maps `batch` and all later documents.
+    pub fn sort_rows(&mut self, mut snapshot: Snapshot, batch: Batch<State>) -> ScannedRows<'a> {
+        let (context, mut next) = (self.context, Some(batch));
+        let (mut sorter, mut state) = (Sorter::new(context, None), None);
+        let mut scan_all = || {
+            while let Some(batch) = next.take() {
+                // An old snapshot pins memtables. Writers wait for an eager view, and a lazy one follows their changes afterwards.
+                snapshot = context.store.snapshot()?;
+                let (chunks, later) = self.map_batch(&snapshot, &batch)?;
+                state = None; // The sorter may fail with a part of the batch.
+                let mut rows = chunks.iter().flat_map(Records::iter);
+                rows.try_for_each(|(key, value)| sorter.push(key, value))?;
+                (state, next) = (Some(batch.next), later);
+                self.record_progress(batch.documents.len() as u64);
+                if next.is_some() {
+                    context.check_open()?;
+                }
+            }
+            Ok(())
+        };
+        let outcome = scan_all();
+        ScannedRows {
+            sorter,
+            state,
+            outcome,
         }
     }
 
-    /// Maps a batch into `rows` while it reads the next one. Returns the state after the batch, and the next batch.
+    /// Maps a batch while it reads the next one.
     fn map_batch(
-        &mut self,
-        tables: Tables,
-        rows: &mut Import,
+        &self,
         snapshot: &Snapshot,
-        batch: Batch<State>,
-    ) -> Result<(State, Option<Batch<State>>)> {
+        Batch {
+            documents, next, ..
+        }: &Batch<State>,
+    ) -> Result<(Vec<Records>, Option<Batch<State>>)> {
         let (view, index) = (self.view, self.index);
         let (collection, threads) = (self.collection, self.context.options.parallelization);
-        let Batch {
-            documents, next, ..
-        } = batch;
-        let count = documents.len() as u64;
         let read = || {
             let has_more = next.cursor.scan_from.is_some();
             has_more.then(|| Batch::read(snapshot, collection, next.clone()))
         };
         let map = || {
-            map_chunks(view, index, &documents, threads, |rows, id, emissions| {
-                put_rows(rows, tables, index, &id, &emissions);
+            map_chunks(view, index, documents, threads, |rows, id, emissions| {
+                push_rows(rows, index, &id, &emissions);
             })
         };
         // This thread reads, because cached pages outlive the map threads and should not be in their allocator arenas.
@@ -148,12 +185,60 @@ impl Indexer<'_> {
                 next_batch,
             )
         });
-        let (chunks, next_batch) = (chunks?, next_batch.transpose()?);
-        for chunk in chunks {
-            rows.append(chunk);
-        }
-        self.record_progress(count);
-        Ok((next, next_batch))
+        Ok((chunks?, next_batch.transpose()?))
+    }
+
+    /// Fails for the first document that has the unique key of an earlier one.
+    fn check_unique(&self, rows: &mut Sorted) -> Result<()> {
+        let (mut last, mut first) = ((Vec::new(), Vec::new()), None::<[Header; 2]>);
+        let source = |entry: &[u8], value: &[u8]| {
+            let source = Layout::Unique.source(entry, value);
+            source.ok_or_else(|| self.index.damaged_entry())
+        };
+        rows.visit(|key, value| {
+            let Some(entry) = key.strip_prefix(&[ENTRY]).and_then(key_part) else {
+                return Ok(());
+            };
+            if last.0 == entry {
+                let (holder, other) = (source(entry, &last.1)?, source(entry, value)?);
+                if first.as_ref().is_none_or(|[_, known]| other.id < known.id) {
+                    first = Some([holder, other]);
+                }
+            }
+            entry.clone_into(&mut last.0);
+            value.clone_into(&mut last.1);
+            Ok(())
+        })?;
+        first.map_or(Ok(()), |[holder, other]| {
+            let snapshot = self.context.store.snapshot()?;
+            Err(self.index.unique_violation(&snapshot, &other, &holder))
+        })
+    }
+
+    /// Writes sorted rows to their tables, in commits between which checkpoints get their turn.
+    pub fn load(&self, tables: Tables, rows: &mut Sorted) -> Result<()> {
+        let (store, is_long) = (&self.context.store, rows.method == SortMethod::External);
+        let (mut import, reservation) = (Import::default(), store.memory().reserve(Usage::Imports));
+        let commit = |mut import: Import| {
+            reservation.resize(import.bytes());
+            match store.import(&mut import)? {
+                Some(_) => Err(self.index.damaged_entry()),
+                None if is_long => self.context.check_open(),
+                None => Ok(()),
+            }
+        };
+        rows.visit(|key, value| {
+            let (table, mut key) = key.split_first().ok_or(Error::InternalCommunication)?;
+            if *table == ENTRY && self.index.layout == Layout::Unique {
+                key = key_part(key).unwrap_or(key);
+            }
+            import.put_slices(tables.built()[usize::from(*table)], key, value);
+            if import.bytes() >= COMMIT_BATCHES * self.collection.batch_bytes {
+                commit(std::mem::take(&mut import))?;
+            }
+            Ok(())
+        })?;
+        commit(import)
     }
 
     pub fn write_state(
@@ -164,6 +249,7 @@ impl Indexer<'_> {
         let (index, context) = (self.index, self.context);
         let write = |plan: &mut Plan<'_>| {
             with(plan)?;
+            let state = state.read_at(plan.index());
             plan.put(index.states, index.state_key.clone(), state.encode());
             Ok(())
         };
@@ -173,47 +259,27 @@ impl Indexer<'_> {
             context.store.derive(write)
         }
     }
-
-    /// Returns the error for a duplicate key in a bulk load, normally a unique key violation.
-    fn violation(&self, snapshot: &Snapshot, duplicate: &DuplicateKey) -> Error {
-        let layout = self.index.layout;
-        let is_entry = self
-            .index
-            .tables()
-            .is_ok_and(|tables| tables.entries == duplicate.table);
-        if layout == Layout::NonUnique || !is_entry {
-            return self.index.damaged_entry();
-        }
-        let source = |value: &[u8]| layout.source(&duplicate.key, value);
-        match (source(&duplicate.first), source(&duplicate.second)) {
-            (Some(first), Some(second)) => self.index.unique_violation(snapshot, &second, &first),
-            _ => self.index.damaged_entry(),
-        }
-    }
 }
 
-/// Adds the rows of one document.
-fn put_rows(
-    rows: &mut Import,
-    tables: Tables,
-    index: &ViewIndex,
-    id: &DocumentId,
-    emissions: &Emissions,
-) {
+/// Adds the rows of one document. An entry sorts by its id even in a unique view, since the sort drops equal keys.
+fn push_rows(rows: &mut Records, index: &ViewIndex, id: &DocumentId, emissions: &Emissions) {
+    let (mut key, mut value) = (Vec::with_capacity(64), Vec::with_capacity(64));
     for mappings in emissions.entries() {
-        rows.put(
-            tables.entries,
-            |bytes| index.layout.push_key(&mappings[0].key, id, bytes),
-            |bytes| index.layout.push_value(mappings, index.compression, bytes),
-        );
+        key.clear();
+        value.clear();
+        key.push(ENTRY);
+        Layout::NonUnique.push_key(&mappings[0].key, id, &mut key);
+        index
+            .layout
+            .push_value(mappings, index.compression, &mut value);
+        rows.push(&key, &value);
     }
-    let key = |bytes: &mut Vec<u8>| bytes.extend_from_slice(id);
-    if emissions.has_row() {
-        rows.put(tables.emitted, key, |bytes| emitted::push(emissions, bytes));
+    if let Some(row) = emitted::row(emissions, index.derives_keys) {
+        rows.push(&[&[EMITTED], &id[..]].concat(), &row);
     }
     if let Some(unreadable) = emissions.unreadable() {
-        rows.put(tables.skipped, key, |bytes| {
-            skipped::push(unreadable, bytes);
-        });
+        value.clear();
+        skipped::push(unreadable, &mut value);
+        rows.push(&[&[SKIPPED], &id[..]].concat(), &value);
     }
 }

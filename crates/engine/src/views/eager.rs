@@ -1,20 +1,22 @@
 //! Synchronous index maintenance: the updates of eager and unique views that commit in the same transaction as their
 //! documents, with the uniqueness check.
 
-use std::collections::{BTreeMap, HashSet};
-use std::mem;
+use std::collections::BTreeMap;
+use std::collections::hash_map::{Entry, HashMap};
 use std::sync::Arc;
 
 use bonsaidb_core as core;
-use bonsaidb_core::document::{BorrowedDocument, DocumentId, Header, Revision};
+use bonsaidb_core::document::{BorrowedDocument, DocumentId};
+use bonsaidb_core::evaluate::ChangedFields;
 use bonsaidb_core::schema::view::{ViewKind, ViewUpdatePolicy};
 use bonsaidb_core::transaction::Operation;
 use bonsaidb_store::{Plan, Read};
 
 use crate::context::Context;
+use crate::documents::{Collection, packed};
 use crate::index::multi_get;
 use crate::index::single_flight::FlightGuard;
-use crate::sync::Latch;
+use crate::views::indexed::{Former, Indexed, Replacement};
 use crate::views::mapping::{Emissions, map};
 use crate::views::unique_repair::check_repairs;
 use crate::views::write::EntryWriter;
@@ -28,30 +30,19 @@ const SCANNED_DOCUMENTS_MIN: usize = 64;
 pub struct EagerUpdates<'a> {
     pub(crate) views: &'a [Arc<ViewIndex>],
     /// For each unique view, the emissions of the written documents. Uniqueness is checked on the end state.
-    unique: Vec<Vec<(DocumentId, Emissions)>>,
-    /// The revision that the next document replaces, if a field update writes it.
-    pub(crate) updates: Option<Revision>,
+    unique: Vec<Vec<Replacement>>,
 }
 
-/// The keys of the revision that a field update has last mapped. The next update of a hot document compares its keys with these,
-/// instead of reading the reverse index. Keys depend on the contents alone, so it does not matter whether that plan has committed.
-#[derive(Debug, Default)]
-pub(super) struct LastUpdate(Latch<Option<(Header, Option<Vec<u8>>)>>);
-
-impl LastUpdate {
-    /// Records the keys of `new`, and returns whether the revision `old` is known to have the same.
-    fn replace(&self, old: Revision, new: &Header, emissions: &Emissions) -> bool {
-        let (keys, mut last) = (emitted::row(emissions), self.0.lock());
-        match &mut *last {
-            Some((header, known)) if header.id == new.id && *known == keys => {
-                mem::replace(&mut header.revision, new.revision) == old
-            }
-            last => {
-                *last = Some((new.clone(), keys));
-                false
-            }
-        }
-    }
+/// One write of a document.
+pub struct DocumentWrite<'a> {
+    /// Its id.
+    pub id: &'a DocumentId,
+    /// The row that it replaces.
+    pub stored: Option<&'a [u8]>,
+    /// `None` for a deletion.
+    pub document: Option<&'a BorrowedDocument<'a>>,
+    /// The fields that it changes.
+    pub fields: ChangedFields,
 }
 
 impl<'a> EagerUpdates<'a> {
@@ -59,7 +50,6 @@ impl<'a> EagerUpdates<'a> {
         Self {
             views,
             unique: Vec::new(),
-            updates: None,
         }
     }
 
@@ -68,32 +58,48 @@ impl<'a> EagerUpdates<'a> {
         self.unique.clear();
     }
 
-    /// Plans the entries of a written document, or their removal if `document` is `None`.
+    /// Plans the entries of a written document, or their removal.
     pub fn plan(
         &mut self,
         plan: &mut Plan<'_>,
         context: &Context,
-        id: &DocumentId,
-        document: Option<&BorrowedDocument<'_>>,
+        collection: &Collection,
+        write: &DocumentWrite<'_>,
     ) -> Result<()> {
+        let (id, mut former) = (write.id, None);
         for (position, view) in self.views.iter().enumerate() {
-            let emissions = match document {
+            // Mapping also checks that the document is readable.
+            let emissions = match write.document {
                 Some(document) => emissions(view, context, document)?,
                 None => Emissions::default(),
             };
-            if let Some((old, new)) = self.updates.zip(document)
-                && view.kind == ViewKind::CountingIndex
+            if view.derives_keys
+                && !view.fields.is_affected_by(write.fields)
                 && view.is_complete()
                 && view.skipped.is_known_empty()
-                && view.last_update.replace(old, &new.header, &emissions)
             {
                 continue;
             }
+            let mut replacement = Replacement::from((id.clone(), emissions));
+            if let Some(row) = write
+                .stored
+                .filter(|row| view.derives_keys && packed::is_short(row))
+            {
+                let former = former.get_or_insert_with(|| {
+                    packed::unhashed_document(plan, &collection.packing, row, id.clone()).ok()
+                });
+                let functions = context.schematic.view_by_name(&view.name)?;
+                replacement.add_former(view, functions, former.as_ref());
+            }
             if view.policy == ViewUpdatePolicy::Unique {
                 self.unique.resize_with(self.views.len(), Vec::new);
-                self.unique[position].push((id.clone(), emissions));
+                self.unique[position].push(replacement);
             } else {
-                EntryWriter::new(view, plan)?.replace(plan, id, &emissions)?;
+                EntryWriter::new(view, plan)?.replace_all(
+                    plan,
+                    &[replacement],
+                    view.is_complete(),
+                )?;
             }
         }
         Ok(())
@@ -104,7 +110,7 @@ impl<'a> EagerUpdates<'a> {
         let mut rivals = Vec::new();
         for (view, mapped) in self.views.iter().zip(&self.unique) {
             let mut writers = BTreeMap::new();
-            for (id, emissions) in mapped {
+            for Replacement { id, emissions, .. } in mapped {
                 for key in emissions.keys() {
                     let entry = view.layout.entry_key(key, id);
                     let stored = plan.get(view.tables()?.entries, &entry)?;
@@ -192,34 +198,38 @@ fn emissions(
 fn plan_end_state(
     index: &ViewIndex,
     plan: &mut Plan<'_>,
-    mut mapped: Vec<(DocumentId, Emissions)>,
+    mut mapped: Vec<Replacement>,
 ) -> Result<()> {
-    let is_sorted = mapped.is_sorted_by(|(one, _), (next, _)| one < next);
+    let is_sorted = mapped.is_sorted_by(|one, next| one.id < next.id);
     if !is_sorted {
-        // Of several writes of one document, the last one counts.
-        let mut seen = HashSet::new();
-        mapped.reverse();
-        mapped.retain(|(id, _)| seen.insert(id.clone()));
-        mapped.reverse();
+        mapped = merge_writes(mapped);
     }
     let tables = index.tables()?;
     let scanned = (is_sorted && mapped.len() >= SCANNED_DOCUMENTS_MIN).then(|| {
-        let ids = mapped.iter().map(|(id, _)| id.clone()).collect::<Vec<_>>();
+        let ids = mapped.iter().map(|one| one.id.clone()).collect::<Vec<_>>();
         multi_get::values(plan, tables.emitted, &ids)
     });
-    let before = match scanned {
+    let rows = match scanned {
         Some(Ok(rows)) => rows,
         // A scan also fails on the damaged row of another document.
         _ => mapped
             .iter()
-            .map(|(id, _)| plan.get(tables.emitted, id))
+            .map(|one| plan.get(tables.emitted, &one.id))
             .collect::<Result<Vec<_>, _>>()?,
     };
-    let only_repairs = before
+    let only_repairs = rows
         .iter()
         .all(|row| row.as_deref().is_some_and(emitted::is_unreadable));
-    let keeps_keys = |((_, emissions), before): (&(_, Emissions), &Option<_>)| {
-        before.is_some() && emissions.unreadable().is_none() && emitted::row(emissions) == *before
+    let former = if index.is_complete() {
+        Former::Indexed
+    } else {
+        Former::Uncertain { counts: false }
+    };
+    let before = index.read_indexed(plan, &mapped, rows, former)?;
+    let keeps_keys = |(Replacement { emissions, .. }, before): (&Replacement, &Indexed)| {
+        !before.keys.is_empty()
+            && emissions.keys().eq(&before.keys)
+            && emitted::row(emissions, index.derives_keys) == before.row
     };
     if index.kind == ViewKind::CountingIndex && mapped.iter().zip(&before).all(keeps_keys) {
         // Such an entry holds nothing but its key and id.
@@ -227,10 +237,29 @@ fn plan_end_state(
     }
 
     let mut changes = EntryWriter::new(index, plan)?;
-    changes.replace_all_keys(plan, &mapped, &before)?;
+    changes.replace_all_keys(plan, &mapped, &before);
     if !only_repairs {
         // An unreadable document may have any of the keys.
         index.skipped.check_complete(plan, tables, |_| true)?;
     }
     changes.put_all_entries(plan, &mapped, &before)
+}
+
+/// Returns the last write of each document, with the former keys of its first.
+fn merge_writes(writes: Vec<Replacement>) -> Vec<Replacement> {
+    let (mut merged, mut positions) = (Vec::<Replacement>::new(), HashMap::new());
+    for write in writes.into_iter().rev() {
+        match positions.entry(write.id.clone()) {
+            Entry::Occupied(position) => {
+                let position: usize = *position.get();
+                merged[position].former = write.former;
+            }
+            Entry::Vacant(position) => {
+                position.insert(merged.len());
+                merged.push(write);
+            }
+        }
+    }
+    merged.reverse();
+    merged
 }

@@ -1,7 +1,7 @@
 //! The reverse index of a map/reduce view: from each document id to the index keys that it emitted. An update uses it
 //! to find the document's old entries.
 //!
-//! One row per document with mappings: for each key its length (varint) and its bytes, ascending.
+//! One row per document with mappings, unless its keys are [derived](crate::documents::replaced): for each key its length (varint) and its bytes, ascending.
 //!
 //! The row of a [skipped](super::skipped) document holds two empty keys, which no map function can produce.
 
@@ -12,16 +12,16 @@ use crate::views::mapping::Emissions;
 const UNREADABLE: &[u8] = &[0, 0];
 
 /// Encodes the row of a document, if it needs one.
-pub fn row(emissions: &Emissions) -> Option<Vec<u8>> {
-    let mut bytes = Vec::with_capacity(32);
-    emissions.has_row().then(|| {
+pub fn row(emissions: &Emissions, derives_keys: bool) -> Option<Vec<u8>> {
+    emissions.has_row(derives_keys).then(|| {
+        let mut bytes = Vec::with_capacity(32);
         push(emissions, &mut bytes);
         bytes
     })
 }
 
 /// Appends the stored form.
-pub fn push(emissions: &Emissions, bytes: &mut Vec<u8>) {
+fn push(emissions: &Emissions, bytes: &mut Vec<u8>) {
     if emissions.unreadable().is_some() {
         bytes.extend_from_slice(UNREADABLE);
     }
@@ -67,18 +67,22 @@ mod tests {
             key: Bytes::from(key),
             value: Bytes::default(),
         });
-        let bytes = row(&Emissions::new(mappings.to_vec())).unwrap();
+        let bytes = row(&Emissions::new(mappings.to_vec()), false).unwrap();
         assert_eq!(decode(&bytes).unwrap(), keys);
         assert!(!is_unreadable(&bytes));
         assert!(decode(&bytes[..bytes.len() - 1]).is_none());
         assert!(decode(&[5, 1]).is_none());
-        assert_eq!(row(&Emissions::default()), None);
+        assert_eq!(row(&Emissions::default(), false), None);
     }
 
     #[test]
     fn a_document_that_could_not_be_read_has_a_row_without_keys() {
         let revision = Revision::new(b"?");
-        let bytes = row(&Emissions::of_unreadable(revision, "a reason".to_owned())).unwrap();
+        let bytes = row(
+            &Emissions::of_unreadable(revision, "a reason".to_owned()),
+            true,
+        )
+        .unwrap();
         assert_eq!(decode(&bytes).unwrap(), <[&[u8]; 0]>::default());
         assert!(is_unreadable(&bytes));
     }

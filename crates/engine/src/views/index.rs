@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64};
 
 use bonsaidb_core as core;
 use bonsaidb_core::document::{Header, KeyId};
+use bonsaidb_core::evaluate::ReadFields;
 use bonsaidb_core::schema::ViewName;
 use bonsaidb_core::schema::index::IndexDefinition;
 use bonsaidb_core::schema::view::{self, ViewKind, ViewUpdatePolicy};
@@ -13,13 +14,12 @@ use bonsaidb_store::{self as store, Plan, Read, Snapshot, TableId};
 
 use crate::compression::Compression;
 use crate::context::Context;
-use crate::documents::Collection;
+use crate::documents::{Collection, Packing, fields_read_by};
 use crate::index::single_flight::SingleFlight;
 use crate::statistics::ViewCounters;
 use crate::sync::Latch;
 use crate::tables::ABSENT;
 use crate::views::State;
-use crate::views::eager::LastUpdate;
 use crate::views::entry::Layout;
 use crate::views::reduce::ReduceState;
 use crate::views::reduce_tree::DirtyLog;
@@ -44,10 +44,16 @@ pub struct ViewIndex {
     pub(crate) kind: ViewKind,
     /// The columns of an `#[index]`, for the query planner.
     pub(crate) definition: Option<Arc<IndexDefinition>>,
+    /// The fields that the entries depend on.
+    pub(super) fields: ReadFields,
+    /// Whether the former keys of short documents are [derived](crate::documents::replaced).
+    pub(super) derives_keys: bool,
     /// Whether the documents of the collection expire.
     pub(super) has_expiry: bool,
     /// The document table; valid only for eager views. A replica may open a lazy view before that table exists.
     pub(super) documents: TableId,
+    /// Their codec; likewise.
+    packing: Packing,
     /// The compression of new values.
     pub compression: Option<Compression>,
     /// The key that its collection is to be encrypted with.
@@ -73,7 +79,6 @@ pub struct ViewIndex {
     pub(super) is_map_checked: AtomicBool,
     pub(super) skipped: SkippedDocuments,
     pub(super) reduce_state: ReduceState,
-    pub(super) last_update: LastUpdate,
     pub(crate) counters: ViewCounters,
 }
 
@@ -99,6 +104,11 @@ impl Tables {
             self.reduce_tree,
             self.dirty_log,
         ]
+    }
+
+    /// Returns the tables that a build fills.
+    pub const fn built(self) -> [TableId; 3] {
+        [self.entries, self.emitted, self.skipped]
     }
 
     /// Creates the tables for the rebuild of a lazy view.
@@ -131,11 +141,11 @@ impl ViewIndex {
     /// `is_new` means that this process writes all entries.
     pub(super) fn new(
         view: &dyn view::Serialized,
+        snapshot: &Snapshot,
         states: TableId,
         collection: &Collection,
         tables: Option<Tables>,
         is_new: bool,
-        has_expiry: bool,
     ) -> Self {
         let policy = view.update_policy();
         let name = view.view_name();
@@ -152,7 +162,10 @@ impl ViewIndex {
                 .filter(|_| tables.is_some())
                 .cloned()
                 .map(Arc::new),
-            has_expiry,
+            fields: fields_read_by(view, &collection.fields),
+            derives_keys: false,
+            has_expiry: false,
+            packing: Packing::for_reading(snapshot, &collection.name),
             documents: collection.documents,
             compression: collection.packing.compression,
             encryption_key: collection.encryption_key.clone(),
@@ -165,7 +178,6 @@ impl ViewIndex {
             complete: AtomicBool::new(false),
             is_map_checked: AtomicBool::new(is_new),
             reduce_state: ReduceState::new(is_new),
-            last_update: LastUpdate::default(),
             counters: ViewCounters::default(),
         }
     }
@@ -202,7 +214,7 @@ impl ViewIndex {
         let [conflicting_document, existing_document] = [document, holder].map(|header| {
             let mut header = Box::new(header.clone());
             // The violation matters more than a revision that cannot be read.
-            let _ = super::revisions::fill(reader, self.documents, &mut header);
+            let _ = super::revisions::fill(reader, self.documents, &self.packing, &mut header);
             header
         });
         Error::Core(core::Error::UniqueKeyViolation {

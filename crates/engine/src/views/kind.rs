@@ -29,10 +29,8 @@ impl IndexKind for MapReduce {
         views.any(|view| !view.update_policy().is_eager())
     }
 
-    fn table_update(&self, schematic: Option<&Schematic>, is_replicated: bool) -> TableUpdate {
-        let wanted = schematic.map_or_else(Vec::new, |schematic| {
-            ViewDefinition::all(schematic, is_replicated)
-        });
+    fn table_update(&self, schematic: Option<&Schematic>) -> TableUpdate {
+        let wanted = schematic.map_or_else(Vec::new, ViewDefinition::all);
         Box::new(move |plan, scope| table_setup::update(plan, &wanted, scope))
     }
 
@@ -55,10 +53,13 @@ impl IndexKind for MapReduce {
                 state.cursor.scan_from.as_ref().is_some_and(Vec::is_empty)
                     || has_rows(snapshot, collection.documents).is_ok_and(|any| !any)
             });
+            let expiry = schematic.expiry_index(&name.collection);
+            let derives_keys = state.as_ref().is_some_and(|state| state.derives_keys);
             let tables = match state {
                 Some(state)
                     if state.version == view.version()
                         && state.policy == policy
+                        && (expiry.is_none() || !derives_keys)
                         && Description::of_view(view, schematic).matches_stored(
                             snapshot,
                             states,
@@ -69,8 +70,8 @@ impl IndexKind for MapReduce {
                 }
                 _ => None,
             };
-            let expiry = schematic.expiry_index(&name.collection);
-            let index = ViewIndex::new(view, states, collection, tables, is_new, expiry.is_some());
+            let mut index = ViewIndex::new(view, snapshot, states, collection, tables, is_new);
+            (index.has_expiry, index.derives_keys) = (expiry.is_some(), derives_keys);
             if expiry.is_some_and(|expiry| expiry.view_name() == name) {
                 collection
                     .expiry

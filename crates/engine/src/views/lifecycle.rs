@@ -5,6 +5,7 @@ use std::any::Any;
 use std::sync::atomic::Ordering;
 
 use bonsaidb_core::schema::ViewName;
+use bonsaidb_core::schema::view::ViewKind;
 use bonsaidb_store::{DamagedPage, Snapshot, TableId};
 
 use crate::context::Context;
@@ -42,7 +43,7 @@ impl Index for ViewIndex {
         {
             return Ok(false);
         }
-        let indexed = count_rows(&snapshot, self.tables()?.emitted, usize::MAX)?;
+        let indexed = count_rows(&snapshot, self.tables()?.entries, usize::MAX)?;
         Ok(indexed > BULK_LOAD_MIN
             && has_at_most(&snapshot, self.documents(context)?, indexed / 2)?)
     }
@@ -82,8 +83,23 @@ impl Index for ViewIndex {
         }
     }
 
-    fn wants_catch_up(&self) -> bool {
-        self.schedule.take_catch_up()
+    fn follows_writes(&self) -> bool {
+        self.kind != ViewKind::Custom && !self.is_eager()
+    }
+
+    fn follow(&self, context: &Context) -> Result<bool> {
+        if self.needs_long_build(context)? {
+            return Ok(false);
+        }
+        // A reduce tree that is in use follows too, or the next count would have to rebuild it.
+        let has_tree = self.dirty_log()?.is_tracking(&context.store.snapshot()?)?;
+        let maintainer = reduce::maintainer(self, context)?;
+        self.refresh(context, has_tree.then_some(&maintainer))
+            .map(|_| true)
+    }
+
+    fn reads_replaced_rows(&self) -> bool {
+        self.derives_keys
     }
 
     fn trim(&self, context: &Context) -> Result<()> {

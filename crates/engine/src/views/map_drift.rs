@@ -35,11 +35,7 @@ impl Indexer<'_> {
         let is_stale = self.sample_differs(&snapshot, &state)?;
         if is_stale {
             tracing::info!(view = %index.name, "the index differs from its map function: it is rebuilt");
-            let state = State {
-                is_revalidating: false,
-                ..state.rescan(&snapshot)
-            };
-            self.write_state(&state, |_| Ok(()))?;
+            self.write_state(&state.rescan(&snapshot), |_| Ok(()))?;
             index.current_before.store(0, Ordering::Release);
         }
         index.is_map_checked.store(true, Ordering::Release);

@@ -10,7 +10,8 @@ use bonsaidb_core::schema::view::{self, ViewKind, map};
 use bonsaidb_store::KEY_BYTES_MAX;
 
 use crate::context::Context;
-use crate::documents::packed::UNKNOWN;
+use crate::documents::packed::{UNKNOWN, with_hash};
+use crate::documents::replaced::SHORT_BYTES_MAX;
 use crate::index::Changed;
 use crate::user_code;
 use crate::views::ViewIndex;
@@ -29,6 +30,8 @@ pub struct Emissions {
     mappings: Vec<map::Serialized>,
     /// Set if the document cannot be read, so that it emits nothing: its revision and the reason.
     unreadable: Option<(Revision, String)>,
+    /// Whether the document is short enough for its keys to be derived again.
+    pub is_short: bool,
 }
 
 impl Emissions {
@@ -36,6 +39,7 @@ impl Emissions {
         Self {
             mappings,
             unreadable: None,
+            is_short: false,
         }
     }
 
@@ -43,6 +47,7 @@ impl Emissions {
         Self {
             mappings: Vec::new(),
             unreadable: Some((revision, reason)),
+            is_short: false,
         }
     }
 
@@ -64,8 +69,8 @@ impl Emissions {
     }
 
     /// Whether the document needs a row in the [reverse index](super::emitted).
-    pub const fn has_row(&self) -> bool {
-        !self.mappings.is_empty() || self.unreadable.is_some()
+    pub const fn has_row(&self, derives_keys: bool) -> bool {
+        self.unreadable.is_some() || !(self.mappings.is_empty() || derives_keys && self.is_short)
     }
 
     pub fn iter(&self) -> impl Iterator<Item = &map::Serialized> {
@@ -110,7 +115,10 @@ pub fn map(
     if mappings.len() > 1 {
         mappings.sort_by(|one, other| one.key.as_slice().cmp(&other.key));
     }
-    Ok(Emissions::new(mappings))
+    Ok(Emissions {
+        is_short: document.contents.len() <= SHORT_BYTES_MAX,
+        ..Emissions::new(mappings)
+    })
 }
 
 /// Maps all of `documents`, in parallel, and keeps their order. Those that cannot be read emit nothing.
@@ -168,25 +176,33 @@ fn map_changed(
     let (header, reason) = match document {
         Changed::Deleted(_) => return Ok(Emissions::default()),
         Changed::Damaged(header) => (
-            header,
-            Ok(display::damaged(&index.name.collection, &header.id)),
+            header.clone(),
+            display::damaged(&index.name.collection, &header.id),
         ),
         Changed::Present(OwnedDocument { header, contents }) => {
-            let document = BorrowedDocument {
+            let mut document = BorrowedDocument {
                 header: header.clone(),
                 contents: contents[..].into(),
             };
-            match map(view, &index.name, &document) {
+            if index.kind == ViewKind::Custom {
+                document.header.revision = with_hash(header.revision, contents);
+            }
+            let reason = match map(view, &index.name, &document) {
                 Ok(emissions) => match emissions.key_limit_error(index.layout, &header.id) {
                     // One document must not block the indexing of all others.
-                    Some(reason) => (header, Ok(reason)),
+                    Some(reason) => reason,
                     None => return Ok(emissions),
                 },
                 // Only an unreadable document is skipped. Any other error fails the update.
-                Err(error) => (header, index.skipped.reason(view, &document).ok_or(error)),
-            }
+                Err(error) => {
+                    let reason = index.skipped.reason(view, &document).ok_or(error);
+                    reason.inspect_err(|_| index.counters.add_error())?
+                }
+            };
+            document.header.revision = with_hash(document.header.revision, contents);
+            (document.header, reason)
         }
     };
     index.counters.add_error();
-    Ok(index.skipped.report(header, &reason?))
+    Ok(index.skipped.report(&header, &reason))
 }

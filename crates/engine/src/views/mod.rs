@@ -1,8 +1,8 @@
 //! Map/reduce views: secondary indexes that user functions define.
 //!
 //! A view stores its *entries* in key order ([`entry`]), and a reverse index from each document to its keys
-//! ([`emitted`]). Transactions write [`eager`] and unique views. A lazy view follows the change log when it is queried
-//! ([`update`]).
+//! ([`emitted`]), of which most `#[index]`es need little ([`indexed`]). Transactions write [`eager`] and unique views. A lazy
+//! view follows the change log when it is queried, and an `#[index]` also in the background ([`update`]).
 //!
 //! An [`unreadable`] document is listed as [`skipped`], and makes queries fail. [`map_drift`] samples documents to
 //! detect a changed map function. A view that is reduced also has a [`reduce_tree`].
@@ -16,6 +16,7 @@ mod entry_range;
 mod entry_values;
 mod expired;
 mod index;
+mod indexed;
 mod kind;
 mod lifecycle;
 mod map_drift;
@@ -42,7 +43,7 @@ mod verify;
 mod write;
 
 pub use duplicates::find_duplicate;
-pub use eager::{EagerUpdates, build_eager_views};
+pub use eager::{DocumentWrite, EagerUpdates, build_eager_views};
 pub(crate) use entry::{EntryRange, key_part, push_view_key};
 pub use expired::Expired;
 pub use index::ViewIndex;

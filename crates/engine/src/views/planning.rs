@@ -34,15 +34,23 @@ impl ViewIndex {
                 !self.policy.is_eager(),
                 CHANGES_MAX,
             );
-            Some(lag.ok()? < CHANGES_MAX)
+            Some(
+                lag.ok()?
+                    < if context.options.read_only {
+                        1
+                    } else {
+                        CHANGES_MAX
+                    },
+            )
         };
         self.is_complete() || is_warm() == Some(true)
     }
 
-    /// Brings the index up to date, and returns a consistent snapshot.
+    /// Brings the index up to date, and returns a consistent snapshot. In a read-only storage, a lazy one may
+    /// [lack documents](Self::list_unindexed).
     pub(crate) fn caught_up(&self, context: &Context) -> Result<ViewSnapshot> {
-        if !self.policy.is_eager() {
-            self.schedule.record_query();
+        if context.options.read_only && !self.policy.is_eager() {
+            return self.stale_snapshot(context);
         }
         self.snapshot(context, AccessPolicy::UpdateBefore, Reads::Documents)
     }
@@ -98,7 +106,13 @@ impl ViewIndex {
                 .filter(|state| state.cursor.scan_from.is_none())
                 .ok_or_else(outdated)?;
             let log = context.collection(&self.name.collection)?.changes;
-            changes::visit(index, log, state.cursor.next_change, |_, id| add(id))?;
+            changes::visit(index, log, state.cursor.next_change, |_, change| {
+                if self.fields.is_affected_by(change.fields) {
+                    add(change.id)
+                } else {
+                    Ok(continue_if(true))
+                }
+            })?;
         }
         Ok(())
     }

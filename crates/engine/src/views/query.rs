@@ -194,7 +194,13 @@ impl ViewIndex {
             {
                 return Ok(Some(0));
             }
-            Ok(fill(reader, collection.documents, &mut mapping.source)?.then_some(0))
+            Ok(fill(
+                reader,
+                collection.documents,
+                &collection.packing,
+                &mut mapping.source,
+            )?
+            .then_some(0))
         })
     }
 
@@ -231,14 +237,19 @@ impl ViewIndex {
         };
         let (mut has_changed, mut searched) = (false, 0);
         let log = context.collection(&self.name.collection)?.changes;
-        changes::visit(snapshot, log, state.cursor.next_change, |_, id| {
-            searched += 1;
-            if searched > SEARCHED_CHANGES_MAX && context.options.read_only {
-                return Err(outdated());
-            }
-            has_changed = *id == *document.header.id;
-            Ok(continue_if(!has_changed))
-        })?;
+        changes::visit(
+            snapshot,
+            log,
+            state.cursor.next_change,
+            |_, changes::Change { id, .. }| {
+                searched += 1;
+                if searched > SEARCHED_CHANGES_MAX && context.options.read_only {
+                    return Err(outdated());
+                }
+                has_changed = *id == *document.header.id;
+                Ok(continue_if(!has_changed))
+            },
+        )?;
         Ok(!has_changed)
     }
 

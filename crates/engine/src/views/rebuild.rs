@@ -5,33 +5,36 @@
 
 use bonsaidb_store::{Plan, Snapshot};
 
-use crate::Result;
 use crate::index::Batch;
-use crate::tables::{has_at_most, has_rows};
+use crate::tables::has_at_most;
 use crate::views::State;
 use crate::views::build::BULK_LOAD_MIN;
 use crate::views::index::Tables;
 use crate::views::update::Indexer;
+use crate::{Error, Result};
 
 impl Indexer<'_> {
-    /// Whether to rebuild in new tables: the index is not empty, and has or had many documents.
+    /// Whether to rebuild in new tables: the index is not empty, or a reduce tree would prevent a large bulk load.
     pub(super) fn needs_shadow_build(&self, snapshot: &Snapshot) -> Result<bool> {
-        Ok(has_rows(snapshot, self.index.tables()?.emitted)?
-            && !(has_at_most(snapshot, self.collection.documents, BULK_LOAD_MIN)?
-                && has_at_most(snapshot, self.index.tables()?.emitted, BULK_LOAD_MIN)?))
+        Ok(self.first_table_with_rows(snapshot)?.is_some()
+            || self.index.dirty_log()?.is_tracking(snapshot)?
+                && !has_at_most(snapshot, self.collection.documents, BULK_LOAD_MIN)?)
     }
 
     /// Rebuilds the index from a restarted `state`. Changes nothing if the disk cannot hold both generations.
     pub fn rebuild(&mut self, mut state: State) -> Result<()> {
         let (index, store) = (self.index, &self.context.store);
         let before = index.tables()?;
-        state.is_revalidating = false;
         state.generation = state.generation.wrapping_add(1);
         let tables = store.derive(|plan| Tables::create(plan, &index.name, &state))?;
         let rebuilt = self.fill(tables, state).and_then(|state| {
             index.swap_tables(tables, || {
                 store.derive(|plan| {
-                    plan.put(index.states, index.state_key.clone(), state.encode());
+                    plan.put(
+                        index.states,
+                        index.state_key.clone(),
+                        state.read_at(plan.index()).encode(),
+                    );
                     drop_all(plan, before)
                 })
             })
@@ -41,7 +44,8 @@ impl Indexer<'_> {
         };
         // If this fails, the next opening does it.
         let _ = store.derive(|plan| drop_all(plan, tables));
-        if error.is_refused_write() {
+        if error.is_refused_write() || matches!(&error, Error::Store(error) if error.is_disk_full())
+        {
             Ok(())
         } else {
             Err(error)
@@ -49,16 +53,14 @@ impl Indexer<'_> {
     }
 
     /// Indexes all documents in empty tables. Returns the state after that.
-    fn fill(&mut self, tables: Tables, mut state: State) -> Result<State> {
-        while state.cursor.scan_from.is_some() {
-            self.context.check_open()?;
-            let snapshot = self.context.store.snapshot()?;
-            let batch = Batch::read(&snapshot, self.collection, state.clone())?;
-            let (done, outcome) = self.import(tables, snapshot, batch)?;
-            outcome?;
-            state = done.unwrap_or(state);
-        }
-        Ok(state)
+    fn fill(&mut self, tables: Tables, state: State) -> Result<State> {
+        let snapshot = self.context.store.snapshot()?;
+        let batch = Batch::read(&snapshot, self.collection, state)?;
+        let mut rows = self.sort_rows(snapshot, batch);
+        let state = rows.state.take();
+        rows.outcome?;
+        self.load(tables, &mut rows.sorter.finish()?)?;
+        state.ok_or(Error::InternalCommunication)
     }
 }
 

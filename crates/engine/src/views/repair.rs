@@ -31,10 +31,7 @@ impl ViewIndex {
         };
         let touches = |tables: &[TableId]| tables.iter().any(|table| page.touches(*table));
         let changes = context.collection(&self.name.collection)?.changes;
-        let (is_eager, replicated) = (
-            self.policy.is_eager(),
-            [tables.entries, tables.emitted, tables.skipped],
-        );
+        let (is_eager, replicated) = (self.policy.is_eager(), tables.built());
         if !touches(&tables.all()) && (is_eager || !touches(&[self.states, changes])) {
             return Ok(Vec::new());
         }
@@ -67,7 +64,8 @@ impl ViewIndex {
                 policy: self.policy,
                 generation: 0,
                 cursor,
-                is_revalidating: false,
+                derives_keys: self.derives_keys,
+                read_until: plan.index(),
             };
             drop_tables(plan, Scope::Node, |name, _| is_table_of(&self.name, name))?;
             plan.put(self.states, self.state_key.clone(), state.encode());
@@ -91,7 +89,7 @@ impl ViewIndex {
         while cursor.scan_from.is_some() {
             let batch = Batch::read(snapshot, collection, cursor)?;
             for (id, emissions) in map_all(self, context, &batch.documents)? {
-                let keys = emitted::row(&emissions);
+                let keys = emitted::row(&emissions, self.derives_keys);
                 match snapshot.get(tables.emitted, &id).map_err(Error::from) {
                     // This program reads or maps the document in another way than the one that indexed it.
                     Ok(stored) if stored != keys => return Err(self.damaged_entry()),
@@ -103,6 +101,11 @@ impl ViewIndex {
                 }
                 for mappings in emissions.entries() {
                     let entry = self.layout.encode(mappings, self.compression);
+                    if self.derives_keys
+                        && matches!(snapshot.get(tables.entries, &entry.key), Ok(None))
+                    {
+                        return Err(self.damaged_entry());
+                    }
                     page.put(tables.entries, &entry.key, entry.value);
                 }
                 if let Some(unreadable) = emissions.unreadable() {

@@ -15,7 +15,7 @@ use crate::{Error, Result};
 
 /// The cost of one incremental update, in rebuilt documents. Updates are random writes through the WAL and a memtable;
 /// a rebuild also has to free the old rows.
-const REBUILDS_PER_CHANGE: usize = 10;
+const REBUILDS_PER_CHANGE: usize = 4;
 /// The number of changes that are retained for a view even in a small collection.
 const RETAINED_CHANGES_MIN: usize = 16_384;
 
@@ -68,18 +68,29 @@ fn is_far_behind(
     if !index.schedule.is_count_due(change_count) {
         return Ok(false);
     }
-    let changes = changes::count(snapshot, collection.changes, state.cursor.next_change)?;
+    let changes = changes::count_affecting(
+        snapshot,
+        collection.changes,
+        state.cursor.next_change,
+        &index.fields,
+    )?;
     index.schedule.record_count(change_count, changes);
     Ok(changes >= RETAINED_CHANGES_MIN && has_at_most(snapshot, collection.documents, changes)?)
 }
 
 /// Whether a rebuild is cheaper than applying the backlog of `state`.
 pub(super) fn is_rebuild_cheaper(
+    index: &ViewIndex,
     snapshot: &Snapshot,
     collection: &Collection,
     state: &State,
 ) -> Result<bool> {
-    let changes = changes::count(snapshot, collection.changes, state.cursor.next_change)?;
+    let changes = changes::count_affecting(
+        snapshot,
+        collection.changes,
+        state.cursor.next_change,
+        &index.fields,
+    )?;
     let documents_max = changes.saturating_mul(REBUILDS_PER_CHANGE);
     has_at_most(snapshot, collection.documents, documents_max)
 }

@@ -8,7 +8,7 @@ use bonsaidb_core::document::{DocumentId, Header, Revision};
 use bonsaidb_core::schema::ViewName;
 use bonsaidb_store::{Read, Scope, Snapshot, TableId};
 
-use crate::documents::{packed, push_revision, split_revision};
+use crate::documents::{Packing, packed, push_revision, split_revision};
 use crate::tables::{scan, table_name};
 use crate::views::StoredView;
 use crate::views::table_setup::TableRole;
@@ -34,13 +34,12 @@ pub(super) fn decode(view: &ViewName, (id, row): &(Vec<u8>, Vec<u8>)) -> Result<
 /// Whether a skipped document still has that revision, or is still damaged.
 pub(super) fn is_unchanged(
     snapshot: &Snapshot,
-    documents: TableId,
+    (documents, packing): (TableId, &Packing),
     Header { id, revision }: &Header,
 ) -> bool {
     match snapshot.get(documents, id) {
-        Ok(Some(document)) => {
-            packed::revision(&document, id).is_ok_and(|stored| stored == *revision)
-        }
+        Ok(Some(document)) => packed::revision(snapshot, packing, &document, id)
+            .is_ok_and(|stored| stored == *revision),
         Ok(None) => false,
         Err(_) => true,
     }
@@ -56,6 +55,10 @@ impl StoredView {
         let (Some(skipped), Some(documents)) = (skipped, documents) else {
             return Ok(found);
         };
+        let documents = (
+            documents,
+            &Packing::for_reading(snapshot, &self.name.collection),
+        );
         for row in scan(snapshot, skipped)? {
             let (header, reason) = decode(&self.name, &row?)?;
             if is_unchanged(snapshot, documents, &header) {

@@ -11,7 +11,6 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bonsaidb_core::connection::{AccessPolicy, ViewQuery};
-use bonsaidb_core::schema::view::ViewKind;
 use bonsaidb_store::Snapshot;
 
 use crate::Result;
@@ -110,9 +109,6 @@ impl ViewIndex {
         run_query: impl FnOnce(&ViewSnapshot) -> Result<T>,
     ) -> Result<T> {
         let policy = query.access_policy;
-        if self.kind != ViewKind::Custom && !self.policy.is_eager() {
-            self.schedule.record_query();
-        }
         let snapshot = self.snapshot(context, policy, reads)?;
         let checked = if query.skip_unreadable {
             Ok(())
@@ -135,7 +131,17 @@ impl ViewIndex {
     ) -> Result<ViewSnapshot> {
         if self.policy.is_eager() {
             self.build(context)?;
-            return Ok(ViewSnapshot::of(context.store.snapshot()?, true));
+            let snapshot = context.store.snapshot()?;
+            // A later leader may have emptied the index, to rebuild it.
+            if context.is_follower()
+                && self
+                    .state(&snapshot)?
+                    .is_some_and(|state| state.cursor.scan_from.is_some())
+            {
+                let database = context.name.clone();
+                return Err(bonsaidb_store::Error::NotLeading { database }.into());
+            }
+            return Ok(ViewSnapshot::of(snapshot, true));
         }
         match (policy, reads) {
             (AccessPolicy::UpdateBefore, Reads::ReduceTree(maintainer)) => {

@@ -1,12 +1,12 @@
 //! The persistent metadata row of each view: its version, update policy, current set of tables (*generation*) and
 //! indexing progress.
 //!
-//! Format `06` ‖ version, 8 ‖ policy, 1 ‖ generation, 4 ‖ [cursor](IndexProgress::push). Numbers are little-endian.
-//! The first byte is `07` during an in-place comparison with a new document version.
+//! Format `08`, or `09` if keys are derived ‖ version, 8 ‖ policy, 1 ‖ generation, 4 ‖ last log index read, 8 ‖
+//! [cursor](IndexProgress::push). Numbers are little-endian.
 
 use bonsaidb_core::schema::ViewName;
 use bonsaidb_core::schema::view::ViewUpdatePolicy;
-use bonsaidb_store::{self as store, Read, Snapshot, TableId};
+use bonsaidb_store::{self as store, LogIndex, Read, Snapshot, TableId};
 
 use crate::documents::changes::ChangePosition;
 use crate::index::IndexProgress;
@@ -18,8 +18,8 @@ pub const LAZY_VIEWS_TABLE: &str = "views/lazy";
 /// The replicated table with the states of eager views.
 pub const EAGER_VIEWS_TABLE: &str = "views/strict";
 
-const FORMAT: u8 = 6;
-const REVALIDATING: u8 = 7;
+const FORMAT: u8 = 8;
+const DERIVES_KEYS: u8 = 9;
 
 /// The state of one view's index.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,8 +29,10 @@ pub struct State {
     /// The number of the current set of tables.
     pub generation: u32,
     pub cursor: IndexProgress,
-    /// Whether the scan compares the entries with a new document version, and writes only the differences.
-    pub is_revalidating: bool,
+    /// Whether the former keys of short documents are [derived](crate::documents::replaced).
+    pub derives_keys: bool,
+    /// The last transaction whose documents may be indexed. Beyond the cursor, it is unknown which of them are.
+    pub read_until: LogIndex,
 }
 
 impl AsMut<IndexProgress> for State {
@@ -45,6 +47,14 @@ impl State {
         Self {
             cursor: IndexProgress::restart(snapshot.index()),
             ..self
+        }
+    }
+
+    /// Records that documents were read at a log index.
+    pub(super) fn read_at(&self, index: LogIndex) -> Self {
+        Self {
+            read_until: self.read_until.max(index),
+            ..self.clone()
         }
     }
 
@@ -66,8 +76,8 @@ impl State {
     }
 
     pub fn encode(&self) -> Vec<u8> {
-        let mut bytes = vec![if self.is_revalidating {
-            REVALIDATING
+        let mut bytes = vec![if self.derives_keys {
+            DERIVES_KEYS
         } else {
             FORMAT
         }];
@@ -78,18 +88,20 @@ impl State {
             ViewUpdatePolicy::Unique => 2,
         });
         bytes.extend_from_slice(&self.generation.to_le_bytes());
+        bytes.extend_from_slice(&self.read_until.as_u64().to_le_bytes());
         self.cursor.push(&mut bytes);
         bytes
     }
 
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let (&format, rest) = bytes.split_first()?;
-        if ![FORMAT, REVALIDATING].contains(&format) {
+        if ![FORMAT, DERIVES_KEYS].contains(&format) {
             return None;
         }
         let (version, rest) = rest.split_first_chunk()?;
         let (policy, rest) = rest.split_first()?;
-        let (generation, mut rest) = rest.split_first_chunk()?;
+        let (generation, rest) = rest.split_first_chunk()?;
+        let (read_until, mut rest) = rest.split_first_chunk()?;
         let scan_from = IndexProgress::split_scan_position(&mut rest)?;
         let policy = match policy {
             0 => ViewUpdatePolicy::Lazy,
@@ -98,7 +110,6 @@ impl State {
             _ => return None,
         };
         let next_change = ChangePosition::decode(rest)?;
-        let is_revalidating = format == REVALIDATING && scan_from.is_some();
         Some(Self {
             version: u64::from_le_bytes(*version),
             policy,
@@ -107,7 +118,8 @@ impl State {
                 scan_from,
                 next_change,
             },
-            is_revalidating,
+            derives_keys: format == DERIVES_KEYS,
+            read_until: u64::from_le_bytes(*read_until).into(),
         })
     }
 }
@@ -132,18 +144,13 @@ mod tests {
                     scan_from,
                     next_change: ChangePosition::of(9),
                 },
-                is_revalidating: false,
+                derives_keys: true,
+                read_until: 11.into(),
             };
             let bytes = state.encode();
             assert_eq!(State::decode(&bytes).unwrap(), state);
-            let revalidating = State {
-                is_revalidating: true,
-                ..state.clone()
-            };
-            let decoded = State::decode(&revalidating.encode()).unwrap();
-            assert_eq!(decoded.is_revalidating, state.cursor.scan_from.is_some());
             assert!(State::decode(&bytes[..14]).is_none());
-            assert!(State::decode(&[&[9], &bytes[1..]].concat()).is_none());
+            assert!(State::decode(&[&[7], &bytes[1..]].concat()).is_none());
         }
     }
 }

@@ -11,6 +11,7 @@ use bonsaidb_store::{Direction, Read, Scope, Snapshot};
 
 use crate::Result;
 use crate::description::{Description, format_ids, view_row};
+use crate::documents::Packing;
 use crate::index::StoredIndex;
 use crate::tables::{scan, table_name};
 use crate::views::entry::Layout;
@@ -80,7 +81,10 @@ impl StoredView {
         let from = from.map(|(key, document)| layout.entry_key(key, document));
         let range = (from.as_ref().map(Vec::as_slice), Bound::Unbounded);
         let documents = snapshot.find_table(&table_name(&self.name.collection), Scope::Replicated);
-        let mut mappings = Vec::new();
+        let (packing, mut mappings) = (
+            Packing::for_reading(snapshot, &self.name.collection),
+            Vec::new(),
+        );
         for row in snapshot
             .range(entries, range, Direction::Ascending)?
             .take(limit)
@@ -92,7 +96,7 @@ impl StoredView {
                 Sort::Ascending,
                 |mut mapping| {
                     if let Some(documents) = documents {
-                        revisions::fill(snapshot, documents, &mut mapping.source)?;
+                        revisions::fill(snapshot, documents, &packing, &mut mapping.source)?;
                     }
                     mappings.push(mapping);
                     Ok(ControlFlow::Continue(()))

@@ -9,13 +9,14 @@
 
 use std::collections::HashSet;
 
-use bonsaidb_core::schema::view::{ViewKind, ViewUpdatePolicy};
+use bonsaidb_core::schema::view::ViewUpdatePolicy;
 use bonsaidb_core::schema::{Schematic, ViewName};
 use bonsaidb_store::{Plan, Scope, TableId};
 
 use crate::Result;
 use crate::description::{Description, view_row};
 use crate::documents::changes::ChangePosition;
+use crate::documents::replaced;
 use crate::index::IndexProgress;
 use crate::tables::{drop_tables, has_rows, scan, table_name};
 use crate::views::{EAGER_VIEWS_TABLE, LAZY_VIEWS_TABLE, State};
@@ -86,21 +87,19 @@ pub struct ViewDefinition {
     version: u64,
     policy: ViewUpdatePolicy,
     description: Description,
-    /// Whether a new document version updates the entries in place. Followers would not notice that for an eager view.
-    updates_in_place: bool,
+    derives_keys: bool,
 }
 
 impl ViewDefinition {
     /// All views whose collections are part of the schema.
-    pub fn all(schematic: &Schematic, is_replicated: bool) -> Vec<Self> {
+    pub fn all(schematic: &Schematic) -> Vec<Self> {
         let collections = schematic.collections().collect::<HashSet<_>>();
         let views = schematic.views().map(|view| Self {
             name: view.view_name(),
             version: view.version(),
             policy: view.update_policy(),
             description: Description::of_view(view, schematic),
-            updates_in_place: view.kind() != ViewKind::Custom
-                && !(is_replicated && view.update_policy().is_eager()),
+            derives_keys: replaced::derives_keys(view, schematic),
         });
         views
             .filter(|view| collections.contains(&view.name.collection))
@@ -110,26 +109,14 @@ impl ViewDefinition {
     /// Returns the stored state if it matches the definition, and otherwise the state of a rebuild.
     fn state(&self, plan: &Plan<'_>, states: TableId, stored: Option<State>) -> Result<State> {
         let generation = match stored {
-            Some(state) if state.version == self.version && state.policy == self.policy => {
+            Some(state)
+                if state.version == self.version
+                    && state.policy == self.policy
+                    && state.derives_keys == self.derives_keys =>
+            {
                 let row = view_row(&State::key(&self.name));
                 if self.description.matches_stored(plan, states, &row)? {
                     return Ok(state);
-                }
-                let document_version = Description::read(plan, states, &row)?
-                    .and_then(|stored| stored.document_version);
-                let with_old_version = Description {
-                    document_version,
-                    ..self.description.clone()
-                };
-                if self.updates_in_place
-                    && state.cursor.scan_from.is_none()
-                    && with_old_version.matches_stored(plan, states, &row)?
-                {
-                    return Ok(State {
-                        cursor: IndexProgress::restart(plan.index()),
-                        is_revalidating: true,
-                        ..state
-                    });
                 }
                 tracing::info!(
                     view = %self.name,
@@ -153,7 +140,8 @@ impl ViewDefinition {
                 scan_from: has_documents.then(Vec::new),
                 next_change: ChangePosition::after(plan.index()),
             },
-            is_revalidating: false,
+            derives_keys: self.derives_keys,
+            read_until: plan.index(),
         })
     }
 }

@@ -20,6 +20,7 @@ use crate::sync::Latch;
 use crate::tables::{ABSENT, has_rows, scan};
 use crate::user_code;
 use crate::views::index::Tables;
+use crate::views::indexed::Replacement;
 use crate::views::mapping::{Emissions, map_all};
 use crate::views::update::Indexer;
 use crate::views::write::EntryWriter;
@@ -148,7 +149,8 @@ impl SkippedDocuments {
         if self.is_known_empty() {
             return Ok(());
         }
-        let documents = index.documents(context)?;
+        let collection = context.collection(&index.name.collection)?;
+        let documents = (collection.documents, &collection.packing);
         let mut is_empty = true;
         // A stale index may list documents that have been repaired since.
         let tables = index.tables_at(&snapshot.index)?;
@@ -218,9 +220,15 @@ impl Indexer<'_> {
             let (documents, next) = read_skipped(&snapshot, self.collection, skipped, &first)?;
             let mut mapped = map_all(index, context, &documents)?;
             mapped.retain(|(_, emissions)| emissions.unreadable().is_none());
-            if !mapped.is_empty() {
-                let replace =
-                    |plan: &mut Plan<'_>| EntryWriter::new(index, plan)?.replace_all(plan, &mapped);
+            // A restarted index discards its rows anyway.
+            if !mapped.is_empty() && !state.cursor.scan_from.as_ref().is_some_and(Vec::is_empty) {
+                let mapped = mapped
+                    .into_iter()
+                    .map(Replacement::from)
+                    .collect::<Vec<_>>();
+                let replace = |plan: &mut Plan<'_>| {
+                    EntryWriter::new(index, plan)?.replace_all(plan, &mapped, false)
+                };
                 self.write_state(&state, replace)?;
                 context.count_changes(mapped.len() as u64);
             }

@@ -14,10 +14,12 @@ use bonsaidb_store::{self as store, Plan, Snapshot};
 
 use crate::context::Context;
 use crate::documents::Collection;
-use crate::index::Batch;
 use crate::index::single_flight::FlightGuard;
+use crate::index::{Batch, Interest, Replaced};
 use crate::progress::{IndexingProgress, ProgressReporter};
+use crate::tables::has_row;
 use crate::user_code;
+use crate::views::indexed::Replacement;
 use crate::views::mapping::map_all;
 use crate::views::reduce::apply_dirty;
 use crate::views::reduce_tree::TreeMaintainer;
@@ -122,31 +124,24 @@ impl<'a> Indexer<'a> {
             let (snapshot, state) = self.read_state()?;
             let collection = self.collection;
             let may_rebuild = std::mem::take(&mut is_first);
-            if let Some(from) = &state.cursor.scan_from {
-                let may_rebuild = may_rebuild && !state.is_revalidating;
-                if may_rebuild && from.is_empty() && self.needs_shadow_build(&snapshot)? {
-                    drop(snapshot); // The snapshot would pin disk space.
-                    self.rebuild(state)?;
-                } else {
-                    self.build_step(snapshot, state)?;
-                }
+            if state.cursor.scan_from.is_some() {
+                self.build_lazily(snapshot, state, may_rebuild)?;
                 continue;
             }
-            let batch = Batch::read(&snapshot, collection, state.clone())?;
-            if may_rebuild && !batch.is_last && is_rebuild_cheaper(&snapshot, collection, &state)? {
+            let is_exact = !state.cursor.next_change.is_at_or_before(state.read_until);
+            let batch = self.read_changes(&snapshot, &state, is_exact)?;
+            if may_rebuild
+                && !batch.is_last
+                && is_rebuild_cheaper(self.index, &snapshot, collection, &state)?
+            {
                 drop(batch);
                 let state = state.rescan(&snapshot);
-                if self.needs_shadow_build(&snapshot)? {
-                    drop(snapshot);
-                    self.rebuild(state)?;
-                } else {
-                    self.build_step(snapshot, state)?;
-                }
+                self.build_lazily(snapshot, state, true)?;
                 continue;
             }
             // A snapshot pins memtables, and writing may wait for a checkpoint.
             let last = batch.is_last.then_some(snapshot);
-            self.replace(&batch, maintainer.filter(|_| last.is_some()))?;
+            self.replace(&batch, is_exact, maintainer.filter(|_| last.is_some()))?;
             if let Some(snapshot) = last {
                 return Ok(ViewSnapshot {
                     documents: snapshot,
@@ -155,6 +150,46 @@ impl<'a> Indexer<'a> {
                 });
             }
         }
+    }
+
+    /// Continues the build of a lazy view. With `may_rebuild`, one that restarts gets new tables, unless its own are empty.
+    fn build_lazily(&mut self, snapshot: Snapshot, state: State, may_rebuild: bool) -> Result<()> {
+        let is_restarted = state.cursor.scan_from.as_ref().is_some_and(Vec::is_empty);
+        if may_rebuild && is_restarted && self.needs_shadow_build(&snapshot)? {
+            drop(snapshot); // The snapshot would pin disk space.
+            self.rebuild(state)
+        } else {
+            self.build_step(snapshot, state)
+        }
+    }
+
+    /// Reads the next changes that can affect the entries.
+    fn read_changes(
+        &self,
+        snapshot: &Snapshot,
+        state: &State,
+        is_exact: bool,
+    ) -> Result<Batch<State>> {
+        let (index, skipped) = (self.index, self.index.tables()?.skipped);
+        let has_skipped = !index.skipped.is_empty_at(snapshot, skipped)?;
+        let interest = Interest {
+            // Any change may repair a skipped document.
+            is_affected: &|change| {
+                Ok(index.fields.is_affected_by(change.fields)
+                    || has_skipped && has_row(snapshot, skipped, change.id)?)
+            },
+            replaced: match (index.derives_keys, is_exact) {
+                (false, _) => Replaced::None,
+                (true, true) => Replaced::First,
+                (true, false) => Replaced::All,
+            },
+        };
+        Batch::read_for(
+            snapshot,
+            self.collection,
+            state.read_at(snapshot.index()),
+            &interest,
+        )
     }
 
     /// Returns the snapshot and state for the next batch. Fails if the storage is closing.
@@ -171,14 +206,24 @@ impl<'a> Indexer<'a> {
     fn replace(
         &mut self,
         batch: &Batch<State>,
+        is_exact: bool,
         maintainer: Option<&TreeMaintainer<'_>>,
     ) -> Result<()> {
         let (index, context) = (self.index, self.context);
         let documents = batch.documents.len() as u64;
         let mapped = map_all(index, context, &batch.documents)?;
+        let mut mapped = mapped
+            .into_iter()
+            .map(Replacement::from)
+            .collect::<Vec<_>>();
+        for (id, former) in &batch.replaced {
+            if let Ok(position) = mapped.binary_search_by(|one| one.id.cmp(id)) {
+                mapped[position].add_former(index, self.view, former.as_ref());
+            }
+        }
         let state = batch.next.encode();
         let write = |plan: &mut Plan<'_>| {
-            EntryWriter::new(index, plan)?.replace_all(plan, &mapped)?;
+            EntryWriter::new(index, plan)?.replace_all(plan, &mapped, is_exact)?;
             plan.put(index.states, index.state_key.clone(), state.clone());
             Ok::<_, Error>(())
         };
@@ -285,6 +330,15 @@ impl ViewIndex {
             Err(error) if !error.is_refused_write() => Err(error),
             _ => Ok(refreshed),
         }
+    }
+
+    /// Returns the current snapshot of a lazy view that cannot catch up, if its entries come from the map function of this program.
+    pub(super) fn stale_snapshot(&self, context: &Context) -> Result<ViewSnapshot> {
+        let mut reporter = context.options.progress.reporter();
+        let checked = Indexer::new(self, context, &mut reporter)
+            .and_then(|indexer| indexer.rescan_if_stale());
+        checked.map_err(|error| self.map_read_only(error))?;
+        self.current_snapshot(context)
     }
 
     /// Queues a background refresh of a lazy view, unless one is queued.

@@ -75,6 +75,9 @@ struct Verifier<'a> {
     layout: Layout,
     tables: Tables,
     documents: TableId,
+    packing: Packing,
+    /// The number of entries that documents account for.
+    expected: u64,
     /// The documents whose changes the index does not have yet.
     changed: BTreeSet<Vec<u8>>,
     found: Differences,
@@ -97,6 +100,11 @@ impl StoredView {
         });
         if let Some(view) = view {
             verifier.remap_all(view, read)?;
+        }
+        if self.state.cursor.scan_from.is_none() {
+            verifier.check_surplus(view, read)?;
+        }
+        if let Some(view) = view {
             verifier.check_reduce_tree(view)?;
         }
         Ok(verifier.found)
@@ -110,15 +118,18 @@ impl StoredView {
         ids: &BTreeSet<Vec<u8>>,
     ) -> Result<bool> {
         let mut verifier = self.verifier(snapshot)?;
-        let packing = Packing::for_reading(snapshot, &self.name.collection);
         let mut bytes = 0;
         for id in ids {
             if bytes < BYTES_MAX
                 && verifier.is_scanned(id)
                 && let Some(value) = snapshot.get(verifier.documents, id)?
             {
-                let document =
-                    packed::document(snapshot, &packing, &value, DocumentId::try_from(&id[..])?)?;
+                let document = packed::document(
+                    snapshot,
+                    &verifier.packing,
+                    &value,
+                    DocumentId::try_from(&id[..])?,
+                )?;
                 bytes += document.contents.len();
                 verifier.remap(view, document)?;
             }
@@ -141,12 +152,14 @@ impl StoredView {
             layout: self.layout(),
             tables,
             documents,
+            packing: Packing::for_reading(snapshot, &self.name.collection),
+            expected: 0,
             changed: self.changed(snapshot)?,
             found: Differences::default(),
         })
     }
 
-    /// Calls `visit` with each indexed id. Does nothing for a stale index, which may list deleted documents.
+    /// Calls `visit` with each indexed id, perhaps repeatedly. Does nothing for a stale index, which may list deleted documents.
     pub fn visit_indexed_ids(
         &self,
         snapshot: &Snapshot,
@@ -158,8 +171,16 @@ impl StoredView {
         if self.state.cursor.scan_from.is_some() || !self.changed(snapshot)?.is_empty() {
             return Ok(());
         }
-        let mut rows = scan(snapshot, tables.emitted)?;
-        rows.visit(|id, _| visit(id).map(ControlFlow::Continue))
+        scan(snapshot, tables.emitted)?.visit(|id, _| visit(id).map(ControlFlow::Continue))?;
+        if !self.state.derives_keys {
+            return Ok(());
+        }
+        scan(snapshot, tables.entries)?.visit(|key, value| {
+            let source = self.layout().source(key, value);
+            source
+                .map_or(Ok(()), |source| visit(&source.id))
+                .map(ControlFlow::Continue)
+        })
     }
 
     /// Returns up to [`CHANGED_MAX`] documents that have changed since they were indexed.
@@ -167,10 +188,15 @@ impl StoredView {
         let table = snapshot.find_table(&change_log_table(&self.name.collection), Scope::Node);
         let mut changed = BTreeSet::new();
         if let Some(table) = table.filter(|_| !self.state.policy.is_eager()) {
-            changes::visit(snapshot, table, self.state.cursor.next_change, |_, id| {
-                changed.insert(id.to_vec());
-                Ok(continue_if(changed.len() < CHANGED_MAX))
-            })?;
+            changes::visit(
+                snapshot,
+                table,
+                self.state.cursor.next_change,
+                |_, change| {
+                    changed.insert(change.id.to_vec());
+                    Ok(continue_if(changed.len() < CHANGED_MAX))
+                },
+            )?;
         }
         Ok(changed)
     }
@@ -184,7 +210,6 @@ impl Verifier<'_> {
 
     /// Compares the reverse index with the entries and the documents.
     fn check_emitted(&mut self, read: &mut dyn FnMut(u64)) -> Result<()> {
-        let mut count = 0;
         let mut rows = scan(self.snapshot, self.tables.emitted)?;
         rows.visit_all(|id, row| {
             read(1);
@@ -192,14 +217,10 @@ impl Verifier<'_> {
             if let Ok(row) = row
                 && self.is_scanned(id)
             {
-                count += self.check_emitted_row(id, row)?;
+                self.expected += self.check_emitted_row(id, row)?;
             }
             Ok::<_, Error>(ControlFlow::Continue(()))
-        })?;
-        if self.view.state.cursor.scan_from.is_none() {
-            self.check_surplus(count, read)?;
-        }
-        Ok(())
+        })
     }
 
     /// Returns the number of the document's entries.
@@ -217,7 +238,7 @@ impl Verifier<'_> {
             self.found.add(Difference::Unlisted, id)?;
         }
         let revision = stored
-            .map(|stored| packed::revision(&stored, id))
+            .map(|stored| packed::revision(self.snapshot, &self.packing, &stored, id))
             .transpose()?;
         if revision.is_none() && self.changed.is_empty() {
             self.found.add(Difference::Deleted, id)?;
@@ -247,8 +268,12 @@ impl Verifier<'_> {
         Ok(keys.len() as u64)
     }
 
-    /// Looks for entries that no document emitted, if there are more than `expected`.
-    fn check_surplus(&mut self, expected: u64, read: &mut dyn FnMut(u64)) -> Result<()> {
+    /// Looks for entries that no document emitted, if there are more than expected.
+    fn check_surplus(
+        &mut self,
+        view: Option<&dyn view::Serialized>,
+        read: &mut dyn FnMut(u64),
+    ) -> Result<()> {
         let mut count = 0;
         let mut entries = scan(self.snapshot, self.tables.entries)?;
         entries.visit_all(|_, _| {
@@ -256,7 +281,7 @@ impl Verifier<'_> {
             count += 1;
             Ok::<_, Error>(ControlFlow::Continue(()))
         })?;
-        if count <= expected {
+        if count <= self.expected {
             return Ok(());
         }
         let mut entries = scan(self.snapshot, self.tables.entries)?;
@@ -264,6 +289,11 @@ impl Verifier<'_> {
             let source = value.ok().and_then(|value| self.layout.source(key, value));
             if let Some(source) = source {
                 let row = self.snapshot.get(self.tables.emitted, &source.id)?;
+                if row.is_none() && self.view.state.derives_keys {
+                    return self
+                        .check_derived_entry(view, key, &source.id)
+                        .map(ControlFlow::Continue);
+                }
                 // An unreadable row is reported already.
                 let keys = emitted::decode(row.as_deref().unwrap_or_default());
                 let is_emitted = keys.is_none_or(|keys| {
@@ -278,16 +308,55 @@ impl Verifier<'_> {
         })
     }
 
+    /// Checks that the document of an entry exists, and emits it. It has no row in the reverse index.
+    fn check_derived_entry(
+        &mut self,
+        view: Option<&dyn view::Serialized>,
+        entry: &[u8],
+        id: &DocumentId,
+    ) -> Result<()> {
+        let row = match self.snapshot.get(self.documents, id) {
+            _ if !self.is_unchanged(id) => return Ok(()),
+            Err(store::Error::Corrupted { .. }) => return Ok(()),
+            row => row?,
+        };
+        let Some(row) = row else {
+            return self.found.add(Difference::Deleted, id);
+        };
+        let emissions = view.and_then(|view| {
+            let OwnedDocument { header, contents } =
+                packed::unhashed_document(self.snapshot, &self.packing, &row, id.clone()).ok()?;
+            let contents = contents.into();
+            map(
+                view,
+                &self.view.name,
+                &BorrowedDocument { header, contents },
+            )
+            .ok()
+        });
+        let is_entry = |key| self.layout.entry_key(key, id) == entry;
+        if emissions
+            .as_ref()
+            .is_some_and(|emissions| !emissions.keys().any(is_entry))
+        {
+            self.found.add(Difference::Surplus, id)?;
+        }
+        Ok(())
+    }
+
+    fn is_unchanged(&self, id: &[u8]) -> bool {
+        self.changed.len() < CHANGED_MAX && !self.changed.contains(id)
+    }
+
     /// Compares the index with the output of the map function.
     fn remap_all(&mut self, view: &dyn view::Serialized, read: &mut dyn FnMut(u64)) -> Result<()> {
-        let packing = Packing::for_reading(self.snapshot, &self.view.name.collection);
         scan(self.snapshot, self.documents)?.visit_all(|id, value| {
             if !self.is_scanned(id) {
                 return Ok(ControlFlow::Break(()));
             }
-            let document = value
-                .map_err(Error::from)
-                .and_then(|value| packed::document(self.snapshot, &packing, value, id.try_into()?));
+            let document = value.map_err(Error::from).and_then(|value| {
+                packed::document(self.snapshot, &self.packing, value, id.try_into()?)
+            });
             if !document.as_ref().is_err_and(Error::is_damaged_value) {
                 read(1);
                 self.remap(view, document?)?;
@@ -310,6 +379,11 @@ impl Verifier<'_> {
             Err(store::Error::Corrupted { .. }) => return Ok(()),
             row => row?,
         };
+        let is_derived = row.is_none() && self.view.state.derives_keys && emissions.is_short;
+        if is_derived && !self.is_unchanged(id) {
+            return Ok(());
+        }
+        let row = row.or_else(|| emitted::row(&emissions, false).filter(|_| is_derived));
         let row = row.as_deref().unwrap_or_default();
         let Some(keys) = emitted::decode(row).filter(|_| !emitted::is_unreadable(row)) else {
             return Ok(());
@@ -321,13 +395,22 @@ impl Verifier<'_> {
                 break;
             }
             let entry = self.layout.entry_key(&mappings[0].key, id);
-            let Ok(Some(stored)) = self.snapshot.get(self.tables.entries, &entry) else {
+            let Ok(stored) = self.snapshot.get(self.tables.entries, &entry) else {
                 return Ok(()); // Reported already.
             };
-            let source = self.layout.source(&entry, &stored);
-            if source.is_none_or(|source| !self.is_source(&source, &document.header)) {
-                return Ok(()); // Changed since, or reported already.
-            }
+            let is_own = |stored: &Vec<u8>| {
+                let source = self.layout.source(&entry, stored);
+                source.is_some_and(|source| self.is_source(&source, &document.header))
+            };
+            let Some(stored) = stored.filter(is_own) else {
+                // Otherwise it has changed since, or is reported already.
+                return if is_derived {
+                    self.found.add(Difference::MapMismatch, id)
+                } else {
+                    Ok(())
+                };
+            };
+            self.expected += u64::from(is_derived);
             let values = self.layout.values(&stored)?;
             is_same = values.iter().count() == mappings.len()
                 && values.iter().zip(mappings).all(|(value, mapping)| {
@@ -356,10 +439,10 @@ impl Verifier<'_> {
 
     /// Whether an entry was made of this revision of a document.
     fn is_source(&self, source: &Header, document: &Header) -> bool {
-        let is_unchanged =
-            || self.changed.len() < CHANGED_MAX && !self.changed.contains(&document.id[..]);
         source == document
-            || (source.revision == UNKNOWN && source.id == document.id && is_unchanged())
+            || (source.revision == UNKNOWN
+                && source.id == document.id
+                && self.is_unchanged(&document.id))
     }
 
     /// Whether the entries under `keys` are of this revision of the document.

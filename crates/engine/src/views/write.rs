@@ -3,18 +3,16 @@
 
 use std::sync::atomic::Ordering;
 
-use bonsaidb_core::display;
-use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::schema::view::ViewKind;
-use bonsaidb_store::{Plan, Read};
+use bonsaidb_store::{Plan, Read, TableId};
 
+use crate::Result;
 use crate::index::multi_get;
 use crate::views::entry::Layout;
 use crate::views::index::Tables;
-use crate::views::mapping::Emissions;
+use crate::views::indexed::{Former, Indexed, Replacement};
 use crate::views::reduce_tree::{Counts, DirtyLog, Tracking};
 use crate::views::{ViewIndex, emitted, skipped};
-use crate::{Error, Result};
 
 /// The changes of one view's entries in one plan.
 pub(super) struct EntryWriter<'a> {
@@ -25,10 +23,6 @@ pub(super) struct EntryWriter<'a> {
     /// The number of rows added to the dirty log.
     dirty_count: u64,
     counts: Counts,
-    /// Whether entries may be wrong or missing, so that those of unchanged keys are compared too.
-    pub rewrites: bool,
-    /// During an in-place rebuild of a unique view, the first id whose entries may be obsolete.
-    pub stale_from: Option<&'a [u8]>,
 }
 
 impl<'a> EntryWriter<'a> {
@@ -42,99 +36,102 @@ impl<'a> EntryWriter<'a> {
             tracking: dirty_log.tracking(plan)?,
             dirty_count: 0,
             counts: Counts::default(),
-            rewrites: false,
-            stale_from: None,
         })
     }
 
-    /// Replaces the entries of a document in an eager view.
+    /// Replaces the entries of documents, which are in id order. `is_exact` means that the index has [their former
+    /// revisions](Former::Indexed).
     ///
     /// The reverse index stays out of the read set: its row changes only with the document, which is in the read set,
     /// or within a flight.
-    pub fn replace(
-        &mut self,
-        plan: &mut Plan<'_>,
-        id: &DocumentId,
-        emissions: &Emissions,
-    ) -> Result<()> {
-        let before = plan.get(self.tables.emitted, id)?;
-        self.replace_keys(plan, id, before.as_deref(), emissions)?;
-        self.put_entries(plan, id, before.as_deref(), emissions)
-    }
-
-    /// Replaces the entries of documents, which are in id order.
     pub fn replace_all(
         &mut self,
         plan: &mut Plan<'_>,
-        mapped: &[(DocumentId, Emissions)],
+        replacements: &[Replacement],
+        is_exact: bool,
     ) -> Result<()> {
-        let ids = mapped.iter().map(|(id, _)| id.clone()).collect::<Vec<_>>();
-        let before = multi_get::values(plan, self.tables.emitted, &ids)?;
-        self.replace_all_keys(plan, mapped, &before)?;
+        let ids = replacements.iter().map(|one| one.id.clone());
+        let rows = multi_get::values(plan, self.tables.emitted, &ids.collect::<Vec<_>>())?;
+        let former = if is_exact {
+            Former::Indexed
+        } else {
+            let counts = self.tracking != Tracking::Disabled;
+            Former::Uncertain { counts }
+        };
+        let indexed = self.view.read_indexed(plan, replacements, rows, former)?;
+        self.replace_all_keys(plan, replacements, &indexed);
         // After all removals, so that a unique key can move between these documents.
-        self.put_all_entries(plan, mapped, &before)
+        self.put_all_entries(plan, replacements, &indexed)
     }
 
     pub fn replace_all_keys(
         &mut self,
         plan: &mut Plan<'_>,
-        mapped: &[(DocumentId, Emissions)],
-        before: &[Option<Vec<u8>>],
-    ) -> Result<()> {
-        mapped
-            .iter()
-            .zip(before)
-            .try_for_each(|((id, emissions), before)| {
-                self.replace_keys(plan, id, before.as_deref(), emissions)
-            })
+        replacements: &[Replacement],
+        indexed: &[Indexed],
+    ) {
+        for (replacement, indexed) in replacements.iter().zip(indexed) {
+            self.replace_keys(plan, replacement, indexed);
+        }
     }
 
     pub fn put_all_entries(
         &mut self,
         plan: &mut Plan<'_>,
-        mapped: &[(DocumentId, Emissions)],
-        before: &[Option<Vec<u8>>],
+        replacements: &[Replacement],
+        indexed: &[Indexed],
     ) -> Result<()> {
-        for ((id, emissions), before) in mapped.iter().zip(before) {
-            self.put_entries(plan, id, before.as_deref(), emissions)?;
+        for (replacement, indexed) in replacements.iter().zip(indexed) {
+            self.put_entries(plan, replacement, indexed)?;
         }
+        self.apply_counts(plan)
+    }
+
+    fn apply_counts(&mut self, plan: &mut Plan<'_>) -> Result<()> {
         self.dirty_count +=
             std::mem::take(&mut self.counts).apply(plan, self.dirty_log, self.tracking)?;
         Ok(())
     }
 
     /// Adds the entries of documents that have none yet.
-    pub fn add_all(
+    pub fn add_all(&mut self, plan: &mut Plan<'_>, replacements: &[Replacement]) -> Result<()> {
+        for replacement in replacements {
+            self.replace_keys(plan, replacement, &Indexed::default());
+            self.put_entries(plan, replacement, &Indexed::default())?;
+        }
+        self.apply_counts(plan)
+    }
+
+    /// Deletes rows of one of the view's tables.
+    pub fn delete_rows(
         &mut self,
         plan: &mut Plan<'_>,
-        mapped: &[(DocumentId, Emissions)],
+        table: TableId,
+        keys: &[Vec<u8>],
     ) -> Result<()> {
-        let before = vec![None; mapped.len()];
-        self.replace_all_keys(plan, mapped, &before)?;
-        self.put_all_entries(plan, mapped, &before)
+        for key in keys {
+            if table == self.tables.entries {
+                self.record_dirty(plan, key, -1);
+            }
+            plan.delete(table, key.clone());
+        }
+        self.apply_counts(plan)
     }
 
     /// Updates the reverse index, and deletes the entries of keys that the document no longer emits.
     fn replace_keys(
         &mut self,
         plan: &mut Plan<'_>,
-        id: &DocumentId,
-        before: Option<&[u8]>,
-        emissions: &Emissions,
-    ) -> Result<()> {
-        let before_keys = match before {
-            Some(row) => emitted::decode(row).ok_or_else(|| self.damaged_keys(id))?,
-            None => Vec::new(),
-        };
-        for key in &before_keys {
-            if !emissions.contains(key) {
-                let entry = self.view.layout.entry_key(key, id);
-                self.record_dirty(plan, &entry, -1);
-                plan.delete(self.tables.entries, entry);
-            }
+        Replacement { id, emissions, .. }: &Replacement,
+        before: &Indexed,
+    ) {
+        for key in before.keys.iter().filter(|key| !emissions.contains(key)) {
+            let entry = self.view.layout.entry_key(key, id);
+            self.record_dirty(plan, &entry, -1);
+            plan.delete(self.tables.entries, entry);
         }
-        match emitted::row(emissions) {
-            row if row.as_deref() == before => {}
+        match emitted::row(emissions, self.view.derives_keys) {
+            row if row == before.row => {}
             Some(row) => plan.put(self.tables.emitted, id.to_vec(), row),
             None => plan.delete(self.tables.emitted, id.to_vec()),
         }
@@ -142,31 +139,29 @@ impl<'a> EntryWriter<'a> {
             let mut row = Vec::new();
             skipped::push(unreadable, &mut row);
             plan.put(self.tables.skipped, id.to_vec(), row);
-        } else if before.is_some_and(emitted::is_unreadable) {
+        } else if before.row.as_deref().is_some_and(emitted::is_unreadable) {
             plan.delete(self.tables.skipped, id.to_vec());
         }
-        Ok(())
     }
 
     fn put_entries(
         &mut self,
         plan: &mut Plan<'_>,
-        id: &DocumentId,
-        before: Option<&[u8]>,
-        emissions: &Emissions,
+        Replacement { id, emissions, .. }: &Replacement,
+        before: &Indexed,
     ) -> Result<()> {
         let (layout, kind) = (self.view.layout, self.view.kind);
-        let before = before.and_then(emitted::decode).unwrap_or_default();
         for mappings in emissions.entries() {
-            let is_new = before.binary_search(&&mappings[0].key[..]).is_err();
-            if !is_new && !self.rewrites && kind == ViewKind::CountingIndex {
+            let is_new = before
+                .keys
+                .binary_search_by(|key| key[..].cmp(&mappings[0].key))
+                .is_err();
+            if !is_new && kind == ViewKind::CountingIndex {
                 continue;
             }
             let entry = layout.encode(mappings, self.view.compression);
-            let is_compared = !is_new
-                && (self.rewrites
-                    || kind != ViewKind::Custom
-                    || self.tracking != Tracking::Disabled);
+            let is_compared =
+                !is_new && (kind != ViewKind::Custom || self.tracking != Tracking::Disabled);
             let stored = if is_compared {
                 plan.get(self.tables.entries, &entry.key)?
             } else {
@@ -180,10 +175,7 @@ impl<'a> EntryWriter<'a> {
             {
                 let holder = layout.source(&entry.key, &holder);
                 let holder = holder.ok_or_else(|| self.view.damaged_entry())?;
-                if self.stale_from.is_some_and(|first| *first <= holder.id[..]) {
-                    // The scan maps it again later.
-                    self.replace(plan, &holder.id, &Emissions::default())?;
-                } else if holder.id != *id {
+                if holder.id != *id {
                     return Err(self
                         .view
                         .unique_violation(plan, &mappings[0].source, &holder));
@@ -191,7 +183,6 @@ impl<'a> EntryWriter<'a> {
             }
             if self.tracking != Tracking::Disabled {
                 // A new revision with the same value changes no reduction.
-
                 let values = stored
                     .as_ref()
                     .and_then(|stored| layout.values(stored).ok());
@@ -214,11 +205,6 @@ impl<'a> EntryWriter<'a> {
             self.dirty_log.record(plan, self.tracking, entry);
             self.dirty_count += 1;
         }
-    }
-
-    fn damaged_keys(&self, id: &DocumentId) -> Error {
-        let (id, view) = (display::Id(id), &self.view.name);
-        Error::damaged(format!("the keys of document {id} in view `{view}`"))
     }
 }
 

@@ -10,6 +10,7 @@ use bonsaidb_core as core;
 use bonsaidb_core::arc_bytes;
 use bonsaidb_core::display;
 use bonsaidb_core::document::{BorrowedDocument, DocumentId, Header, Revision};
+use bonsaidb_core::evaluate::ChangedFields;
 use bonsaidb_core::schema::Qualified;
 use bonsaidb_core::transaction::{Command, OperationResult};
 use bonsaidb_pot::Dictionary;
@@ -19,10 +20,10 @@ use super::constraints::{Constraints, Deferred};
 use crate::changeset::{Changeset, key_of};
 use crate::context::Context;
 use crate::documents::IdAssigner;
-use crate::documents::changes::ChangeList;
+use crate::documents::changes::{Change, ChangeList};
 use crate::documents::{Collection, overflow, packed};
 use crate::transactions::history;
-use crate::views::{EagerUpdates, ViewIndex};
+use crate::views::{DocumentWrite, EagerUpdates, ViewIndex};
 use crate::{Error, Result};
 
 /// The part of a transaction that is on one collection.
@@ -87,7 +88,8 @@ impl<'a> CollectionPlanner<'a> {
     pub fn finish(&mut self, plan: &mut Plan<'_>) -> Result<()> {
         self.eager.finish(plan)?;
         self.ids.finish(plan, self.collection);
-        self.changes.append_to(plan, self.collection.changes);
+        self.changes
+            .append_to(plan, self.collection.changes, self.collection.replaced);
         Ok(())
     }
 
@@ -106,13 +108,13 @@ impl<'a> CollectionPlanner<'a> {
                     None => self.next_id(plan)?,
                 };
                 match self.read_row(plan, &id)? {
-                    Some(stored) => Err(self.conflict(id, &stored)?),
+                    Some(stored) => Err(self.conflict(plan, id, &stored)?),
                     None => self.insert(plan, id, first()?, contents),
                 }
             }
             Command::Update { header, contents } => {
                 let stored = self.read_existing(plan, &header.id)?;
-                self.check_revision(&header.id, &stored, &header.revision)?;
+                self.check_revision(plan, &header.id, &stored, &header.revision)?;
                 self.replace(plan, header.id.clone(), &stored, first()?, contents)
             }
             Command::Overwrite { id, contents } => match self.read_row(plan, id)? {
@@ -121,7 +123,7 @@ impl<'a> CollectionPlanner<'a> {
             },
             Command::Delete { header } => {
                 let stored = self.read_existing(plan, &header.id)?;
-                self.check_revision(&header.id, &stored, &header.revision)?;
+                self.check_revision(plan, &header.id, &stored, &header.revision)?;
                 self.delete(plan, &header.id, &stored)?;
                 Ok(OperationResult::DocumentDeleted {
                     collection: self.collection.name.clone(),
@@ -131,7 +133,7 @@ impl<'a> CollectionPlanner<'a> {
             Command::Check { id, revision } => {
                 let stored = self.read_existing(plan, id)?;
                 if let Some(revision) = revision {
-                    self.check_revision(id, &stored, revision)?;
+                    self.check_revision(plan, id, &stored, revision)?;
                 }
                 Ok(OperationResult::Success)
             }
@@ -193,7 +195,12 @@ impl<'a> CollectionPlanner<'a> {
             return Ok(false);
         }
         let stored = self.read_existing(plan, id)?;
-        self.check_revision(id, &stored, &packed::revision(&seen, id)?)?;
+        self.check_revision(
+            plan,
+            id,
+            &stored,
+            &packed::revision(snapshot, &self.collection.packing, &seen, id)?,
+        )?;
         self.delete(plan, id, &stored)?;
         Ok(true)
     }
@@ -221,11 +228,18 @@ impl<'a> CollectionPlanner<'a> {
             before,
             Vec::new(),
         );
-        self.record_change(id);
+        let (stored, fields) = (Some(stored), ChangedFields::ALL);
+        self.record_change(id, stored, fields);
         if let Some(deferred) = &mut self.deferred {
             deferred.record_deletion(id);
         }
-        self.eager.plan(plan, self.context, id, None)
+        let write = DocumentWrite {
+            id,
+            stored,
+            document: None,
+            fields,
+        };
+        self.eager.plan(plan, self.context, self.collection, &write)
     }
 
     /// Reads a document row, and adds it to the read set.
@@ -242,17 +256,23 @@ impl<'a> CollectionPlanner<'a> {
         })
     }
 
-    fn check_revision(&self, id: &DocumentId, stored: &[u8], expected: &Revision) -> Result<()> {
-        if packed::revision(stored, id)? == *expected {
+    fn check_revision(
+        &self,
+        plan: &Plan<'_>,
+        id: &DocumentId,
+        stored: &[u8],
+        expected: &Revision,
+    ) -> Result<()> {
+        if packed::revision(plan, &self.collection.packing, stored, id)? == *expected {
             Ok(())
         } else {
-            Err(self.conflict(id.clone(), stored)?)
+            Err(self.conflict(plan, id.clone(), stored)?)
         }
     }
 
-    fn conflict(&self, id: DocumentId, stored: &[u8]) -> Result<Error> {
+    fn conflict(&self, plan: &Plan<'_>, id: DocumentId, stored: &[u8]) -> Result<Error> {
         self.context.store.count_conflict();
-        let header = packed::header(stored, id)?;
+        let header = packed::header(plan, &self.collection.packing, stored, id)?;
         let collection = self.collection.name.clone();
         Ok(core::Error::DocumentConflict(collection, Box::new(header)).into())
     }
@@ -267,7 +287,7 @@ impl<'a> CollectionPlanner<'a> {
     ) -> Result<OperationResult> {
         self.ids.record_insert(plan, self.collection, &id)?;
         self.record_before_image(plan, &id, None)?;
-        self.store(plan, id, first, contents, 0)
+        self.store(plan, id, first, contents, None)
     }
 
     /// Replaces a document, unless its contents are identical and intact.
@@ -280,7 +300,7 @@ impl<'a> CollectionPlanner<'a> {
         contents: &[u8],
     ) -> Result<OperationResult> {
         let before = packed::overflow_length(stored, &id)?;
-        let found = packed::revision(stored, &id)?;
+        let found = packed::revision(plan, &self.collection.packing, stored, &id)?;
         if found.sha256 == first.sha256
             && overflow::is_intact(plan, self.collection.packing.overflow, &id, before)?
         {
@@ -300,18 +320,19 @@ impl<'a> CollectionPlanner<'a> {
         }
         let revision = Revision { id: next, ..first };
         self.record_before_image(plan, &id, Some(stored))?;
-        self.store(plan, id, revision, contents, before)
+        self.store(plan, id, revision, contents, Some(stored))
     }
 
-    /// Stores a document over one with `before` bytes of overflow.
+    /// Stores a document over the row `stored`.
     fn store(
         &mut self,
         plan: &mut Plan<'_>,
         id: DocumentId,
         revision: Revision,
         contents: &[u8],
-        before: usize,
+        stored: Option<&[u8]>,
     ) -> Result<OperationResult> {
+        let before = stored.map_or(Ok(0), |stored| packed::overflow_length(stored, &id))?;
         let packing = &self.collection.packing;
         let is_short = contents.len() <= overflow::INLINE_BYTES_MAX;
         let (inline, pieces) = match is_short.then(|| {
@@ -325,19 +346,29 @@ impl<'a> CollectionPlanner<'a> {
             ),
             _ => packed::pack(packing, revision, contents),
         };
+        let is_indexed = self.collection.has_lazy_views || !self.eager.views.is_empty();
+        let fields = stored
+            .filter(|_| is_indexed)
+            .map_or(ChangedFields::ALL, |stored| {
+                self.collection.changed_fields(stored, &inline)
+            });
         plan.put(self.collection.documents, id.to_vec(), inline);
         overflow::replace(plan, packing.overflow, &id, before, pieces);
-        self.record_change(&id);
+        self.record_change(&id, stored, fields);
         let header = Header { id, revision };
         if !self.eager.views.is_empty() {
             let document = BorrowedDocument {
                 header: header.clone(),
                 contents: CowBytes::from(contents),
             };
-            let mut index = |plan: &mut Plan<'_>| {
-                self.eager
-                    .plan(plan, self.context, &header.id, Some(&document))
+            let write = DocumentWrite {
+                id: &header.id,
+                stored,
+                document: Some(&document),
+                fields,
             };
+            let mut index =
+                |plan: &mut Plan<'_>| self.eager.plan(plan, self.context, self.collection, &write);
             match &mut self.deferred {
                 Some(deferred) => {
                     deferred.record_store(plan, self.collection, &header.id, index)?;
@@ -368,9 +399,13 @@ impl<'a> CollectionPlanner<'a> {
     }
 
     /// Adds the document to the change log.
-    fn record_change(&mut self, id: &DocumentId) {
+    fn record_change(&mut self, id: &DocumentId, stored: Option<&[u8]>, fields: ChangedFields) {
         if self.collection.has_lazy_views {
-            self.changes.push(id);
+            // On a full disk, a deletion must need little space.
+            let is_kept =
+                self.collection.keeps_replaced_row(fields) && !self.context.store.is_disk_full();
+            let change = Change::new(id, stored, fields);
+            self.changes.push(change, stored.filter(|_| is_kept));
         }
     }
 

@@ -243,7 +243,6 @@ fn update(
         collection.natural_id(Some(id), &contents).as_deref(),
     )?;
     writes.modified_bytes += contents.len().saturating_sub(document.contents.len());
-    planner.eager.updates = Some(document.header.revision);
     let result = planner.replace(
         plan,
         id.clone(),
@@ -251,7 +250,6 @@ fn update(
         Revision::new(&contents),
         &contents,
     );
-    planner.eager.updates = None;
     // An `#[index]` decodes what it maps. Updates of a hot document run one after another, so a second pass would limit their rate.
     let is_decoded = result.is_ok()
         && planner

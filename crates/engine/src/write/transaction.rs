@@ -302,8 +302,11 @@ impl<'a> TransactionPlanner<'a> {
             .collections
             .iter()
             .flat_map(CollectionPlanner::affected_views);
-        let _paused = build_eager_views(&self.writer.context, views, repairs)?;
         let may_lease = wait != WaitPolicy::Inline;
+        if !may_lease && self.writer.context.has_full_backlog() {
+            return Err(bonsaidb_store::Error::WouldBlock.into());
+        }
+        let _paused = build_eager_views(&self.writer.context, views, repairs)?;
         let store = &self.writer.context.store;
         #[cfg(feature = "access")]
         let (is_checked, mut attempts) = (self.checks.is_some(), 0);
@@ -345,6 +348,10 @@ impl<'a> TransactionPlanner<'a> {
         };
         Ok(pending.map(|planned| match planned {
             Ok((output, index)) => {
+                // Keys stay locked until the commit.
+                if may_lease && !self.has_keys {
+                    self.writer.context.apply_back_pressure(self.changed);
+                }
                 if let Some(index) = index {
                     for one in &self.collections {
                         one.collection.record_change(index);

@@ -86,7 +86,7 @@ pub struct StorageConfiguration {
     /// The timeout for acquiring the folder's lock from another process or handle. Default: 5 seconds.
     pub lock_wait: Duration,
     /// The memory budget in bytes, shared by the page cache, memtables, index builds and key-value caches of all
-    /// databases. It is allocated on demand. Default: 192 MiB; 32 MiB also work well.
+    /// databases. It is allocated on demand. Default: 160 MiB; 32 MiB also work well.
     ///
     /// It excludes results that the caller holds, transactions in flight, password hashing, and the data of an
     /// in-memory storage.
@@ -95,7 +95,8 @@ pub struct StorageConfiguration {
     /// handles stay valid. Default: 256, and 64 on macOS and iOS.
     pub open_databases_max: usize,
     /// The part of the budget for memtables: writes that are in the WAL and not yet checkpointed. Writers get
-    /// back-pressure when it is full, and crash recovery takes longer the larger it is. Default: about a fifth.
+    /// back-pressure when it is full, and crash recovery takes longer the larger it is. Default: about a fifth, and nearly half
+    /// of a small budget.
     pub memtable_bytes: Option<usize>,
     /// The size limit of a WAL segment, in bytes. Default: about a tenth of the budget, from 1 to 64 MiB.
     pub log_segment_bytes: Option<usize>,
@@ -268,7 +269,7 @@ impl Default for StorageConfiguration {
             read_only: false,
             unique_id: None,
             lock_wait: Duration::from_secs(5),
-            memory_bytes: 192 << 20,
+            memory_bytes: 160 << 20,
             open_databases_max: bonsaidb_store::platform::OPEN_DATABASES_MAX,
             memtable_bytes: None,
             log_segment_bytes: None,

@@ -83,20 +83,17 @@ impl LockedFolder {
             _ => error,
         })?;
         let budget = configuration.memory_bytes - headroom(configuration.memory_bytes);
+        let memtable_bytes = bonsaidb_store::MemoryBudget::memtable_share(budget).max(1 << 20);
         let options = Options::default()
             .read_only(is_read_only)
             .memory_bytes(budget)
             .packed_tables(bonsaidb_engine::is_packed_table)
             .open_databases_max(configuration.open_databases_max)
-            .memtable_bytes_max(
-                configuration
-                    .memtable_bytes
-                    .unwrap_or((budget / 4).max(1 << 20)),
-            )
+            .memtable_bytes_max(configuration.memtable_bytes.unwrap_or(memtable_bytes))
             .log_segment_bytes(
                 configuration
                     .log_segment_bytes
-                    .unwrap_or((budget >> 23).clamp(1, 64) << 20),
+                    .unwrap_or((budget >> 23).max(memtable_bytes >> 22).clamp(1, 64) << 20),
             )
             .accept_missing_log(configuration.accept_missing_log)
             .has_list(true);

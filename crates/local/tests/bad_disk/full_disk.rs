@@ -73,6 +73,10 @@ fn scattered_deletions_by_filter_keep_the_reserve() {
     set_capacity(&disk, 3 << 20);
     fill(&mut workload, &databases, 1_000);
     for first in 0..7 {
+        print_sizes(
+            &disk,
+            format_args!("deleting every seventh from {first} on"),
+        );
         delete_by_filter(
             &mut workload,
             &databases[0],

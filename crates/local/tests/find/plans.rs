@@ -195,7 +195,7 @@ fn only_the_chosen_index_is_built() {
 }
 
 #[test]
-fn a_read_only_storage_scans_instead_of_a_stale_index() {
+fn a_read_only_storage_overlays_an_index_that_is_behind() {
     let folder = tempfile::tempdir().unwrap();
     let configuration = || StorageConfiguration::new(folder.path());
     let db = create(configuration(), 1, 100);
@@ -210,7 +210,8 @@ fn a_read_only_storage_scans_instead_of_a_stale_index() {
         [0, 20, 40, 60, 80, 100]
     );
     assert_eq!(query.clone().count().unwrap(), 6);
-    fails_with(query.require_index().count(), "by-label");
+    assert_eq!(query.clone().require_index().count().unwrap(), 6);
+    reads(query, "by-label", 5, 7);
     reads(find(db).filter(|b| b.team.eq(0)), "by-team", 11, 11);
 }
 

@@ -130,7 +130,7 @@ fn a_new_index_is_built_without_a_query_and_is_small() {
     for view in &views {
         let bytes = inspection.index_bytes(view).unwrap() / 5_000;
         assert!(
-            (5..35).contains(&bytes),
+            (3..20).contains(&bytes),
             "{view}: {bytes} bytes for each entry"
         );
     }
@@ -234,12 +234,19 @@ fn a_page_has_the_newest_state_of_cached_documents() {
 async fn a_tool_without_types_gets_no_documents_from_an_index_that_is_far_behind() {
     use bonsaidb_core::connection::{LowLevelConnection, Sort};
 
-    let folder = tempfile::tempdir().unwrap();
-    let db = open::<Ticket>(folder.path());
+    // An index does not follow writes while the disk is nearly full.
+    let disk = FaultyFolder::new(0);
+    disk.set_faults(bonsaidb_testkit::disk::Faults {
+        capacity_bytes: Some(15 << 20),
+        ..bonsaidb_testkit::disk::Faults::default()
+    });
+    let configuration =
+        || StorageConfiguration::new("far-behind").on_folder(Arc::new(disk.clone()));
+    let db = Database::open::<Ticket>(configuration()).unwrap();
     let mut moved = ticket(1).push_into(&db).unwrap();
     assert_eq!(TicketByProject::entries(&db).count().unwrap(), 1);
     drop(db);
-    let db = open::<Ticket>(folder.path());
+    let db = Database::open::<Ticket>(configuration()).unwrap();
     moved.contents.project = 2;
     let mut transaction = Transaction::new();
     moved.update_in_transaction(&mut transaction).unwrap();
@@ -251,7 +258,7 @@ async fn a_tool_without_types_gets_no_documents_from_an_index_that_is_far_behind
     transaction.apply(&db).unwrap();
     db.compact().unwrap();
     drop(db);
-    let storage = Storage::open(StorageConfiguration::new(folder.path()).read_only()).unwrap();
+    let storage = Storage::open(configuration().read_only()).unwrap();
     let db = storage
         .to_async()
         .database_by_name("default")

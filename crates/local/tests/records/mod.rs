@@ -1,6 +1,7 @@
 //! Storage-level tests of typed documents with `#[index]` indexes, and their shared schema.
 
 mod field_names;
+mod following;
 mod indexes;
 mod space_bounds;
 

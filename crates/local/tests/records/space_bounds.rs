@@ -1,4 +1,4 @@
-//! Tests that automatic compaction and checkpoints bound the size of files and memtables.
+//! Tests that shrinking and checkpoints bound the size of files and memtables.
 
 use std::path::Path;
 use std::time::Duration;
@@ -43,7 +43,7 @@ fn delete_all(db: &Database) {
 }
 
 #[test]
-fn an_emptied_database_is_compacted_automatically() {
+fn an_emptied_database_shrinks_automatically() {
     let folder = tempfile::tempdir().unwrap();
     let db = open::<Ticket>(folder.path());
     Ticket::push_all((0..2_000).map(long), &db).unwrap();

@@ -335,8 +335,11 @@ impl Repair<'_> {
         self.database.derive(|plan| {
             bonsaidb_engine::drop_indexes(plan, Scope::Node)?;
             for name in collections {
-                if let Some(changes) = plan.find_table(&change_log_table(name), Scope::Node) {
-                    plan.drop_table(changes)?;
+                let replaced = bonsaidb_engine::documents::replaced::table_name(name);
+                for log in [change_log_table(name), replaced] {
+                    if let Some(log) = plan.find_table(&log, Scope::Node) {
+                        plan.drop_table(log)?;
+                    }
                 }
             }
             Ok::<_, Error>(())

@@ -2,8 +2,8 @@
 //!
 //! Invariants:
 //! 1. The pending keys of a level sort after those of all higher levels.
-//! 2. Pages are full. Only the last two before an unchanged subtree split their rows evenly, except at the end of a
-//!    table, where appends are expected.
+//! 2. Pages are full. Only the last few before an unchanged subtree share their rows evenly, except at the end of a
+//!    table, where appends are expected. As in a B* tree, a leaf that overflows takes in its neighbours before it splits.
 //! 3. The fences of a leaf stay within its [`section`], and end at the last row of that. [Empty](PageRef::EMPTY) children
 //!    have the keys in between. So a damaged leaf affects neither other tables nor appends.
 
@@ -12,7 +12,7 @@ use std::ops::Range;
 use super::PackedTables;
 use super::leaf::{Leaf, RowChecksum};
 use super::packed::{self, PackedLeaf, common_prefix};
-use super::page::{BLOCK_BYTES, Branch, PageRef};
+use super::page::{BLOCK_BYTES, Branch, PageRef, partition};
 use super::page_writer::PageWriter;
 use super::row_buffer::RowBuffer;
 use crate::error::Result;
@@ -25,8 +25,10 @@ pub(super) const LEAF_BYTES_MAX: usize = 4 * BLOCK_BYTES;
 pub(super) const LEAF_ROWS_MAX: usize = 500;
 /// An upper bound on the size of a leaf.
 const LOOKAHEAD_BYTES: usize = packed::DECODED_BYTES_MAX + BLOCK_BYTES;
-/// A page with fewer bytes is merged with the next one.
+/// A branch with fewer bytes is merged with the next one.
 const UNDERFULL_BYTES: usize = BLOCK_BYTES / 4;
+/// Up to this size, the last plain rows before an unchanged subtree are spread evenly.
+const TAIL_BYTES_MAX: usize = 6 * BLOCK_BYTES;
 /// The minimum fan-out, however long the separators are.
 const CHILDREN_MIN: usize = 4;
 /// Longer separators are truncated. Shorter ones stay whole keys, for damage reports.
@@ -34,6 +36,21 @@ const SEPARATOR_BYTES: usize = 64;
 
 /// A page and its separator.
 type Child = (PageRef, Vec<u8>);
+
+/// The plain leaves that the last waiting rows would fill.
+#[derive(Default)]
+struct Tail {
+    leaves: usize,
+    bytes: usize,
+    /// The size of their blocks.
+    room: usize,
+}
+
+impl Tail {
+    const fn is_filled_below(&self, percent: usize) -> bool {
+        100 * self.bytes < percent * self.room
+    }
+}
 
 pub(super) struct Builder<'w, 'a> {
     pages: &'w mut PageWriter<'a>,
@@ -134,14 +151,13 @@ impl<'w, 'a> Builder<'w, 'a> {
         self.push_child(height, (root, upper.to_vec()))
     }
 
-    /// Returns whether a subtree of this height and lower fence would end a page that is nearly empty.
+    /// Returns whether a subtree of this height and lower fence would end pages that have too much room.
     pub fn is_underfull(&self, height: usize, lower: Option<&[u8]>) -> bool {
-        let bytes_min = if self.checksums.last() == Some(&None) {
-            BLOCK_BYTES
-        } else {
-            UNDERFULL_BYTES
+        let has_room = match self.tail(0) {
+            Some(tail) => tail.is_filled_below(if tail.leaves > 1 { 75 } else { 50 }),
+            None => (1..BLOCK_BYTES).contains(&self.rows.bytes.len()),
         };
-        (1..bytes_min).contains(&self.rows.bytes.len()) && lower.and_then(section) == self.section
+        has_room && lower.and_then(section) == self.section
             || self
                 .levels
                 .iter()
@@ -177,14 +193,15 @@ impl<'w, 'a> Builder<'w, 'a> {
     fn write_leaves(&mut self, end: Option<&[u8]>, has_more: bool) -> Result<()> {
         let (mut start, all) = (0, self.rows.len());
         while start < all && (end.is_some() || self.rows.bytes_from(start) > LOOKAHEAD_BYTES) {
-            let mut count = self.fill_leaf(start..all);
             let is_inside_table = has_more
                 && end.is_some_and(|end| {
                     end.get(..TABLE_BYTES) == self.rows.key(start).get(..TABLE_BYTES)
                 });
-            if is_inside_table && (1..count / 2).contains(&(all - start - count)) {
-                count = self.fill_leaf(start..start.midpoint(all));
-            }
+            let count = if is_inside_table {
+                self.fill_leaf_evenly(start)
+            } else {
+                self.fill_leaf(start..all)
+            };
             start += count;
             let separator = match end {
                 Some(end) if start == all => end.to_vec(),
@@ -197,20 +214,75 @@ impl<'w, 'a> Builder<'w, 'a> {
         Ok(())
     }
 
+    /// Measures the waiting rows from `start` on, if they are few and plain.
+    fn tail(&self, mut start: usize) -> Option<Tail> {
+        if self.rows.bytes_from(start) > TAIL_BYTES_MAX || self.checksums.last()?.is_none() {
+            return None;
+        }
+        let mut tail = Tail::default();
+        while start < self.rows.len() {
+            let (count, bytes) = self.measure_plain(start..self.rows.len());
+            start += count;
+            tail.leaves += 1;
+            tail.bytes += bytes;
+            tail.room += bytes.next_multiple_of(BLOCK_BYTES);
+        }
+        Some(tail)
+    }
+
+    /// Like `fill_leaf` for all rows from `start` on, but leaves the later leaves their share.
+    fn fill_leaf_evenly(&mut self, start: usize) -> usize {
+        let all = self.rows.len();
+        if let Some(tail) = self.tail(start) {
+            // Leaves that are nearly full might not hold the rows in another arrangement.
+            let leaves = if tail.is_filled_below(90) {
+                tail.leaves
+            } else {
+                1
+            };
+            let later = self.rows.bytes_from(start) / leaves * (leaves - 1);
+            let end = (start + 1..all).find(|end| self.rows.bytes_from(*end) <= later);
+            return self.fill_leaf(start..end.unwrap_or(all));
+        }
+        match self.fill_leaf(start..all) {
+            count if (1..count / 2).contains(&(all - start - count)) => {
+                self.fill_leaf(start..start.midpoint(all))
+            }
+            count => count,
+        }
+    }
+
+    /// Returns the number of the first rows in `range` that a plain leaf takes, and its length.
+    fn measure_plain(&self, range: Range<usize>) -> (usize, usize) {
+        let (rows, start) = (&self.rows, range.start);
+        let end = range.end.min(start + LEAF_ROWS_MAX);
+        let bytes_before = |end| rows.bytes_from(start) - rows.bytes_from(end);
+        // The rows that fit one block even without a shared prefix need no comparison of keys.
+        let fitting = partition(start + 1..end, |row| {
+            Leaf::bytes(row + 1 - start, bytes_before(row + 1), &[], &[]) <= BLOCK_BYTES
+        });
+        let (mut count, mut bytes) = (0, 0_usize);
+        for row in fitting - 1..end {
+            let room = bytes.next_multiple_of(BLOCK_BYTES);
+            let after = Leaf::bytes(
+                row + 1 - start,
+                bytes_before(row + 1),
+                rows.key(start),
+                rows.key(row),
+            );
+            if count > 0 && after > room && (room - bytes <= room / 4 || after > LEAF_BYTES_MAX) {
+                break;
+            }
+            (count, bytes) = (row + 1 - start, after);
+        }
+        (count, bytes)
+    }
+
     /// Creates a leaf of the first rows in `range`, and returns their number.
     fn fill_leaf(&mut self, range: Range<usize>) -> usize {
         self.page.clear();
         let (rows, start) = (&self.rows, range.start);
-        let (mut count, mut bytes) = (0, 0_usize);
-        for row in range.clone().take(LEAF_ROWS_MAX) {
-            let room = bytes.next_multiple_of(BLOCK_BYTES);
-            let row_bytes = rows.bytes_from(start) - rows.bytes_from(row + 1);
-            let after = Leaf::bytes(count + 1, row_bytes, rows.key(start), rows.key(row));
-            if count > 0 && after > room && (room - bytes <= room / 4 || after > LEAF_BYTES_MAX) {
-                break;
-            }
-            (count, bytes) = (count + 1, after);
-        }
+        let (count, _) = self.measure_plain(range.clone());
         let packable = self.checksums[range]
             .iter()
             .take(BLOCK_BYTES / 2)

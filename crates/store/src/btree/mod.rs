@@ -31,7 +31,7 @@ mod writer;
 
 use std::io;
 use std::iter;
-use std::ops::ControlFlow;
+use std::ops::{Bound, ControlFlow};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
@@ -42,6 +42,7 @@ pub(crate) use self::file_info::{FileInfo, OnDamage};
 use self::free_list::FreeList;
 use self::header::Header;
 pub(crate) use self::header::has_header;
+pub(crate) use self::page::BLOCK_BYTES;
 use self::page_file::PageFile;
 pub(crate) use self::tree::Tree;
 use self::update::{Abort, Batch, Edit};
@@ -50,9 +51,8 @@ use crate::error::{Error, Result};
 use crate::fs::Backing;
 use crate::ids::{Scope, TableId, WalTime};
 use crate::memory::MemoryBudget;
-use crate::memtable::Memtable;
-
-use crate::rows::{ALL_KEYS, Direction, DuplicateKey, KeyRange, Row, split_row_key, to_row_key};
+use crate::memtable::{Memtable, MemtableRow};
+use crate::rows::{Direction, DuplicateKey, KeyRange, Row, split_row_key, to_row_key};
 use crate::sync::lock;
 use crate::write_set::Writes;
 
@@ -199,10 +199,8 @@ impl BTreeFile {
         })?;
         moved.sort_unstable();
         let _ = self.commit(Batch {
-            cleared: &[],
-            edits: &mut iter::empty(),
-            packed,
             moved: &moved,
+            ..Batch::new(&mut iter::empty(), packed)
         })?;
         self.tree()
     }
@@ -239,22 +237,19 @@ impl BTreeFile {
     }
 
     pub(crate) fn write_packed(&self, writes: &Writes, packed: &PackedTables) -> Result<Arc<Tree>> {
-        self.commit_all(&[], &mut edits(writes), packed)
+        self.commit_all(Batch::new(&mut edits(writes), packed))
     }
 
-    /// Commits the rows of a memtable whose keys are wanted, and `more` on top of them.
+    /// Commits the rows of a memtable up to a key, and `more` on top of them.
     pub(crate) fn write_memtable(
         &self,
         memtable: &Memtable,
-        is_wanted: &dyn Fn(&[u8]) -> bool,
+        end: Bound<&[u8]>,
         more: &Writes,
         packed: &PackedTables,
     ) -> Result<Arc<Tree>> {
-        let rows = memtable.range(u64::MAX, ALL_KEYS, Direction::Ascending);
-        let mut rows = rows
-            .filter(|row| is_wanted(row.row_key()))
-            .map(Edit::Memtable)
-            .peekable();
+        let rows = memtable.range(u64::MAX, (Bound::Unbounded, end), Direction::Ascending);
+        let mut rows = rows.map(Edit::Memtable).peekable();
         let mut more = edits(more).peekable();
         let edits = &mut iter::from_fn(|| match more.peek() {
             Some(next) if rows.peek().is_none_or(|row| next.key() <= row.key()) => {
@@ -263,7 +258,22 @@ impl BTreeFile {
             }
             _ => rows.next(),
         });
-        self.commit_all(&[], edits, packed)
+        self.commit_all(Batch::new(edits, packed))
+    }
+
+    /// Commits system rows and the next of these sorted rows, until their pages replace about `replaced_bytes` of the file.
+    pub(crate) fn write_step(
+        &self,
+        system_rows: &Writes,
+        rows: impl Iterator<Item = MemtableRow>,
+        replaced_bytes: u64,
+        packed: &PackedTables,
+    ) -> Result<Arc<Tree>> {
+        let edits = &mut edits(system_rows).chain(rows.map(Edit::Memtable));
+        self.commit_all(Batch {
+            replaced_max: replaced_bytes / page::offset_of(1),
+            ..Batch::new(edits, packed)
+        })
     }
 
     /// Commits system rows and sorted rows, unless one of the latter exists.
@@ -273,12 +283,8 @@ impl BTreeFile {
         rows: impl Iterator<Item = Row<'r>>,
         packed: &PackedTables,
     ) -> Result<ControlFlow<DuplicateKey, Arc<Tree>>> {
-        self.commit(Batch {
-            cleared: &[],
-            edits: &mut edits(system_rows).chain(rows.map(Edit::Insert)),
-            packed,
-            moved: &[],
-        })
+        let edits = &mut edits(system_rows).chain(rows.map(Edit::Insert));
+        self.commit(Batch::new(edits, packed))
     }
 
     /// Replaces all rows of ascending ranges by sorted ones, in one commit.
@@ -289,21 +295,13 @@ impl BTreeFile {
         packed: &PackedTables,
     ) -> Result<Arc<Tree>> {
         let cleared = &ranges.into_iter().map(KeySpan::new).collect::<Vec<_>>();
-        self.commit_all(cleared, &mut rows.into_iter().map(Edit::Insert), packed)
+        self.commit_all(Batch {
+            cleared,
+            ..Batch::new(&mut rows.into_iter().map(Edit::Insert), packed)
+        })
     }
 
-    fn commit_all(
-        &self,
-        cleared: &[KeySpan],
-        edits: &mut dyn Iterator<Item = Edit<'_>>,
-        packed: &PackedTables,
-    ) -> Result<Arc<Tree>> {
-        let batch = Batch {
-            cleared,
-            edits,
-            packed,
-            moved: &[],
-        };
+    fn commit_all(&self, batch: Batch<'_, '_>) -> Result<Arc<Tree>> {
         self.commit(batch)?
             .continue_value()
             .ok_or_else(|| self.info.corrupted("a row is outside of its range"))

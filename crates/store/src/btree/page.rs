@@ -11,7 +11,7 @@ use crate::memory::prefetch_start;
 use crate::rows::is_less;
 
 /// The unit of the file. A page takes one or more blocks.
-pub(super) const BLOCK_BYTES: usize = 4_096;
+pub(crate) const BLOCK_BYTES: usize = 4_096;
 /// An upper bound on the height of a tree.
 pub(super) const LEVELS_MAX: usize = 64;
 

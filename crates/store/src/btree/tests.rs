@@ -51,7 +51,11 @@ fn commit(btree: &BTreeFile, cleared: &[KeySpan], edits: &Edits) -> Arc<Tree> {
         .iter()
         .map(|(key, value)| Edit::Write(key.clone(), value.as_deref()));
     let packed = &PackedTables([PACKED, PACKED + 1].map(TableId::new).into());
-    let tree = btree.commit_all(cleared, edits, packed).unwrap();
+    let batch = Batch {
+        cleared,
+        ..Batch::new(edits, packed)
+    };
+    let tree = btree.commit_all(batch).unwrap();
     btree.check_free_list().unwrap();
     tree
 }
@@ -212,4 +216,17 @@ fn leaves_are_merged_when_rows_are_removed() {
         );
     }
     assert!(btree.used_bytes().unwrap() < full / 4);
+}
+
+/// Splitting each full leaf in halves would leave them two thirds full.
+#[test]
+fn random_inserts_fill_four_fifths_of_the_leaves() {
+    let btree = open(&file());
+    for batch in 0..200_u32 {
+        let numbers = (0..50).map(|number| (50 * batch + number).wrapping_mul(0x9e37_79b9) & !1);
+        let rows = numbers.map(|number| (key(PLAIN, number), Some(vec![1; 88])));
+        commit(&btree, &[], &rows.collect());
+    }
+    let used = btree.used_bytes().unwrap();
+    assert!(used < 10_000 * 100 * 5 / 4, "{used}");
 }

@@ -1,6 +1,7 @@
 //! A batch update of the B+ tree, by copy on write: one pass merges sorted edits into the leaves that they touch.
 
-use std::iter::Peekable;
+use std::cell::Cell;
+use std::iter::{self, Peekable};
 use std::ops::Range;
 
 use super::builder::{Builder, LEAF_BYTES_MAX, section};
@@ -17,6 +18,9 @@ use crate::ids::TableId;
 use crate::memory::Reuse;
 use crate::memtable::MemtableRow;
 use crate::rows::{DuplicateKey, Row, is_less, split_row_key};
+
+/// The number of edits that a batch takes however many blocks they replace.
+const EDITS_MIN: usize = 8;
 
 /// The new value of a row, or its removal.
 pub(super) enum Edit<'a> {
@@ -53,6 +57,21 @@ pub(super) struct Batch<'b, 'a> {
     pub packed: &'b PackedTables,
     /// The first blocks of pages to move towards the start of the file, and of their parents, ascending.
     pub moved: &'b [u64],
+    /// The number of replaced blocks after which no further edit is taken.
+    pub replaced_max: u64,
+}
+
+impl<'b, 'a> Batch<'b, 'a> {
+    /// Returns a batch that applies all of these edits, and nothing else.
+    pub fn new(edits: &'b mut dyn Iterator<Item = Edit<'a>>, packed: &'b PackedTables) -> Self {
+        Self {
+            cleared: &[],
+            edits,
+            packed,
+            moved: &[],
+            replaced_max: u64::MAX,
+        }
+    }
 }
 
 /// The reason why nothing is committed.
@@ -83,7 +102,12 @@ pub(super) fn update(
     batch: Batch<'_, '_>,
     pages: &mut PageWriter<'_>,
 ) -> Result<Updated, Abort> {
-    let edits = batch.edits;
+    let (all, replaced_blocks) = (batch.edits, &Cell::new(0));
+    let mut taken = 0;
+    let edits = &mut iter::from_fn(|| {
+        taken += 1;
+        (replaced_blocks.get() < batch.replaced_max || taken <= EDITS_MIN).then(|| all.next())?
+    });
     let mut update = Update {
         tree,
         cleared: batch.cleared,
@@ -92,6 +116,7 @@ pub(super) fn update(
         edits: (edits as &mut dyn Iterator<Item = _>).peekable(),
         builder: Builder::new(pages, batch.packed),
         replaced: Vec::new(),
+        replaced_blocks,
     };
     if let Some(root) = tree.commit.root {
         update.subtree(root, tree.height(root)?, (None, None), false)?;
@@ -118,6 +143,7 @@ struct Update<'u, 'a, 'f> {
     edits: Peekable<&'u mut (dyn Iterator<Item = Edit<'a>> + 'u)>,
     builder: Builder<'u, 'f>,
     replaced: Vec<Range<u64>>,
+    replaced_blocks: &'u Cell<u64>,
 }
 
 impl Update<'_, '_, '_> {
@@ -304,6 +330,7 @@ impl Update<'_, '_, '_> {
     }
 
     fn replace(&mut self, page: PageRef) {
+        self.replaced_blocks.update(|blocks| blocks + page.blocks);
         match self.replaced.last_mut() {
             Some(last) if last.end == page.block => last.end += page.blocks,
             _ => self.replaced.push(page.extent()),

@@ -10,7 +10,7 @@
 //! 2. The target file gets the name of the old one only when it holds all of that, and nothing is
 //!    written to the old file after that.
 
-use std::ops::ControlFlow;
+use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
 
 use super::OnProgress;
@@ -67,9 +67,10 @@ fn copy_and_swap(inner: &Instance, is_encrypted: bool, progress: OnProgress<'_>)
             break;
         }
         drop(published);
-        inner
-            .checkpointer
-            .flush_frozen_with(|frozen| compaction.catch_up(inner.checkpointer.stream, frozen))?;
+        inner.checkpointer.flush_frozen_with(
+            |_| (),
+            |frozen| compaction.catch_up(inner.checkpointer.stream, frozen),
+        )?;
     }
 
     let rows = compaction.target.tree()?;
@@ -130,10 +131,10 @@ impl Compaction {
     fn catch_up(&self, stream: StreamId, frozen: &FrozenMemtable) -> Result<()> {
         // The WAL position sorts first, so the first chunk has copied it.
         let progress = progress_rows(stream, frozen.progress);
-        let is_copied = |row_key: &[u8]| Some(row_key) <= self.cursor.as_deref();
+        let copied = Bound::Included(self.cursor.as_deref().unwrap_or_default());
         let memtable = &frozen.memtable;
         self.target
-            .write_memtable(memtable, &is_copied, &progress, &self.packed)?;
+            .write_memtable(memtable, copied, &progress, &self.packed)?;
         Ok(())
     }
 }

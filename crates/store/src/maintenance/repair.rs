@@ -9,10 +9,9 @@ use crate::btree::DamagedRange;
 use crate::error::Result;
 use crate::ids::TableId;
 use crate::instance::Instance;
-use crate::metadata::PARTIAL_KEY;
+use crate::metadata::partial_row;
 use crate::rows::{Row, to_row_key};
 use crate::wal::WalClient;
-use crate::write_set::Writes;
 
 /// A page that a read or a checkpoint has found damaged; see [`Database::damaged_pages`](crate::Database::damaged_pages).
 #[derive(Debug)]
@@ -74,8 +73,7 @@ pub(crate) fn replace(inner: &Instance, page: &DamagedPage) -> Result<()> {
     let mut ranges = btree.tree()?.damaged_ranges()?.into_iter();
     if let Some(range) = ranges.find(|range| page.is_derived && range.is_same_page(&page.range)) {
         if checkpointer.raft_log.get().is_none() {
-            let mut mark = Writes::default();
-            mark.put(TableId::NODE_META, PARTIAL_KEY, &records.to_be_bytes());
+            let mark = partial_row(records);
             checkpointer.publish_tree(
                 checkpointer.commit(btree, |packed| btree.write_packed(&mark, packed))?,
                 btree,

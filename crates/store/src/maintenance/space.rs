@@ -1,15 +1,23 @@
-//! The heuristics for reclaiming space after deletions: they checkpoint a memtable with many tombstones, detect a file
-//! that is worth compacting, and truncate a large WAL.
+//! The heuristics for reclaiming space after deletions: they checkpoint a memtable with many tombstones, shrink a file
+//! with much free space, and truncate a large WAL.
 
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+
+use super::OnProgress;
 use crate::error::Result;
 use crate::instance::Instance;
 use crate::registry::Registry;
+use crate::shrink::shrink;
 use crate::wal::WalClient;
 
 /// Fewer tombstones do not slow readers down.
 const TOMBSTONES_MIN: usize = 64;
-/// A shorter file is not worth compacting.
-const FILE_BYTES_MIN: u64 = 8 << 20;
+/// The divisor of a file's size that gives the free space it may keep, and the least of that. Checkpoints would soon take it again.
+const FREE_SHARE: u64 = 16;
+const FREE_BYTES_MIN: u64 = 4 << 20;
+/// The limits on what is taken off a file while checkpoints wait.
+const SHRINK_BYTES: RangeInclusive<u64> = 512 << 10..=16 << 20;
 /// A shorter WAL is not worth another segment.
 const WAL_BYTES_MIN: u64 = 2 << 20;
 
@@ -22,23 +30,39 @@ pub(crate) fn drop_tombstones(inner: &Instance) -> Result<()> {
     Ok(())
 }
 
-/// Returns the used bytes of a large file that was written since it was opened, if they are less than a third of it.
-pub(crate) fn sparse_bytes(inner: &Instance) -> Result<Option<u64>> {
-    let btree = || std::sync::Arc::clone(&inner.pipeline.last_published().stored.btree);
-    if inner.checkpointer.read_only
-        || inner.pipeline.is_suspended()
+/// Shrinks a file that was written since it was opened, if much of it is free. `proceed` gets the bytes freed so far.
+pub(crate) fn shrink_file(inner: &Instance, proceed: OnProgress<'_>) -> Result<()> {
+    let (checkpointer, pipeline) = (&inner.checkpointer, &inner.pipeline);
+    let btree = || Arc::clone(&pipeline.last_published().stored.btree);
+    if checkpointer.read_only
+        || pipeline.is_suspended()
         || !btree().is_dirty()
-        || inner.files.bytes()? < FILE_BYTES_MIN
+        || inner.files.bytes()? < 2 * FREE_BYTES_MIN
     {
-        return Ok(None);
+        return Ok(());
     }
-    let _file_lock = inner.file.lock_file()?;
-    let published = inner.pipeline.last_published();
-    if published.frozen.is_some() || published.active.tombstones() > 0 {
-        inner.checkpointer.flush_locked()?;
+    let (mut freed, mut share) = (0, FREE_SHARE);
+    while proceed(freed).is_continue() {
+        let _file_lock = inner.file.lock_file()?;
+        if freed == 0 && pipeline.last_published().active.tombstones() > 0 {
+            checkpointer.flush_locked()?;
+        } else {
+            checkpointer.flush_frozen_with(|_| (), |_| Ok(()))?;
+        }
+        let (btree, before) = (btree(), inner.files.bytes()?);
+        if before.saturating_sub(btree.used_bytes()?) < FREE_BYTES_MIN.max(before / share) {
+            break;
+        }
+        shrink(checkpointer, &btree, SHRINK_BYTES, &|| {
+            checkpointer.release_snapshots();
+        })?;
+        // Once it has begun, it goes on well below the threshold. It cannot while a reader pins the last pages.
+        match before.saturating_sub(inner.files.bytes()?) {
+            0 => break,
+            bytes => (freed, share) = (freed + bytes, 4 * FREE_SHARE),
+        }
     }
-    let (used, all) = (btree().used_bytes()?, inner.files.bytes()?);
-    Ok((used < all / 3).then_some(used))
+    Ok(())
 }
 
 /// Rotates a large WAL and checkpoints all databases, so that the old segments are removed.

@@ -6,26 +6,33 @@
 mod cache;
 mod prefetch;
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
 
 pub(crate) use self::cache::{PageCache, Reuse};
 pub(crate) use self::prefetch::PREFETCH_KEYS;
 pub(crate) use self::prefetch::prefetch_start;
+use crate::sync::lock;
 
+/// The usual size of a memtable's buffers. It is that of a cached page with its reference counts, so that the allocator can reuse the
+/// pages that the cache gives up.
+pub(crate) const CHUNK_BYTES: usize = 4_096 + 16;
 /// Reservations are multiples of this, so that most changes touch nothing shared.
 const STEP_BYTES: usize = 32 << 10;
 /// The divisor of the budget that gives the minimum size of the page cache.
 const CACHE_SHARE_MIN: usize = 16;
+/// Up to this size, memtables take precedence over the page cache.
+const SMALL_MEMTABLE_BYTES: usize = 16 << 20;
 
 /// The memory that all databases of a store share.
-#[derive(Debug)]
 pub struct MemoryBudget {
     bytes: usize,
     reserved: [AtomicUsize; 5],
-    /// The most that was reserved for each purpose, up to a quarter of the budget.
+    /// The most that was reserved for each purpose, up to its share of the budget.
     peaks: [AtomicUsize; 5],
     pub(crate) cache: PageCache,
+    /// The buffers of checkpointed memtables. If they were freed, the allocator would keep a memtable's worth for each thread that writes.
+    spare_chunks: Mutex<Vec<Vec<u8>>>,
 }
 
 /// The purpose of a [`Reservation`].
@@ -51,12 +58,19 @@ impl MemoryBudget {
             reserved: Default::default(),
             peaks: Default::default(),
             cache: PageCache::default(),
+            spare_chunks: Mutex::default(),
         })
     }
 
     /// Returns the whole budget, in bytes.
     pub fn bytes(&self) -> usize {
         self.bytes
+    }
+
+    /// Returns the part of a budget that memtables should get: a quarter, but two thirds of a small one. Fewer rows in a checkpoint
+    /// would each cost a leaf of their own.
+    pub fn memtable_share(bytes: usize) -> usize {
+        (bytes / 4).max((bytes / 3 * 2).min(SMALL_MEMTABLE_BYTES))
     }
 
     /// Returns the bytes that all databases have reserved for one purpose.
@@ -73,12 +87,36 @@ impl MemoryBudget {
         }
     }
 
+    /// Returns an empty buffer for a memtable.
+    pub(crate) fn chunk(&self, bytes: usize) -> Vec<u8> {
+        let spare = (bytes == CHUNK_BYTES).then(|| lock(&self.spare_chunks).pop());
+        spare.flatten().unwrap_or_else(|| Vec::with_capacity(bytes))
+    }
+
+    /// Takes back the buffers of a memtable, up to the share of the memtables.
+    pub(crate) fn recycle_chunks(&self, chunks: &mut Vec<Vec<u8>>) {
+        chunks.retain(|chunk| chunk.capacity() == CHUNK_BYTES);
+        chunks.iter_mut().for_each(Vec::clear);
+        let mut spare = lock(&self.spare_chunks);
+        let room = (Self::memtable_share(self.bytes) / CHUNK_BYTES).saturating_sub(spare.len());
+        spare.extend(chunks.drain(..room.min(chunks.len())));
+    }
+
     pub(crate) fn cache_bytes_max(&self) -> usize {
         self.peaks
             .iter()
             .map(|peak| peak.load(Ordering::Relaxed))
             .fold(self.bytes, usize::saturating_sub)
             .max(self.bytes / CACHE_SHARE_MIN)
+    }
+}
+
+impl std::fmt::Debug for MemoryBudget {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("MemoryBudget")
+            .field("bytes", &self.bytes)
+            .field("reserved", &self.reserved)
+            .finish_non_exhaustive()
     }
 }
 
@@ -91,7 +129,8 @@ pub struct Reservation {
 }
 
 impl Reservation {
-    /// Sets the size. The page cache shrinks by the same amount, by up to a quarter of the budget for each purpose.
+    /// Sets the size. The page cache shrinks by the same amount, by up to a quarter of the budget for each purpose, or the
+    /// [share of the memtables](MemoryBudget::memtable_share).
     #[inline]
     pub fn resize(&self, bytes: usize) {
         let bytes = bytes - bytes % STEP_BYTES;
@@ -104,7 +143,11 @@ impl Reservation {
         let (budget, before) = (&self.budget, self.bytes.swap(bytes, Ordering::Relaxed));
         budget.reserved[self.usage as usize]
             .fetch_add(bytes.wrapping_sub(before), Ordering::Relaxed);
-        let now = budget.reserved_bytes(self.usage).min(budget.bytes / 4);
+        let share = match self.usage {
+            Usage::Memtables => MemoryBudget::memtable_share(budget.bytes),
+            _ => budget.bytes / 4,
+        };
+        let now = budget.reserved_bytes(self.usage).min(share);
         if now > budget.peaks[self.usage as usize].fetch_max(now, Ordering::Relaxed) {
             budget.cache.shrink_to(budget.cache_bytes_max());
         }

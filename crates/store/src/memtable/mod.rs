@@ -10,47 +10,41 @@
 //! 3. `bytes` is about the memory taken, and 0 without rows.
 //! 4. The filter, once it exists, contains every row.
 
+mod arena;
 mod filter;
-
 mod range;
+mod sorted;
 #[cfg(test)]
 mod tests;
-mod versions;
 
-use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
+use std::ops::Bound;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock, RwLock};
 
+use self::arena::{Row, Value};
 use self::filter::BloomFilter;
 pub(crate) use self::range::MemtableRange;
-use self::versions::{RowVersion, RowVersions};
+use self::sorted::SortedRows;
 use crate::ids::TableId;
 use crate::key::Key;
 use crate::memory::{MemoryBudget, Reservation, Usage};
-use crate::rows::with_row_key;
+use crate::rows::{Direction, with_row_key};
 use crate::sync::{read, write};
 use crate::value::WriteValue;
 use crate::write_set::{Effect, Writes};
 
-/// The memory overhead of a row beyond its key and value.
-const ROW_BYTES: usize = 144;
 /// The number of rows added or read under one hold of the latch.
 const BATCH_ROWS: usize = 64;
-/// A longer value ends its batch, whose buffer must stay below 4 GiB.
-const LONG_VALUE_BYTES: usize = 1 << 20;
 /// From this many rows on, a filter is worth its memory.
 const FILTERED_ROWS_MIN: usize = 2_048;
 /// The ratio of the memtable's maximum size to its Bloom filter's size.
-const FILTER_SHARE: usize = 128;
+const FILTER_SHARE: usize = 64;
 /// The cost of a checkpoint in skipped tombstones: a fixed number, and the bytes that add one more.
-const CHECKPOINT_TOMBSTONES: (usize, usize) = (50_000, 8);
-
-type Rows = BTreeMap<Key, RowVersions>;
+const CHECKPOINT_TOMBSTONES: (usize, usize) = (50_000, 4);
 
 #[derive(Debug)]
 pub(crate) struct Memtable {
-    rows: RwLock<Rows>,
+    rows: RwLock<SortedRows>,
     filter: OnceLock<BloomFilter>,
     reservation: Reservation,
     /// The expected maximum size.
@@ -61,10 +55,20 @@ pub(crate) struct Memtable {
     skipped_tombstones: AtomicUsize,
 }
 
-/// One version of one row.
-pub(crate) struct MemtableRow(Key, RowVersion);
+/// A copy of one version of one row.
+pub(crate) struct MemtableRow(Key, Option<WriteValue>);
 
 impl MemtableRow {
+    #[inline]
+    fn new(key: &[u8], value: Value<'_>) -> Self {
+        let value = match value {
+            Value::Tombstone => None,
+            Value::Short(value) => Some(value.into()),
+            Value::Long(value) => Some(WriteValue::Shared(Arc::clone(value))),
+        };
+        Self(Key::new(key), value)
+    }
+
     #[inline]
     pub(crate) fn row_key(&self) -> &[u8] {
         self.0.bytes()
@@ -73,29 +77,16 @@ impl MemtableRow {
     /// Returns the value, or `None` for a tombstone.
     #[inline]
     pub(crate) fn value(&self) -> Option<&[u8]> {
-        self.1.value()
+        self.1.as_deref()
     }
 }
 
-/// The value of a row that is being added.
-enum NewValue<'w> {
-    Copied(&'w [u8]),
-    Shared(&'w Arc<Vec<u8>>),
-    Tombstone,
-}
-
-impl<'w> NewValue<'w> {
-    fn of(effect: &'w Effect) -> Self {
-        match effect {
-            Effect::Put(WriteValue::Shared(value)) => Self::Shared(value),
-            Effect::Put(value) | Effect::MaxMerge(value) => Self::Copied(value),
-            Effect::Delete => Self::Tombstone,
-        }
+fn value_of(effect: &Effect) -> Value<'_> {
+    match effect {
+        Effect::Put(WriteValue::Shared(value)) => Value::Long(value),
+        Effect::Put(value) | Effect::MaxMerge(value) => Value::Short(value),
+        Effect::Delete => Value::Tombstone,
     }
-}
-
-fn row_bytes(key: &Key, version: &RowVersion) -> usize {
-    ROW_BYTES + key.bytes().len() + version.span.len()
 }
 
 impl Memtable {
@@ -103,7 +94,7 @@ impl Memtable {
     pub(crate) fn new(bytes_max: usize, memory: &Arc<MemoryBudget>) -> Self {
         let [bytes, tombstones, skipped_tombstones] = Default::default();
         Self {
-            rows: RwLock::default(),
+            rows: RwLock::new(SortedRows::new(memory)),
             filter: OnceLock::new(),
             reservation: memory.reserve(Usage::Memtables),
             bytes_max,
@@ -122,7 +113,7 @@ impl Memtable {
     pub(crate) fn add(&self, writes: &Writes, version: u64) {
         let rows = writes.tables().flat_map(|(table, rows)| {
             rows.iter()
-                .map(move |(key, effect)| (table, &key[..], NewValue::of(effect)))
+                .map(move |(key, effect)| (table, &key[..], value_of(effect)))
         });
         self.add_rows(rows, version);
     }
@@ -133,45 +124,30 @@ impl Memtable {
         rows: impl Iterator<Item = (TableId, &'w [u8], Option<&'w [u8]>)>,
         version: u64,
     ) {
-        let new_value = |value: Option<_>| value.map_or(NewValue::Tombstone, NewValue::Copied);
-        let rows = rows.map(|(table, key, value)| (table, key, new_value(value)));
-        self.add_rows(rows, version);
+        for (table, key, value) in rows {
+            let effect = value.map_or(Effect::Delete, |value| Effect::Put(value.into()));
+            self.add_batch(&[(table, key, value_of(&effect))], version);
+        }
     }
 
     fn add_rows<'w>(
         &self,
-        mut rows: impl Iterator<Item = (TableId, &'w [u8], NewValue<'w>)>,
+        mut rows: impl Iterator<Item = (TableId, &'w [u8], Value<'w>)>,
         version: u64,
     ) {
         let mut batch = Vec::with_capacity(8);
         loop {
-            for row in rows.by_ref().take(BATCH_ROWS) {
-                let is_long =
-                    matches!(row.2, NewValue::Copied(value) if value.len() > LONG_VALUE_BYTES);
-                batch.push(row);
-                if is_long {
-                    break;
-                }
-            }
+            batch.extend(rows.by_ref().take(BATCH_ROWS));
             if batch.is_empty() {
                 return;
             }
             self.add_batch(&batch, version);
-            self.reservation.resize(self.bytes());
             batch.clear();
         }
     }
 
-    #[allow(clippy::cast_possible_truncation)] // No value has 4 GiB.
-    fn add_batch(&self, batch: &[(TableId, &[u8], NewValue<'_>)], number: u64) {
-        let short = batch.iter().filter_map(|(.., effect)| match effect {
-            NewValue::Copied(value) => Some(value),
-            _ => None,
-        });
-        let mut buffer = Vec::with_capacity(short.clone().map(|value| value.len()).sum());
-        short.for_each(|value| buffer.extend_from_slice(value));
-        let (buffer, mut end, mut bytes) = (Arc::new(buffer), 0, 0);
-
+    fn add_batch(&self, batch: &[(TableId, &[u8], Value<'_>)], version: u64) {
+        debug_assert!(version > 0);
         let mut rows = write(&self.rows);
         // A separate loop lets the cache misses overlap.
         if let Some(filter) = self.filter(&rows) {
@@ -179,65 +155,48 @@ impl Memtable {
                 with_row_key(*table, key, |key| filter.add(key));
             }
         }
-        for (table, key, effect) in batch {
-            let (buffer, span) = match effect {
-                NewValue::Copied(value) => {
-                    end += value.len() as u32;
-                    (Some(&buffer), end - value.len() as u32..end)
-                }
-                NewValue::Shared(value) => (Some(*value), 0..value.len() as u32),
-                NewValue::Tombstone => {
-                    self.tombstones.fetch_add(1, Relaxed);
-                    (None, 0..0)
-                }
-            };
-            let (key, version) = (
-                with_row_key(*table, key, Key::new),
-                RowVersion {
-                    number,
-                    buffer: buffer.cloned(),
-                    span,
-                },
-            );
-            bytes += row_bytes(&key, &version);
-
-            match rows.entry(key) {
-                Entry::Vacant(entry) => drop(entry.insert(RowVersions::One(version))),
-                Entry::Occupied(entry) => entry.into_mut().insert(version),
+        for &(table, key, value) in batch {
+            if matches!(value, Value::Tombstone) {
+                self.tombstones.fetch_add(1, Relaxed);
             }
+            with_row_key(table, key, |key| {
+                rows.insert(Row {
+                    key,
+                    version,
+                    value,
+                });
+            });
         }
-        self.bytes.fetch_add(bytes, Relaxed);
+        self.bytes.store(rows.bytes(), Relaxed);
+        drop(rows);
+        self.reservation.resize(self.bytes());
     }
 
     /// Returns the Bloom filter, which is created once there are many rows.
-    fn filter(&self, rows: &Rows) -> Option<&BloomFilter> {
+    fn filter(&self, rows: &SortedRows) -> Option<&BloomFilter> {
         if rows.len() < FILTERED_ROWS_MIN {
             return self.filter.get();
         }
         Some(self.filter.get_or_init(|| {
             let filter = BloomFilter::new(self.bytes_max / FILTER_SHARE);
-            for key in rows.keys() {
-                filter.add(key.bytes());
-            }
+            rows.visit(Bound::Unbounded, Direction::Ascending, 0, &mut |key, _| {
+                filter.add(key);
+                true
+            });
             filter
         }))
     }
 
     /// Removes a row that will never be published, if it was added.
-    pub(crate) fn undo(&self, table: TableId, key: &[u8], number: u64) {
-        if let Entry::Occupied(mut entry) =
-            write(&self.rows).entry(with_row_key(table, key, Key::new))
-            && let Some(version) = entry
-                .get()
-                .at(number)
-                .filter(|version| version.number == number)
-        {
-            self.bytes
-                .fetch_sub(row_bytes(entry.key(), version), Relaxed);
-            if !entry.get_mut().remove(number) {
-                entry.remove();
-            }
-        }
+    pub(crate) fn undo(&self, table: TableId, key: &[u8], version: u64) {
+        let mut rows = write(&self.rows);
+        with_row_key(table, key, |key| rows.remove(key, version));
+        self.bytes.store(rows.bytes(), Relaxed);
+    }
+
+    /// Returns the number of rows, with all their versions.
+    pub(crate) fn len(&self) -> usize {
+        read(&self.rows).len()
     }
 
     pub(crate) fn bytes(&self) -> usize {
@@ -269,8 +228,10 @@ impl Memtable {
         {
             return None;
         }
-        let key = Key::new(row_key);
-        let version = read(&self.rows).get(&key)?.at(version)?.clone();
-        Some(MemtableRow(key, version))
+        let rows = read(&self.rows);
+        Some(MemtableRow::new(
+            row_key,
+            rows.find(row_key, version)?.value,
+        ))
     }
 }

@@ -1,11 +1,10 @@
 //! A cursor over a range of a memtable.
 
-use std::collections::VecDeque;
-use std::ops::Bound;
+use std::ops::{Bound, Range, RangeBounds};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
-use super::versions::RowVersion;
+use super::arena::Value;
 use super::{BATCH_ROWS, Memtable, MemtableRow};
 use crate::key::Key;
 use crate::rows::{Direction, KeyRange};
@@ -25,99 +24,119 @@ impl Memtable {
             rest,
             version,
             direction,
-            batch: VecDeque::new(),
-            buffers: Vec::new(),
+            bytes: Vec::new(),
+            batch: Vec::new(),
+            taken: 0,
             batch_rows: 3,
         }
     }
 }
 
-/// The number of a buffer, and a range in it.
-type ValueSpan = (usize, std::ops::Range<u32>);
+/// The value of a row in a batch.
+enum Copied {
+    Tombstone,
+    Short(Range<usize>),
+    Long(Arc<Vec<u8>>),
+}
 
-/// Rows of a memtable in the order of their keys, as of one version. They are read in growing batches.
+/// Rows of a memtable in the order of their keys, as of one version. They are copied in growing batches.
 pub(crate) struct MemtableRange<'a> {
     memtable: &'a Memtable,
     /// The keys after the batch.
     rest: Option<(Bound<Key>, Bound<Key>)>,
     version: u64,
     direction: Direction,
-    /// Keys with the locations of their values, or `None` for tombstones.
-    batch: VecDeque<(Key, Option<ValueSpan>)>,
-    /// Adjacent rows mostly share a buffer, which saves reference counting.
-    buffers: Vec<Arc<Vec<u8>>>,
+    /// The keys and short values of the batch.
+    bytes: Vec<u8>,
+    batch: Vec<(Range<usize>, Copied)>,
+    /// The number of rows of the batch up to and including the current one.
+    taken: usize,
     batch_rows: usize,
 }
 
 impl MemtableRange<'_> {
     /// Returns `None` at the end.
     fn read_batch(&mut self) -> Option<()> {
+        self.bytes.clear();
+        self.batch.clear();
         let (mut rest, rows) = (self.rest.take()?, read(&self.memtable.rows));
-        // With both bounds, the map would search twice.
-        let above = (rest.0.as_ref(), Bound::Unbounded);
-        let below = (Bound::Unbounded, rest.1.as_ref());
+        let (start, end) = (
+            rest.0.as_ref().map(Key::bytes),
+            rest.1.as_ref().map(Key::bytes),
+        );
         let (near, far) = match self.direction {
-            Direction::Ascending => (above, below),
-            Direction::Descending => (below, above),
+            Direction::Ascending => (start, (Bound::Unbounded, end)),
+            Direction::Descending => (end, (start, Bound::Unbounded)),
         };
-        let mut range = rows.range::<Key, _>(near);
-        self.buffers.clear();
-        let mut last = None;
-        for _ in 0..self.batch_rows {
-            let next = self.direction.next(&mut range);
-            let Some((key, versions)) =
-                next.filter(|(key, _)| std::ops::RangeBounds::<Key>::contains(&far, *key))
-            else {
-                return Some(());
-            };
-            if let Some(version) = versions.at(self.version) {
-                let span = version.buffer.as_ref().map(|buffer| {
-                    if !self
-                        .buffers
-                        .last()
-                        .is_some_and(|last| Arc::ptr_eq(last, buffer))
-                    {
-                        self.buffers.push(Arc::clone(buffer));
-                    }
-                    (self.buffers.len() - 1, version.span.clone())
-                });
-                self.batch
-                    .reserve(self.batch_rows.max(12) - self.batch.len());
-                self.batch.push_back((key.clone(), span));
+        let (mut left, mut last, mut tombstones) = (self.batch_rows, None, 0);
+        rows.visit(near, self.direction, self.version, &mut |key, row| {
+            if !RangeBounds::<[u8]>::contains(&far, key) {
+                return false;
             }
-            last = Some(key);
-        }
+            if let Some(row) = row {
+                if self.bytes.capacity() == 0 {
+                    self.bytes.reserve(1_000);
+                    self.batch.reserve(12);
+                }
+                let mut copy = |bytes: &[u8]| {
+                    self.bytes.extend_from_slice(bytes);
+                    self.bytes.len() - bytes.len()..self.bytes.len()
+                };
+                let key = copy(key);
+                let value = match row.value {
+                    Value::Tombstone => Copied::Tombstone,
+                    Value::Short(value) => Copied::Short(copy(value)),
+                    Value::Long(value) => Copied::Long(Arc::clone(value)),
+                };
+                tombstones += usize::from(matches!(value, Copied::Tombstone));
+                self.batch.push((key, value));
+            }
+            left -= 1;
+            last = (left == 0).then(|| Key::new(key));
+            left > 0
+        });
         if self.batch_rows == BATCH_ROWS {
-            self.memtable.skipped_tombstones.fetch_add(
-                self.batch.iter().filter(|row| row.1.is_none()).count(),
-                Relaxed,
-            );
+            self.memtable
+                .skipped_tombstones
+                .fetch_add(tombstones, Relaxed);
         }
-        match self.direction {
-            Direction::Ascending => rest.0 = Bound::Excluded(last?.clone()),
-            Direction::Descending => rest.1 = Bound::Excluded(last?.clone()),
+        if let Some(last) = last {
+            match self.direction {
+                Direction::Ascending => rest.0 = Bound::Excluded(last),
+                Direction::Descending => rest.1 = Bound::Excluded(last),
+            }
+            (self.rest, self.batch_rows) = (Some(rest), BATCH_ROWS.min(4 * self.batch_rows));
         }
-        (self.rest, self.batch_rows) = (Some(rest), BATCH_ROWS.min(4 * self.batch_rows));
         Some(())
     }
 
     /// Advances to the next row; the first call selects the first. Unlike the iterator, it yields no owned row.
     #[inline]
     pub(crate) fn advance(&mut self) {
-        self.batch.pop_front();
-        while self.batch.is_empty() && self.read_batch().is_some() {}
+        self.taken += 1;
+        while self.taken > self.batch.len() && self.read_batch().is_some() {
+            self.taken = 1;
+        }
+    }
+
+    #[inline]
+    fn current(&self) -> Option<&(Range<usize>, Copied)> {
+        self.batch.get(self.taken.checked_sub(1)?)
     }
 
     #[inline]
     pub(crate) fn row_key(&self) -> Option<&[u8]> {
-        Some(self.batch.front()?.0.bytes())
+        Some(&self.bytes[self.current()?.0.clone()])
     }
 
     /// Returns the value of the current row, or `None` for a tombstone.
     #[inline]
     pub(crate) fn value(&self) -> Option<&[u8]> {
-        let (buffer, span) = self.batch.front()?.1.as_ref()?;
-        Some(&self.buffers[*buffer][span.start as usize..span.end as usize])
+        match &self.current()?.1 {
+            Copied::Tombstone => None,
+            Copied::Short(span) => Some(&self.bytes[span.clone()]),
+            Copied::Long(value) => Some(value),
+        }
     }
 }
 
@@ -126,20 +145,13 @@ impl Iterator for MemtableRange<'_> {
 
     #[inline]
     fn next(&mut self) -> Option<MemtableRow> {
-        while self.batch.is_empty() {
-            self.read_batch()?;
-        }
-        let (key, span) = self.batch.pop_front()?;
-        let (buffer, span) = span.map_or((None, 0..0), |(buffer, span)| {
-            (Some(Arc::clone(&self.buffers[buffer])), span)
-        });
-        Some(MemtableRow(
-            key,
-            RowVersion {
-                number: self.version,
-                buffer,
-                span,
-            },
-        ))
+        self.advance();
+        let (key, value) = self.current()?;
+        let value = match value {
+            Copied::Tombstone => Value::Tombstone,
+            Copied::Short(span) => Value::Short(&self.bytes[span.clone()]),
+            Copied::Long(value) => Value::Long(value),
+        };
+        Some(MemtableRow::new(&self.bytes[key.clone()], value))
     }
 }

@@ -1,9 +1,7 @@
 //! Tests of the memtable: MVCC visibility, range scans, rollback and the Bloom filter.
 
-use std::ops::Bound;
-
 use super::*;
-use crate::rows::{ALL_KEYS, Direction};
+use crate::rows::ALL_KEYS;
 
 fn display_key(memtable: &Memtable, version: u64, direction: Direction) -> String {
     let rows = memtable.range(version, ALL_KEYS, direction);
@@ -69,18 +67,58 @@ fn keys_sort_bytewise_with_any_prefix() {
 fn a_rollback_keeps_other_versions() {
     let memtable = Memtable::new(1 << 20, &MemoryBudget::new(0));
     add(&memtable, &[1], 1, Some(&[10]));
-    let bytes = memtable.bytes();
     add(&memtable, &[1], 2, None);
-    add(&memtable, &[2], 2, Some(&[20]));
+    add(&memtable, &[2], 2, Some(&vec![20; 100_000]));
     memtable.undo(TABLE, &[1], 2);
     memtable.undo(TABLE, &[2], 2);
     memtable.undo(TABLE, &[3], 2);
-    assert_eq!(memtable.bytes(), bytes);
+    assert!(memtable.bytes() < 1_000);
     add(&memtable, &[2], 3, Some(&[21]));
     assert_eq!(
         display_key(&memtable, 3, Direction::Ascending),
         "1Some(10) 2Some(21)"
     );
+    memtable.undo(TABLE, &[1], 1);
+    memtable.undo(TABLE, &[2], 3);
+    assert!(memtable.is_empty());
+}
+
+#[test]
+fn scans_agree_with_a_model_whatever_the_number_of_versions() {
+    let memtable = Memtable::new(1 << 20, &MemoryBudget::new(0));
+    let mut model = std::collections::BTreeMap::new();
+    for version in 1..=3_000_u64 {
+        // Small keys get hundreds of versions, and large ones few.
+        let mixed = (version.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 40).to_le_bytes();
+        let (key, value) = (mixed[0] >> (mixed[1] % 8), mixed[2]);
+        let value = (value % 4 > 0).then_some(value);
+        add(
+            &memtable,
+            &[key],
+            version,
+            value.as_ref().map(std::slice::from_ref),
+        );
+        if version % 7 == 0 {
+            memtable.undo(TABLE, &[key], version);
+        } else {
+            model.insert((key, version), value);
+        }
+    }
+    for version in [1, 100, 1_500, 3_000] {
+        let visible = model.iter().filter(|((_, of), _)| *of <= version);
+        let expected = visible.map(|((key, _), value)| (*key, *value));
+        let expected = Vec::from_iter(expected.collect::<std::collections::BTreeMap<_, _>>());
+        let scan = |direction| {
+            let rows = memtable.range(version, ALL_KEYS, direction);
+            rows.map(|row| (row.row_key()[4], row.value().map(|value| value[0])))
+        };
+        assert!(scan(Direction::Ascending).eq(expected.iter().copied()));
+        assert!(scan(Direction::Descending).eq(expected.iter().rev().copied()));
+        for (key, value) in expected {
+            let found = memtable.find(&row_key(&[key]), version).unwrap();
+            assert_eq!(found.value().map(|value| value[0]), value);
+        }
+    }
 }
 
 #[test]

@@ -16,7 +16,7 @@ use crate::wal::for_each_write;
 /// The largest batch of several entries. Applying it takes about a millisecond.
 const BATCH_BYTES: usize = 128 << 10;
 
-/// A callback that adds node-local writes to an entry from another leader.
+/// A callback that adds node-local writes to an entry from another leader. Its plan has the tables of that entry, and not yet its rows.
 pub type LocalEffects<'a> = &'a dyn Fn(&mut Plan<'_>, &Entry) -> Result<()>;
 
 impl Replica {
@@ -104,8 +104,7 @@ impl Replica {
             let policy = LeasePolicy::blocking_if(may_block);
             let mut pending = self.inner.submit(kind, policy, &mut |plan| {
                 batch.iter().try_for_each(|entry| {
-                    plan.apply_foreign(entry)?;
-                    local_effects(plan, entry)
+                    plan.apply_foreign(entry, |plan| local_effects(plan, entry))
                 })
             })?;
             pending.take_result()?;

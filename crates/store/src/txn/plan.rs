@@ -139,8 +139,12 @@ impl<'a> Plan<'a> {
         }
     }
 
-    /// Adds the writes of another leader's Raft entry.
-    pub(crate) fn apply_foreign(&mut self, entry: &Entry) -> Result<()> {
+    /// Adds the writes of another leader's Raft entry. `before_rows` sees its tables, and the rows that it replaces.
+    pub(crate) fn apply_foreign(
+        &mut self,
+        entry: &Entry,
+        before_rows: impl FnOnce(&mut Self) -> Result<()>,
+    ) -> Result<()> {
         let corrupted = || {
             let info = self.head.published.info();
             info.corrupted(format!("entry {} cannot be read", entry.id.index))
@@ -148,17 +152,24 @@ impl<'a> Plan<'a> {
         let writes = entry.writes().ok_or_else(corrupted)?;
         self.draft.kind = WriteKind::Foreign(entry.id.index);
         self.draft.sequence_min = self.draft.sequence_min.max(entry.sequence());
+        let catalog = writes.table(TableId::CATALOG);
+        for (key, effect) in catalog
+            .into_iter()
+            .flat_map(crate::write_set::TableWrites::iter)
+        {
+            let name = str::from_utf8(key).map_err(|_| corrupted())?;
+            let id = effect.value().map(TableId::from_bytes);
+            let id = id.map(|id| id.ok_or_else(corrupted)).transpose()?;
+            let change = self.change_catalog();
+            if !change.after.apply_foreign(name, id, &mut change.writes) {
+                return Err(corrupted());
+            }
+        }
+        before_rows(self)?;
         for (table, rows) in writes.into_tables() {
             for (key, effect) in rows {
-                if table == TableId::CATALOG {
-                    let name = str::from_utf8(&key).map_err(|_| corrupted())?;
-                    let id = effect.value().map(TableId::from_bytes);
-                    let id = id.map(|id| id.ok_or_else(corrupted)).transpose()?;
-                    let change = self.change_catalog();
-                    if !change.after.apply_foreign(name, id, &mut change.writes) {
-                        return Err(corrupted());
-                    }
-                } else if table != TableId::META || *key != *NEXT_TABLE_KEY {
+                if table != TableId::CATALOG && (table != TableId::META || *key != *NEXT_TABLE_KEY)
+                {
                     self.draft.writes.set(table, &*key, effect);
                 }
             }

@@ -11,9 +11,8 @@ use super::{Search, match_budget};
 use crate::Result;
 use crate::find::matches::{FETCHED_MAX, fetch};
 use crate::find::prepared::Execution;
-use crate::find::records::Records;
 use crate::find::rows::{RowReader, SCORE_BYTES, Wanted};
-use crate::find::sorter::{Sorted, Sorter};
+use crate::sorter::{Records, Sorted, Sorter};
 
 struct Collector<'a> {
     execution: &'a Execution<'a>,

@@ -129,6 +129,7 @@ impl Pipeline {
                 inserted: Weak::new(),
                 freeze_point: None,
                 has_rotated: false,
+                paced_bytes: None,
                 poison: None,
                 stop: None,
                 is_suspended: false,
@@ -360,7 +361,19 @@ impl Pipeline {
         state.poison.is_none()
             && state.stop.is_none()
             && is_writing
-            && state.writable.bytes() > self.limits.freeze_bytes()
+            && state.writable.bytes() > self.writable_bytes_max(state)
+    }
+
+    fn writable_bytes_max(&self, state: &State) -> usize {
+        state.paced_bytes.unwrap_or(self.limits.freeze_bytes())
+    }
+
+    /// Lets the active memtable grow with the progress of a checkpoint. Writers that outrun it then wait for one step at a time,
+    /// instead of all that remain.
+    pub(crate) fn pace_writers(&self, written: usize, rows: usize) {
+        let quarter = self.limits.freeze_bytes() / 4;
+        let gained = 3 * quarter as u128 * written as u128 / rows.max(1) as u128;
+        lock(&self.state).paced_bytes = usize::try_from(gained).ok().map(|gained| quarter + gained);
     }
 
     /// Returns whether a write needs the file opened or marked dirty first, or back-pressure is near.
@@ -369,7 +382,7 @@ impl Pipeline {
         let is_checkpointing = state.published.frozen.is_some() || state.freeze_point.is_some();
         state.is_suspended || !state.published.stored.btree.is_dirty()
 // The margin covers what other threads write before the caller does.
-|| (is_checkpointing && state.writable.bytes() > self.limits.freeze_bytes() / 8 * 7)
+|| (is_checkpointing && state.writable.bytes() > self.writable_bytes_max(&state) / 8 * 7)
     }
 
     /// Returns whether memtables take so much memory that writers must wait.
@@ -384,7 +397,8 @@ impl Pipeline {
 
     /// Records a failed checkpoint, and whether the next write retries it.
     pub(crate) fn stall(&self, retries: bool) {
-        let _state = lock(&self.state);
+        let mut state = lock(&self.state);
+        state.paced_bytes = None;
         self.is_stalled.store(true, Ordering::Release);
         self.checkpoint_due.store(retries, Ordering::Release);
         self.changed.notify_all();
@@ -434,7 +448,7 @@ impl Pipeline {
             let mut after = Version::clone(&state.published);
             after.stored = Arc::new(stored);
             if ends_frozen {
-                after.frozen = None;
+                (after.frozen, state.paced_bytes) = (None, None);
                 self.is_stalled.store(false, Ordering::Release);
             }
             let before = std::mem::replace(&mut state.published, Arc::new(after));

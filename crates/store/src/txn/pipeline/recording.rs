@@ -25,7 +25,7 @@ impl Recording {
     pub fn push(&mut self, before: &Arc<Version>, after: &Arc<Version>) -> bool {
         if before.progress.sequence != after.progress.sequence {
             if let Some([_, last]) = self.commits.last() {
-                self.checkpoints += usize::from(!Arc::ptr_eq(&last.stored, &after.stored));
+                self.checkpoints += usize::from(last.stored.progress != after.stored.progress);
             }
             self.commits.push([before, after].map(Arc::clone));
         }

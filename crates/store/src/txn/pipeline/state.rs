@@ -28,6 +28,8 @@ pub(super) struct State {
     pub(super) freeze_point: Option<Arc<CommitQueueEntry>>,
     /// Whether a memtable was frozen and `checkpoint_due` is not set yet.
     pub(super) has_rotated: bool,
+    /// The size of `writable` from which writers wait for the next step of a checkpoint.
+    pub(super) paced_bytes: Option<usize>,
     pub(super) poison: Option<Arc<Error>>,
     pub(super) stop: Option<StopReason>,
     /// Whether the file is closed because the database was not in use.

@@ -1,6 +1,8 @@
-//! The sort of [records](super::records): top-k with a limit, and an external merge sort beyond the memory budget.
+//! The sort of [records]: top-k with a limit, and an external merge sort beyond the memory budget.
 //!
-//! Only sort keys and ids are sorted. The documents are read again afterwards, from the same snapshot.
+//! A query sorts only sort keys and ids, and reads the documents again afterwards, from the same snapshot. An index build sorts its rows.
+
+mod records;
 
 use std::mem;
 use std::ops::Range;
@@ -8,7 +10,7 @@ use std::ops::Range;
 use bonsaidb_core::find::SortMethod;
 use bonsaidb_store::{Reservation, SpillFile, Usage};
 
-use super::records::{Merge, Records};
+pub(crate) use self::records::{Merge, Records};
 use crate::context::Context;
 use crate::{Error, Result, varint};
 
@@ -22,7 +24,7 @@ const BLOCK_BYTES: usize = 16 << 10;
 const FAN_IN: usize = 16;
 
 /// A sort that takes records.
-pub(super) struct Sorter<'a> {
+pub(crate) struct Sorter<'a> {
     context: &'a Context,
     records: Records,
     memory: Reservation,
@@ -39,7 +41,7 @@ struct Spill {
 }
 
 /// The result of a sort, without duplicates. It may go on beyond the limit.
-pub(super) struct Sorted {
+pub(crate) struct Sorted {
     records: Records,
     spill: Option<(Spill, Merge)>,
     pub method: SortMethod,
@@ -123,6 +125,10 @@ impl<'a> Sorter<'a> {
         }
     }
 
+    pub const fn has_spilled(&self) -> bool {
+        self.spill.is_some()
+    }
+
     /// Writes the records as one run.
     fn spill(&mut self) -> Result<()> {
         let spill = match &mut self.spill {
@@ -168,6 +174,24 @@ impl<'a> Sorter<'a> {
 }
 
 impl Sorted {
+    /// Calls `each` with all records. It can be repeated, unless batches have been taken.
+    pub fn visit(&mut self, mut each: impl FnMut(&[u8], &[u8]) -> Result<()>) -> Result<()> {
+        let Some((spill, _)) = &mut self.spill else {
+            return self.records.iter().try_for_each(|(key, id)| each(key, id));
+        };
+        let (runs, mut merge) = (spill.runs.clone(), Merge::new(FAN_IN));
+        let mut batch = Records::default();
+        loop {
+            merge.next_batch(&mut batch, &mut |run, queue| spill.read(run, queue))?;
+            if batch.is_empty() {
+                spill.runs = runs;
+                return Ok(());
+            }
+            batch.iter().try_for_each(|(key, id)| each(key, id))?;
+            batch.advance(batch.len());
+        }
+    }
+
     /// Fills the empty `batch` with the next records; none at the end.
     pub fn next_batch(&mut self, batch: &mut Records) -> Result<()> {
         if let Some((spill, merge)) = &mut self.spill {

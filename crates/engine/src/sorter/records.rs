@@ -1,4 +1,4 @@
-//! Queues of *records*, which are pairs of a sort key and a document id, and their k-way merge.
+//! Queues of *records*, which are pairs of a sort key and a document id or another value, and their k-way merge.
 
 use std::mem;
 
@@ -6,7 +6,7 @@ use crate::Result;
 
 /// A queue of records in one buffer.
 #[derive(Default)]
-pub(super) struct Records {
+pub(crate) struct Records {
     bytes: Vec<u8>,
     /// The start of each key, the start of its id, and the end.
     spans: Vec<[usize; 3]>,
@@ -82,10 +82,10 @@ impl Records {
 }
 
 /// A function that fills an empty queue with the next records of a run. It leaves it empty at the end.
-pub(super) type Refill<'a> = dyn FnMut(usize, &mut Records) -> Result<()> + 'a;
+pub(crate) type Refill<'a> = dyn FnMut(usize, &mut Records) -> Result<()> + 'a;
 
 /// The merge of sorted runs. It drops a record whose key equals the one before.
-pub(super) struct Merge {
+pub(crate) struct Merge {
     queues: Vec<Records>,
     /// The runs with queued records, by descending first key.
     ready: Vec<usize>,

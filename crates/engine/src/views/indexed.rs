@@ -1,0 +1,153 @@
+//! The lookup of the keys under which documents are indexed, before their entries are replaced.
+//!
+//! They come from the [reverse index](super::emitted), or are [derived](crate::documents::replaced) from the former revision of a
+//! short document. If that is gone or unreadable, or has other keys in this program, a scan of the entries finds them.
+
+use std::collections::BTreeMap;
+
+use bonsaidb_core::display;
+use bonsaidb_core::document::{BorrowedDocument, DocumentId, OwnedDocument};
+use bonsaidb_core::schema::view;
+use bonsaidb_store::{Plan, Read};
+
+use crate::tables::{continue_if, scan};
+use crate::views::mapping::{Emissions, map};
+use crate::views::{ViewIndex, emitted};
+use crate::{Error, Result};
+
+/// View keys. Those of one revision ascend.
+pub(super) type Keys = Vec<Vec<u8>>;
+
+/// The new mappings of a document.
+#[derive(Debug)]
+pub(super) struct Replacement {
+    pub id: DocumentId,
+    pub emissions: Emissions,
+    /// The keys of its former short revisions, or `None` if they are unknown.
+    pub former: Option<Keys>,
+}
+
+impl From<(DocumentId, Emissions)> for Replacement {
+    fn from((id, emissions): (DocumentId, Emissions)) -> Self {
+        Self {
+            id,
+            emissions,
+            former: Some(Keys::new()),
+        }
+    }
+}
+
+impl Replacement {
+    /// Adds the keys of a former revision, which is `None` if it is gone.
+    pub fn add_former(
+        &mut self,
+        index: &ViewIndex,
+        view: &dyn view::Serialized,
+        document: Option<&OwnedDocument>,
+    ) {
+        let emissions = document.and_then(|OwnedDocument { header, contents }| {
+            let document = BorrowedDocument {
+                header: header.clone(),
+                contents: contents[..].into(),
+            };
+            map(view, &index.name, &document).ok()
+        });
+        match (&mut self.former, emissions) {
+            (Some(keys), Some(emissions)) => keys.extend(emissions.keys().map(<[u8]>::to_vec)),
+            (former, _) => *former = None,
+        }
+    }
+}
+
+/// The state of a document in an index.
+#[derive(Debug, Default)]
+pub(super) struct Indexed {
+    /// Its row in the reverse index.
+    pub row: Option<Vec<u8>>,
+    /// The keys of its entries, ascending.
+    pub keys: Keys,
+}
+
+/// The relation of an index to the former revisions of replacements.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Former {
+    /// It has exactly their keys.
+    Indexed,
+    /// It may have the keys of any of them, or of a later revision. With `counts`, an entry must not be added twice.
+    Uncertain { counts: bool },
+}
+
+impl ViewIndex {
+    /// Returns the state of each document, given its row in the reverse index.
+    pub(super) fn read_indexed(
+        &self,
+        plan: &Plan<'_>,
+        replacements: &[Replacement],
+        rows: Vec<Option<Vec<u8>>>,
+        former: Former,
+    ) -> Result<Vec<Indexed>> {
+        let (mut all, mut unknown) = (Vec::with_capacity(rows.len()), BTreeMap::new());
+        for (replacement, row) in replacements.iter().zip(rows) {
+            let keys = emitted::decode(row.as_deref().unwrap_or_default()).ok_or_else(|| {
+                let (id, view) = (display::Id(&replacement.id), &self.name);
+                Error::damaged(format!("the keys of document {id} in view `{view}`"))
+            })?;
+            let mut keys = keys.into_iter().map(<[u8]>::to_vec).collect::<Keys>();
+            if self.derives_keys && (row.is_none() || former != Former::Indexed) {
+                match self.confirm(plan, replacement, former)? {
+                    Some(derived) => keys.extend(derived),
+                    None => _ = unknown.insert(&replacement.id[..], all.len()),
+                }
+            }
+            all.push(Indexed { row, keys });
+        }
+        if !unknown.is_empty() {
+            let (mut entries, mut key) = (scan(plan, self.tables()?.entries)?, Vec::new());
+            entries.bypass_cache();
+            entries.visit(|row, value| {
+                if let Some(number) = unknown.get(self.split_entry(row, value, &mut key)?) {
+                    all[*number].keys.push(key.clone());
+                }
+                Ok::<_, Error>(continue_if(true))
+            })?;
+        }
+        for Indexed { keys, .. } in all.iter_mut().filter(|one| one.keys.len() > 1) {
+            keys.sort_unstable();
+            keys.dedup();
+        }
+        Ok(all)
+    }
+
+    /// Returns the derived keys that have entries, or `None` if the document may have others.
+    fn confirm(
+        &self,
+        plan: &Plan<'_>,
+        replacement: &Replacement,
+        former: Former,
+    ) -> Result<Option<Keys>> {
+        let Replacement { id, emissions, .. } = replacement;
+        let Some(derived) = &replacement.former else {
+            return Ok(None);
+        };
+        let has_entry = |key: &[u8]| {
+            let entry = self.layout.entry_key(key, id);
+            let stored = plan.get(self.tables()?.entries, &entry)?;
+            let source = stored.and_then(|stored| self.layout.source(&entry, &stored));
+            Ok::<_, Error>(source.is_some_and(|source| source.id == *id))
+        };
+        let Former::Uncertain { counts } = former else {
+            for key in derived.iter().filter(|key| !emissions.contains(key)) {
+                if !has_entry(key)? {
+                    return Ok(None);
+                }
+            }
+            return Ok(Some(derived.clone()));
+        };
+        let mut found = Keys::new();
+        let new = emissions.keys().filter(|_| counts);
+        for key in derived.iter().map(Vec::as_slice).chain(new) {
+            found.extend(has_entry(key)?.then(|| key.to_vec()));
+        }
+        Ok(Some(found))
+    }
+}
