@@ -11,6 +11,7 @@ mod bonsai;
 mod native;
 mod quake;
 mod record;
+mod rounds;
 mod sqlite;
 mod ticket;
 mod ticket_type;
@@ -19,12 +20,12 @@ mod workloads;
 use std::env;
 use std::error::Error;
 use std::path::Path;
-use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use self::bonsai::{Bonsai, Indexed};
 use self::native::{Modelled, Native};
 use self::quake::Quake;
+use self::rounds::{compare, run_child, selected};
 use self::sqlite::{Columns, Sqlite};
 use self::ticket::Ticket;
 use self::workloads::{Figures, ROWS, Scale, measure};
@@ -83,34 +84,12 @@ fn main() -> Result {
 
     let databases = selected(&DATABASES, &only);
     for shape in selected(&SHAPES, &only) {
-        let mut figures = vec![Vec::new(); databases.len()];
-        for turn in 0..rounds * databases.len() {
-            // Each round begins with another database.
-            let place = (turn + turn / databases.len()) % databases.len();
-            let output = Command::new(env::current_exe()?)
-                .args(&arguments)
-                .args(["--one", &format!("{shape},{}", databases[place])])
-                .stderr(Stdio::inherit())
-                .output()?;
-            if !output.status.success() {
-                return Err(format!("{} has failed", databases[place]).into());
-            }
-            figures[place].push(serde_json::from_slice(&output.stdout)?);
-        }
-        print_table(&format!("{} {shape}", scale.records), &databases, &figures);
+        let title = format!("{} {shape}", scale.records);
+        compare(&title, &ROWS, &databases, rounds, |database| {
+            run_child(&format!("{shape},{database}"))
+        })?;
     }
     Ok(())
-}
-
-/// Returns the names that `only` has, or all if it has none.
-fn selected(names: &[&'static str], only: &str) -> Vec<&'static str> {
-    let is_named = |name: &&str| only.split(',').any(|word| word == name.to_lowercase());
-    let takes_all = !names.iter().any(is_named);
-    names
-        .iter()
-        .copied()
-        .filter(|name| takes_all || is_named(name))
-        .collect()
 }
 
 fn measure_one<R: Indexed + Columns + Modelled>(
@@ -123,39 +102,4 @@ fn measure_one<R: Indexed + Columns + Modelled>(
         "SQLite" => measure::<R, Sqlite>(folder, scale),
         _ => measure::<R, Native>(folder, scale),
     }
-}
-
-/// Prints Markdown: the medians of each database, and the first one's as a multiple of each other's.
-fn print_table(title: &str, databases: &[&str], figures: &[Vec<Figures>]) {
-    let ratios = databases[1..].iter().map(|peer| format!("times {peer}"));
-    let columns = databases
-        .iter()
-        .map(ToString::to_string)
-        .chain(ratios)
-        .collect::<Vec<_>>();
-    println!(
-        "| {title} | {} |\n|---|{}",
-        columns.join(" | "),
-        "--:|".repeat(columns.len())
-    );
-    for (row, name) in ROWS.iter().enumerate() {
-        let median = |rounds: &Vec<Figures>| {
-            let mut values = rounds
-                .iter()
-                .map(|figures| figures[row])
-                .collect::<Vec<_>>();
-            values.sort_by(f64::total_cmp);
-            values[values.len() / 2]
-        };
-        let medians = figures.iter().map(median).collect::<Vec<_>>();
-        let values = medians.iter().map(|value| format!("{value:.0}"));
-        let ratios = medians[1..]
-            .iter()
-            .map(|peer| format!("{:.2}", medians[0] / peer));
-        println!(
-            "| {name} | {} |",
-            values.chain(ratios).collect::<Vec<_>>().join(" | ")
-        );
-    }
-    println!();
 }

@@ -9,9 +9,14 @@ use std::time::{Duration, Instant};
 
 use crate::Result;
 use crate::record::{AUTHORS, Database, Group, PAGE, PROJECTS, Random, Record, next_status};
+use crate::rounds::{check, length, peak_megabytes, rate};
 
-pub const ROWS: [&str; 10] = [
+/// The number of scattered updates that age the file.
+const AGING_UPDATES: usize = 150_000;
+
+pub const ROWS: [&str; 11] = [
     "bytes on disk for each record, after loading and closing",
+    "bytes on disk for each record, after all rows below and 150,000 more scattered updates",
     "peak memory, MB",
     "records loaded a second, 1,000 in a transaction, until all indexes answer",
     "records read a second, all of them as structs",
@@ -94,14 +99,6 @@ impl Model {
     }
 }
 
-fn check(is_right: bool, what: &str) -> Result {
-    if is_right {
-        Ok(())
-    } else {
-        Err(format!("{what} is wrong").into())
-    }
-}
-
 #[allow(clippy::cast_precision_loss)]
 pub fn measure<R: Record, D: Database<R>>(folder: &Path, scale: Scale) -> Result<Figures> {
     let (mut model, mut random, records) = (Model::default(), Random(1), scale.records);
@@ -109,7 +106,8 @@ pub fn measure<R: Record, D: Database<R>>(folder: &Path, scale: Scale) -> Result
     model.records.reserve(usize::try_from(records)? + 1_000_000);
     let load = load::<R, D>(folder, scale, &mut model)?;
     let bytes = length(folder)? as f64 / records as f64;
-    let database = &mut D::open(folder, scale.memory)?;
+    let mut opened = D::open(folder, scale.memory)?;
+    let database = &mut opened;
 
     let cool = || scale.memory.map_or(Ok(()), |_| evict(folder));
     cool()?;
@@ -138,34 +136,36 @@ pub fn measure<R: Record, D: Database<R>>(folder: &Path, scale: Scale) -> Result
         let first = random.below(PROJECTS * 9 / 10);
         model.check_count(database, (first, 0, 0)..(first + PROJECTS / 10, 0, 0))
     })?;
-    let mut changes = |count| {
-        rate(scale.time, || {
-            let mut ids = (0..count)
-                .map(|_| 1 + random.below(records))
-                .collect::<Vec<_>>();
-            ids.sort_unstable();
-            ids.dedup();
-            database.advance(&ids)?;
-            let group = ids
-                .iter()
-                .try_fold(Group::default(), |_, id| model.advance(*id))?;
-            model.check_count(database, group..(group.0, group.1, group.2 + 1))
-        })
+    let mut change = |count, model: &mut Model, database: &mut D| {
+        let mut ids = (0..count)
+            .map(|_| 1 + random.below(records))
+            .collect::<Vec<_>>();
+        ids.sort_unstable();
+        ids.dedup();
+        database.advance(&ids)?;
+        let group = ids
+            .iter()
+            .try_fold(Group::default(), |_, id| model.advance(*id))?;
+        model.check_count(database, group..(group.0, group.1, group.2 + 1))
     };
-    let (single, scattered) = (changes(1)?, changes(500)?);
+    let single = rate(scale.time, || change(1, &mut model, database))?;
+    let scattered = rate(scale.time, || change(500, &mut model, database))?;
     let inserts = rate(scale.time, || {
         let record = model.generate::<R>();
         let (author, _) = record.author_and_time();
         database.insert(model.length(), vec![record])?;
         model.check_page(database, author)
     })?;
+    (0..AGING_UPDATES / 500).try_for_each(|_| change(500, &mut model, database))?;
+    opened.close()?;
+    let aged_bytes = length(folder)? as f64 / model.length() as f64;
     let (memory, load, scans) = (
         peak_megabytes(),
         records as f64 / load.as_secs_f64(),
         scans * records as f64,
     );
     Ok([
-        bytes, memory, load, scans, gets, pages, counts, single, scattered, inserts,
+        bytes, aged_bytes, memory, load, scans, gets, pages, counts, single, scattered, inserts,
     ])
 }
 
@@ -194,29 +194,6 @@ fn load<R: Record, D: Database<R>>(
     Ok(time)
 }
 
-/// Returns the calls of `work` per second.
-fn rate(time: Duration, mut work: impl FnMut() -> Result) -> Result<f64> {
-    let (started, mut count) = (Instant::now(), 0.);
-    loop {
-        work()?;
-        count += 1.;
-        let elapsed = started.elapsed();
-        if elapsed >= time {
-            return Ok(count / elapsed.as_secs_f64());
-        }
-    }
-}
-
-/// Returns the length of all files, with their holes: a copy or a backup tool may fill these.
-fn length(path: &Path) -> Result<u64> {
-    if path.is_file() {
-        return Ok(path.metadata()?.len());
-    }
-    fs::read_dir(path)?
-        .map(|entry| length(&entry?.path()))
-        .sum()
-}
-
 /// Drops files from the page cache of the operating system, by GNU `dd`.
 fn evict(path: &Path) -> Result {
     if path.is_dir() {
@@ -227,12 +204,4 @@ fn evict(path: &Path) -> Result {
         .args(["iflag=nocache", "count=0", "status=none"])
         .status()?;
     check(dd.success(), "the exit status of dd")
-}
-
-fn peak_megabytes() -> f64 {
-    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));
-    line.and_then(|line| line.trim_end_matches("kB").trim().parse::<f64>().ok())
-        .unwrap_or(0.)
-        * 1.024e-3
 }
