@@ -25,11 +25,11 @@ use crate::error::{Error, Result};
 use crate::files::DatabaseFiles;
 use crate::ids::{Progress, StreamId, TableId};
 use crate::manifest::ManifestEntry;
-use crate::metadata::{partial_row, progress_rows};
+use crate::metadata::{PARTIAL_KEY, partial_row, progress_rows};
 use crate::mvcc::{FileVersion, FrozenMemtable, Version};
 use crate::options::Options;
 use crate::raft_log::RaftLog;
-use crate::rows::Direction;
+use crate::rows::{Direction, to_row_key};
 use crate::sync::lock;
 use crate::txn::{Admission, Draft, Pipeline, ReadView, StopReason};
 use crate::wal::WalClient;
@@ -342,12 +342,20 @@ impl Checkpointer {
     fn write_steps(&self, btree: &Arc<BTreeFile>, frozen: &FrozenMemtable) -> Result<()> {
         // The replay must reach every row that the file has, also a derived one.
         self.pipeline.sync()?;
+        // An earlier attempt on a full disk may have taken rows of later records.
+        let marked = btree
+            .tree()?
+            .get(&to_row_key(TableId::NODE_META, PARTIAL_KEY))?;
+        let marked = marked
+            .and_then(|row| row.try_into().ok())
+            .map_or(0, u64::from_be_bytes);
+        let mark = partial_row(marked.max(frozen.progress.records));
         let (first, count) = (TableId::FIRST.to_bytes(), frozen.memtable.len());
         let keys = (Bound::Included(&first[..]), Bound::Unbounded);
         let rows = frozen.memtable.range(u64::MAX, keys, Direction::Ascending);
         let (mut rows, mut written) = (rows.peekable(), 0);
         while rows.peek().is_some() {
-            let (mark, bytes) = (partial_row(frozen.progress.records), self.step_bytes(btree));
+            let bytes = self.step_bytes(btree);
             let next = rows.by_ref().inspect(|_| written += 1);
             let tree = self.commit(btree, |packed| btree.write_step(&mark, next, bytes, packed))?;
             self.pipeline.pace_writers(written, count);

@@ -50,6 +50,8 @@ pub struct Batch<S> {
     pub documents: Vec<Changed>,
     /// Former short revisions of them, each `None` if it is gone.
     pub replaced: Vec<(DocumentId, Option<OwnedDocument>)>,
+    /// If replaced rows are read, those whose first change is their insertion.
+    pub inserted: Vec<DocumentId>,
     /// The state of the index after this batch.
     pub next: S,
     /// Whether the index is current with the snapshot after this batch.
@@ -105,6 +107,7 @@ impl<S: AsMut<IndexProgress>> Batch<S> {
         Ok(Self {
             documents,
             replaced: Vec::new(),
+            inserted: Vec::new(),
             next,
             // The changes since the start of the scan follow.
             is_last: false,
@@ -118,7 +121,7 @@ impl<S: AsMut<IndexProgress>> Batch<S> {
         mut next: S,
         interest: &Interest<'_>,
     ) -> Result<Self> {
-        let (mut ids, mut replaced) = (BTreeSet::new(), Vec::new());
+        let (mut ids, mut replaced, mut inserted) = (BTreeSet::new(), Vec::new(), Vec::new());
         let (mut rows, mut replaced_bytes) = (ReplacedRows::new(snapshot, collection.replaced), 0);
         let mut loader = DocumentLoader::default();
         let mut is_last = true;
@@ -153,6 +156,9 @@ impl<S: AsMut<IndexProgress>> Batch<S> {
                 replaced_bytes += former.as_ref().map_or(0, |former| former.contents.len());
                 replaced.push((id.clone(), former));
             }
+            if is_first && is_wanted && change.before == Before::Absent {
+                inserted.push(id.clone());
+            }
             if is_first {
                 loader.ids.push(id);
             }
@@ -168,6 +174,7 @@ impl<S: AsMut<IndexProgress>> Batch<S> {
         Ok(Self {
             documents: loader.documents,
             replaced,
+            inserted,
             next,
             is_last,
         })

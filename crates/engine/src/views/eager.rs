@@ -130,7 +130,17 @@ impl<'a> EagerUpdates<'a> {
 
     /// Plans the unique views, after the last operation of the transaction.
     #[inline]
-    pub fn finish(&mut self, plan: &mut Plan<'_>) -> Result<()> {
+    pub fn finish(&mut self, plan: &mut Plan<'_>, context: &Context) -> Result<()> {
+        for view in self.views {
+            // The transaction may have waited for this node's election.
+            if view.is_restarted(context, plan)? {
+                let text = format!(
+                    "the index `{}` has to be rebuilt first: try again",
+                    view.name
+                );
+                return Err(core::Error::unavailable(text).into());
+            }
+        }
         for (view, mapped) in self.views.iter().zip(self.unique.drain(..)) {
             if !mapped.is_empty() {
                 plan_end_state(view, plan, mapped)?;
@@ -150,7 +160,16 @@ pub fn build_eager_views<'a>(
     views: impl Iterator<Item = &'a Arc<ViewIndex>>,
     repairs: Option<&[Operation]>,
 ) -> Result<Vec<FlightGuard<'a, super::ViewSnapshot>>> {
-    let mut views = views.filter(|view| !view.is_complete()).collect::<Vec<_>>();
+    let mut incomplete = Vec::new();
+    for view in views {
+        if !view.is_complete()
+            || context.store.is_replicated()
+                && view.is_restarted(context, &context.store.snapshot()?)?
+        {
+            incomplete.push(view);
+        }
+    }
+    let mut views = incomplete;
     if views.is_empty() {
         return Ok(Vec::new());
     }

@@ -25,6 +25,8 @@ pub(super) struct Replacement {
     pub emissions: Emissions,
     /// The keys of its former short revisions, or `None` if they are unknown.
     pub former: Option<Keys>,
+    /// Whether these revisions follow its insertion, so that none of them need be indexed.
+    pub is_inserted: bool,
 }
 
 impl From<(DocumentId, Emissions)> for Replacement {
@@ -33,6 +35,7 @@ impl From<(DocumentId, Emissions)> for Replacement {
             id,
             emissions,
             former: Some(Keys::new()),
+            is_inserted: false,
         }
     }
 }
@@ -136,7 +139,7 @@ impl ViewIndex {
             Ok::<_, Error>(source.is_some_and(|source| source.id == *id))
         };
         let Former::Uncertain { counts } = former else {
-            for key in derived.iter().filter(|key| !emissions.contains(key)) {
+            for key in derived {
                 if !has_entry(key)? {
                     return Ok(None);
                 }
@@ -144,10 +147,13 @@ impl ViewIndex {
             return Ok(Some(derived.clone()));
         };
         let mut found = Keys::new();
-        let new = emissions.keys().filter(|_| counts);
-        for key in derived.iter().map(Vec::as_slice).chain(new) {
+        for key in derived {
+            found.extend(has_entry(key)?.then(|| key.clone()));
+        }
+        let is_missing = !derived.is_empty() && found.is_empty() && !replacement.is_inserted;
+        for key in emissions.keys().filter(|_| counts || is_missing) {
             found.extend(has_entry(key)?.then(|| key.to_vec()));
         }
-        Ok(Some(found))
+        Ok(Some(found).filter(|found| !(is_missing && found.is_empty())))
     }
 }

@@ -3,13 +3,14 @@
 //! The new index is built in the next generation of tables, and one write set swaps them in. Until then, stale reads
 //! use the old index. An interrupted rebuild is dropped at the next opening, and starts again.
 
-use bonsaidb_store::{Plan, Snapshot};
+use bonsaidb_store::{Plan, Scope, Snapshot};
 
 use crate::index::Batch;
-use crate::tables::has_at_most;
+use crate::tables::{drop_tables, has_at_most};
 use crate::views::State;
 use crate::views::build::BULK_LOAD_MIN;
 use crate::views::index::Tables;
+use crate::views::table_setup::is_table_of;
 use crate::views::update::Indexer;
 use crate::{Error, Result};
 
@@ -26,7 +27,13 @@ impl Indexer<'_> {
         let (index, store) = (self.index, &self.context.store);
         let before = index.tables()?;
         state.generation = state.generation.wrapping_add(1);
-        let tables = store.derive(|plan| Tables::create(plan, &index.name, &state))?;
+        let tables = store.derive(|plan| {
+            // A failed rebuild may have left its tables.
+            drop_tables(plan, Scope::Node, |name, table| {
+                is_table_of(&index.name, name) && !before.all().contains(&table)
+            })?;
+            Tables::create(plan, &index.name, &state)
+        })?;
         let rebuilt = self.fill(tables, state).and_then(|state| {
             index.swap_tables(tables, || {
                 store.derive(|plan| {

@@ -130,18 +130,13 @@ impl ViewIndex {
         reads: Reads<'_>,
     ) -> Result<ViewSnapshot> {
         if self.policy.is_eager() {
-            self.build(context)?;
-            let snapshot = context.store.snapshot()?;
-            // A later leader may have emptied the index, to rebuild it.
-            if context.is_follower()
-                && self
-                    .state(&snapshot)?
-                    .is_some_and(|state| state.cursor.scan_from.is_some())
-            {
-                let database = context.name.clone();
-                return Err(bonsaidb_store::Error::NotLeading { database }.into());
+            loop {
+                self.build(context)?;
+                let snapshot = context.store.snapshot()?;
+                if !self.is_restarted(context, &snapshot)? {
+                    return Ok(ViewSnapshot::of(snapshot, true));
+                }
             }
-            return Ok(ViewSnapshot::of(snapshot, true));
         }
         match (policy, reads) {
             (AccessPolicy::UpdateBefore, Reads::ReduceTree(maintainer)) => {

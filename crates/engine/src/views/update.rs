@@ -221,6 +221,11 @@ impl<'a> Indexer<'a> {
                 mapped[position].add_former(index, self.view, former.as_ref());
             }
         }
+        for id in batch.inserted.iter().filter(|_| !batch.replaced.is_empty()) {
+            if let Ok(position) = mapped.binary_search_by(|one| one.id.cmp(id)) {
+                mapped[position].is_inserted = true;
+            }
+        }
         let state = batch.next.encode();
         let write = |plan: &mut Plan<'_>| {
             EntryWriter::new(index, plan)?.replace_all(plan, &mapped, is_exact)?;
@@ -380,6 +385,23 @@ impl ViewIndex {
     /// Whether an eager view is built.
     pub fn is_complete(&self) -> bool {
         self.complete.load(Ordering::Acquire)
+    }
+
+    /// Returns whether another leader has begun to rebuild a complete eager view, which then no longer counts as complete.
+    pub(super) fn is_restarted(
+        &self,
+        context: &Context,
+        reader: &impl store::Read,
+    ) -> Result<bool> {
+        let is_restarted = context.store.is_replicated()
+            && self.is_complete()
+            && self
+                .state(reader)?
+                .is_some_and(|state| state.cursor.scan_from.is_some());
+        if is_restarted {
+            self.complete.store(false, Ordering::Release);
+        }
+        Ok(is_restarted)
     }
 
     /// Maps a read-only error to [`Error::OutdatedView`].

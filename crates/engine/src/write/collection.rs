@@ -86,7 +86,7 @@ impl<'a> CollectionPlanner<'a> {
 
     /// Plans the unique views, id counters and change log, after the last operation.
     pub fn finish(&mut self, plan: &mut Plan<'_>) -> Result<()> {
-        self.eager.finish(plan)?;
+        self.eager.finish(plan, self.context)?;
         self.ids.finish(plan, self.collection);
         self.changes
             .append_to(plan, self.collection.changes, self.collection.replaced);

@@ -176,13 +176,13 @@ struct Part {
     serial: u32,
 }
 
-/// The sample after opening misses both documents.
+/// The sample after opening misses these documents.
 fn renumber<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u32, D::Error> {
     match (
         u32::deserialize(deserializer)?,
         IS_LATER_RELEASE.load(Relaxed),
     ) {
-        (501, true) => Ok(5_001),
+        (number @ (501 | 503 | 8_001), true) => Ok(100_000 + number),
         (502, true) => Err(serde::de::Error::custom("a retired number")),
         (number, _) => Ok(number),
     }
@@ -191,19 +191,31 @@ fn renumber<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u32, D::Error>
 #[test]
 fn entries_go_with_a_document_whose_former_keys_cannot_be_derived() {
     let folder = tempfile::tempdir().unwrap();
-    let db = open::<Part>(folder.path());
-    Part::push_all((1..=1_000).map(|bin| Part { bin, serial: bin }), &db).unwrap();
-    assert_eq!(Part::by_bin(&db).count().unwrap(), 1_000);
+    let configuration = || StorageConfiguration::new(folder.path()).memory_bytes(2 << 20);
+    let db = Database::open::<Part>(configuration()).unwrap();
+    Part::push_all((1..=9_000).map(|bin| Part { bin, serial: bin }), &db).unwrap();
+    assert_eq!(Part::by_bin(&db).count().unwrap(), 9_000);
     db.storage().close().unwrap();
     IS_LATER_RELEASE.store(true, Relaxed);
-    let db = &open::<Part>(folder.path());
+    let db = &Database::open::<Part>(configuration()).unwrap();
     assert_eq!(Part::by_bin(db).with_key(&501).count().unwrap(), 1);
     let headers = db.collection::<Part>().all().headers().unwrap();
     for header in &headers[500..502] {
         db.collection::<Part>().delete(header).unwrap();
     }
-    assert_eq!(Part::by_bin(db).count().unwrap(), 998);
-    assert_eq!(Part::by_serial(db).count().unwrap(), 998);
+    // Both of its revisions have the new keys in this release.
+    let id = headers[502].id.deserialize::<u64>().unwrap();
+    Part::get(&id, db).unwrap().unwrap().update(db).unwrap();
+    assert_eq!(Part::by_bin(db).with_key(&100_503).count().unwrap(), 1);
+    assert_eq!(Part::by_serial(db).with_key(&100_503).count().unwrap(), 1);
+    // The last of these is in a second batch, which is not exact.
+    let mut transaction = Transaction::new();
+    for header in &headers[6_501..8_001] {
+        transaction.push(Operation::delete(Part::collection_name(), header.clone()));
+    }
+    transaction.apply(db).unwrap();
+    assert_eq!(Part::by_bin(db).count().unwrap(), 7_498);
+    assert_eq!(Part::by_serial(db).count().unwrap(), 7_498);
     assert_eq!(db.verify().unwrap().len(), 0);
 }
 

@@ -14,7 +14,7 @@ const NUMBERS_BYTES_MAX: usize = 20;
 
 /// The location of a row.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Place {
+pub(super) struct Location {
     chunk: u32,
     offset: u32,
 }
@@ -64,7 +64,7 @@ impl Arena {
 
     /// Appends a row. Its tag is 0 for a tombstone, twice the length plus 1 for a short value, and otherwise twice the count of long ones.
     #[allow(clippy::cast_possible_truncation)] // There are fewer than 4 billion chunks, and a row starts within 5 KiB.
-    pub fn push(&mut self, row: Row<'_>) -> Place {
+    pub fn push(&mut self, row: Row<'_>) -> Location {
         let (tag, short) = match row.value {
             Value::Tombstone => (0, &[][..]),
             Value::Short(value) => (2 * value.len() + 1, value),
@@ -93,7 +93,7 @@ impl Arena {
         varint::push(tag as u64, chunk);
         chunk.extend_from_slice(short);
         self.bytes += chunk.len() - offset;
-        Place {
+        Location {
             chunk: number as u32,
             offset: offset as u32,
         }
@@ -101,15 +101,15 @@ impl Arena {
 
     /// Returns the key of a row, and the bytes from its version on.
     #[inline]
-    pub fn split_key(&self, place: Place) -> (&[u8], &[u8]) {
-        let mut rest = &self.chunks[place.chunk as usize][place.offset as usize..];
+    pub fn split_key(&self, location: Location) -> (&[u8], &[u8]) {
+        let mut rest = &self.chunks[location.chunk as usize][location.offset as usize..];
         let length = varint::split_length(&mut rest).unwrap_or_default();
         rest.split_at(length)
     }
 
     #[inline]
-    pub fn row(&self, place: Place) -> Row<'_> {
-        let (key, mut rest) = self.split_key(place);
+    pub fn row(&self, location: Location) -> Row<'_> {
+        let (key, mut rest) = self.split_key(location);
         let version = varint::split(&mut rest).unwrap_or_default();
         let value = match varint::split_length(&mut rest).unwrap_or_default() {
             0 => Value::Tombstone,
@@ -124,8 +124,8 @@ impl Arena {
     }
 
     /// Frees the long value of a row that is no longer read. The rest of it stays.
-    pub fn release(&mut self, place: Place) {
-        let (_, mut rest) = self.split_key(place);
+    pub fn release(&mut self, location: Location) {
+        let (_, mut rest) = self.split_key(location);
         let tag = varint::split(&mut rest).and_then(|_| varint::split_length(&mut rest));
         if let Some(tag) = tag.filter(|tag| *tag > 0 && tag % 2 == 0) {
             self.bytes -= std::mem::take(&mut self.long[tag / 2 - 1]).len();

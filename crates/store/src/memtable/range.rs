@@ -33,7 +33,7 @@ impl Memtable {
 }
 
 /// The value of a row in a batch.
-enum Copied {
+enum BatchValue {
     Tombstone,
     Short(Range<usize>),
     Long(Arc<Vec<u8>>),
@@ -48,7 +48,7 @@ pub(crate) struct MemtableRange<'a> {
     direction: Direction,
     /// The keys and short values of the batch.
     bytes: Vec<u8>,
-    batch: Vec<(Range<usize>, Copied)>,
+    batch: Vec<(Range<usize>, BatchValue)>,
     /// The number of rows of the batch up to and including the current one.
     taken: usize,
     batch_rows: usize,
@@ -84,11 +84,11 @@ impl MemtableRange<'_> {
                 };
                 let key = copy(key);
                 let value = match row.value {
-                    Value::Tombstone => Copied::Tombstone,
-                    Value::Short(value) => Copied::Short(copy(value)),
-                    Value::Long(value) => Copied::Long(Arc::clone(value)),
+                    Value::Tombstone => BatchValue::Tombstone,
+                    Value::Short(value) => BatchValue::Short(copy(value)),
+                    Value::Long(value) => BatchValue::Long(Arc::clone(value)),
                 };
-                tombstones += usize::from(matches!(value, Copied::Tombstone));
+                tombstones += usize::from(matches!(value, BatchValue::Tombstone));
                 self.batch.push((key, value));
             }
             left -= 1;
@@ -120,7 +120,7 @@ impl MemtableRange<'_> {
     }
 
     #[inline]
-    fn current(&self) -> Option<&(Range<usize>, Copied)> {
+    fn current(&self) -> Option<&(Range<usize>, BatchValue)> {
         self.batch.get(self.taken.checked_sub(1)?)
     }
 
@@ -133,9 +133,9 @@ impl MemtableRange<'_> {
     #[inline]
     pub(crate) fn value(&self) -> Option<&[u8]> {
         match &self.current()?.1 {
-            Copied::Tombstone => None,
-            Copied::Short(span) => Some(&self.bytes[span.clone()]),
-            Copied::Long(value) => Some(value),
+            BatchValue::Tombstone => None,
+            BatchValue::Short(span) => Some(&self.bytes[span.clone()]),
+            BatchValue::Long(value) => Some(value),
         }
     }
 }
@@ -148,9 +148,9 @@ impl Iterator for MemtableRange<'_> {
         self.advance();
         let (key, value) = self.current()?;
         let value = match value {
-            Copied::Tombstone => Value::Tombstone,
-            Copied::Short(span) => Value::Short(&self.bytes[span.clone()]),
-            Copied::Long(value) => Value::Long(value),
+            BatchValue::Tombstone => Value::Tombstone,
+            BatchValue::Short(span) => Value::Short(&self.bytes[span.clone()]),
+            BatchValue::Long(value) => Value::Long(value),
         };
         Some(MemtableRow::new(&self.bytes[key.clone()], value))
     }

@@ -1,4 +1,4 @@
-//! The sorted index of a memtable: a B+ tree whose leaves hold the places of rows in the [arena](super::arena).
+//! The sorted index of a memtable: a B+ tree whose leaves hold the locations of rows in the [arena](super::arena).
 //!
 //! Rows sort by key, and the versions of a key from the newest to the oldest. Versions begin at 1.
 
@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::Arc;
 
-use super::arena::{Arena, Place, Row};
+use super::arena::{Arena, Location, Row};
 use crate::key::Key;
 use crate::memory::MemoryBudget;
 use crate::rows::Direction;
@@ -25,8 +25,8 @@ type Position<'k> = (&'k [u8], u64);
 pub(super) struct SortedRows {
     arena: Arena,
     /// All leaves but the last, each under the greatest position that it may have.
-    leaves: BTreeMap<(Key, Reverse<u64>), Vec<Place>>,
-    last: Vec<Place>,
+    leaves: BTreeMap<(Key, Reverse<u64>), Vec<Location>>,
+    last: Vec<Location>,
     len: usize,
 }
 
@@ -36,9 +36,9 @@ fn separator((key, version): Position<'_>) -> (Key, Reverse<u64>) {
 
 /// Returns the number of rows of a leaf that are before a position.
 #[inline]
-fn count_before(arena: &Arena, leaf: &[Place], (key, version): Position<'_>) -> usize {
-    leaf.partition_point(|place| match arena.split_key(*place).0.cmp(key) {
-        Ordering::Equal => arena.row(*place).version > version,
+fn count_before(arena: &Arena, leaf: &[Location], (key, version): Position<'_>) -> usize {
+    leaf.partition_point(|location| match arena.split_key(*location).0.cmp(key) {
+        Ordering::Equal => arena.row(*location).version > version,
         order => order.is_lt(),
     })
 }
@@ -63,7 +63,7 @@ impl SortedRows {
     }
 
     /// Returns the leaf of a position, and the arena.
-    fn leaf_mut(&mut self, position: Position<'_>) -> (&mut Vec<Place>, &mut Arena) {
+    fn leaf_mut(&mut self, position: Position<'_>) -> (&mut Vec<Location>, &mut Arena) {
         let found = self.leaves.range_mut(separator(position)..).next();
         (
             found.map_or(&mut self.last, |(_, leaf)| leaf),
@@ -88,7 +88,7 @@ impl SortedRows {
     pub fn remove(&mut self, key: &[u8], version: u64) {
         let (leaf, arena) = self.leaf_mut((key, version));
         let at = count_before(arena, leaf, (key, version));
-        let found = leaf.get(at).map(|place| arena.row(*place));
+        let found = leaf.get(at).map(|location| arena.row(*location));
         if found.is_some_and(|row| (row.key, row.version) == (key, version)) {
             arena.release(leaf.remove(at));
             self.len -= 1;
@@ -107,9 +107,9 @@ impl SortedRows {
             .map(|(_, leaf)| leaf)
             .chain([&self.last]);
         let leaf = later.next().unwrap_or(&self.last);
-        let places = leaf[count_before(&self.arena, leaf, position)..].iter();
-        let places = places.chain(later.flatten());
-        places.map(|place| self.arena.row(*place))
+        let locations = leaf[count_before(&self.arena, leaf, position)..].iter();
+        let locations = locations.chain(later.flatten());
+        locations.map(|location| self.arena.row(*location))
     }
 
     /// Returns the rows before a position, or all of them, descending.
@@ -127,8 +127,8 @@ impl SortedRows {
                 (&leaf[..count], self.leaves.range(..separator))
             }
         };
-        let places = earlier.flat_map(|(_, leaf)| leaf).chain(first).rev();
-        places.map(|place| self.arena.row(*place))
+        let locations = earlier.flat_map(|(_, leaf)| leaf).chain(first).rev();
+        locations.map(|location| self.arena.row(*location))
     }
 
     /// Returns the newest row with this key up to `version`.
