@@ -71,8 +71,11 @@ fn executed_transactions_take_no_space_for_consecutive_ids() {
             .into_iter()
             .flat_map(|deleted| (1..=20_000).map(move |id| (id, deleted))))
     );
-    let bytes = file_bytes(folder.path());
-    assert!(bytes < 50_000, "{bytes}");
+    // Indexing in the background can write during a compaction, which leaves a few more pages.
+    wait_until(|| {
+        db.compact().unwrap();
+        file_bytes(folder.path()) < 50_000
+    });
 }
 
 #[test]
