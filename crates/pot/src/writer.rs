@@ -211,7 +211,10 @@ impl Writer {
     pub fn expect_fields(&mut self, count: usize) {
         if self.depth == 0 {
             let count = count.min(64);
-            self.bytes.reserve(count * SHORT_BYTES);
+            // A short buffer may be from the allocator arena of another thread, and `realloc` would keep a whole transaction there.
+            let mut bytes = Vec::with_capacity(self.bytes.len() + count * SHORT_BYTES);
+            bytes.extend_from_slice(&self.bytes);
+            self.bytes = bytes;
             self.symbols.names.reserve(count);
         }
     }

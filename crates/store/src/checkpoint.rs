@@ -7,16 +7,19 @@
 //! ascending keys, and the last step has the WAL position. Until then the file is partly ahead of that position. This is
 //! harmless: the frozen memtable hides those rows, and after a crash the replay does.
 //!
+//! A checkpoint also writes the memtables that were [spilled](crate::spill) before the frozen one.
+//!
 //! After a transient failure the memtable stays, and each later write retries. At a damaged page it stays until that is
 //! repaired. Writes fail once the memtables reach their limit.
 //!
 //! Invariants:
 //! 1. A thread that writes to the file holds `file_lock`.
-//! 2. For a frozen memtable a checkpoint is under way or due, or the pipeline is poisoned.
+//! 2. For a frozen memtable a checkpoint or spill is under way or due, or the pipeline is poisoned.
 //! 3. The WAL never drops records for a checkpoint into a file that was unlinked.
 
 use std::ops::Bound;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 
 use crate::btree::{BLOCK_BYTES, BTreeFile, DamagedRange, PackedTables, Tree};
@@ -26,7 +29,7 @@ use crate::files::DatabaseFiles;
 use crate::ids::{Progress, StreamId, TableId};
 use crate::manifest::ManifestEntry;
 use crate::metadata::{PARTIAL_KEY, partial_row, progress_rows};
-use crate::mvcc::{FileVersion, FrozenMemtable, Version};
+use crate::mvcc::{FileVersion, FrozenMemtable, SpillTree, Version, merged_rows};
 use crate::options::Options;
 use crate::raft_log::RaftLog;
 use crate::rows::{Direction, to_row_key};
@@ -55,6 +58,8 @@ pub(crate) struct Checkpointer {
     pub(crate) on_checkpoint: OnceLock<Box<dyn Fn() + Send + Sync>>,
     pub(crate) read_only: bool,
     pub(crate) manual_checkpoints: bool,
+    /// About the size of the pages that the steps of the last checkpoint have replaced.
+    pub(crate) replaced_bytes: AtomicU64,
     is_packed: fn(&str) -> bool,
     worker: Worker,
 }
@@ -77,6 +82,7 @@ impl Checkpointer {
             on_checkpoint: OnceLock::new(),
             read_only: options.read_only,
             manual_checkpoints: options.manual_checkpoints,
+            replaced_bytes: AtomicU64::new(0),
             is_packed: options.is_packed,
             worker: Worker::new("bonsaidb-checkpoint"),
         })
@@ -227,10 +233,16 @@ impl Checkpointer {
         self.on_checkpoint.get().inspect(|release| release());
     }
 
-    /// Checkpoints the frozen memtable, and returns whether there was one.
+    /// Starts a checkpoint of all committed writes, unless one is under way.
+    pub(crate) fn request_checkpoint(&self) {
+        self.pipeline.request_freeze(true);
+        self.start_due_checkpoint();
+    }
+
+    /// Checkpoints or [spills](crate::spill) the frozen memtable, and returns whether there was one.
     pub(crate) fn flush_frozen(&self) -> Result<bool> {
         let _file_lock = lock(&self.file_lock);
-        self.flush_frozen_with(|_| (), |_| Ok(()))
+        Ok(self.try_spill() || self.flush_frozen_with(|_| (), |_| Ok(()))?)
     }
 
     /// Checkpoints all committed writes. The caller holds `file_lock`.
@@ -239,7 +251,8 @@ impl Checkpointer {
     }
 
     fn flush_with(&self, before_last: impl FnOnce(&BTreeFile)) -> Result<()> {
-        while self.flush_frozen_with(|_| (), |_| Ok(()))? {}
+        // The next memtable has all other commits so far. Writers could go on filling further ones for ever.
+        self.flush_frozen_with(|_| (), |_| Ok(()))?;
         if self.pipeline.freeze()? {
             self.flush_frozen_with(before_last, |_| Ok(()))?;
         }
@@ -274,8 +287,9 @@ impl Checkpointer {
         }
         self.pipeline.check_poison()?;
         let btree = &Arc::clone(&published.stored.btree);
+        let spilled = published.spilled.clone();
         drop(published); // It pins the pages that the steps free.
-        let written = self.write(btree, &frozen, before_last);
+        let written = self.write(btree, &frozen, spilled.as_deref(), before_last);
         let written = written.and_then(|rows| after_write(&frozen).map(|()| rows));
         let rows = written.inspect_err(|error| {
             self.pipeline
@@ -313,6 +327,7 @@ impl Checkpointer {
         &self,
         btree: &Arc<BTreeFile>,
         frozen: &FrozenMemtable,
+        spilled: Option<&SpillTree>,
         before_last: impl FnOnce(&BTreeFile),
     ) -> Result<Arc<Tree>> {
         if let Some(raft_log) = self.raft_log.get() {
@@ -323,23 +338,41 @@ impl Checkpointer {
                 .map_err(|error| self.on_write_error(error))?;
         }
         let replaced_max = (frozen.memtable.len() as u64).saturating_mul(BLOCK_BYTES as u64);
-        let has_steps = replaced_max.min(btree.end_bytes()) > 2 * self.step_bytes(btree);
+        let has_steps =
+            spilled.is_some() || replaced_max.min(btree.end_bytes()) > 2 * self.step_bytes(btree);
+        self.replaced_bytes.store(0, Ordering::Relaxed);
         if has_steps {
-            self.write_steps(btree, frozen)?;
+            self.write_steps(btree, frozen, spilled)?;
         }
+        let first = &TableId::FIRST.to_bytes()[..];
+        let system = merged_rows(
+            &frozen.memtable,
+            spilled,
+            (Bound::Unbounded, Bound::Excluded(first)),
+        );
+        let system = system
+            .collect::<Result<Vec<_>>>()
+            .map_err(|error| self.on_write_error(error))?;
+        let others = (Bound::Included(first), Bound::Unbounded);
+        let others = frozen
+            .memtable
+            .range(u64::MAX, others, Direction::Ascending);
+        let rows = system.into_iter().chain(others.take_while(|_| !has_steps));
         before_last(btree);
         self.commit(btree, |packed| {
-            let progress = progress_rows(self.stream, frozen.progress);
-            let end = TableId::FIRST.to_bytes();
-            let end = has_steps.then_some(Bound::Excluded(&end[..]));
-            let end = end.unwrap_or(Bound::Unbounded);
-            let tree = btree.write_memtable(&frozen.memtable, end, &progress, packed)?;
+            let tree =
+                btree.write_rows(rows, &progress_rows(self.stream, frozen.progress), packed)?;
             self.files.check_present().map(|()| tree)
         })
     }
 
     /// Commits all rows but those of the system tables, and lets writers proceed at the same pace.
-    fn write_steps(&self, btree: &Arc<BTreeFile>, frozen: &FrozenMemtable) -> Result<()> {
+    fn write_steps(
+        &self,
+        btree: &Arc<BTreeFile>,
+        frozen: &FrozenMemtable,
+        spilled: Option<&SpillTree>,
+    ) -> Result<()> {
         // The replay must reach every row that the file has, also a derived one.
         self.pipeline.sync()?;
         // An earlier attempt on a full disk may have taken rows of later records.
@@ -350,19 +383,23 @@ impl Checkpointer {
             .and_then(|row| row.try_into().ok())
             .map_or(0, u64::from_be_bytes);
         let mark = partial_row(marked.max(frozen.progress.records));
-        let (first, count) = (TableId::FIRST.to_bytes(), frozen.memtable.len());
+        let count = frozen.memtable.len() + spilled.map_or(0, |tree| tree.rows);
+        let (first, mut failure) = (TableId::FIRST.to_bytes(), None);
         let keys = (Bound::Included(&first[..]), Bound::Unbounded);
-        let rows = frozen.memtable.range(u64::MAX, keys, Direction::Ascending);
-        let (mut rows, mut written) = (rows.peekable(), 0);
+        let rows = merged_rows(&frozen.memtable, spilled, keys)
+            .map_while(|row| row.map_err(|error| failure = Some(error)).ok());
+        let (mut rows, mut written) = (rows.fuse().peekable(), 0);
         while rows.peek().is_some() {
             let bytes = self.step_bytes(btree);
             let next = rows.by_ref().inspect(|_| written += 1);
             let tree = self.commit(btree, |packed| btree.write_step(&mark, next, bytes, packed))?;
+            self.replaced_bytes.fetch_add(bytes, Ordering::Relaxed);
             self.pipeline.pace_writers(written, count);
             self.publish_tree(tree, btree);
             self.release_snapshots();
         }
-        Ok(())
+        drop(rows);
+        failure.map_or(Ok(()), |error| Err(self.on_write_error(error)))
     }
 
     /// Publishes a tree that was committed without a checkpoint. The caller holds `file_lock`.
@@ -398,8 +435,8 @@ impl Checkpointer {
 }
 
 impl WalClient for Checkpointer {
-    fn request_checkpoint(&self) {
-        self.pipeline.request_freeze();
+    fn request_flush(&self) {
+        self.pipeline.request_freeze(false);
         self.start_due_checkpoint();
     }
 

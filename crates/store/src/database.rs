@@ -329,7 +329,8 @@ impl Database {
         synced
     }
 
-    /// Writes a checkpoint in this thread if one is due; see [`Options::manual_checkpoints`](crate::Options::manual_checkpoints).
+    /// Writes a checkpoint in this thread if one is due, or spills its memtable to a temporary file; see
+    /// [`Options::manual_checkpoints`](crate::Options::manual_checkpoints).
     ///
     /// # Errors
     ///
@@ -403,7 +404,7 @@ impl Database {
         Ok(())
     }
 
-    /// Writes a checkpoint if the memtable has many tombstones, which range scans skip one by one.
+    /// Writes a checkpoint if the memtable has many tombstones, which range scans skip one by one, or if memtables are spilled.
     ///
     /// # Errors
     ///

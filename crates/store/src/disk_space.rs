@@ -85,6 +85,11 @@ impl DiskSpace {
         self.is_full.load(Relaxed)
     }
 
+    /// Returns whether so many more bytes would not make the space scarce.
+    pub fn can_spare(&self, bytes: u64) -> bool {
+        !self.is_full() && free_bytes(&*self.folder) >= SCARCE_BYTES.saturating_add(bytes)
+    }
+
     /// Returns whether room has to be made before a write. Consecutive deletions share one round.
     pub fn is_due(&self, is_deletion: bool) -> bool {
         self.is_due.load(Relaxed) || !is_deletion && self.has_deletions()

@@ -13,6 +13,8 @@ pub(crate) type Result<T, E = Error> = std::result::Result<T, E>;
 pub(crate) const SYNC: &str = "sync";
 /// The action of a failed write.
 pub(crate) const WRITE: &str = "write";
+/// The action that has found a temporary file damaged.
+pub(crate) const VERIFY: &str = "verify";
 
 /// An error of the storage engine.
 #[derive(Debug, thiserror::Error)]
@@ -323,7 +325,9 @@ impl Error {
     /// disk, too many open files, a failed read. A failed sync never is, nor a write that the device has failed.
     pub fn is_transient(&self) -> bool {
         match self {
-            Self::Io { action, .. } => ![SYNC, WRITE].contains(action) || self.is_disk_full(),
+            Self::Io { action, .. } => {
+                ![SYNC, WRITE, VERIFY].contains(action) || self.is_disk_full()
+            }
             Self::CommitFailed { cause, .. } => cause.is_transient(),
             _ => false,
         }

@@ -219,7 +219,7 @@ impl CachedFile {
         if others.iter().map(|(bytes, _)| bytes).sum::<u64>() > limit as u64 / 8
             && let Some((_, largest)) = others.iter().max_by_key(|(bytes, _)| bytes)
         {
-            largest.checkpointer.request_checkpoint();
+            largest.checkpointer.request_flush();
             largest.pipeline.wait_for_checkpoint(BACK_PRESSURE_MAX);
         }
     }

@@ -76,6 +76,7 @@ mod rows;
 #[cfg(feature = "salvage")]
 mod salvage;
 mod shrink;
+mod spill;
 mod statistics;
 mod store;
 mod sweep;

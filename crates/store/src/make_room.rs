@@ -19,6 +19,7 @@ use crate::file_cache::FileCache;
 use crate::ids::TableId;
 use crate::memtable::MemtableRow;
 use crate::metadata::{partial_row, progress_rows};
+use crate::mvcc::merged_rows;
 use crate::rows::{ALL_KEYS, Direction, split_row_key};
 use crate::shrink::shrink;
 use crate::sync::lock;
@@ -168,13 +169,13 @@ impl FileSpace<'_> {
             published.position,
             published.progress,
         );
+        let (spilled, failure) = (published.spilled.clone(), Cell::new(None));
         drop(published);
         self.space
             .with_reserve(LoanKind::Deletion, || checkpointer.pipeline.sync())?;
         let rows = || {
-            let older = frozen
-                .memtable
-                .range(u64::MAX, ALL_KEYS, Direction::Ascending);
+            let older = merged_rows(&frozen.memtable, spilled.as_deref(), ALL_KEYS)
+                .map_while(|row| row.map_err(|error| failure.set(Some(error))).ok());
             let older = older.filter(|row| active.find(row.row_key(), position).is_none());
             older.chain(active.range(position, ALL_KEYS, Direction::Ascending))
         };
@@ -206,7 +207,10 @@ impl FileSpace<'_> {
         rows()
             .filter(is_system)
             .for_each(|row| add(&row, &mut writes));
-        writes.append(progress_rows(checkpointer.stream, progress));
+        failure.take().map_or(Ok(()), Err)?;
+        for (table, rows) in progress_rows(checkpointer.stream, progress).into_tables() {
+            rows.for_each(|(key, effect)| writes.set(table, &*key, effect));
+        }
         let tree = self.space.with_reserve(LoanKind::Release, || {
             checkpointer.commit(btree, |packed| {
                 let tree = btree.write_packed(&writes, packed)?;

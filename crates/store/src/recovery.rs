@@ -23,8 +23,12 @@ use crate::mvcc::{FileVersion, Version};
 use crate::options::Options;
 use crate::raft_log::{RaftLogCache, last_entry};
 use crate::rows::{ALL_KEYS, Direction};
+use crate::spill::spill;
 use crate::sync::lock;
 use crate::wal::{Record, Wal, for_each_write};
+
+/// Up to this size, replayed rows stay in memory whatever the budget.
+const SPILLED_BYTES_MIN: usize = 4 << 20;
 
 /// A recovered database.
 pub(crate) struct RecoveredDatabase {
@@ -53,7 +57,7 @@ pub(crate) fn recover(
     let Some(wal) = wal else {
         return Ok(recovered);
     };
-    let is_lost = match recovered.replay(files, wal, raft_log) {
+    let is_lost = match recovered.replay(files, wal, options, raft_log) {
         Err(Error::MissingLog { .. } | Error::OutdatedFile { .. })
             if options.accept_missing_log =>
         {
@@ -112,6 +116,7 @@ fn load(
     // This version has no catalog yet. It serves to read the system rows.
     let bootstrap = Version {
         stored: stored(Progress::default())?,
+        spilled: None,
         frozen: None,
         active: Arc::new(Memtable::new(memtable_bytes, &files.memory)),
         position: 0,
@@ -155,6 +160,7 @@ impl RecoveredDatabase {
         &mut self,
         files: &DatabaseFiles,
         wal: &Wal,
+        options: &Options,
         raft_log: Option<RaftLogRow>,
     ) -> Result<()> {
         let ManifestEntry {
@@ -198,7 +204,7 @@ impl RecoveredDatabase {
             wal.recovered(stream).unwrap_or_default(),
             raft_log.as_ref().map(|(_, cache)| cache),
         );
-        let is_complete = replay(&mut self.published, files, &records, cache)?;
+        let is_complete = replay(&mut self.published, files, options, &records, cache)?;
         let last = self.published.progress.records;
         check_current(last)?;
         if !is_complete || expected.lacks_wal || wal.has_lost_records(stream, last) {
@@ -281,7 +287,10 @@ fn begin_stream(
         LOST_KEY,
         &published.progress.index.as_u64().to_be_bytes(),
     );
-    btree.write_memtable(&published.active, Bound::Unbounded, &rows, packed)?;
+    let replayed = published
+        .active
+        .range(u64::MAX, ALL_KEYS, Direction::Ascending);
+    btree.write_rows(replayed, &rows, packed)?;
     btree.mark_clean()
 }
 
@@ -319,11 +328,18 @@ fn created_at(published: &Version, stream: StreamId) -> Result<Option<WalTime>> 
 fn replay(
     published: &mut Version,
     files: &DatabaseFiles,
+    options: &Options,
     records: &[Record],
     raft_log: Option<&RaftLogCache>,
 ) -> Result<bool> {
-    let active = Arc::clone(&published.active);
+    // The file of a database that has lost writes is completed from its memtable alone.
+    let mut may_spill = raft_log.is_none() && !options.accept_missing_log;
     for record in records {
+        if may_spill && published.active.bytes() > options.memtable_bytes_max.max(SPILLED_BYTES_MIN)
+        {
+            may_spill = spill_replayed(published, files, options).is_ok();
+        }
+        let active = Arc::clone(&published.active);
         let (before, after) = (published.progress, record.progress);
         if after.records <= before.records {
             continue;
@@ -355,6 +371,16 @@ fn replay(
         published.progress = after;
     }
     Ok(true)
+}
+
+/// Moves the replayed rows out of memory. The WAL has more than fit there if they had been spilled before.
+fn spill_replayed(published: &mut Version, files: &DatabaseFiles, options: &Options) -> Result<()> {
+    let packed = &PackedTables::select(published.catalog.names(), options.is_packed);
+    let limits = (options.read_only, options.memtable_bytes_max);
+    let spilled = spill((published, &published.active), files, limits, packed)?;
+    published.spilled = Some(Arc::new(spilled));
+    published.active = Arc::new(published.active.successor());
+    Ok(())
 }
 
 /// The decoded system rows of a database.

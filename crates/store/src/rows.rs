@@ -66,6 +66,20 @@ pub(crate) fn is_less(one: &[u8], other: &[u8]) -> bool {
     one < other
 }
 
+/// Returns the number of bytes that two keys share at the front.
+#[inline]
+pub(crate) fn common_prefix(one: &[u8], other: &[u8]) -> usize {
+    let mut start = 0;
+    for (one, other) in one.as_chunks().0.iter().zip(other.as_chunks().0) {
+        match u64::from_le_bytes(*one) ^ u64::from_le_bytes(*other) {
+            0 => start += 8,
+            bits => return start + bits.trailing_zeros() as usize / 8,
+        }
+    }
+    let rest = one[start..].iter().zip(&other[start..]);
+    start + rest.take_while(|(one, other)| one == other).count()
+}
+
 /// Verifies and strips the checksum of a stored value. Returns `None` on a mismatch.
 pub(crate) fn verify_row_value<'a>(row_key: &[u8], row_value: &'a [u8]) -> Option<&'a [u8]> {
     let (stored, value) = row_value.split_first_chunk::<CHECKSUM_BYTES>()?;

@@ -30,7 +30,13 @@ pub fn split(bytes: &mut &[u8]) -> Option<u64> {
 /// Like [`split`], for a length.
 #[inline]
 pub fn split_length(bytes: &mut &[u8]) -> Option<usize> {
-    split(bytes)?.try_into().ok()
+    match bytes {
+        [length @ ..0x80, rest @ ..] => {
+            *bytes = rest;
+            Some(usize::from(*length))
+        }
+        _ => split(bytes)?.try_into().ok(),
+    }
 }
 
 #[cfg(test)]

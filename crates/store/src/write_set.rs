@@ -11,7 +11,7 @@ use std::ops::{Bound, RangeBounds};
 use std::option;
 
 use crate::ids::TableId;
-use crate::key::Key;
+use crate::key::{INLINE_BYTES, Key};
 use crate::value::WriteValue;
 
 /// The number of tables that a small transaction writes.
@@ -62,6 +62,8 @@ impl TableWrites {
     pub(crate) fn get(&self, key: &[u8]) -> Option<&Effect> {
         match &self.only {
             Some((only, effect)) => (**only == *key).then_some(effect),
+            // Inline keys compare faster than slices.
+            None if key.len() <= INLINE_BYTES => self.many.get(&Key::new(key)),
             None => self.many.get(key),
         }
     }

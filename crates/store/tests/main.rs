@@ -22,6 +22,7 @@ mod read_only;
 mod replicas;
 mod sharing_violations;
 mod simulated_disk;
+mod spills;
 mod statistics;
 mod strict_folder;
 mod support;

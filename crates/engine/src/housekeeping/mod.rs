@@ -62,7 +62,7 @@ impl ChangeObserver for Housekeeper {
             .as_ref()
             .is_some_and(|backlog| backlog.add(count))
         {
-            self.start_round();
+            self.start_rounds();
         }
         let before = self.written.fetch_add(count, Ordering::Relaxed);
         if before / TRIM_EVERY == (before + count) / TRIM_EVERY {
@@ -148,31 +148,41 @@ impl Housekeeper {
         });
     }
 
-    /// Starts a round in which the indexes follow the writes so far.
-    fn start_round(self: &Arc<Self>) {
+    /// Starts the rounds in which the indexes follow the writes.
+    fn start_rounds(self: &Arc<Self>) {
         let this = Arc::clone(self);
         self.context.options.jobs.spawn(move || {
-            let Some(backlog) = &this.backlog else { return };
-            let changes = backlog.changes();
-            // Writes are counted when they are admitted, and an empty transaction waits until they are visible.
-            let _ = this.context.store.transact(|_| Ok::<_, Error>(()));
-            let are_built = this.follow_writes();
-            if !are_built && !this.is_build_queued.swap(true, Ordering::Relaxed) {
-                let later = Arc::clone(&this);
-                this.context
-                    .options
-                    .jobs
-                    .spawn_long(Instant::now(), move || {
-                        later.followers().for_each(|index| later.build(index));
-                        later.is_build_queued.store(false, Ordering::Relaxed);
-                    });
+            // Another thread would take the memory of a round from an allocator arena of its own.
+            while this.run_round() {
+                if this.context.options.jobs.has_waiting(1) || this.context.check_open().is_err() {
+                    return this.start_rounds();
+                }
             }
-            if backlog.end_round(changes) {
-                this.start_round();
-            }
-            this.context
-                .warn_if_failed("trimming", this.trimmer.trim_change_logs());
         });
+    }
+
+    /// Lets the indexes follow the writes so far. Returns whether the caller has to run another round.
+    fn run_round(self: &Arc<Self>) -> bool {
+        let Some(backlog) = &self.backlog else {
+            return false;
+        };
+        let changes = backlog.changes();
+        // Writes are counted when they are admitted, and an empty transaction waits until they are visible.
+        let _ = self.context.store.transact(|_| Ok::<_, Error>(()));
+        if !self.follow_writes() && !self.is_build_queued.swap(true, Ordering::Relaxed) {
+            let this = Arc::clone(self);
+            self.context
+                .options
+                .jobs
+                .spawn_long(Instant::now(), move || {
+                    this.followers().for_each(|index| this.build(index));
+                    this.is_build_queued.store(false, Ordering::Relaxed);
+                });
+        }
+        let has_next = backlog.end_round(changes);
+        self.context
+            .warn_if_failed("trimming", self.trimmer.trim_change_logs());
+        has_next
     }
 
     fn followers(&self) -> impl Iterator<Item = &dyn Index> {

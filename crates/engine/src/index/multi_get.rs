@@ -11,7 +11,8 @@ use crate::Result;
 /// The number of rows that the scan may skip, beyond one for each key served.
 const SKIPPED_MAX: usize = 16;
 
-/// The values of `keys`, which ascend, in the same order.
+/// The values of `keys`, which ascend, in the same order. Scattered ones add no pages to the cache: those would be in the
+/// allocator arena of a job thread, which no other thread can reuse.
 pub fn values(
     reader: &impl Read,
     table: TableId,
@@ -37,7 +38,7 @@ pub fn values(
         }
     }
     for key in &keys[values.len()..] {
-        values.push(reader.get(table, key)?);
+        values.push(reader.get_uncached(table, key)?);
     }
     Ok(values)
 }

@@ -88,7 +88,14 @@ impl Index for ViewIndex {
     }
 
     fn follow(&self, context: &Context) -> Result<bool> {
-        if self.needs_long_build(context)? {
+        let is_small = || {
+            has_at_most(
+                &context.store.snapshot()?,
+                self.documents(context)?,
+                rescan::ROUND_DOCUMENTS_MAX,
+            )
+        };
+        if self.needs_long_build(context)? && !is_small()? {
             return Ok(false);
         }
         // A reduce tree that is in use follows too, or the next count would have to rebuild it.

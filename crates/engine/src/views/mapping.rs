@@ -21,8 +21,8 @@ use crate::{Error, Result};
 /// A key up to this length fits, whatever its escaping and document id.
 const LONG_KEY_BYTES: usize = KEY_BYTES_MAX / 4;
 
-/// Below this many documents per thread, another thread costs more than it saves.
-const DOCUMENTS_PER_THREAD_MIN: usize = 512;
+/// Below this many documents per thread, another thread and its allocator arena cost more than they save.
+const DOCUMENTS_PER_THREAD_MIN: usize = 1_024;
 
 /// The mappings of one document, sorted by encoded key. Values of one key are in emission order.
 #[derive(Debug, Default)]

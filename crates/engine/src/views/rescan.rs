@@ -9,6 +9,7 @@ use bonsaidb_store::Snapshot;
 use crate::context::Context;
 use crate::documents::Collection;
 use crate::documents::changes::{self, ChangePosition};
+use crate::index::Index;
 use crate::tables::has_at_most;
 use crate::views::{State, ViewIndex};
 use crate::{Error, Result};
@@ -16,6 +17,9 @@ use crate::{Error, Result};
 /// The cost of one incremental update, in rebuilt documents. Updates are random writes through the WAL and a memtable;
 /// a rebuild also has to free the old rows.
 const REBUILDS_PER_CHANGE: usize = 4;
+/// Up to this many documents, an index that follows the writes takes them in one round: with neither a rebuild, nor a build on
+/// another thread, which writers would outrun.
+pub(super) const ROUND_DOCUMENTS_MAX: usize = 32_768;
 /// The number of changes that are retained for a view even in a small collection.
 const RETAINED_CHANGES_MIN: usize = 16_384;
 
@@ -68,12 +72,7 @@ fn is_far_behind(
     if !index.schedule.is_count_due(change_count) {
         return Ok(false);
     }
-    let changes = changes::count_affecting(
-        snapshot,
-        collection.changes,
-        state.cursor.next_change,
-        &index.fields,
-    )?;
+    let changes = backlog(index, snapshot, collection, state)?;
     index.schedule.record_count(change_count, changes);
     Ok(changes >= RETAINED_CHANGES_MIN && has_at_most(snapshot, collection.documents, changes)?)
 }
@@ -85,14 +84,23 @@ pub(super) fn is_rebuild_cheaper(
     collection: &Collection,
     state: &State,
 ) -> Result<bool> {
-    let changes = changes::count_affecting(
-        snapshot,
-        collection.changes,
-        state.cursor.next_change,
-        &index.fields,
-    )?;
+    let changes = backlog(index, snapshot, collection, state)?;
+    if index.follows_writes() && changes <= ROUND_DOCUMENTS_MAX {
+        return Ok(false);
+    }
     let documents_max = changes.saturating_mul(REBUILDS_PER_CHANGE);
     has_at_most(snapshot, collection.documents, documents_max)
+}
+
+/// Counts the changes that can affect the view, and that it has yet to apply.
+fn backlog(
+    index: &ViewIndex,
+    snapshot: &Snapshot,
+    collection: &Collection,
+    state: &State,
+) -> Result<usize> {
+    let from = state.cursor.next_change;
+    changes::count_affecting(snapshot, collection.changes, from, &index.fields)
 }
 
 #[cfg(test)]

@@ -86,7 +86,7 @@ pub struct StorageConfiguration {
     /// The timeout for acquiring the folder's lock from another process or handle. Default: 5 seconds.
     pub lock_wait: Duration,
     /// The memory budget in bytes, shared by the page cache, memtables, index builds and key-value caches of all
-    /// databases. It is allocated on demand. Default: 160 MiB; 32 MiB also work well.
+    /// databases. It is allocated on demand. Default: 136 MiB; 32 MiB also work well.
     ///
     /// It excludes results that the caller holds, transactions in flight, password hashing, and the data of an
     /// in-memory storage.
@@ -269,7 +269,7 @@ impl Default for StorageConfiguration {
             read_only: false,
             unique_id: None,
             lock_wait: Duration::from_secs(5),
-            memory_bytes: 160 << 20,
+            memory_bytes: 136 << 20,
             open_databases_max: bonsaidb_store::platform::OPEN_DATABASES_MAX,
             memtable_bytes: None,
             log_segment_bytes: None,

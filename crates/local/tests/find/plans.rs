@@ -170,13 +170,24 @@ fn counts_choose_the_smallest_range_or_a_scan() {
 
 #[test]
 fn only_the_chosen_index_is_built() {
-    let db = &bugs(10_500);
-    assert_eq!(find(db).count().unwrap(), 10_500);
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "bugs")]
+    #[serde(transparent)]
+    struct Unindexed(Bug);
+
+    // With more documents, all new indexes would be built in the background.
+    let folder = tempfile::tempdir().unwrap();
+    let configuration = || StorageConfiguration::new(folder.path());
+    let db = Database::open::<Unindexed>(configuration()).unwrap();
+    Unindexed::push_all((0..987).map(|id| Unindexed(bug(id))), &db).unwrap();
+    drop(db);
+    let db = &Database::open::<Bug>(configuration()).unwrap();
+    assert_eq!(find(db).count().unwrap(), 987);
     reads(
         find(db).filter(|b| b.status.eq(1) & b.priority.eq(3) & b.created.lt(20)),
         "by-status",
-        500,
-        500,
+        47,
+        47,
     );
     assert!(
         Bug::by_created(db)

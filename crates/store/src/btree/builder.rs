@@ -11,13 +11,13 @@ use std::ops::Range;
 
 use super::PackedTables;
 use super::leaf::{Leaf, RowChecksum};
-use super::packed::{self, PackedLeaf, common_prefix};
+use super::packed::{self, PackedLeaf};
 use super::page::{BLOCK_BYTES, Branch, PageRef, partition};
 use super::page_writer::PageWriter;
 use super::row_buffer::RowBuffer;
 use crate::error::Result;
 use crate::ids::TableId;
-use crate::rows::{self, TABLE_BYTES, split_row_key};
+use crate::rows::{self, TABLE_BYTES, common_prefix, split_row_key};
 
 /// The maximum size of a multi-row leaf, which grows only to avoid wasted space. A longer row gets its own leaf.
 pub(super) const LEAF_BYTES_MAX: usize = 4 * BLOCK_BYTES;
@@ -63,6 +63,8 @@ pub(super) struct Builder<'w, 'a> {
     page: Vec<u8>,
     /// The section of the last row or fence. `None` after the last subtree of the tree.
     section: Option<TableId>,
+    /// The table of the last row and whether it is packed, unless a subtree has followed.
+    table: Option<([u8; TABLE_BYTES], bool)>,
 }
 
 impl<'w, 'a> Builder<'w, 'a> {
@@ -75,31 +77,51 @@ impl<'w, 'a> Builder<'w, 'a> {
             levels: Vec::new(),
             page: Vec::new(),
             section: Some(TableId::META),
+            table: None,
         }
     }
 
     /// Adds a row, with the checksum that it had in a plain leaf.
+    #[inline(always)]
+    #[allow(clippy::inline_always)] // A checkpoint calls it for each row of each leaf that it touches.
     pub fn push_row(
         &mut self,
         key: &[u8],
         value: &[u8],
         stored: Option<RowChecksum>,
     ) -> Result<()> {
-        self.enter(key, key.len() > TABLE_BYTES)?;
+        let is_packed = match self.table {
+            Some((table, is_packed)) if key.first_chunk() == Some(&table) => is_packed,
+            _ => self.enter_table(key)?,
+        };
         let length = key.len() + value.len();
         let checksum = || stored.unwrap_or_else(|| rows::checksum(key, value));
         if length > LEAF_BYTES_MAX {
-            self.end_leaves_before(key)?;
-            Leaf::write(&[(key, checksum(), value)], &mut self.page);
-            return self.push_page(0, key.to_vec());
+            return self.push_long_row((key, checksum(), value));
         }
-        let is_packed = length <= packed::ROW_BYTES_MAX && self.packed.contains(key);
+        let is_packed = is_packed && length <= packed::ROW_BYTES_MAX;
         self.checksums.push((!is_packed).then(checksum));
         self.rows.push(key, value);
         if self.rows.bytes.len() > 3 * LOOKAHEAD_BYTES {
             self.write_leaves(None, false)?;
         }
         Ok(())
+    }
+
+    /// Moves to the table of a row, and returns whether that is packed.
+    #[inline(never)]
+    fn enter_table(&mut self, key: &[u8]) -> Result<bool> {
+        self.enter(key, key.len() > TABLE_BYTES)?;
+        let is_packed = self.packed.contains(key);
+        self.table = key.first_chunk().map(|table| (*table, is_packed));
+        Ok(is_packed)
+    }
+
+    #[inline(never)]
+    fn push_long_row(&mut self, row: (&[u8], RowChecksum, &[u8])) -> Result<()> {
+        self.end_leaves_before(row.0)?;
+        Leaf::write(&[row], &mut self.page);
+        self.push_page(0, row.0.to_vec())
     }
 
     /// Moves to the section of a key. Its number is the fence before it, unless that is the key of a row itself.
@@ -122,12 +144,16 @@ impl<'w, 'a> Builder<'w, 'a> {
         self.write_leaves(end.as_deref(), false)
     }
 
-    /// Copies a leaf to a lower block, if there is room for it.
-    pub fn relocate(&mut self, leaf: PageRef, page: &[u8]) -> Result<Option<PageRef>> {
-        self.pages
-            .has_room_before(leaf)
-            .then(|| self.pages.write(&mut page.to_vec()))
-            .transpose()
+    /// Returns whether a copy of a leaf would get lower blocks.
+    pub fn has_room_before(&mut self, leaf: PageRef) -> bool {
+        self.pages.has_room_before(leaf)
+    }
+
+    /// Adds a copy of an unchanged leaf with its fences.
+    pub fn push_copy(&mut self, leaf: &[u8], fences: [&[u8]; 2]) -> Result<()> {
+        self.end_leaves_at(fences)?;
+        leaf.clone_into(&mut self.page);
+        self.push_page(0, fences[1].to_vec())
     }
 
     /// Adds an unchanged leaf with a single row.
@@ -138,17 +164,18 @@ impl<'w, 'a> Builder<'w, 'a> {
     }
 
     /// Adds an unchanged subtree with its fences, which are empty at the ends of the tree.
-    pub fn push_subtree(
-        &mut self,
-        root: PageRef,
-        height: usize,
-        [lower, upper]: [&[u8]; 2],
-    ) -> Result<()> {
+    pub fn push_subtree(&mut self, root: PageRef, height: usize, fences: [&[u8]; 2]) -> Result<()> {
+        self.end_leaves_at(fences)?;
+        (0..height).try_for_each(|below| self.end_branches(below))?;
+        self.push_child(height, (root, fences[1].to_vec()))
+    }
+
+    /// Writes the waiting rows, before a subtree with these fences.
+    fn end_leaves_at(&mut self, [lower, upper]: [&[u8]; 2]) -> Result<()> {
         self.enter(lower, true)?;
         self.write_leaves(Some(lower), true)?;
-        self.section = section(upper);
-        (0..height).try_for_each(|below| self.end_branches(below))?;
-        self.push_child(height, (root, upper.to_vec()))
+        (self.section, self.table) = (section(upper), None);
+        Ok(())
     }
 
     /// Returns whether a subtree of this height and lower fence would end pages that have too much room.

@@ -192,7 +192,10 @@ impl<'t> Cursor<'t> {
                     if self.pages_read < depth.min(LEVELS_MAX) && !self.bypasses_cache =>
                 {
                     self.pages_read += 1;
-                    match self.tree.child(parent, next, self.span.start())? {
+                    match self
+                        .tree
+                        .child(parent, next, self.span.start(), Reuse::Likely)?
+                    {
                         Child::Pinned(child) => self.enter_pinned(child),
                         Child::Page(at, page) => self.enter(at, page)?,
                     }

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use crate::error::{Error, Result, WRITE, is_full};
+use crate::error::{Error, Result, VERIFY, WRITE, is_full};
 use crate::fs::WAL_FOLDER;
 
 const OPEN: u8 = 0;
@@ -21,6 +21,8 @@ pub(crate) struct FileInfo {
     pub(crate) database: String,
     pub(crate) path: PathBuf,
     pub(crate) on_damage: Arc<OnDamage>,
+    /// Whether the file ends with the process. It is never synced, and its damage is not that of the database.
+    pub(crate) is_temporary: bool,
     status: AtomicU8,
 }
 
@@ -30,6 +32,7 @@ impl FileInfo {
             database,
             path,
             on_damage: Arc::default(),
+            is_temporary: false,
             status: AtomicU8::new(OPEN),
         }
     }
@@ -51,6 +54,11 @@ impl FileInfo {
     }
 
     pub(crate) fn corrupted(&self, detail: impl Into<String>) -> Error {
+        if self.is_temporary {
+            let cause =
+                "a temporary file is damaged, and the next opening restores its rows from the WAL";
+            return self.io(VERIFY, io::Error::other(cause));
+        }
         Error::Corrupted {
             path: self.path.clone(),
             detail: detail.into(),

@@ -3,9 +3,8 @@
 //! A leaf has the prefix that its keys share, the ends of all keys and values, the rest of the keys, and the values. A *wide* leaf has no
 //! prefix, and ends of 4 bytes instead of 2: it holds a single row.
 
-use super::packed::common_prefix;
 use super::page::{BLOCK_BYTES, LEAF, WIDE_LEAF, partition, push_number, u16_at, u32_at};
-use crate::rows::verify_row_value;
+use crate::rows::{common_prefix, verify_row_value};
 
 const WIDE_HEADER_BYTES: usize = 4;
 const HEADER_BYTES: usize = 6;

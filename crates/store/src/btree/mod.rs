@@ -31,7 +31,7 @@ mod writer;
 
 use std::io;
 use std::iter;
-use std::ops::{Bound, ControlFlow};
+use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
@@ -51,10 +51,13 @@ use crate::error::{Error, Result};
 use crate::fs::Backing;
 use crate::ids::{Scope, TableId, WalTime};
 use crate::memory::MemoryBudget;
-use crate::memtable::{Memtable, MemtableRow};
-use crate::rows::{Direction, DuplicateKey, KeyRange, Row, split_row_key, to_row_key};
+use crate::memtable::MemtableRow;
+use crate::rows::{DuplicateKey, KeyRange, Row, split_row_key, to_row_key};
 use crate::sync::lock;
 use crate::write_set::Writes;
+
+/// A separate write costs more than this many further blocks in another.
+const BRIDGED_LEAVES_MAX: usize = 4;
 
 /// Returns the time that the WAL must have reached, or `None` if the file needs no WAL.
 pub(crate) fn wal_time(file: &dyn Backing, info: &FileInfo) -> Result<Option<WalTime>> {
@@ -127,6 +130,10 @@ impl BTreeFile {
             writer: Mutex::new(writer),
             read_only,
         })
+    }
+
+    pub(crate) fn memory(&self) -> &Arc<MemoryBudget> {
+        &self.file.memory
     }
 
     /// Returns the dirty flag.
@@ -240,15 +247,13 @@ impl BTreeFile {
         self.commit_all(Batch::new(&mut edits(writes), packed))
     }
 
-    /// Commits the rows of a memtable up to a key, and `more` on top of them.
-    pub(crate) fn write_memtable(
+    /// Commits sorted rows and tombstones, and `more` on top of them.
+    pub(crate) fn write_rows(
         &self,
-        memtable: &Memtable,
-        end: Bound<&[u8]>,
+        rows: impl Iterator<Item = MemtableRow>,
         more: &Writes,
         packed: &PackedTables,
     ) -> Result<Arc<Tree>> {
-        let rows = memtable.range(u64::MAX, (Bound::Unbounded, end), Direction::Ascending);
         let mut rows = rows.map(Edit::Memtable).peekable();
         let mut more = edits(more).peekable();
         let edits = &mut iter::from_fn(|| match more.peek() {
@@ -272,6 +277,7 @@ impl BTreeFile {
         let edits = &mut edits(system_rows).chain(rows.map(Edit::Memtable));
         self.commit_all(Batch {
             replaced_max: replaced_bytes / page::offset_of(1),
+            bridged_max: BRIDGED_LEAVES_MAX,
             ..Batch::new(edits, packed)
         })
     }

@@ -6,6 +6,7 @@ use std::ops::Range;
 use super::leaf::Leaf;
 use super::page::{BRANCH, Branch, LEVELS_MAX, PageRef};
 use super::page_file::Page;
+use super::pinned::Pinned;
 use super::tree::{Tree, VALUE_LINES};
 use crate::ids::TableId;
 use crate::memory::{PREFETCH_KEYS, Reuse, prefetch_start};
@@ -47,10 +48,7 @@ impl Tree {
         let Some((root, at)) = root.filter(|(root, _)| root.page[0] == BRANCH) else {
             return values;
         };
-        let (mut parents, mut leaves) = ([(root, 0); PREFETCH_KEYS], [at; PREFETCH_KEYS]);
-        for (parent, key) in parents.iter_mut().zip(keys) {
-            *parent = with_row_key(table, key, |key| root.descend(key));
-        }
+        let (parents, mut leaves) = (descend_pinned(root, table, keys), [at; PREFETCH_KEYS]);
         let leaves = &mut leaves[..keys.len()];
         for (leaf, (parent, index)) in leaves.iter_mut().zip(parents) {
             *leaf = parent.branch().child(index);
@@ -82,6 +80,29 @@ impl Tree {
             .for_each(|value| prefetch_start::<VALUE_LINES>(value.bytes()));
         values
     }
+}
+
+/// Returns the last pinned branch on the path to each key, and the child that comes next.
+#[inline]
+fn descend_pinned<'t>(
+    root: &'t Pinned,
+    table: TableId,
+    keys: &[&[u8]],
+) -> [(&'t Pinned, usize); PREFETCH_KEYS] {
+    let (mut parents, mut next) = ([(root, 0); PREFETCH_KEYS], [Some(root); PREFETCH_KEYS]);
+    let next = &mut next[..keys.len()];
+    while next.iter().any(Option::is_some) {
+        for ((parent, branch), key) in parents.iter_mut().zip(&*next).zip(keys) {
+            if let Some(branch) = branch {
+                *parent = (branch, with_row_key(table, key, |key| branch.find(key)));
+            }
+        }
+        for (branch, (parent, index)) in next.iter_mut().zip(parents) {
+            *branch = branch.and_then(|_| parent.child(index));
+        }
+        next.iter().flatten().for_each(|branch| branch.prefetch());
+    }
+    parents
 }
 
 /// Descends one level from each branch page. Returns whether any page was a branch.

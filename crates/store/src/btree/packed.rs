@@ -10,7 +10,7 @@ use std::ops::Range;
 use super::page::{BLOCK_BYTES, PACKED, partition, push_number, u16_at};
 use super::row_buffer::RowBuffer;
 use crate::memory::prefetch_start;
-use crate::rows::checksum;
+use crate::rows::{checksum, common_prefix};
 use crate::varint;
 
 /// The longest key and value, together, of a packed row.
@@ -202,6 +202,7 @@ fn split_row<'p>(rest: &mut &'p [u8], lengths: &mut Lengths) -> Option<(&'p [u8]
     Some((rest.split_off(..lengths[1])?, rest.split_off(..lengths[3])?))
 }
 
+#[inline]
 fn push_row(
     (key, value): (&[u8], &[u8]),
     base: (&[u8], &[u8]),
@@ -227,25 +228,17 @@ fn push_row(
     ];
     let flags = page.len();
     page.push(0);
-    for (bit, (length, before)) in lengths.iter().zip(before).enumerate() {
-        if *length != before {
-            page[flags] |= 1 << bit;
-            varint::push(*length as u64, page);
+    if lengths != before {
+        for (bit, (length, before)) in lengths.iter().zip(before).enumerate() {
+            if *length != before {
+                page[flags] |= 1 << bit;
+                varint::push(*length as u64, page);
+            }
         }
     }
     page.extend_from_slice(&key[shared..]);
-    page.extend_from_slice(&value[front..value.len() - back]);
+    if lengths[3] > 0 {
+        page.extend_from_slice(&value[front..value.len() - back]);
+    }
     lengths
-}
-
-#[inline]
-pub(super) fn common_prefix(one: &[u8], other: &[u8]) -> usize {
-    let words = one.as_chunks::<8>().0.iter().zip(other.as_chunks::<8>().0);
-    let start = 8 * words.take_while(|(one, other)| one == other).count();
-    start
-        + one[start..]
-            .iter()
-            .zip(&other[start..])
-            .take_while(|(one, other)| one == other)
-            .count()
 }

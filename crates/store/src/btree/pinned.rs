@@ -3,10 +3,10 @@
 
 use std::sync::OnceLock;
 
-use super::packed::common_prefix;
 use super::page::{BLOCK_BYTES, BRANCH, Branch, partition};
 use super::page_file::Page;
-use crate::rows::is_less;
+use crate::memory::prefetch_start;
+use crate::rows::{common_prefix, is_less};
 
 /// A page that its tree holds: a branch, or the root.
 pub(super) struct Pinned {
@@ -103,12 +103,12 @@ impl Pinned {
         interpolate(head(rest), [lower, upper], BLOCK_BYTES)
     }
 
-    /// Returns the last pinned branch on the path to a key, and the child that comes next.
+    /// Starts to load what [`find`](Self::find) reads first.
     #[inline]
-    pub fn descend(&self, key: &[u8]) -> (&Self, usize) {
-        let index = self.find(key);
-        self.child(index)
-            .map_or((self, index), |child| child.descend(key))
+    pub fn prefetch(&self) {
+        prefetch_start::<1>(&self.prefix);
+        let lines = self.heads.iter().step_by(64 / size_of::<u32>());
+        std::hint::black_box(lines.fold(0, |any, head| any | head));
     }
 
     /// Returns a view of the branch without reading its page, which could miss the CPU cache.

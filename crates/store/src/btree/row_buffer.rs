@@ -14,7 +14,9 @@ impl RowBuffer {
     pub fn push(&mut self, key: &[u8], value: &[u8]) {
         let start = self.bytes.len();
         self.bytes.extend_from_slice(key);
-        self.bytes.extend_from_slice(value);
+        if !value.is_empty() {
+            self.bytes.extend_from_slice(value);
+        }
         self.spans
             .push([start, start + key.len(), self.bytes.len()]);
     }

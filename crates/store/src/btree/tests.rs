@@ -10,7 +10,7 @@ use proptest::prelude::*;
 use super::page::BLOCK_BYTES;
 use super::*;
 use crate::fs::{Folder, MemoryFolder, OpenMode};
-use crate::rows::{ALL_KEYS, KeyRange, is_empty_range};
+use crate::rows::{ALL_KEYS, Direction, KeyRange, is_empty_range};
 
 type Model = BTreeMap<Vec<u8>, Vec<u8>>;
 type Edits = BTreeMap<Vec<u8>, Option<Vec<u8>>>;
@@ -47,12 +47,14 @@ fn key(table: u32, number: u32) -> Vec<u8> {
 }
 
 fn commit(btree: &BTreeFile, cleared: &[KeySpan], edits: &Edits) -> Arc<Tree> {
+    let edits_count = edits.len();
     let edits = &mut edits
         .iter()
         .map(|(key, value)| Edit::Write(key.clone(), value.as_deref()));
     let packed = &PackedTables([PACKED, PACKED + 1].map(TableId::new).into());
     let batch = Batch {
         cleared,
+        bridged_max: edits_count % 5,
         ..Batch::new(edits, packed)
     };
     let tree = btree.commit_all(batch).unwrap();
@@ -229,4 +231,33 @@ fn random_inserts_fill_four_fifths_of_the_leaves() {
     }
     let used = btree.used_bytes().unwrap();
     assert!(used < 10_000 * 100 * 5 / 4, "{used}");
+}
+
+#[test]
+fn a_step_copies_short_gaps_between_its_leaves() {
+    let btree = open(&file());
+    let rows = (0..40).map(|leaf| (key(PLAIN, 2 * leaf), Some(vec![1; 4_000])));
+    let leaves = |tree: Arc<Tree>| {
+        let mut leaves = Vec::new();
+        let mut add = |at: page::PageRef, _: page::Fences<'_>, _| {
+            leaves.push(at.block);
+            false
+        };
+        tree.visit_bottom_up(&mut add).unwrap();
+        leaves[..40].to_vec()
+    };
+    let before = leaves(commit(&btree, &[], &rows.collect()));
+    let rows =
+        [3, 5, 10, 16, 30].map(|leaf| MemtableRow::copy(&key(PLAIN, 2 * leaf), Some(&[2; 4_000])));
+    let (system, packed) = (&Writes::default(), &PackedTables::default());
+    let after = leaves(
+        btree
+            .write_step(system, rows.into_iter(), u64::MAX, packed)
+            .unwrap(),
+    );
+    let copied = (0..40).filter(|leaf| before[*leaf] != after[*leaf]);
+    assert_eq!(
+        copied.collect::<Vec<_>>(),
+        [3, 4, 5, 6, 7, 8, 9, 10, 16, 30]
+    );
 }

@@ -18,7 +18,7 @@ use crate::memory::{Reservation, Reuse, Usage, prefetch_start};
 use crate::rows::{KeyRange, is_less};
 
 /// The divisor of the memory budget that limits the pinned branches of all trees.
-const PINNED_SHARE: usize = 32;
+const PINNED_SHARE: usize = 5;
 
 /// The number of a value's cache lines to prefetch. The hardware prefetcher loads the rest.
 pub(super) const VALUE_LINES: usize = 6;
@@ -60,13 +60,13 @@ impl Tree {
 
     /// Returns the first page on the path to a key that is not pinned, or the root if that is a leaf.
     #[inline]
-    fn descend(&self, root: PageRef, key: &[u8]) -> Result<(PageRef, Page)> {
+    fn descend(&self, root: PageRef, key: &[u8], reuse: Reuse) -> Result<(PageRef, Page)> {
         let mut pinned = self.root(root)?;
         if pinned.page[0] != BRANCH {
             return Ok((root, Arc::clone(&pinned.page)));
         }
         for _ in 0..LEVELS_MAX {
-            match self.child(pinned, pinned.find(key), key)? {
+            match self.child(pinned, pinned.find(key), key, reuse)? {
                 Child::Pinned(child) => pinned = child,
                 Child::Page(at, page) => return Ok((at, page)),
             }
@@ -82,6 +82,7 @@ impl Tree {
         parent: &'t Pinned,
         index: usize,
         key: &[u8],
+        reuse: Reuse,
     ) -> Result<Child<'t>> {
         if let Some(child) = parent.child(index) {
             return Ok(Child::Pinned(child));
@@ -89,7 +90,7 @@ impl Tree {
         let at = parent.branch().child(index);
         let page = self
             .file
-            .page_near(at, parent.guess_offset(index, key), Reuse::Likely)?;
+            .page_near(at, parent.guess_offset(index, key), reuse)?;
         if !self.may_pin(&page) {
             return Ok(Child::Page(at, page));
         }
@@ -109,17 +110,17 @@ impl Tree {
     }
 
     /// Calls `visitor` with the value of the row with this key, if there is one.
-    pub fn find(&self, key: &[u8], visitor: &mut dyn FnMut(&[u8])) -> Result<()> {
+    pub fn find(&self, key: &[u8], reuse: Reuse, visitor: &mut dyn FnMut(&[u8])) -> Result<()> {
         let Some(root) = self.commit.root else {
             return Ok(());
         };
-        let (mut at, mut page) = self.descend(root, key)?;
+        let (mut at, mut page) = self.descend(root, key, reuse)?;
         for _ in 0..LEVELS_MAX {
             match page[0] {
                 BRANCH => {
                     let branch = Branch::new(&page);
                     at = branch.child(branch.find(key));
-                    page = self.file.page(at, Reuse::Likely)?;
+                    page = self.file.page(at, reuse)?;
                 }
                 LEAF | WIDE_LEAF => {
                     let leaf = Leaf::new(&page);
@@ -150,7 +151,9 @@ impl Tree {
     /// Returns a copy of a value, unless it is missing.
     pub fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>> {
         let mut found = None;
-        self.find(key, &mut |value| found = Some(value.to_vec()))?;
+        self.find(key, Reuse::Likely, &mut |value| {
+            found = Some(value.to_vec());
+        })?;
         Ok(found)
     }
 

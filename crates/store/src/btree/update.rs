@@ -31,6 +31,7 @@ pub(super) enum Edit<'a> {
 }
 
 impl Edit<'_> {
+    #[inline]
     pub fn key(&self) -> &[u8] {
         match self {
             Self::Memtable(row) => row.row_key(),
@@ -59,6 +60,9 @@ pub(super) struct Batch<'b, 'a> {
     pub moved: &'b [u64],
     /// The number of replaced blocks after which no further edit is taken.
     pub replaced_max: u64,
+    /// Up to this many unchanged leaves between changed ones are copied along. Otherwise the blocks that become free, and so the
+    /// writes of the next commit, would be scattered.
+    pub bridged_max: usize,
 }
 
 impl<'b, 'a> Batch<'b, 'a> {
@@ -70,6 +74,7 @@ impl<'b, 'a> Batch<'b, 'a> {
             packed,
             moved: &[],
             replaced_max: u64::MAX,
+            bridged_max: 0,
         }
     }
 }
@@ -112,6 +117,7 @@ pub(super) fn update(
         tree,
         cleared: batch.cleared,
         moved: batch.moved,
+        bridged_max: batch.bridged_max,
         has_orphans: false,
         edits: (edits as &mut dyn Iterator<Item = _>).peekable(),
         builder: Builder::new(pages, batch.packed),
@@ -119,7 +125,7 @@ pub(super) fn update(
         replaced_blocks,
     };
     if let Some(root) = tree.commit.root {
-        update.subtree(root, tree.height(root)?, (None, None), false)?;
+        update.subtree(root, tree.height(root)?, (None, None), Siblings::default())?;
     }
     update.apply_while(|_| true)?;
     let commit = Commit {
@@ -134,10 +140,19 @@ pub(super) fn update(
     })
 }
 
+/// What the siblings of a page mean for it.
+#[derive(Clone, Copy, Default)]
+struct Siblings {
+    ends_section: bool,
+    /// Whether it is a leaf in a short gap between changed ones.
+    is_bridged: bool,
+}
+
 struct Update<'u, 'a, 'f> {
     tree: &'u Tree,
     cleared: &'u [KeySpan],
     moved: &'u [u64],
+    bridged_max: usize,
     /// Whether the blocks below a dropped branch are unknown.
     has_orphans: bool,
     edits: Peekable<&'u mut (dyn Iterator<Item = Edit<'a>> + 'u)>,
@@ -152,7 +167,7 @@ impl Update<'_, '_, '_> {
         at: PageRef,
         height: usize,
         fences: Fences<'_>,
-        ends_section: bool,
+        siblings: Siblings,
     ) -> Result<(), Abort> {
         let (lower, upper) = fences;
         let is_in_page = |key: &[u8]| upper.is_none_or(|upper| !is_less(upper, key));
@@ -166,7 +181,7 @@ impl Update<'_, '_, '_> {
         let cleared = cleared.filter(|span| upper.is_none_or(|upper| !span.starts_after(upper)));
         let is_touched =
             cleared.is_some() || self.edits.peek().is_some_and(|edit| is_in_page(edit.key()));
-        let is_appended_to = ends_section
+        let is_appended_to = siblings.ends_section
             && offset_of(at.blocks) <= LEAF_BYTES_MAX as u64
             && self
                 .edits
@@ -174,25 +189,20 @@ impl Update<'_, '_, '_> {
                 .is_some_and(|edit| section(edit.key()) == upper.and_then(section));
         let is_merged =
             is_appended_to || at.blocks == 1 && self.builder.is_underfull(height, lower);
-        let is_moved = self.moved.binary_search(&at.block).is_ok();
+        let is_bridged = siblings.is_bridged && at.blocks == 1;
+        let is_moved = is_bridged || self.moved.binary_search(&at.block).is_ok();
         let bounds = [lower, upper].map(Option::unwrap_or_default);
         match (is_touched || is_merged || is_moved).then(|| self.read(at, height, fences)) {
             Some(Ok(page)) if height > 0 => {
                 self.replace(at);
-                let branch = Branch::new(&page);
-                (0..=branch.separators).try_for_each(|index| {
-                    let fences = branch.fences(index, fences);
-                    let ends_section =
-                        index < branch.separators && branch.child(index + 1).is_empty();
-                    self.subtree(branch.child(index), height - 1, fences, ends_section)
-                })
+                self.branch(Branch::new(&page), height, fences)
             }
             Some(Ok(page)) if !is_touched && !is_merged => {
-                let copy = self
-                    .builder
-                    .relocate(at, &page)?
-                    .inspect(|_| self.replace(at));
-                Ok(self.builder.push_subtree(copy.unwrap_or(at), 0, bounds)?)
+                if is_bridged || self.builder.has_room_before(at) {
+                    self.replace(at);
+                    return Ok(self.builder.push_copy(&page, bounds)?);
+                }
+                Ok(self.builder.push_subtree(at, 0, bounds)?)
             }
             Some(Ok(page)) => {
                 self.leaf(at, &page)?;
@@ -222,6 +232,37 @@ impl Update<'_, '_, '_> {
             Some(Err(error)) if is_touched => Err(error.into()),
             _ => Ok(self.builder.push_subtree(at, height, bounds)?),
         }
+    }
+
+    fn branch(
+        &mut self,
+        branch: Branch<'_>,
+        height: usize,
+        fences: Fences<'_>,
+    ) -> Result<(), Abort> {
+        // The last child in which an edit would end a short gap.
+        let mut reach = None;
+        for index in 0..=branch.separators {
+            let mut has_edit_up_to = |index: usize| {
+                let (_, upper) = branch.fences(index.min(branch.separators), fences);
+                let edit = self.edits.peek();
+                edit.is_some_and(|edit| upper.is_none_or(|upper| !is_less(upper, edit.key())))
+            };
+            let siblings = Siblings {
+                ends_section: index < branch.separators && branch.child(index + 1).is_empty(),
+                is_bridged: reach.is_some_and(|reach| index < reach && has_edit_up_to(reach)),
+            };
+            if height == 1 && has_edit_up_to(index) {
+                reach = Some(index + self.bridged_max + 1);
+            }
+            self.subtree(
+                branch.child(index),
+                height - 1,
+                branch.fences(index, fences),
+                siblings,
+            )?;
+        }
+        Ok(())
     }
 
     fn read(&self, at: PageRef, height: usize, fences: Fences<'_>) -> Result<Page> {
@@ -280,7 +321,22 @@ impl Update<'_, '_, '_> {
     }
 
     /// Applies the edits before a stored row, and returns whether that row survives.
+    #[inline(always)]
+    #[allow(clippy::inline_always)] // Most rows of a leaf need only this test.
     fn merge_row(&mut self, key: &[u8], value: &[u8]) -> Result<bool, Abort> {
+        if self.cleared.is_empty()
+            && self
+                .edits
+                .peek()
+                .is_none_or(|edit| is_less(key, edit.key()))
+        {
+            return Ok(true);
+        }
+        self.merge_edits(key, value)
+    }
+
+    #[inline(never)]
+    fn merge_edits(&mut self, key: &[u8], value: &[u8]) -> Result<bool, Abort> {
         while let [span, later @ ..] = self.cleared
             && !span.ends_after(key)
         {

@@ -109,6 +109,9 @@ impl Writer {
 
     fn write_header(&mut self, backing: &dyn Backing, header: &Header) -> Result<()> {
         let info = &self.tree.file.info;
+        if info.is_temporary {
+            return Ok(());
+        }
         if self.has_failed_sync {
             return Err(info.io(SYNC, io::Error::other("an earlier sync has failed")));
         }

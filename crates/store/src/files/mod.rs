@@ -105,6 +105,15 @@ impl DatabaseFiles {
         if !read_only {
             info.on_damage = Arc::clone(&self.on_damage);
         }
+        self.list_btree(info, file, read_only)
+    }
+
+    fn list_btree(
+        &self,
+        info: FileInfo,
+        file: Arc<dyn Backing>,
+        read_only: bool,
+    ) -> Result<Arc<BTreeFile>> {
         let btree = Arc::new(BTreeFile::open(info, file, &self.memory, read_only)?);
         let mut btrees = lock(&self.btrees);
         btrees.retain(|btree| btree.strong_count() > 0);

@@ -1,4 +1,4 @@
-//! Spill files: anonymous temporary files for the runs of an external sort.
+//! Spill files: anonymous temporary files for the runs of an external sort, and for [spilled](crate::spill) memtables.
 //!
 //! 1. A file is removed before its first write. Only a loss of power during a delayed delete leaves it behind, as trash.
 //! 2. The file of an encrypted database is encrypted, with a key of its own.
@@ -9,6 +9,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use super::DatabaseFiles;
+use crate::btree::{BTreeFile, FileInfo};
 use crate::error::{Error, Result, WRITE};
 use crate::fs::{Backing, DiskFolder, Folder};
 
@@ -80,6 +81,20 @@ impl SpillFile {
 
 impl DatabaseFiles {
     pub(crate) fn spill_file(&self, read_only: bool) -> Result<SpillFile> {
+        let (file, path) = self.temporary_file(read_only)?;
+        Ok(SpillFile { file, path, end: 0 })
+    }
+
+    /// Returns an empty B+ tree in a spill file.
+    pub(crate) fn spill_btree(&self, read_only: bool) -> Result<Arc<BTreeFile>> {
+        let (file, path) = self.temporary_file(read_only)?;
+        let mut info = FileInfo::new(self.database.clone(), path);
+        info.is_temporary = true;
+        self.list_btree(info, file, true)
+    }
+
+    /// Returns a new file, and the path of its folder.
+    fn temporary_file(&self, read_only: bool) -> Result<(Arc<dyn Backing>, PathBuf)> {
         let (file, path) = if read_only && self.folder.is_durable() {
             let folder = std::env::temp_dir();
             (
@@ -96,6 +111,6 @@ impl DatabaseFiles {
             cause,
         })?;
         let file = self.init_encryption(&self.subfolder, file, self.is_encrypted())?;
-        Ok(SpillFile { file, path, end: 0 })
+        Ok((file, path))
     }
 }

@@ -21,7 +21,7 @@ use crate::statistics::Counters;
 use crate::sweep::Sweeper;
 use crate::sync::lock;
 use crate::txn::{Leases, Limits, Pipeline, Quorum, StopReason};
-use crate::wal::{Wal, WalClient};
+use crate::wal::Wal;
 
 /// The components of one open database, shared by all its handles.
 pub(crate) struct Instance {

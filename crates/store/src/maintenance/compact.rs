@@ -22,7 +22,7 @@ use crate::ids::StreamId;
 use crate::instance::Instance;
 use crate::metadata::progress_rows;
 use crate::mvcc::{FrozenMemtable, Version};
-use crate::rows::split_row_key;
+use crate::rows::{Direction, split_row_key};
 use crate::write_set::Writes;
 
 /// The maximum bytes of keys and values copied per commit.
@@ -132,9 +132,12 @@ impl Compaction {
         // The WAL position sorts first, so the first chunk has copied it.
         let progress = progress_rows(stream, frozen.progress);
         let copied = Bound::Included(self.cursor.as_deref().unwrap_or_default());
-        let memtable = &frozen.memtable;
-        self.target
-            .write_memtable(memtable, copied, &progress, &self.packed)?;
+        // Nothing is spilled while the compaction has the file.
+        let rows =
+            frozen
+                .memtable
+                .range(u64::MAX, (Bound::Unbounded, copied), Direction::Ascending);
+        self.target.write_rows(rows, &progress, &self.packed)?;
         Ok(())
     }
 }

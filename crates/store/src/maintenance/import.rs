@@ -14,9 +14,9 @@ use std::ops::{Bound, ControlFlow};
 use crate::error::{Error, Result};
 use crate::ids::{Scope, TableId};
 use crate::instance::Instance;
+use crate::memory::reserve_mapped;
 use crate::metadata::IMPORTS_KEY;
 use crate::mvcc::Layer;
-use crate::platform;
 use crate::rows::{Direction, DuplicateKey, Row, TABLE_BYTES, check_size};
 use crate::sync::lock;
 use crate::write_set::Writes;
@@ -178,20 +178,6 @@ impl Import {
     }
 }
 
-/// Moves a growing buffer to its own memory mapping, whose unused part takes no memory. Below 32 MiB, glibc may keep it
-/// and each of its earlier sizes in the arena of this thread permanently (`M_MMAP_THRESHOLD` in `mallopt(3)`).
-#[inline]
-fn reserve_mapped<T>(buffer: &mut Vec<T>) -> &mut Vec<T> {
-    const MAPPED_BYTES: usize = 32 << 20;
-    if platform::IS_GLIBC_64
-        && (384 << 10..MAPPED_BYTES).contains(&(buffer.capacity() * size_of::<T>()))
-    {
-        // Without it, the buffer grows as usual.
-        let _ = buffer.try_reserve_exact(MAPPED_BYTES / size_of::<T>() + 1);
-    }
-    buffer
-}
-
 /// Returns the first bytes of a key as a number that sorts as they do.
 fn prefix(key: &[u8]) -> u64 {
     if let Some(first) = key.first_chunk() {
@@ -275,7 +261,8 @@ fn is_in_memory(inner: &Instance, rows: &Import) -> Result<bool> {
             .filter_map(|entry| entry.writes.table(table));
         let is_queued = queued.any(|writes| writes.range(range).next().is_some());
         let layers = head.published.layers(table, range, Direction::Ascending);
-        if is_queued || layers.into_iter().any(Layer::has_any) {
+        let mut found = layers.into_iter().map(Layer::has_any);
+        if is_queued || found.try_fold(false, |any, has| has.map(|has| any || has))? {
             return Ok(true);
         }
     }

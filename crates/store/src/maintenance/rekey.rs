@@ -10,7 +10,7 @@ use crate::fs::WAL_FOLDER;
 use crate::instance::Instance;
 use crate::registry::Registry;
 use crate::sync::lock;
-use crate::wal::{Wal, WalClient};
+use crate::wal::Wal;
 
 /// Encrypts a database. A crash leaves it as it was, or encrypted.
 ///

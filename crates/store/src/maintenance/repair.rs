@@ -11,7 +11,6 @@ use crate::ids::TableId;
 use crate::instance::Instance;
 use crate::metadata::partial_row;
 use crate::rows::{Row, to_row_key};
-use crate::wal::WalClient;
 
 /// A page that a read or a checkpoint has found damaged; see [`Database::damaged_pages`](crate::Database::damaged_pages).
 #[derive(Debug)]

@@ -9,7 +9,6 @@ use crate::error::Result;
 use crate::instance::Instance;
 use crate::registry::Registry;
 use crate::shrink::shrink;
-use crate::wal::WalClient;
 
 /// Fewer tombstones do not slow readers down.
 const TOMBSTONES_MIN: usize = 64;
@@ -21,9 +20,12 @@ const SHRINK_BYTES: RangeInclusive<u64> = 512 << 10..=16 << 20;
 /// A shorter WAL is not worth another segment.
 const WAL_BYTES_MIN: u64 = 2 << 20;
 
-/// Checkpoints if there are many tombstones.
+/// Checkpoints if readers have to pass many tombstones, or a spill tree.
 pub(crate) fn drop_tombstones(inner: &Instance) -> Result<()> {
-    if inner.pipeline.last_published().active.tombstones() >= TOMBSTONES_MIN {
+    let published = inner.pipeline.last_published();
+    let is_due = published.active.tombstones() >= TOMBSTONES_MIN || published.spilled.is_some();
+    drop(published);
+    if is_due {
         let _file_lock = inner.file.lock_file()?;
         inner.checkpointer.flush_locked()?;
     }

@@ -1,5 +1,8 @@
 //! The page cache of all files of a store: sharded, with second-chance (CLOCK) eviction.
 //!
+//! A full cache keeps most new pages only for a short *probation*, unless they are read again (bimodal insertion; Qureshi et
+//! al., 2007). So scattered reads of a large file do not evict its branches, and reuse a few buffers that the CPU has cached.
+//!
 //! An entry is valid only for the checksum that it was verified against, so a reused page needs no invalidation.
 
 use std::collections::{HashMap, VecDeque};
@@ -12,6 +15,10 @@ use crate::sync::{read, write};
 const SHARDS: usize = 16;
 /// The number of pages in use that one eviction skips, because their buffers cannot be reused.
 const SKIPS_MAX: usize = 16;
+/// The number of evictions in its shard that a page on probation survives.
+const PROBATION_PAGES: usize = 2;
+/// One in so many pages skips the probation, so that the cache follows a changing working set.
+const ADMISSION_PERIOD: usize = 8;
 /// The memory overhead of an entry.
 const ENTRY_BYTES: usize = 128;
 /// The cache lines with the offsets and keys of a usual leaf.
@@ -47,6 +54,8 @@ struct Shard {
     bytes: usize,
     /// The number of entries retired since the last cleanup.
     retired: usize,
+    /// The number of pages that have replaced others.
+    replacements: usize,
 }
 
 struct Entry {
@@ -133,13 +142,14 @@ impl PageCache {
             return read(None);
         };
         let mut shard = write(lock);
+        let place = shard.place(reuse, bytes_left);
         let evicted = shard.shrink_to(bytes_left).or_else(|| shard.take_spare());
         // Account for it now, or another thread would fill the space with a new buffer.
         shard.bytes += cost;
         drop(shard);
         let loaded = read(evicted.filter(|buffer| buffer.len() == length));
         match &loaded {
-            Ok(page) => write(lock).insert(key, checksum, page, reuse),
+            Ok(page) => write(lock).insert(key, checksum, page, place),
             Err(_) => write(lock).bytes -= cost,
         }
         loaded
@@ -165,7 +175,22 @@ impl PageCache {
 }
 
 impl Shard {
-    fn insert(&mut self, key: CacheKey, checksum: [u8; 16], page: &Arc<[u8]>, reuse: Reuse) {
+    /// Returns the number of evictions that a new page is to survive.
+    fn place(&mut self, reuse: Reuse, bytes_left: usize) -> usize {
+        if reuse != Reuse::Likely {
+            return 0;
+        }
+        if self.bytes <= bytes_left || !self.spare.is_empty() {
+            return usize::MAX;
+        }
+        self.replacements = self.replacements.wrapping_add(1);
+        match self.replacements % ADMISSION_PERIOD {
+            0 => usize::MAX,
+            _ => PROBATION_PAGES,
+        }
+    }
+
+    fn insert(&mut self, key: CacheKey, checksum: [u8; 16], page: &Arc<[u8]>, place: usize) {
         let entry = Entry {
             page: Some(Arc::clone(page)),
             checksum: std::array::from_fn(|at| checksum[at]),
@@ -173,8 +198,7 @@ impl Shard {
         };
         match self.entries.insert(key, entry) {
             Some(replaced) => self.spare.extend(replaced.page),
-            None if reuse == Reuse::Likely => self.clock.push_back(key),
-            None => self.clock.push_front(key),
+            None => self.clock.insert(place.min(self.clock.len()), key),
         }
     }
 
@@ -280,6 +304,18 @@ mod tests {
         assert_eq!(read(&cache, 0..100, Reuse::Likely), 0);
         cache.shrink_to(0);
         assert_eq!(cache.bytes(), 0);
+    }
+
+    #[test]
+    fn scattered_reads_keep_the_pages_that_are_read_again() {
+        let cache = PageCache::default();
+        let round = |round: u64| {
+            read(&cache, 1_000 * round..1_000 * round + 500, Reuse::Likely);
+            read(&cache, 0..50, Reuse::Likely)
+        };
+        // They arrive in a full cache, and twice its size is read between two uses.
+        let hits = (1..200).map(round).skip(150).sum::<usize>();
+        assert!(hits > 49 * 50 / 2, "{hits}");
     }
 
     #[test]

@@ -4,19 +4,17 @@
 //! arena, so the process would grow each time.
 
 mod cache;
+mod mapped;
 mod prefetch;
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex};
 
 pub(crate) use self::cache::{PageCache, Reuse};
+pub(crate) use self::mapped::reserve_mapped;
 pub(crate) use self::prefetch::PREFETCH_KEYS;
 pub(crate) use self::prefetch::prefetch_start;
-use crate::sync::lock;
 
-/// The usual size of a memtable's buffers. It is that of a cached page with its reference counts, so that the allocator can reuse the
-/// pages that the cache gives up.
-pub(crate) const CHUNK_BYTES: usize = 4_096 + 16;
 /// Reservations are multiples of this, so that most changes touch nothing shared.
 const STEP_BYTES: usize = 32 << 10;
 /// The divisor of the budget that gives the minimum size of the page cache.
@@ -31,8 +29,6 @@ pub struct MemoryBudget {
     /// The most that was reserved for each purpose, up to its share of the budget.
     peaks: [AtomicUsize; 5],
     pub(crate) cache: PageCache,
-    /// The buffers of checkpointed memtables. If they were freed, the allocator would keep a memtable's worth for each thread that writes.
-    spare_chunks: Mutex<Vec<Vec<u8>>>,
 }
 
 /// The purpose of a [`Reservation`].
@@ -58,7 +54,6 @@ impl MemoryBudget {
             reserved: Default::default(),
             peaks: Default::default(),
             cache: PageCache::default(),
-            spare_chunks: Mutex::default(),
         })
     }
 
@@ -85,21 +80,6 @@ impl MemoryBudget {
             usage,
             bytes: AtomicUsize::new(0),
         }
-    }
-
-    /// Returns an empty buffer for a memtable.
-    pub(crate) fn chunk(&self, bytes: usize) -> Vec<u8> {
-        let spare = (bytes == CHUNK_BYTES).then(|| lock(&self.spare_chunks).pop());
-        spare.flatten().unwrap_or_else(|| Vec::with_capacity(bytes))
-    }
-
-    /// Takes back the buffers of a memtable, up to the share of the memtables.
-    pub(crate) fn recycle_chunks(&self, chunks: &mut Vec<Vec<u8>>) {
-        chunks.retain(|chunk| chunk.capacity() == CHUNK_BYTES);
-        chunks.iter_mut().for_each(Vec::clear);
-        let mut spare = lock(&self.spare_chunks);
-        let room = (Self::memtable_share(self.bytes) / CHUNK_BYTES).saturating_sub(spare.len());
-        spare.extend(chunks.drain(..room.min(chunks.len())));
     }
 
     pub(crate) fn cache_bytes_max(&self) -> usize {

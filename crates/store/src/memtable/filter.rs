@@ -9,6 +9,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 /// The maximum number of bits that a row sets.
 const BITS_PER_ROW: u32 = 4;
+/// The ratio of the rows' size in memtables to the size of their filter.
+const SHARE: usize = 64;
 
 #[derive(Debug)]
 pub(crate) struct BloomFilter {
@@ -17,15 +19,19 @@ pub(crate) struct BloomFilter {
 }
 
 impl BloomFilter {
-    /// Creates a filter that takes about `bytes` of memory.
-    pub(crate) fn new(bytes: usize) -> Self {
-        let count = (bytes / 8).max(1).next_power_of_two();
+    /// Creates a filter for rows that take about so many bytes in memtables.
+    pub(crate) fn new(memtable_bytes: usize) -> Self {
+        let count = (memtable_bytes / SHARE / 8).max(1).next_power_of_two();
         Self {
             words: (0..count).map(|_| AtomicU64::new(0)).collect(),
         }
     }
 
-    /// Adds a row, before a reader can see it. The latch of the memtable keeps other writers out.
+    pub(crate) fn bytes(&self) -> usize {
+        size_of_val(&*self.words)
+    }
+
+    /// Adds a row, before a reader can see it. The caller keeps other writers out.
     pub(crate) fn add(&self, row_key: &[u8]) {
         let (word, bits) = self.probe(row_key);
         word.store(word.load(Ordering::Relaxed) | bits, Ordering::Relaxed);
@@ -60,7 +66,7 @@ mod tests {
                 key.rotate_left(8 - length.min(8));
                 key
             };
-            let filter = BloomFilter::new(1_250 * 2);
+            let filter = BloomFilter::new(1_250 * 2 * SHARE);
             for number in 0..1_000 {
                 filter.add(&key(number));
             }

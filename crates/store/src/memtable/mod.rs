@@ -12,6 +12,7 @@
 
 mod arena;
 mod filter;
+mod leaf;
 mod range;
 mod sorted;
 #[cfg(test)]
@@ -22,7 +23,7 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock, RwLock};
 
 use self::arena::{Row, Value};
-use self::filter::BloomFilter;
+pub(crate) use self::filter::BloomFilter;
 pub(crate) use self::range::MemtableRange;
 use self::sorted::SortedRows;
 use crate::ids::TableId;
@@ -37,8 +38,6 @@ use crate::write_set::{Effect, Writes};
 const BATCH_ROWS: usize = 64;
 /// From this many rows on, a filter is worth its memory.
 const FILTERED_ROWS_MIN: usize = 2_048;
-/// The ratio of the memtable's maximum size to its Bloom filter's size.
-const FILTER_SHARE: usize = 64;
 /// The cost of a checkpoint in skipped tombstones: a fixed number, and the bytes that add one more.
 const CHECKPOINT_TOMBSTONES: (usize, usize) = (50_000, 4);
 
@@ -69,6 +68,11 @@ impl MemtableRow {
         Self(Key::new(key), value)
     }
 
+    /// Returns a row, or a tombstone for `None`.
+    pub(crate) fn copy(key: &[u8], value: Option<&[u8]>) -> Self {
+        Self(Key::new(key), value.map(WriteValue::from))
+    }
+
     #[inline]
     pub(crate) fn row_key(&self) -> &[u8] {
         self.0.bytes()
@@ -94,7 +98,7 @@ impl Memtable {
     pub(crate) fn new(bytes_max: usize, memory: &Arc<MemoryBudget>) -> Self {
         let [bytes, tombstones, skipped_tombstones] = Default::default();
         Self {
-            rows: RwLock::new(SortedRows::new(memory)),
+            rows: RwLock::default(),
             filter: OnceLock::new(),
             reservation: memory.reserve(Usage::Memtables),
             bytes_max,
@@ -178,7 +182,7 @@ impl Memtable {
             return self.filter.get();
         }
         Some(self.filter.get_or_init(|| {
-            let filter = BloomFilter::new(self.bytes_max / FILTER_SHARE);
+            let filter = BloomFilter::new(self.bytes_max);
             rows.visit(Bound::Unbounded, Direction::Ascending, 0, &mut |key, _| {
                 filter.add(key);
                 true

@@ -1,99 +1,102 @@
-//! The sorted index of a memtable: a B+ tree whose leaves hold the locations of rows in the [arena](super::arena).
+//! The sorted index of a memtable: a B+ tree whose [leaves](super::leaf) point to rows in the [arena](super::arena).
 //!
 //! Rows sort by key, and the versions of a key from the newest to the oldest. Versions begin at 1.
 
-use std::cmp::{Ordering, Reverse};
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::ops::Bound;
-use std::sync::Arc;
 
-use super::arena::{Arena, Location, Row};
+use super::arena::Row;
+use super::leaf::{Heap, Leaf, Position};
 use crate::key::Key;
-use crate::memory::MemoryBudget;
-use crate::rows::Direction;
+use crate::rows::{Direction, common_prefix};
 
-const LEAF_ROWS_MAX: usize = 64;
 /// The memory of a row in its leaf, with its share of the unused space and of the tree above.
-const SLOT_BYTES: usize = 14;
+const SLOT_BYTES: usize = 15;
 /// The number of versions of a key from which a scan searches instead of stepping over them.
 const STEPPED_VERSIONS_MAX: usize = 12;
 
-/// A key and a version. The rows *before* it have a smaller key, or that key and a later version.
-type Position<'k> = (&'k [u8], u64);
+/// An owned [`Position`].
+#[derive(Debug, PartialEq, Eq)]
+struct Fence(Key, u64);
 
-#[derive(Debug)]
+impl Fence {
+    fn new((key, version): Position<'_>) -> Self {
+        Self(Key::new(key), version)
+    }
+}
+
+impl Ord for Fence {
+    #[inline(always)]
+    #[allow(clippy::inline_always)] // The call costs more than most comparisons.
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.0.cmp(&other.0).then_with(|| other.1.cmp(&self.1))
+    }
+}
+
+impl PartialOrd for Fence {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+#[derive(Debug, Default)]
 pub(super) struct SortedRows {
-    arena: Arena,
+    heap: Heap,
     /// All leaves but the last, each under the greatest position that it may have.
-    leaves: BTreeMap<(Key, Reverse<u64>), Vec<Location>>,
-    last: Vec<Location>,
+    leaves: BTreeMap<Fence, Leaf>,
+    last: Leaf,
     len: usize,
 }
 
-fn separator((key, version): Position<'_>) -> (Key, Reverse<u64>) {
-    (Key::new(key), Reverse(version))
-}
-
-/// Returns the number of rows of a leaf that are before a position.
-#[inline]
-fn count_before(arena: &Arena, leaf: &[Location], (key, version): Position<'_>) -> usize {
-    leaf.partition_point(|location| match arena.split_key(*location).0.cmp(key) {
-        Ordering::Equal => arena.row(*location).version > version,
-        order => order.is_lt(),
-    })
-}
-
 impl SortedRows {
-    pub fn new(memory: &Arc<MemoryBudget>) -> Self {
-        Self {
-            arena: Arena::new(memory),
-            leaves: BTreeMap::new(),
-            last: Vec::new(),
-            len: 0,
-        }
-    }
-
     pub const fn len(&self) -> usize {
         self.len
     }
 
     /// Returns the memory taken, which is 0 without rows.
     pub const fn bytes(&self) -> usize {
-        self.arena.bytes + SLOT_BYTES * self.len
+        self.heap.arena.bytes() + SLOT_BYTES * self.len
     }
 
-    /// Returns the leaf of a position, and the arena.
-    fn leaf_mut(&mut self, position: Position<'_>) -> (&mut Vec<Location>, &mut Arena) {
-        let found = self.leaves.range_mut(separator(position)..).next();
+    /// Returns the leaf of a position, and the heap.
+    fn leaf_mut(&mut self, position: Position<'_>) -> (&mut Leaf, &mut Heap) {
+        let found = self.leaves.range_mut(Fence::new(position)..).next();
         (
             found.map_or(&mut self.last, |(_, leaf)| leaf),
-            &mut self.arena,
+            &mut self.heap,
         )
     }
 
     pub fn insert(&mut self, row: Row<'_>) {
         self.len += 1;
-        let position = (row.key, row.version);
-        let (leaf, arena) = self.leaf_mut(position);
-        leaf.insert(count_before(arena, leaf, position), arena.push(row));
-        if leaf.len() == LEAF_ROWS_MAX {
-            let first = leaf.drain(..LEAF_ROWS_MAX / 2).collect::<Vec<_>>();
-            let end = arena.row(first[first.len() - 1]);
-            let end = separator((end.key, end.version));
-            self.leaves.insert(end, first);
+        let (leaf, heap) = self.leaf_mut((row.key, row.version));
+        if let Some(first) = leaf.insert(heap, row) {
+            self.add_leaf(first);
         }
+    }
+
+    /// Adds the first half of a leaf that was split.
+    fn add_leaf(&mut self, mut leaf: Leaf) {
+        let slots = leaf.slots(&self.heap);
+        let end = self.heap.arena.row(slots[slots.len() - 1].offset());
+        let fence = Fence::new((end.key, end.version));
+        if let Some((lower, _)) = self.leaves.range(..&fence).next_back() {
+            leaf.narrow(&mut self.heap, common_prefix(&lower.0, &fence.0));
+        }
+        if let Some((upper, rest)) = self.leaves.range_mut(&fence..).next() {
+            rest.narrow(&mut self.heap, common_prefix(&fence.0, &upper.0));
+        }
+        self.leaves.insert(fence, leaf);
     }
 
     /// Removes one version of a row, if it exists.
     pub fn remove(&mut self, key: &[u8], version: u64) {
-        let (leaf, arena) = self.leaf_mut((key, version));
-        let at = count_before(arena, leaf, (key, version));
-        let found = leaf.get(at).map(|location| arena.row(*location));
-        if found.is_some_and(|row| (row.key, row.version) == (key, version)) {
-            arena.release(leaf.remove(at));
+        let (leaf, heap) = self.leaf_mut((key, version));
+        if leaf.remove(heap, (key, version)) {
             self.len -= 1;
             if self.len == 0 {
-                *self = Self::new(&self.arena.memory);
+                *self = Self::default();
             }
         }
     }
@@ -101,15 +104,12 @@ impl SortedRows {
     /// Returns the rows that are not before a position, ascending.
     #[inline]
     fn rows_from(&self, position: Position<'_>) -> impl Iterator<Item = Row<'_>> + use<'_> {
-        let mut later = self
-            .leaves
-            .range(separator(position)..)
-            .map(|(_, leaf)| leaf)
-            .chain([&self.last]);
+        let (heap, later) = (&self.heap, self.leaves.range(Fence::new(position)..));
+        let mut later = later.map(|(_, leaf)| leaf).chain([&self.last]);
         let leaf = later.next().unwrap_or(&self.last);
-        let locations = leaf[count_before(&self.arena, leaf, position)..].iter();
-        let locations = locations.chain(later.flatten());
-        locations.map(|location| self.arena.row(*location))
+        let slots = leaf.slots(heap)[leaf.count_before(heap, position)..].iter();
+        let slots = slots.chain(later.flat_map(|leaf| leaf.slots(heap)));
+        slots.map(|slot| heap.arena.row(slot.offset()))
     }
 
     /// Returns the rows before a position, or all of them, descending.
@@ -117,18 +117,19 @@ impl SortedRows {
         &self,
         position: Option<Position<'_>>,
     ) -> impl Iterator<Item = Row<'_>> + use<'_> {
+        let heap = &self.heap;
         let (first, earlier) = match position {
-            None => (&self.last[..], self.leaves.range(..)),
+            None => (self.last.slots(heap), self.leaves.range(..)),
             Some(position) => {
-                let separator = separator(position);
-                let found = self.leaves.range(&separator..).next();
+                let fence = Fence::new(position);
+                let found = self.leaves.range(&fence..).next();
                 let leaf = found.map_or(&self.last, |(_, leaf)| leaf);
-                let count = count_before(&self.arena, leaf, position);
-                (&leaf[..count], self.leaves.range(..separator))
+                let count = leaf.count_before(heap, position);
+                (&leaf.slots(heap)[..count], self.leaves.range(..fence))
             }
         };
-        let locations = earlier.flat_map(|(_, leaf)| leaf).chain(first).rev();
-        locations.map(|location| self.arena.row(*location))
+        let slots = earlier.flat_map(|(_, leaf)| leaf.slots(heap)).chain(first);
+        slots.rev().map(|slot| heap.arena.row(slot.offset()))
     }
 
     /// Returns the newest row with this key up to `version`.

@@ -1,5 +1,5 @@
-//! The merging iterator for range scans. It combines uncommitted write sets, memtables and the B+ tree file in key
-//! order, and the newest value of a key wins.
+//! The merging iterator for range scans. It combines uncommitted write sets, memtables, the spill tree and the B+ tree
+//! file in key order, and the newest value of a key wins.
 //!
 //! Invariants:
 //! 1. Every layer is at its first key that was not yet returned or hidden; the rows of the file are
@@ -12,6 +12,7 @@ use std::ops::ControlFlow;
 
 use super::ScanItem;
 use super::file_range::FileRange;
+use super::spill_tree::SpillRange;
 use crate::error::Result;
 use crate::memtable::MemtableRange;
 use crate::rows::{Direction, KeyRange, is_empty_range};
@@ -26,6 +27,8 @@ pub(crate) enum Layer<'a> {
     },
     /// A memtable, and the number of bytes to strip from the start of its row keys.
     Memory(MemtableRange<'a>, usize),
+    /// The same for the spill tree.
+    Spilled(SpillRange<'a>, usize),
 }
 
 impl<'a> Layer<'a> {
@@ -40,23 +43,53 @@ impl<'a> Layer<'a> {
     }
 
     /// Returns whether an unread layer has any entry.
-    pub(crate) fn has_any(mut self) -> bool {
-        self.advance(Direction::Ascending);
-        self.key().is_some()
+    pub(crate) fn has_any(mut self) -> Result<bool> {
+        self.advance(Direction::Ascending)?;
+        Ok(self.key().is_some())
+    }
+
+    /// Returns the size of the keys and values of an unread layer.
+    pub(crate) fn bytes(mut self) -> Result<u64> {
+        let mut bytes = 0;
+        loop {
+            self.advance(Direction::Ascending)?;
+            let Some(key) = self.key() else {
+                return Ok(bytes);
+            };
+            let value = self.apply_to(Resolution::Open(None)).with_base(None);
+            bytes += value.map_or(0, |value| key.len() + value.len()) as u64;
+        }
+    }
+
+    /// Applies its current entry below those of newer layers.
+    #[inline]
+    fn apply_to<'r>(&'r self, value: Resolution<'r>) -> Resolution<'r> {
+        match self {
+            Self::Writes { head: None, .. } => value,
+            Self::Writes {
+                head: Some((_, effect)),
+                ..
+            } => value.apply_older(effect),
+            Self::Memory(range, _) => value.apply_older_row(range.value()),
+            Self::Spilled(range, _) => value.apply_older_row(range.value()),
+        }
     }
 
     fn key(&self) -> Option<&[u8]> {
         match self {
             Self::Writes { head, .. } => head.map(|(key, _)| key.bytes()),
             Self::Memory(range, prefix_bytes) => range.row_key()?.get(*prefix_bytes..),
+            Self::Spilled(range, prefix_bytes) => range.row_key()?.get(*prefix_bytes..),
         }
     }
 
-    fn advance(&mut self, direction: Direction) {
+    fn advance(&mut self, direction: Direction) -> Result<()> {
         match self {
             Self::Writes { range, head } => *head = direction.next(range),
             Self::Memory(range, _) => range.advance(),
+            Self::Spilled(range, _) => range.advance()?,
         }
+        Ok(())
     }
 }
 
@@ -73,20 +106,20 @@ pub(crate) struct Merge<'a> {
 impl<'a> Merge<'a> {
     /// Merges `layers`, newest first, over `stored`, all within the same range.
     pub(crate) fn new(
-        layers: impl Iterator<Item = Layer<'a>>,
+        mut layers: Vec<Layer<'a>>,
         stored: FileRange<'a>,
         direction: Direction,
-    ) -> Self {
-        let layers = layers.filter_map(|mut layer| {
-            layer.advance(direction);
-            layer.key().is_some().then_some(layer)
-        });
-        Self {
-            layers: layers.collect(),
+    ) -> Result<Self> {
+        for layer in &mut layers {
+            layer.advance(direction)?;
+        }
+        layers.retain(|layer| layer.key().is_some());
+        Ok(Self {
+            layers,
             stored,
             is_peeked: false,
             direction,
-        }
+        })
     }
 
     /// Calls `visitor` with each row or damaged page, until it breaks. It must not panic. Returns whether it broke.
@@ -108,7 +141,7 @@ impl<'a> Merge<'a> {
                 #[cfg(debug_assertions)]
                 let returned = row.map(|row| row.sort_key().to_vec());
                 let flow = row.map_or(ControlFlow::Continue(()), &mut visitor);
-                self.skip_key(first, order.is_eq());
+                self.skip_key(first, order.is_eq())?;
                 #[cfg(debug_assertions)]
                 self.check(returned.as_deref());
                 flow
@@ -173,13 +206,7 @@ impl<'a> Merge<'a> {
         let mut value = Resolution::Open(None);
         let others = layers[1..].iter().filter(|layer| layer.key() == Some(key));
         for layer in layers[..1].iter().chain(others) {
-            value = match layer {
-                Layer::Writes { head, .. } => match head {
-                    Some((_, effect)) => value.apply_older(effect),
-                    None => value,
-                },
-                Layer::Memory(range, _) => value.apply_older_row(range.value()),
-            };
+            value = layer.apply_to(value);
         }
         let below = match below {
             Some(ScanItem::Intact(_, below)) => Some(below),
@@ -191,18 +218,19 @@ impl<'a> Merge<'a> {
     }
 
     /// Moves every layer past the key of the `first`, and past the row that was read ahead if it has the same key.
-    fn skip_key(&mut self, first: usize, with_stored: bool) {
+    fn skip_key(&mut self, first: usize, with_stored: bool) -> Result<()> {
         if with_stored {
             self.is_peeked = false;
         }
         if let Some((first, others)) = self.layers[first..].split_first_mut() {
             for layer in others {
                 if layer.key() == first.key() {
-                    layer.advance(self.direction);
+                    layer.advance(self.direction)?;
                 }
             }
-            first.advance(self.direction);
+            first.advance(self.direction)?;
         }
+        Ok(())
     }
 
     #[cfg(debug_assertions)]

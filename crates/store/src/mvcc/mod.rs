@@ -5,6 +5,7 @@ mod merge;
 mod probe;
 mod read;
 mod snapshot;
+mod spill_tree;
 mod version;
 
 pub(crate) use self::file_range::ScanItem;
@@ -12,4 +13,5 @@ pub(crate) use self::merge::{Layer, Merge, Resolution};
 pub use self::probe::Probe;
 pub use self::read::{Entries, Read};
 pub use self::snapshot::Snapshot;
+pub(crate) use self::spill_tree::{SpillTree, merged_rows};
 pub(crate) use self::version::{FileVersion, FrozenMemtable, Version, table_missing};

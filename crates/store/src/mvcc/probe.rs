@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use super::Version;
 use crate::error::Result;
 use crate::ids::TableId;
+use crate::memory::Reuse;
 use crate::rows::with_row_key;
 
 /// A key for [`Read::contains`](super::Read::contains). It remembers the version of the file in which it was found. That version
@@ -34,7 +35,7 @@ impl Probe {
     }
 
     pub(crate) fn is_in(&self, version: &Version) -> Result<bool> {
-        if let Some(exists) = version.find_in_memtables(self.table, &self.key) {
+        if let Some(exists) = version.find_unwritten(self.table, &self.key)? {
             return Ok(exists);
         }
         if self.found_in.load(Relaxed) == version.stored.id {
@@ -42,7 +43,10 @@ impl Probe {
         }
         let mut exists = false;
         with_row_key(self.table, &self.key, |key| {
-            version.stored.tree()?.find(key, &mut |_| exists = true)
+            version
+                .stored
+                .tree()?
+                .find(key, Reuse::Likely, &mut |_| exists = true)
         })?;
         if exists {
             self.found_in.store(version.stored.id, Relaxed);

@@ -19,6 +19,15 @@ pub trait Read {
     /// and [`Error::Io`] or [`Error::Corrupted`] when the file cannot be read.
     fn get(&self, table: TableId, key: &[u8]) -> Result<Option<Vec<u8>>>;
 
+    /// Like [`get`](Self::get), for background work: a snapshot adds no pages to the cache for it.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`get`](Self::get).
+    fn get_uncached(&self, table: TableId, key: &[u8]) -> Result<Option<Vec<u8>>> {
+        self.get(table, key)
+    }
+
     /// Calls `visitor` with the value under `key` and returns whether there is one. A snapshot copies
     /// nothing for it. No lock is held while `visitor` runs.
     ///

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::{Entries, Probe, Read, Version};
 use crate::error::{Error, Result};
 use crate::ids::{LogIndex, Scope, Sequence, TableId};
-use crate::memory::PREFETCH_KEYS;
+use crate::memory::{PREFETCH_KEYS, Reuse};
 use crate::rows::{Direction, KeyRange};
 
 /// One committed, durable state of a database.
@@ -70,12 +70,13 @@ impl Snapshot {
             let cached = published.stored.tree()?.find_many(table, keys);
             for ((key, cached), position) in keys.iter().zip(&cached).zip(first..) {
                 match cached {
-                    Some(value) if published.find_in_memtables(table, key).is_none() => {
+                    Some(value) if matches!(published.find_unwritten(table, key), Ok(None)) => {
                         visitor(position, Ok(value.bytes()))?;
                     }
                     _ => {
-                        match published.visit_row(table, key, |value| visitor(position, Ok(value)))
-                        {
+                        match published.visit_row(table, key, Reuse::Likely, |value| {
+                            visitor(position, Ok(value))
+                        }) {
                             Ok(visited) => visited.unwrap_or(Ok(()))?,
                             Err(error) => visitor(position, Err(error))?,
                         }
@@ -107,6 +108,12 @@ impl Read for Snapshot {
         self.published.row(table, key)
     }
 
+    fn get_uncached(&self, table: TableId, key: &[u8]) -> Result<Option<Vec<u8>>> {
+        self.published.check_table(table)?;
+        self.published
+            .visit_row(table, key, Reuse::Never, <[u8]>::to_vec)
+    }
+
     fn contains(&self, probe: &Probe) -> Result<bool> {
         self.published.check_table(probe.table)?;
         probe.is_in(&self.published)
@@ -119,7 +126,9 @@ impl Read for Snapshot {
         visitor: &mut dyn FnMut(&[u8]),
     ) -> Result<bool> {
         self.published.check_table(table)?;
-        let visited = self.published.visit_row(table, key, visitor)?;
+        let visited = self
+            .published
+            .visit_row(table, key, Reuse::Likely, visitor)?;
         Ok(visited.is_some())
     }
 

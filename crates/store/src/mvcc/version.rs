@@ -1,7 +1,8 @@
 //! An MVCC version: one committed state of a database, as memtables over a B+ tree.
 //!
 //! Invariants:
-//! 1. `stored` holds a prefix of the write sets, `frozen` the next ones up to the freeze point, and `active` the rest.
+//! 1. `stored` holds a prefix of the write sets, `spilled` the next ones, `frozen` those up to the freeze point, and `active`
+//!    the rest.
 //! 2. `progress`, `catalog` and `position` belong to the last committed write set. A memtable may already hold newer
 //!    rows, which a plan reads through a private copy with a higher `position`.
 //! 3. Every transaction up to `progress` is durable. Derived writes may still be queued.
@@ -11,12 +12,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::file_range::{FileRange, LostPage};
-use super::{Entries, Layer, Merge};
+use super::{Entries, Layer, Merge, SpillTree};
 use crate::btree::{BTreeFile, Cursor, FileInfo, Tree};
 use crate::catalog::Catalog;
 use crate::error::{Error, Result};
 use crate::ids::{Progress, TableId};
-use crate::memtable::Memtable;
+use crate::memory::Reuse;
+use crate::memtable::{Memtable, MemtableRow};
 use crate::rows::{
     ALL_KEYS, Direction, KeyRange, TABLE_BYTES, continue_if, is_empty_range, with_row_key,
     with_row_range,
@@ -73,6 +75,7 @@ pub(crate) struct FrozenMemtable {
 #[derive(Clone)]
 pub(crate) struct Version {
     pub(crate) stored: Arc<FileVersion>,
+    pub(crate) spilled: Option<Arc<SpillTree>>,
     pub(crate) frozen: Option<FrozenMemtable>,
     pub(crate) active: Arc<Memtable>,
     pub(crate) position: u64,
@@ -101,17 +104,15 @@ impl Version {
     pub(crate) fn table_bytes(&self, table: TableId) -> Result<u64> {
         let tree = self.stored.tree()?;
         let bytes = with_row_range(table, ALL_KEYS, |range| {
-            let rows = self
-                .memtables()
-                .flat_map(|memtable| memtable.range(self.position, range, Direction::Ascending));
-            let in_memory = rows
-                .filter_map(|row| Some(row.row_key().len() + row.value()?.len()))
-                .sum::<usize>() as u64;
+            let mut unwritten = 0;
+            for layer in self.row_layers(range, Direction::Ascending, 0) {
+                unwritten += layer.bytes()?;
+            }
             let is_empty = matches!(
                 Cursor::new(tree, range, Direction::Ascending).advance(),
                 Ok(false)
             );
-            Ok(in_memory + if is_empty { 0 } else { tree.leaf_bytes(range)? })
+            Ok(unwritten + if is_empty { 0 } else { tree.leaf_bytes(range)? })
         });
         bytes.unwrap_or(Ok(0))
     }
@@ -125,18 +126,28 @@ impl Version {
         }
     }
 
-    /// Returns whether a row exists, if a memtable has it or its tombstone.
-    pub(crate) fn find_in_memtables(&self, table: TableId, key: &[u8]) -> Option<bool> {
-        self.memtables().find_map(|memtable| {
-            with_row_key(table, key, |key| {
-                Some(memtable.find(key, self.position)?.value().is_some())
-            })
-        })
+    /// Returns whether a row exists, if it or its tombstone is not checkpointed yet.
+    pub(crate) fn find_unwritten(&self, table: TableId, key: &[u8]) -> Result<Option<bool>> {
+        if self.is_checkpointed() {
+            return Ok(None);
+        }
+        let row = with_row_key(table, key, |key| self.unwritten_row(key))?;
+        Ok(row.map(|row| row.value().is_some()))
+    }
+
+    /// Returns the newest row or tombstone with this key above the file.
+    #[inline]
+    fn unwritten_row(&self, row_key: &[u8]) -> Result<Option<MemtableRow>> {
+        let find = |memtable: &Memtable| memtable.find(row_key, self.position);
+        match (self.memtables().find_map(find), &self.spilled) {
+            (None, Some(spilled)) => spilled.find(row_key),
+            (row, _) => Ok(row),
+        }
     }
 
     /// Reads one row of any table, also of a dropped one.
     pub(crate) fn row(&self, table: TableId, key: &[u8]) -> Result<Option<Vec<u8>>> {
-        self.visit_row(table, key, <[u8]>::to_vec)
+        self.visit_row(table, key, Reuse::Likely, <[u8]>::to_vec)
     }
 
     /// Calls `visitor` with the value of one row of any table, if there is one. It must not panic.
@@ -144,17 +155,16 @@ impl Version {
         &self,
         table: TableId,
         key: &[u8],
+        reuse: Reuse,
         visitor: impl FnOnce(&[u8]) -> T,
     ) -> Result<Option<T>> {
         let tree = self.stored.tree()?;
         with_row_key(table, key, |row_key| {
-            for memtable in self.memtables() {
-                if let Some(row) = memtable.find(row_key, self.position) {
-                    return Ok(row.value().map(visitor));
-                }
+            if let Some(row) = self.unwritten_row(row_key)? {
+                return Ok(row.value().map(visitor));
             }
             let (mut visitor, mut found) = (Some(visitor), None);
-            tree.find(row_key, &mut |value| {
+            tree.find(row_key, reuse, &mut |value| {
                 found = visitor.take().map(|visitor| visitor(value));
             })?;
             Ok(found)
@@ -180,10 +190,10 @@ impl Version {
     ) -> Result<Merge<'_>> {
         let layers = self.layers(table, range, direction);
         let stored = self.stored_range(table, range, direction)?;
-        Ok(Merge::new(layers.into_iter(), stored, direction))
+        Merge::new(layers, stored, direction)
     }
 
-    /// Returns the rows of one table in memory, newest first.
+    /// Returns the rows of one table above the file, newest first.
     pub(crate) fn layers(
         &self,
         table: TableId,
@@ -194,20 +204,34 @@ impl Version {
             return Vec::new();
         }
         let layers = with_row_range(table, range, |rows| {
-            let layers = self
-                .memtables()
-                .filter(|_| !is_empty_range(rows))
-                .map(|memtable| {
-                    Layer::Memory(memtable.range(self.position, rows, direction), TABLE_BYTES)
-                });
-            layers.collect()
+            (!is_empty_range(rows)).then(|| self.row_layers(rows, direction, TABLE_BYTES))
         });
-        layers.unwrap_or_default()
+        layers.flatten().unwrap_or_default()
     }
 
-    /// Returns whether nothing is in memory, so that reading the file is enough.
+    /// Returns the rows above the file, newest first, without the first bytes of their keys.
+    fn row_layers(
+        &self,
+        rows: KeyRange<'_>,
+        direction: Direction,
+        stripped: usize,
+    ) -> Vec<Layer<'_>> {
+        let mut layers = Vec::with_capacity(2);
+        for memtable in self.memtables() {
+            layers.push(Layer::Memory(
+                memtable.range(self.position, rows, direction),
+                stripped,
+            ));
+        }
+        if let Some(tree) = &self.spilled {
+            layers.push(Layer::Spilled(tree.range(rows, direction), stripped));
+        }
+        layers
+    }
+
+    /// Returns whether reading the file is enough.
     pub(crate) fn is_checkpointed(&self) -> bool {
-        self.memtables().next().is_none()
+        self.memtables().next().is_none() && self.spilled.is_none()
     }
 
     /// Reads rows in the file of any table, also of a dropped one.
@@ -225,7 +249,7 @@ impl Version {
     /// Reads every row in the file, in ascending order. Keys are returned with their table's number.
     pub(crate) fn all_stored_rows(&self, after: Option<&[u8]>) -> Result<Entries<'_>> {
         let stored = self.stored_rows_after(after)?;
-        let merge = Merge::new(std::iter::empty(), stored, Direction::Ascending);
+        let merge = Merge::new(Vec::new(), stored, Direction::Ascending)?;
         Ok(Entries::new(merge))
     }
 
@@ -242,12 +266,9 @@ impl Version {
     pub(crate) fn all_rows(&self, after: Option<&[u8]>) -> Result<Merge<'_>> {
         let start = after.map_or(Bound::Unbounded, Bound::Excluded);
         let all = (start, Bound::Unbounded);
-        let layers = self.memtables().map(|memtable| {
-            let range = memtable.range(self.position, all, Direction::Ascending);
-            Layer::Memory(range, 0)
-        });
+        let layers = self.row_layers(all, Direction::Ascending, 0);
         let stored = self.stored_rows_after(after)?;
-        Ok(Merge::new(layers, stored, Direction::Ascending))
+        Merge::new(layers, stored, Direction::Ascending)
     }
 
     /// Returns the first keys of a table, whatever their values are.

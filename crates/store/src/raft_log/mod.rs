@@ -303,7 +303,7 @@ impl RaftLog {
 
 impl WalClient for RaftLog {
     /// [`Replica::trim_log`](super::Replica::trim_log) does it, because it takes a sync.
-    fn request_checkpoint(&self) {}
+    fn request_flush(&self) {}
 
     /// The WAL refuses no entries (invariant 6).
     fn roll_back(&self, _: u64, _: &Arc<Error>) {}

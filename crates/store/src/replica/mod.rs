@@ -31,7 +31,6 @@ use crate::instance::Instance;
 use crate::raft_log::{EntryId, Members, Proposal, RaftLog, last_entry, read_members};
 use crate::registry::Registry;
 use crate::txn::Quorum;
-use crate::wal::WalClient;
 
 /// The consensus protocol's handle of a replicated database; see [`Store::replica`](crate::Store::replica). Other code
 /// uses an ordinary [`Database`](crate::Database), which accepts transactions on the leader.

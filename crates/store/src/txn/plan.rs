@@ -465,6 +465,10 @@ impl Read for Plan<'_> {
             .filter_map(|writes| writes.table(table))
             .map(|writes| Layer::of_writes(writes, range));
         let layers = layers.chain(self.head.published.layers(table, range, direction));
-        Ok(Entries::new(Merge::new(layers, stored, direction)))
+        Ok(Entries::new(Merge::new(
+            layers.collect(),
+            stored,
+            direction,
+        )?))
     }
 }

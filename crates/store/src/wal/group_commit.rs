@@ -166,7 +166,7 @@ impl Wal {
             self.has_begun.store(true, Ordering::Release);
             let lagging_clients = lock(&self.retention).lagging_clients();
             for database in lagging_clients.iter().filter_map(Weak::upgrade) {
-                database.request_checkpoint();
+                database.request_flush();
             }
         }
         if self.is_disk_full.load(Ordering::Relaxed) {

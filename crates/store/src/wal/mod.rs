@@ -65,6 +65,7 @@ pub(crate) struct Wal {
     /// Held by the thread that writes.
     writer: Mutex<Writer>,
     retention: Arc<Mutex<Retention>>,
+    segment_bytes: u64,
     /// The purged segments whose removal has failed. Held during removals.
     obsolete: Mutex<Vec<u64>>,
     /// Sync latencies.
@@ -87,8 +88,8 @@ pub(crate) struct Wal {
 
 /// The WAL's callbacks into the owner of a stream.
 pub(crate) trait WalClient: Send + Sync {
-    /// Requests a checkpoint, so that the WAL can remove old segments.
-    fn request_checkpoint(&self);
+    /// Requests a checkpoint, so that the WAL can remove old segments. A busy database may [spill](crate::spill) instead.
+    fn request_flush(&self);
 
     /// Rolls back all commits that need an LSN above `durable`, because the WAL rejected them.
     fn roll_back(&self, durable: u64, cause: &Arc<Error>);
@@ -145,6 +146,7 @@ impl Wal {
             yielding: yielding::Yielding::default(),
             writer: Mutex::new(writer),
             retention,
+            segment_bytes,
         })
     }
 
@@ -356,6 +358,17 @@ impl Wal {
     pub(crate) fn advance(&self, stream: StreamId, applied: u64) {
         lock(&self.retention).advance(stream, applied);
         self.remove_obsolete();
+    }
+
+    /// Returns the size of the segments that a stream needs, without the first and the last, which it may hardly use.
+    pub(crate) fn retained_bytes(&self, stream: StreamId) -> u64 {
+        let segments = lock(&self.retention).retained(stream).saturating_sub(2);
+        self.segment_bytes.saturating_mul(segments as u64)
+    }
+
+    /// Records that a stream keeps its records up to this one on purpose, for a few more memtables.
+    pub(crate) fn record_spill(&self, stream: StreamId, spilled: u64) {
+        lock(&self.retention).record_spill(stream, spilled);
     }
 
     /// Discards a stream whose database was durably deleted.

@@ -38,6 +38,8 @@ struct StreamState {
     name: String,
     /// The last checkpointed record.
     checkpointed: u64,
+    /// The last [spilled](crate::spill) record.
+    spilled: u64,
     /// `None` for a database that is deleted, or not open yet.
     database: Option<Weak<dyn WalClient>>,
 }
@@ -62,6 +64,7 @@ impl Retention {
         let state = StreamState {
             name: name.to_owned(),
             checkpointed,
+            spilled: 0,
             database,
         };
         self.streams.insert(stream, state);
@@ -78,6 +81,15 @@ impl Retention {
         let marks = self.segments.values();
         let found = marks.filter_map(|marks| marks.get(&stream));
         found.copied().max().unwrap_or(0)
+    }
+
+    /// Returns the number of segments that a stream needs.
+    pub(super) fn retained(&self, stream: StreamId) -> usize {
+        let checkpointed = self.streams.get(&stream).map(|state| &state.checkpointed);
+        let segments = self.segments.values();
+        segments
+            .filter(|marks| marks.get(&stream) > checkpointed)
+            .count()
     }
 
     /// Returns the streams with records that are not checkpointed.
@@ -97,6 +109,12 @@ impl Retention {
     pub(super) fn advance(&mut self, stream: StreamId, checkpointed: u64) {
         if let Some(state) = self.streams.get_mut(&stream) {
             state.checkpointed = state.checkpointed.max(checkpointed);
+        }
+    }
+
+    pub(super) fn record_spill(&mut self, stream: StreamId, spilled: u64) {
+        if let Some(state) = self.streams.get_mut(&stream) {
+            state.spilled = spilled;
         }
     }
 
@@ -214,7 +232,8 @@ impl Retention {
     pub(super) fn lagging_clients(&self) -> Vec<Weak<dyn WalClient>> {
         let marks = self.overdue_segments().flatten();
         let lagging = marks.filter_map(|(stream, index)| {
-            (self.streams.get(stream)?.checkpointed < *index).then_some(*stream)
+            let state = self.streams.get(stream)?;
+            (state.checkpointed.max(state.spilled) < *index).then_some(*stream)
         });
         let streams = lagging.collect::<BTreeSet<_>>().into_iter();
         streams.filter_map(|stream| self.database(stream)).collect()
@@ -231,7 +250,7 @@ mod tests {
     struct Deaf;
 
     impl WalClient for Deaf {
-        fn request_checkpoint(&self) {}
+        fn request_flush(&self) {}
 
         fn roll_back(&self, _: u64, _: &Arc<Error>) {}
     }

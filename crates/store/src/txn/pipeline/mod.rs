@@ -10,7 +10,7 @@
 //!
 //! Invariants:
 //! 1. The published state is that after `committed`, and `tail` is reached from there.
-//! 2. Every published write set is in the memtables, or in the file.
+//! 2. Every published write set is in the memtables, the spill tree or the file.
 //! 3. `writable` is the active memtable unless a freeze is pending. Then nothing is frozen, `freeze_point` is after
 //!    `committed`, and earlier write sets go to the active memtable.
 //! 4. A failed commit or checkpoint poisons the pipeline, unless the cause is transient. Then the commit and all later ones
@@ -32,7 +32,7 @@ use crate::encryption::MasterKeys;
 use crate::environment::yield_while;
 use crate::error::{Error, Result};
 use crate::ids::{LogIndex, StreamId};
-use crate::mvcc::{FileVersion, Version};
+use crate::mvcc::{FileVersion, SpillTree, Version};
 use crate::sync::lock;
 use crate::txn::timeline::Timeline;
 use crate::txn::{CommitQueueEntry, Quorum, commit_queue};
@@ -130,6 +130,7 @@ impl Pipeline {
                 freeze_point: None,
                 has_rotated: false,
                 paced_bytes: None,
+                needs_checkpoint: false,
                 poison: None,
                 stop: None,
                 is_suspended: false,
@@ -311,7 +312,7 @@ impl Pipeline {
         self.check(&lock(&self.state))
     }
 
-    /// Freezes the active memtable, unless it is empty or one is frozen, and waits for the queued commits. Returns
+    /// Freezes the active memtable, unless one is frozen or all is checkpointed, and waits for the queued commits. Returns
     /// whether one is frozen now. Fails if the queued commits were abandoned.
     pub(crate) fn freeze(&self) -> Result<bool> {
         let freeze_point = {
@@ -328,15 +329,23 @@ impl Pipeline {
         Ok(lock(&self.state).published.frozen.is_some())
     }
 
-    /// Freezes the active memtable once the queued write sets are committed.
-    pub(crate) fn request_freeze(&self) {
+    /// Freezes the active memtable once the queued write sets are committed. With `needs_checkpoint`, it is not spilled.
+    pub(crate) fn request_freeze(&self, needs_checkpoint: bool) {
         let mut state = lock(&self.state);
+        state.needs_checkpoint |= needs_checkpoint;
         state.freeze();
         self.signal_checkpoint(&mut state);
     }
 
+    /// Returns whether a checkpoint was requested, or has to be retried.
+    pub(crate) fn needs_checkpoint(&self) -> bool {
+        lock(&self.state).needs_checkpoint || self.is_stalled()
+    }
+
     fn freeze_if_large(&self, state: &mut State) {
-        if state.writable.needs_checkpoint(self.limits.freeze_bytes()) {
+        if state.writable.needs_checkpoint(self.limits.freeze_bytes())
+            || state.needs_checkpoint && state.published.spilled.is_some()
+        {
             state.freeze();
         }
         self.signal_checkpoint(state);
@@ -432,25 +441,32 @@ impl Pipeline {
         }
     }
 
-    /// Replaces the frozen memtable by the file version that contains it.
+    /// Replaces the frozen memtable and the spill tree by the file version that contains them.
     pub(crate) fn checkpointed(&self, stored: FileVersion) {
-        self.replace_stored(stored, true);
+        self.replace_version(|after, state| {
+            (after.stored, after.spilled, after.frozen) = (Arc::new(stored), None, None);
+            (state.paced_bytes, state.needs_checkpoint) = (None, false);
+            self.is_stalled.store(false, Ordering::Release);
+        });
+    }
+
+    /// Replaces the frozen memtable by the spill tree that contains it.
+    pub(crate) fn spilled(&self, tree: SpillTree) {
+        self.replace_version(|after, _| {
+            (after.spilled, after.frozen) = (Some(Arc::new(tree)), None);
+        });
     }
 
     /// Replaces the file version, and keeps the memtables.
     pub(crate) fn replace_file_version(&self, stored: FileVersion) {
-        self.replace_stored(stored, false);
+        self.replace_version(|after, _| after.stored = Arc::new(stored));
     }
 
-    fn replace_stored(&self, stored: FileVersion, ends_frozen: bool) {
+    fn replace_version(&self, change: impl FnOnce(&mut Version, &mut State)) {
         let before = {
             let mut state = lock(&self.state);
             let mut after = Version::clone(&state.published);
-            after.stored = Arc::new(stored);
-            if ends_frozen {
-                (after.frozen, state.paced_bytes) = (None, None);
-                self.is_stalled.store(false, Ordering::Release);
-            }
+            change(&mut after, &mut state);
             let before = std::mem::replace(&mut state.published, Arc::new(after));
             self.freeze_if_large(&mut state);
             state.check();

@@ -11,7 +11,7 @@ use crate::sync::lock;
 
 /// The most commits that wait to be taken.
 const COMMITS_MAX: usize = 1 << 16;
-/// The most checkpoints that they span. Each retains a memtable.
+/// The most checkpoints or spills that they span. Each retains a memtable.
 const CHECKPOINTS_MAX: usize = 1;
 
 #[derive(Default)]
@@ -25,7 +25,13 @@ impl Recording {
     pub fn push(&mut self, before: &Arc<Version>, after: &Arc<Version>) -> bool {
         if before.progress.sequence != after.progress.sequence {
             if let Some([_, last]) = self.commits.last() {
-                self.checkpoints += usize::from(last.stored.progress != after.stored.progress);
+                let flushed = |version: &Version| {
+                    (
+                        version.stored.progress,
+                        version.spilled.as_ref().map(|tree| tree.rows),
+                    )
+                };
+                self.checkpoints += usize::from(flushed(last) != flushed(after));
             }
             self.commits.push([before, after].map(Arc::clone));
         }

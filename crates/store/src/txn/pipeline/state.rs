@@ -14,6 +14,7 @@ use crate::txn::CommitQueueEntry;
 /// Up to this length, a write set may stay in memory until the next one.
 const RETAINED_BYTES_MAX: usize = 4_096;
 
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(super) struct State {
     pub(super) published: Arc<Version>,
     /// The last entry in the published state.
@@ -30,6 +31,8 @@ pub(super) struct State {
     pub(super) has_rotated: bool,
     /// The size of `writable` from which writers wait for the next step of a checkpoint.
     pub(super) paced_bytes: Option<usize>,
+    /// Whether the next frozen memtable must not be spilled.
+    pub(super) needs_checkpoint: bool,
     pub(super) poison: Option<Arc<Error>>,
     pub(super) stop: Option<StopReason>,
     /// Whether the file is closed because the database was not in use.
@@ -100,11 +103,11 @@ impl State {
         }
     }
 
-    /// Starts to freeze the active memtable, unless it is empty or one is frozen. Later writes go to a new memtable.
+    /// Starts to freeze the active memtable, unless one is frozen or there is nothing to checkpoint. Later writes go to a new memtable.
     pub(super) fn freeze(&mut self) {
         if self.published.frozen.is_some()
             || self.freeze_point.is_some()
-            || self.writable.is_empty()
+            || self.writable.is_empty() && self.published.spilled.is_none()
         {
             return;
         }

@@ -1,0 +1,126 @@
+//! A leaf of a memtable's [index](super::sorted): the offsets of a few rows in the [arena](super::arena), in order.
+//!
+//! Beside each offset is the *head* of its key: the two bytes after those that the fences of the leaf share. Heads decide most
+//! comparisons, so a search seldom misses the CPU cache in the arena.
+
+use std::cmp::Ordering;
+
+use super::arena::{Arena, Row};
+use crate::memory::reserve_mapped;
+
+const ROWS_MAX: usize = 64;
+
+/// A key and a version. The rows *before* it have a smaller key, or that key and a later version.
+pub(super) type Position<'k> = (&'k [u8], u64);
+
+/// An offset in the upper 48 bits, and a head in the others.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Slot(u64);
+
+#[allow(clippy::cast_possible_truncation)] // The offset was a `usize`.
+impl Slot {
+    fn new(offset: usize, head: u16) -> Self {
+        Self((offset as u64) << 16 | u64::from(head))
+    }
+
+    pub const fn offset(self) -> usize {
+        (self.0 >> 16) as usize
+    }
+
+    const fn head(self) -> u16 {
+        self.0 as u16
+    }
+}
+
+/// The rows of a memtable, and the slots of all its leaves. Both are in one buffer each, so that their memory returns at once.
+#[derive(Debug, Default)]
+pub(super) struct Heap {
+    pub arena: Arena,
+    blocks: Vec<[Slot; ROWS_MAX]>,
+}
+
+/// The default is the only leaf of an empty heap.
+#[derive(Debug, Default)]
+pub(super) struct Leaf {
+    block: usize,
+    len: usize,
+    /// The length of a prefix that all keys between its fences have.
+    shared: usize,
+}
+
+impl Leaf {
+    #[inline]
+    pub fn slots<'h>(&self, heap: &'h Heap) -> &'h [Slot] {
+        let block = heap.blocks.get(self.block);
+        block.map_or(&[], |block| &block[..self.len])
+    }
+
+    #[inline]
+    fn head(&self, key: &[u8]) -> u16 {
+        u16::from_be_bytes([0, 1].map(|at| key.get(self.shared + at).copied().unwrap_or(0)))
+    }
+
+    /// Returns the number of rows before a position, which must lie between the fences.
+    #[inline]
+    pub fn count_before(&self, heap: &Heap, (key, version): Position<'_>) -> usize {
+        let (slots, wanted) = (self.slots(heap), self.head(key));
+        // Counting loads all cache lines at once, where a binary search would miss serially.
+        let first = slots.iter().filter(|slot| slot.head() < wanted).count();
+        let end = first + slots[first..].partition_point(|slot| slot.head() == wanted);
+        let is_before = |slot: &Slot| match heap.arena.split_key(slot.offset()).0.cmp(key) {
+            Ordering::Equal => heap.arena.row(slot.offset()).version > version,
+            order => order.is_lt(),
+        };
+        first + slots[first..end].partition_point(is_before)
+    }
+
+    /// Adds a row. If the leaf is then full, it gives up its first half, and returns that.
+    pub fn insert(&mut self, heap: &mut Heap, row: Row<'_>) -> Option<Self> {
+        let at = self.count_before(heap, (row.key, row.version));
+        if heap.blocks.is_empty() {
+            heap.blocks = vec![[Slot(0); ROWS_MAX]];
+        }
+        let block = &mut heap.blocks[self.block];
+        block.copy_within(at..self.len, at + 1);
+        block[at] = Slot::new(heap.arena.push(row), self.head(row.key));
+        self.len += 1;
+        (self.len == ROWS_MAX).then(|| self.split(heap))
+    }
+
+    fn split(&mut self, heap: &mut Heap) -> Self {
+        let first = heap.blocks[self.block];
+        self.len = ROWS_MAX / 2;
+        heap.blocks[self.block].copy_within(self.len.., 0);
+        reserve_mapped(&mut heap.blocks).push(first);
+        Self {
+            block: heap.blocks.len() - 1,
+            ..*self
+        }
+    }
+
+    /// Removes one version of a row, and returns whether it existed.
+    pub fn remove(&mut self, heap: &mut Heap, position: Position<'_>) -> bool {
+        let at = self.count_before(heap, position);
+        let Some(offset) = self.slots(heap).get(at).map(|slot| slot.offset()) else {
+            return false;
+        };
+        let row = heap.arena.row(offset);
+        let exists = (row.key, row.version) == position;
+        if exists {
+            heap.arena.release(offset);
+            heap.blocks[self.block].copy_within(at + 1..self.len, at);
+            self.len -= 1;
+        }
+        exists
+    }
+
+    /// Adopts narrower fences, which share so many bytes.
+    pub fn narrow(&mut self, heap: &mut Heap, shared: usize) {
+        if std::mem::replace(&mut self.shared, shared) != shared {
+            for slot in &mut heap.blocks[self.block][..self.len] {
+                let (key, _) = heap.arena.split_key(slot.offset());
+                *slot = Slot::new(slot.offset(), self.head(key));
+            }
+        }
+    }
+}
