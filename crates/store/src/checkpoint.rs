@@ -33,6 +33,7 @@ use crate::mvcc::{FileVersion, FrozenMemtable, SpillTree, Version, merged_rows};
 use crate::options::Options;
 use crate::raft_log::RaftLog;
 use crate::rows::{Direction, to_row_key};
+use crate::spill::try_spill;
 use crate::sync::lock;
 use crate::txn::{Admission, Draft, Pipeline, ReadView, StopReason};
 use crate::wal::WalClient;
@@ -59,7 +60,7 @@ pub(crate) struct Checkpointer {
     pub(crate) read_only: bool,
     pub(crate) manual_checkpoints: bool,
     /// About the size of the pages that the steps of the last checkpoint have replaced.
-    pub(crate) replaced_bytes: AtomicU64,
+    replaced_bytes: AtomicU64,
     is_packed: fn(&str) -> bool,
     worker: Worker,
 }
@@ -242,7 +243,15 @@ impl Checkpointer {
     /// Checkpoints or [spills](crate::spill) the frozen memtable, and returns whether there was one.
     pub(crate) fn flush_frozen(&self) -> Result<bool> {
         let _file_lock = lock(&self.file_lock);
-        Ok(self.try_spill() || self.flush_frozen_with(|_| (), |_| Ok(()))?)
+        let (replaced, packed) = (
+            self.replaced_bytes.load(Ordering::Relaxed),
+            self.packed_tables(),
+        );
+        if try_spill(&self.pipeline, &self.files, replaced, &packed) {
+            self.start_due_checkpoint();
+            return Ok(true);
+        }
+        self.flush_frozen_with(|_| (), |_| Ok(()))
     }
 
     /// Checkpoints all committed writes. The caller holds `file_lock`.

@@ -203,17 +203,12 @@ impl FileSpace<'_> {
         let purpose = (bytes < self.space.reserve_bytes() / 2).then_some(LoanKind::Checkpoint);
         self.write_steps(&mut changes(true), progress.records, purpose)?;
 
-        let mut writes = Writes::default();
-        rows()
-            .filter(is_system)
-            .for_each(|row| add(&row, &mut writes));
-        failure.take().map_or(Ok(()), Err)?;
-        for (table, rows) in progress_rows(checkpointer.stream, progress).into_tables() {
-            rows.for_each(|(key, effect)| writes.set(table, &*key, effect));
-        }
+        let progress_rows = progress_rows(checkpointer.stream, progress);
         let tree = self.space.with_reserve(LoanKind::Release, || {
+            let system = rows().filter(is_system).collect::<Vec<_>>();
+            failure.take().map_or(Ok(()), Err)?;
             checkpointer.commit(btree, |packed| {
-                let tree = btree.write_packed(&writes, packed)?;
+                let tree = btree.write_rows(system.into_iter(), &progress_rows, packed)?;
                 checkpointer.files.check_present().map(|()| tree)
             })
         })?;

@@ -23,7 +23,7 @@ use crate::mvcc::{FileVersion, Version};
 use crate::options::Options;
 use crate::raft_log::{RaftLogCache, last_entry};
 use crate::rows::{ALL_KEYS, Direction};
-use crate::spill::spill;
+use crate::spill::spill_tree;
 use crate::sync::lock;
 use crate::wal::{Record, Wal, for_each_write};
 
@@ -376,9 +376,13 @@ fn replay(
 /// Moves the replayed rows out of memory. The WAL has more than fit there if they had been spilled before.
 fn spill_replayed(published: &mut Version, files: &DatabaseFiles, options: &Options) -> Result<()> {
     let packed = &PackedTables::select(published.catalog.names(), options.is_packed);
-    let limits = (options.read_only, options.memtable_bytes_max);
-    let spilled = spill((published, &published.active), files, limits, packed)?;
-    published.spilled = Some(Arc::new(spilled));
+    let tree = spill_tree(
+        published,
+        files,
+        options.read_only,
+        options.memtable_bytes_max,
+    )?;
+    published.spilled = Some(Arc::new(tree.add(&published.active, packed)?));
     published.active = Arc::new(published.active.successor());
     Ok(())
 }

@@ -7,14 +7,11 @@
 //! 1. The WAL keeps the records of spilled rows. A crash or a damaged spill tree loses nothing.
 //! 2. Nothing depends on a spill. After any failure, the memtable is checkpointed instead.
 
-use std::sync::atomic::Ordering::Relaxed;
-
 use crate::btree::PackedTables;
-use crate::checkpoint::Checkpointer;
 use crate::error::Result;
 use crate::files::DatabaseFiles;
-use crate::memtable::Memtable;
 use crate::mvcc::{SpillTree, Version};
+use crate::txn::Pipeline;
 
 /// The number of full memtables that are spilled before a checkpoint. A recovery has their records in memory.
 const MEMTABLES_MAX: usize = 4;
@@ -25,51 +22,53 @@ const AMPLIFICATION_MIN: u64 = 8;
 /// The number of rows for each tombstone from which a memtable is spilled. Readers would have to skip them for longer.
 const ROWS_PER_TOMBSTONE_MIN: usize = 64;
 
-/// Returns the spill tree of a version with a memtable added. `full_bytes` is the size at which memtables are frozen.
-pub(crate) fn spill(
-    (published, memtable): (&Version, &Memtable),
+/// Returns the spill tree of a version, or an empty one. `full_bytes` is the size at which memtables are frozen.
+pub(crate) fn spill_tree(
+    published: &Version,
     files: &DatabaseFiles,
-    (read_only, full_bytes): (bool, usize),
-    packed: &PackedTables,
+    read_only: bool,
+    full_bytes: usize,
 ) -> Result<SpillTree> {
     match &published.spilled {
-        Some(spilled) => spilled.add(memtable, packed),
-        None => SpillTree::new(files.spill_btree(read_only)?, MEMTABLES_MAX * full_bytes)?
-            .add(memtable, packed),
+        Some(spilled) => Ok(SpillTree::clone(spilled)),
+        None => SpillTree::new(files.spill_btree(read_only)?, MEMTABLES_MAX * full_bytes),
     }
 }
 
-impl Checkpointer {
-    /// Spills the frozen memtable if that pays, and returns whether it did. The caller holds `file_lock`.
-    pub(crate) fn try_spill(&self) -> bool {
-        let (pipeline, published) = (&self.pipeline, self.pipeline.last_published());
-        let (Some(frozen), Some((wal, stream))) = (&published.frozen, pipeline.wal()) else {
-            return false;
-        };
-        let (memtable, full_bytes) = (&*frozen.memtable, pipeline.limits.freeze_bytes());
-        let spilled_bytes = published.spilled.as_ref().map_or(0, |tree| tree.bytes);
-        let pays = (full_bytes / 2..2 * full_bytes).contains(&memtable.bytes())
-            && spilled_bytes < MEMTABLES_MAX * full_bytes
-            && self.replaced_bytes.load(Relaxed) / AMPLIFICATION_MIN >= full_bytes as u64
-            && memtable.tombstones() <= memtable.len() / ROWS_PER_TOMBSTONE_MIN;
-        let bytes_max = (MEMTABLES_MAX * full_bytes) as u64;
-        // Other databases may fill most of the segments.
-        let is_allowed = wal.retained_bytes(*stream) <= bytes_max
-            && self
-                .space()
-                .is_some_and(|space| space.can_spare(DISK_FACTOR * bytes_max))
-            && !pipeline.needs_checkpoint()
-            && pipeline.check_usable().is_ok();
-        if !(pays && is_allowed) {
-            return false;
-        }
-        let (rows, packed) = ((&*published, memtable), self.packed_tables());
-        let Ok(spilled) = spill(rows, &self.files, (false, full_bytes), &packed) else {
-            return false;
-        };
-        wal.record_spill(*stream, frozen.progress.records);
-        pipeline.spilled(spilled);
-        self.start_due_checkpoint();
-        true
+/// Spills the frozen memtable if that pays, and returns whether it did. The last checkpoint has replaced `replaced_bytes` of the
+/// file. The caller holds `file_lock`.
+pub(crate) fn try_spill(
+    pipeline: &Pipeline,
+    files: &DatabaseFiles,
+    replaced_bytes: u64,
+    packed: &PackedTables,
+) -> bool {
+    let published = pipeline.last_published();
+    let (Some(frozen), Some((wal, stream)), None) =
+        (&published.frozen, pipeline.wal(), pipeline.quorum())
+    else {
+        return false;
+    };
+    let (memtable, full_bytes) = (&*frozen.memtable, pipeline.limits.freeze_bytes());
+    let spilled_bytes = published.spilled.as_ref().map_or(0, |tree| tree.bytes);
+    let pays = (full_bytes / 2..2 * full_bytes).contains(&memtable.bytes())
+        && spilled_bytes < MEMTABLES_MAX * full_bytes
+        && replaced_bytes / AMPLIFICATION_MIN >= full_bytes as u64
+        && memtable.tombstones() <= memtable.len() / ROWS_PER_TOMBSTONE_MIN;
+    let bytes_max = (MEMTABLES_MAX * full_bytes) as u64;
+    // Other databases may fill most of the segments.
+    let is_allowed = wal.retained_bytes(*stream) <= bytes_max
+        && wal.space.can_spare(DISK_FACTOR * bytes_max)
+        && !pipeline.needs_checkpoint()
+        && pipeline.check_usable().is_ok();
+    if !(pays && is_allowed) {
+        return false;
     }
+    let tree = spill_tree(&published, files, false, full_bytes);
+    let Ok(spilled) = tree.and_then(|tree| tree.add(memtable, packed)) else {
+        return false;
+    };
+    wal.record_spill(*stream, frozen.progress.records);
+    pipeline.spilled(spilled);
+    true
 }
