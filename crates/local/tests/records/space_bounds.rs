@@ -130,14 +130,14 @@ struct Label {
 }
 
 #[test]
-fn compaction_reclaims_the_space_of_a_stale_index() {
+fn the_next_opening_reclaims_the_space_of_a_stale_index() {
     let folder = tempfile::tempdir().unwrap();
     let db = open::<Label>(folder.path());
-    let labels = (0..17_000).map(|number| Label {
-        text: format!("{number:5}").repeat(60),
+    let labels = (0..12_000).map(|number| Label {
+        text: format!("{number:5}").repeat(200),
     });
     let labels = Label::push_all(labels, &db).unwrap();
-    assert_eq!(LabelByText::entries(&db).count().unwrap(), 17_000);
+    assert_eq!(LabelByText::entries(&db).count().unwrap(), 12_000);
     db.storage().close().unwrap();
     let db = open::<Label>(folder.path());
     let mut transaction = Transaction::new();
@@ -147,7 +147,8 @@ fn compaction_reclaims_the_space_of_a_stale_index() {
     transaction.apply(&db).unwrap();
     drop(db);
     let _reopened = open::<Label>(folder.path());
-    wait_until(|| file_bytes(folder.path()) < 1_000_000);
+    // The entries take 12 MB. A file of less than 8 MiB is left alone, and closing may have shrunk it that far.
+    wait_until(|| file_bytes(folder.path()) < 8 << 20);
 }
 
 #[derive(Debug, Serialize, Deserialize, Collection)]
