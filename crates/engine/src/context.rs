@@ -24,11 +24,12 @@ pub trait ChangeObserver: Send + Sync {
     /// Called after a transaction has changed `count` documents or keys.
     fn on_write(self: Arc<Self>, count: u64);
 
-    /// Returns whether the indexes are so far behind that writers should wait.
-    fn has_full_backlog(&self) -> bool;
+    /// Called after a transaction has added `count` changes to the change log of a collection. If it `may_wait`, this applies
+    /// back-pressure.
+    fn on_logged(self: Arc<Self>, collection: &CollectionName, count: u64, may_wait: bool);
 
-    /// Delays a writer of `count` documents while that is so.
-    fn apply_back_pressure(&self, count: u64);
+    /// Returns whether the indexes of a collection are so far behind that its writers should wait.
+    fn has_full_backlog(&self, collection: &CollectionName) -> bool;
 
     /// Called periodically with the current [`Context::change_count`].
     fn on_change_count(&self, change_count: u64);
@@ -131,20 +132,7 @@ impl Context {
         }
     }
 
-    /// See [`ChangeObserver::has_full_backlog`].
-    pub(crate) fn has_full_backlog(&self) -> bool {
-        self.observer()
-            .is_some_and(|observer| observer.has_full_backlog())
-    }
-
-    /// See [`ChangeObserver::apply_back_pressure`].
-    pub(crate) fn apply_back_pressure(&self, count: u64) {
-        if let Some(observer) = self.observer() {
-            observer.apply_back_pressure(count);
-        }
-    }
-
-    fn observer(&self) -> Option<Arc<dyn ChangeObserver>> {
+    pub(crate) fn observer(&self) -> Option<Arc<dyn ChangeObserver>> {
         self.observer.get()?.upgrade()
     }
 }

@@ -310,7 +310,7 @@ impl Engine {
         }
     }
 
-    /// Counts the writes of other nodes as changes, so that this node trims its node-local logs.
+    /// Counts the writes of other nodes as changes, so that this node's indexes follow them, and it trims its logs.
     pub fn count_remote_writes(&self) {
         let count = self.replica.take_remote_writes(&self.store);
         if count > 0 {
@@ -318,6 +318,7 @@ impl Engine {
                 index.count_remote_writes(count);
             }
             self.count_writes(count);
+            self.warn_if_failed("indexing", self.housekeeper.count_backlogs());
         }
     }
 

@@ -173,8 +173,12 @@ impl Index for WordIndex {
         Ok(Some(self.cursor(&context.store.snapshot()?).next_change))
     }
 
+    fn documents_behind(&self, snapshot: &Snapshot, limit: u64) -> Result<u64, Error> {
+        StoredIndex::documents_behind(self, snapshot, limit)
+    }
+
     fn statistics(&self, snapshot: Option<&Snapshot>) -> ViewStatistics {
-        let behind = snapshot.map(|snapshot| self.documents_behind(snapshot, BEHIND_MAX).unwrap());
+        let behind = snapshot.map(|one| Index::documents_behind(self, one, BEHIND_MAX).unwrap());
         ViewCounters::default().statistics(&self.name, behind)
     }
 
@@ -190,7 +194,7 @@ impl Index for WordIndex {
         false
     }
 
-    fn follow(&self, _: &Context) -> crate::Result<bool> {
+    fn follow(&self, _: &Context, _: u64) -> crate::Result<bool> {
         Ok(true)
     }
 

@@ -1,4 +1,5 @@
-//! The count of changes that the indexes have yet to follow in the background, and the back-pressure on writers that outrun them.
+//! The count of a collection's changes that its indexes have yet to follow in the background, and the back-pressure on writers that
+//! outrun them.
 //!
 //! A writer waits for a time in proportion to its own changes at most. So a small write never pays for a large one, and nothing
 //! deadlocks.
@@ -12,11 +13,15 @@ use bonsaidb_store::environment;
 use crate::sync::Latch;
 
 /// The backlog that starts a round of catching up. A query catches up with a smaller one itself.
-const ROUND_CHANGES_MIN: u64 = 2_048;
+pub(super) const ROUND_CHANGES_MIN: u64 = 2_048;
 /// The backlog from which writers wait.
 const CHANGES_MAX: u64 = 8_192;
+/// The most changes of its own that a writer leaves beyond that. They are indexed while it prepares its next transaction.
+const OWN_CHANGES_MAX: u64 = 16_384;
 /// The longest wait for each change of a writer. Indexing one takes far less.
 const WAIT_PER_CHANGE: Duration = Duration::from_micros(500);
+/// The longest time until a waiting writer notices that the storage is closing.
+const CLOSING_CHECK: Duration = Duration::from_millis(100);
 
 #[derive(Debug, Default)]
 pub(super) struct Backlog {
@@ -38,6 +43,12 @@ impl Backlog {
             && !self.has_round.swap(true, SeqCst)
     }
 
+    /// Like [`add`](Self::add), for a count that includes the known changes.
+    pub fn raise_to(&self, count: u64) -> bool {
+        self.changes.fetch_max(count, SeqCst);
+        self.add(0)
+    }
+
     /// Ends a round that began with so many changes. Returns whether the caller has to start the next.
     pub fn end_round(&self, changes: u64) -> bool {
         let waiting = self.waiting.lock();
@@ -48,22 +59,27 @@ impl Backlog {
         self.add(0)
     }
 
-    /// Returns whether writers should wait. A simulation has no real time for that.
-    pub fn is_full(&self) -> bool {
-        self.changes() > CHANGES_MAX && environment::simulator().is_none()
+    /// Returns whether a writer that has added `count` changes should wait. A simulation has no real time for that.
+    pub fn is_full(&self, count: u64) -> bool {
+        self.changes() > CHANGES_MAX + count.min(OWN_CHANGES_MAX)
+            && environment::simulator().is_none()
     }
 
-    /// Applies back-pressure to a writer of `count` changes.
-    pub fn wait(&self, count: u64) {
-        if !self.is_full() {
+    /// Applies back-pressure to a writer that has added `count` changes.
+    pub fn wait(&self, count: u64, is_open: &dyn Fn() -> bool) {
+        if !self.is_full(count) {
             return;
         }
         let limit = WAIT_PER_CHANGE.saturating_mul(count.try_into().unwrap_or(u32::MAX));
-        let (started, mut waiting) = (Instant::now(), self.waiting.lock());
-        while self.is_full()
+        let started = Instant::now();
+        while is_open()
             && let Some(left) = limit.checked_sub(started.elapsed())
         {
-            waiting = waiting.wait_for(&self.round_ended, Some(left));
+            let waiting = self.waiting.lock();
+            if !self.is_full(count) {
+                return;
+            }
+            drop(waiting.wait_for(&self.round_ended, Some(left.min(CLOSING_CHECK))));
         }
     }
 }

@@ -2,11 +2,15 @@
 
 mod backlog;
 mod repair;
+mod rounds;
 mod trim;
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::{Duration, Instant};
+
+use bonsaidb_core::schema::CollectionName;
 
 use self::backlog::Backlog;
 use self::repair::Repairer;
@@ -42,8 +46,8 @@ pub struct Housekeeper {
     pub repairer: Repairer,
     /// The housekeeper of the current engine, which takes over scheduled work.
     current: Arc<Mutex<Weak<Self>>>,
-    /// `None` if no index follows the writes.
-    backlog: Option<Backlog>,
+    /// One for each collection with an index that follows the writes.
+    backlogs: BTreeMap<CollectionName, Backlog>,
     /// Set while a job waits to build such indexes.
     is_build_queued: AtomicBool,
     /// The number of changed documents and keys.
@@ -57,13 +61,6 @@ pub struct Housekeeper {
 impl ChangeObserver for Housekeeper {
     fn on_write(self: Arc<Self>, count: u64) {
         self.reclaim_when_idle();
-        if self
-            .backlog
-            .as_ref()
-            .is_some_and(|backlog| backlog.add(count))
-        {
-            self.start_rounds();
-        }
         let before = self.written.fetch_add(count, Ordering::Relaxed);
         if before / TRIM_EVERY == (before + count) / TRIM_EVERY {
             return;
@@ -77,14 +74,21 @@ impl ChangeObserver for Housekeeper {
         });
     }
 
-    fn has_full_backlog(&self) -> bool {
-        self.backlog.as_ref().is_some_and(Backlog::is_full)
+    fn on_logged(self: Arc<Self>, collection: &CollectionName, count: u64, may_wait: bool) {
+        let Some(backlog) = self.backlogs.get(collection) else {
+            return;
+        };
+        if backlog.add(count) {
+            self.start_rounds(collection.clone());
+        }
+        if may_wait {
+            backlog.wait(count, &|| self.context.check_open().is_ok());
+        }
     }
 
-    fn apply_back_pressure(&self, count: u64) {
-        if let (Some(backlog), Ok(())) = (&self.backlog, self.context.check_open()) {
-            backlog.wait(count);
-        }
+    fn has_full_backlog(&self, collection: &CollectionName) -> bool {
+        let backlog = self.backlogs.get(collection);
+        backlog.is_some_and(|backlog| backlog.is_full(0))
     }
 
     fn on_change_count(&self, change_count: u64) {
@@ -106,10 +110,11 @@ impl Housekeeper {
             repairer: Repairer::new(Arc::clone(context), indexes.clone()),
             trimmer: Trimmer::new(Arc::clone(context), indexes.clone()),
             current: previous.map_or_else(Arc::default, |previous| Arc::clone(&previous.current)),
-            backlog: indexes
+            backlogs: indexes
                 .iter()
-                .any(|index| index.follows_writes())
-                .then(Backlog::default),
+                .filter(|index| index.follows_writes())
+                .map(|index| (index.name().collection.clone(), Backlog::default()))
+                .collect(),
             is_build_queued: AtomicBool::new(false),
             // The first write triggers a trim, so that short-lived programs trim too.
             written: AtomicU64::new(TRIM_EVERY - 1),
@@ -130,6 +135,10 @@ impl Housekeeper {
         } else {
             self.trim_at.store(TRIMMED_CHANGES_MIN, Ordering::Relaxed);
         }
+        if !options.read_only {
+            // A query reports the error.
+            let _ = self.count_backlogs();
+        }
         let mut indexes = self.indexes.iter().cloned().collect::<Vec<_>>();
         indexes
             .retain(|index| !options.read_only && index.needs_long_build(context).unwrap_or(false));
@@ -146,64 +155,6 @@ impl Housekeeper {
                 this.build(&*index);
             }
         });
-    }
-
-    /// Starts the rounds in which the indexes follow the writes.
-    fn start_rounds(self: &Arc<Self>) {
-        let this = Arc::clone(self);
-        self.context.options.jobs.spawn(move || {
-            // Another thread would take the memory of a round from an allocator arena of its own.
-            while this.run_round() {
-                if this.context.options.jobs.has_waiting(1) || this.context.check_open().is_err() {
-                    return this.start_rounds();
-                }
-            }
-        });
-    }
-
-    /// Lets the indexes follow the writes so far. Returns whether the caller has to run another round.
-    fn run_round(self: &Arc<Self>) -> bool {
-        let Some(backlog) = &self.backlog else {
-            return false;
-        };
-        let changes = backlog.changes();
-        // Writes are counted when they are admitted, and an empty transaction waits until they are visible.
-        let _ = self.context.store.transact(|_| Ok::<_, Error>(()));
-        if !self.follow_writes() && !self.is_build_queued.swap(true, Ordering::Relaxed) {
-            let this = Arc::clone(self);
-            self.context
-                .options
-                .jobs
-                .spawn_long(Instant::now(), move || {
-                    this.followers().for_each(|index| this.build(index));
-                    this.is_build_queued.store(false, Ordering::Relaxed);
-                });
-        }
-        let has_next = backlog.end_round(changes);
-        self.context
-            .warn_if_failed("trimming", self.trimmer.trim_change_logs());
-        has_next
-    }
-
-    fn followers(&self) -> impl Iterator<Item = &dyn Index> {
-        let indexes = self.indexes.iter().map(|index| &**index);
-        indexes.filter(|index| index.follows_writes())
-    }
-
-    /// Catches up the indexes that follow the writes, one at a time. Returns false if one needs a long build instead.
-    fn follow_writes(&self) -> bool {
-        let mut are_built = true;
-        // On a full disk, their rows would take the room that deletions need.
-        for index in self
-            .followers()
-            .filter(|_| !self.context.store.is_disk_full())
-        {
-            let followed = index
-                .follow(&self.context)
-                .map(|is_built| are_built &= is_built);
-            self.context.warn_if_failed("indexing", followed);
-        }
-        are_built
     }
 
     /// Catches all indexes up in the background.
@@ -287,7 +238,9 @@ impl Housekeeper {
 
     /// Trims old records, and rebuilds the indexes whose documents are mostly deleted.
     fn remove_garbage(&self) -> Result<()> {
-        self.follow_writes();
+        for collection in self.backlogs.keys() {
+            self.follow_writes(collection, 0);
+        }
         self.trimmer.trim()?;
         for index in self.indexes.iter() {
             if index.is_mostly_deleted(&self.context).unwrap_or(false) {

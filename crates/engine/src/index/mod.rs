@@ -27,9 +27,24 @@ use crate::Result;
 use crate::context::Context;
 use crate::documents::changes::ChangePosition;
 use crate::statistics::ViewStatistics;
+use crate::tables::has_at_most;
 
 /// The number of documents that may be written or indexed while an index pins a snapshot.
 pub const CHANGES_MAX: u64 = 10_000;
+/// Up to this many documents, an index that follows the writes takes them in one round: with neither a rebuild, nor a build on
+/// another thread, which writers would outrun.
+pub(crate) const ROUND_DOCUMENTS_MAX: usize = 32_768;
+
+/// Returns whether a collection has few documents beyond the `changes` of a backlog. Their writers then wait for a build too.
+pub(crate) fn fits_round(
+    context: &Context,
+    collection: &CollectionName,
+    changes: u64,
+) -> Result<bool> {
+    let most = ROUND_DOCUMENTS_MAX.saturating_add(changes.try_into().unwrap_or(usize::MAX));
+    let documents = context.collection(collection)?.documents;
+    has_at_most(&context.store.snapshot()?, documents, most)
+}
 
 /// A function that plans the creation of the wanted tables of one scope, and the removal of the kind's others.
 pub type TableUpdate = Box<dyn Fn(&mut Plan<'_>, Scope) -> Result<()>>;
@@ -80,6 +95,9 @@ pub trait Index: Any + Send + Sync {
     /// Returns the first change that the change log must retain for this index. An index that is far behind may restart its cursor instead.
     fn first_change_needed(&self, context: &Context) -> Result<Option<ChangePosition>>;
 
+    /// Counts the documents and changes that are not indexed yet, up to `limit`.
+    fn documents_behind(&self, snapshot: &Snapshot, limit: u64) -> Result<u64>;
+
     /// Returns the counters. There is no snapshot while the file of the database is closed.
     fn statistics(&self, snapshot: Option<&Snapshot>) -> ViewStatistics;
 
@@ -103,8 +121,9 @@ pub trait Index: Any + Send + Sync {
     /// Returns whether the engine catches the index up in the background, and delays writers that outrun it.
     fn follows_writes(&self) -> bool;
 
-    /// Catches up for that purpose. Returns false at once if the index needs a long build instead.
-    fn follow(&self, context: &Context) -> Result<bool>;
+    /// Catches up for that purpose, with a backlog of so many `changes`. Returns false at once if the index needs a long build
+    /// instead: one that is out of proportion to these changes.
+    fn follow(&self, context: &Context, changes: u64) -> Result<bool>;
 
     /// Returns whether the index reads the [rows that changes have replaced](crate::documents::replaced).
     fn reads_replaced_rows(&self) -> bool {

@@ -9,7 +9,7 @@ use super::state::State;
 use super::update::Update;
 use crate::context::Context;
 use crate::documents::changes::{self, ChangePosition};
-use crate::index::{Index, IndexProgress};
+use crate::index::{Index, IndexProgress, fits_round};
 use crate::statistics::{BEHIND_MAX, ViewStatistics};
 use crate::tables::{drop_tables, has_at_most};
 use crate::{Result, user_code};
@@ -26,11 +26,6 @@ impl SearchIndex {
             (None, Some(table)) => Manifest::read_progress(snapshot, table)?,
             (None, None) => Manifest::empty(snapshot.index()).progress,
         })
-    }
-
-    fn documents_behind(&self, snapshot: &Snapshot, limit: u64) -> Result<u64> {
-        self.progress(snapshot)?
-            .documents_behind(snapshot, &self.name.collection, true, limit)
     }
 
     /// Flushes the changes in memory, if there are any. The caller has a flight.
@@ -75,7 +70,8 @@ impl Index for SearchIndex {
             progress => progress?.next_change,
         };
         if flight.is_some() {
-            let backlog = changes::count(&snapshot, collection.changes, first)?;
+            let backlog =
+                changes::count_affecting(&snapshot, collection.changes, first, &self.fields)?;
             if backlog >= RETAINED_CHANGES_MIN
                 && has_at_most(&snapshot, collection.documents, backlog / 2)?
             {
@@ -87,6 +83,11 @@ impl Index for SearchIndex {
             }
         }
         Ok(Some(first))
+    }
+
+    fn documents_behind(&self, snapshot: &Snapshot, limit: u64) -> Result<u64> {
+        self.progress(snapshot)?
+            .documents_behind(snapshot, &self.name.collection, true, limit)
     }
 
     fn statistics(&self, snapshot: Option<&Snapshot>) -> ViewStatistics {
@@ -140,12 +141,12 @@ impl Index for SearchIndex {
         true
     }
 
-    fn follow(&self, context: &Context) -> Result<bool> {
+    fn follow(&self, context: &Context, changes: u64) -> Result<bool> {
         let is_built = self
             .progress(&context.store.snapshot()?)?
             .scan_from
             .is_none();
-        if !is_built && self.needs_long_build(context)? {
+        if !is_built && !fits_round(context, &self.name.collection, changes)? {
             return Ok(false);
         }
         self.refresh(context).map(|_| true)

@@ -1,5 +1,6 @@
 //! The writer of a full-text index during a flight: it indexes changed documents into segments in memory, and flushes them.
 
+use std::cell::Cell;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -144,14 +145,20 @@ impl<'a> Update<'a> {
                 let mut segments = self.state.current.segments.iter();
                 let has_unreadable =
                     segments.any(|segment| segment.unreadable(&documents).next().is_some());
+                let skipped = Cell::new(0);
                 let interest = Interest {
-                    // Any change may repair a document.
                     is_affected: &|change| {
-                        Ok(has_unreadable || self.index.fields.is_affected_by(change.fields))
+                        // Any change may repair a document.
+                        let is_affected =
+                            has_unreadable || self.index.fields.is_affected_by(change.fields);
+                        skipped.set(skipped.get() + usize::from(!is_affected));
+                        Ok(is_affected)
                     },
                     replaced: Replaced::None,
                 };
                 let batch = Batch::read_for(&documents, self.collection, progress, &interest)?;
+                // The change log is trimmed only up to the stored cursor.
+                self.state.unflushed += skipped.get();
                 if !is_scan {
                     self.delete(&documents, &batch.documents)?;
                 }

@@ -8,6 +8,7 @@
 //!    which a crash can leave unfinished.
 //! 3. No bulk load happens while a reduce tree tracks dirty entries.
 
+use std::sync::atomic::Ordering::Relaxed;
 use std::thread;
 
 use bonsaidb_core::document::{DocumentId, Header};
@@ -62,9 +63,11 @@ impl<'a> Indexer<'a> {
         let batch = Batch::read(&snapshot, self.collection, state.clone())?;
         let is_small =
             batch.next.cursor.scan_from.is_none() && batch.documents.len() < BULK_LOAD_MIN;
-        // A bulk load is not replicated, and finds duplicates only among its own rows.
+        // A bulk load is not replicated, and finds duplicates only among its own rows. It also keeps no progress if it finds
+        // one, and each later write would repeat it.
         let needs_transactions = index.policy.is_eager() && store.is_replicated()
-            || index.layout == Layout::Unique && !is_at_start;
+            || index.layout == Layout::Unique
+                && (!is_at_start || index.has_duplicates.load(Relaxed));
         let is_tracking = index.dirty_log()?.is_tracking(&snapshot)?;
         if is_small || needs_transactions || is_tracking || store.is_disk_full() {
             drop(snapshot);
@@ -210,6 +213,7 @@ impl<'a> Indexer<'a> {
             Ok(())
         })?;
         first.map_or(Ok(()), |[holder, other]| {
+            self.index.has_duplicates.store(true, Relaxed);
             let snapshot = self.context.store.snapshot()?;
             Err(self.index.unique_violation(&snapshot, &other, &holder))
         })

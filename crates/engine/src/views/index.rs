@@ -75,6 +75,8 @@ pub struct ViewIndex {
     pub(super) schedule: Schedule,
     /// Set once an eager view is built.
     pub(super) complete: AtomicBool,
+    /// Set once a bulk load of a unique view has met a duplicate key.
+    pub(super) has_duplicates: AtomicBool,
     /// Set once the entries are known to come from the map function of this program.
     pub(super) is_map_checked: AtomicBool,
     pub(super) skipped: SkippedDocuments,
@@ -176,6 +178,7 @@ impl ViewIndex {
             pinned: PinnedSnapshot::default(),
             schedule: Schedule::default(),
             complete: AtomicBool::new(false),
+            has_duplicates: AtomicBool::new(false),
             is_map_checked: AtomicBool::new(is_new),
             reduce_state: ReduceState::new(is_new),
             counters: ViewCounters::default(),

@@ -3,7 +3,8 @@
 //! They come from the [reverse index](super::emitted), or are [derived](crate::documents::replaced) from the former revision of a
 //! short document. If that is gone or unreadable, or has other keys in this program, a scan of the entries finds them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
+use std::hash::BuildHasher;
 
 use bonsaidb_core::display;
 use bonsaidb_core::document::{BorrowedDocument, DocumentId, OwnedDocument};
@@ -25,8 +26,8 @@ pub(super) struct Replacement {
     pub emissions: Emissions,
     /// The keys of its former short revisions, or `None` if they are unknown.
     pub former: Option<Keys>,
-    /// Whether these revisions follow its insertion, so that none of them need be indexed.
-    pub is_inserted: bool,
+    /// Whether none of these revisions need be indexed: they follow its insertion, or the index is [ahead](Ahead) of them.
+    pub may_lack_entries: bool,
 }
 
 impl From<(DocumentId, Emissions)> for Replacement {
@@ -35,7 +36,7 @@ impl From<(DocumentId, Emissions)> for Replacement {
             id,
             emissions,
             former: Some(Keys::new()),
-            is_inserted: false,
+            may_lack_entries: false,
         }
     }
 }
@@ -59,6 +60,31 @@ impl Replacement {
             (Some(keys), Some(emissions)) => keys.extend(emissions.keys().map(<[u8]>::to_vec)),
             (former, _) => *former = None,
         }
+    }
+}
+
+/// The most documents that a flight remembers.
+const AHEAD_DOCUMENTS_MAX: usize = 65_536;
+
+/// The documents that a flight has indexed, perhaps ahead of their changes in its later batches. This program has written their
+/// entries, so a missing one needs no scan.
+#[derive(Default)]
+pub(super) struct Ahead {
+    /// Set by a build from the start.
+    pub has_all: bool,
+    /// The hashes of their ids.
+    hashes: HashSet<u64>,
+}
+
+impl Ahead {
+    pub fn add(&mut self, id: &DocumentId) {
+        if !self.has_all && self.hashes.len() < AHEAD_DOCUMENTS_MAX {
+            self.hashes.insert(self.hashes.hasher().hash_one(id));
+        }
+    }
+
+    pub fn contains(&self, id: &DocumentId) -> bool {
+        self.has_all || self.hashes.contains(&self.hashes.hasher().hash_one(id))
     }
 }
 
@@ -105,6 +131,8 @@ impl ViewIndex {
             all.push(Indexed { row, keys });
         }
         if !unknown.is_empty() {
+            #[cfg(test)]
+            tests::SCANS.set(tests::SCANS.get() + 1);
             let (mut entries, mut key) = (scan(plan, self.tables()?.entries)?, Vec::new());
             entries.bypass_cache();
             entries.visit(|row, value| {
@@ -150,10 +178,46 @@ impl ViewIndex {
         for key in derived {
             found.extend(has_entry(key)?.then(|| key.clone()));
         }
-        let is_missing = !derived.is_empty() && found.is_empty() && !replacement.is_inserted;
+        let is_missing = !derived.is_empty() && found.is_empty() && !replacement.may_lack_entries;
         for key in emissions.keys().filter(|_| counts || is_missing) {
             found.extend(has_entry(key)?.then(|| key.to_vec()));
         }
         Ok(Some(found).filter(|found| !(is_missing && found.is_empty())))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+    use std::sync::Arc;
+
+    use bonsaidb_core::connection::AccessPolicy;
+    use bonsaidb_core::schema::Collection;
+    use bonsaidb_store::{MemoryFolder, Options, Store};
+    use serde::{Deserialize, Serialize};
+
+    use crate::testing::TestDatabase;
+
+    thread_local!(pub static SCANS: Cell<u32> = const { Cell::new(0) });
+
+    #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "jobs")]
+    #[index(due)]
+    struct Job {
+        due: u32,
+    }
+
+    /// A batch has 1,024 documents, and the backlog is too small for a round.
+    #[test]
+    fn a_deletion_in_a_later_batch_than_the_insertion_needs_no_scan() {
+        let options = Options::default().memory_bytes(2 << 20);
+        let store = Store::open(Arc::new(MemoryFolder::default()), options).unwrap();
+        let db = TestDatabase::open_in::<Job>(store, |_| {});
+        let indexed = || db.keys(&JobByDue, AccessPolicy::UpdateBefore).len();
+        db.push((0..10).map(|due| Job { due }));
+        assert_eq!(indexed(), 10);
+        db.push((0..1_100).map(|due| Job { due }));
+        db.apply((11..=110).filter_map(|id| db.deletion::<Job>(&id)));
+        assert_eq!((indexed(), SCANS.get()), (1_010, 0));
     }
 }

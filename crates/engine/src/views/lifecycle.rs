@@ -10,7 +10,7 @@ use bonsaidb_store::{DamagedPage, Snapshot, TableId};
 
 use crate::context::Context;
 use crate::documents::changes::ChangePosition;
-use crate::index::Index;
+use crate::index::{Index, fits_round};
 use crate::statistics::{BEHIND_MAX, ViewStatistics};
 use crate::tables::{count_rows, has_at_most};
 use crate::views::build::BULK_LOAD_MIN;
@@ -87,15 +87,9 @@ impl Index for ViewIndex {
         self.kind != ViewKind::Custom && !self.is_eager()
     }
 
-    fn follow(&self, context: &Context) -> Result<bool> {
-        let is_small = || {
-            has_at_most(
-                &context.store.snapshot()?,
-                self.documents(context)?,
-                rescan::ROUND_DOCUMENTS_MAX,
-            )
-        };
-        if self.needs_long_build(context)? && !is_small()? {
+    fn follow(&self, context: &Context, changes: u64) -> Result<bool> {
+        if self.needs_long_build(context)? && !fits_round(context, &self.name.collection, changes)?
+        {
             return Ok(false);
         }
         // A reduce tree that is in use follows too, or the next count would have to rebuild it.
@@ -132,18 +126,18 @@ impl Index for ViewIndex {
         !self.is_eager() || (successor as &dyn Any).downcast_ref().map(tables) == Some(tables(self))
     }
 
+    fn documents_behind(&self, snapshot: &Snapshot, limit: u64) -> Result<u64> {
+        let (collection, is_lazy) = (&self.name.collection, !self.is_eager());
+        self.state(snapshot)?.map_or(Ok(0), |state| {
+            state
+                .cursor
+                .documents_behind(snapshot, collection, is_lazy, limit)
+        })
+    }
+
     fn statistics(&self, snapshot: Option<&Snapshot>) -> ViewStatistics {
-        let lag = |snapshot| match self.state(snapshot)? {
-            Some(state) => state.cursor.documents_behind(
-                snapshot,
-                &self.name.collection,
-                !self.is_eager(),
-                BEHIND_MAX,
-            ),
-            None => Ok(0),
-        };
         // Queries report read errors.
-        self.counters
-            .statistics(&self.name, snapshot.and_then(|snapshot| lag(snapshot).ok()))
+        let behind = snapshot.and_then(|snapshot| self.documents_behind(snapshot, BEHIND_MAX).ok());
+        self.counters.statistics(&self.name, behind)
     }
 }

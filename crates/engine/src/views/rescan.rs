@@ -9,7 +9,7 @@ use bonsaidb_store::Snapshot;
 use crate::context::Context;
 use crate::documents::Collection;
 use crate::documents::changes::{self, ChangePosition};
-use crate::index::Index;
+use crate::index::{Index, ROUND_DOCUMENTS_MAX};
 use crate::tables::has_at_most;
 use crate::views::{State, ViewIndex};
 use crate::{Error, Result};
@@ -17,9 +17,6 @@ use crate::{Error, Result};
 /// The cost of one incremental update, in rebuilt documents. Updates are random writes through the WAL and a memtable;
 /// a rebuild also has to free the old rows.
 const REBUILDS_PER_CHANGE: usize = 4;
-/// Up to this many documents, an index that follows the writes takes them in one round: with neither a rebuild, nor a build on
-/// another thread, which writers would outrun.
-pub(super) const ROUND_DOCUMENTS_MAX: usize = 32_768;
 /// The number of changes that are retained for a view even in a small collection.
 const RETAINED_CHANGES_MIN: usize = 16_384;
 

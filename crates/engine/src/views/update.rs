@@ -19,7 +19,7 @@ use crate::index::{Batch, Interest, Replaced};
 use crate::progress::{IndexingProgress, ProgressReporter};
 use crate::tables::has_row;
 use crate::user_code;
-use crate::views::indexed::Replacement;
+use crate::views::indexed::{Ahead, Replacement};
 use crate::views::mapping::map_all;
 use crate::views::reduce::apply_dirty;
 use crate::views::reduce_tree::TreeMaintainer;
@@ -37,6 +37,7 @@ pub(super) struct Indexer<'a> {
     reporter: &'a mut ProgressReporter<IndexingProgress>,
     /// The number of documents indexed by a build; 0 for an incremental update.
     documents: u64,
+    ahead: Ahead,
 }
 
 impl<'a> Indexer<'a> {
@@ -53,6 +54,7 @@ impl<'a> Indexer<'a> {
             collection: context.collection(&index.name.collection)?,
             reporter,
             documents: 0,
+            ahead: Ahead::default(),
         })
     }
 
@@ -155,6 +157,7 @@ impl<'a> Indexer<'a> {
     /// Continues the build of a lazy view. With `may_rebuild`, one that restarts gets new tables, unless its own are empty.
     fn build_lazily(&mut self, snapshot: Snapshot, state: State, may_rebuild: bool) -> Result<()> {
         let is_restarted = state.cursor.scan_from.as_ref().is_some_and(Vec::is_empty);
+        self.ahead.has_all |= is_restarted;
         if may_rebuild && is_restarted && self.needs_shadow_build(&snapshot)? {
             drop(snapshot); // The snapshot would pin disk space.
             self.rebuild(state)
@@ -219,12 +222,16 @@ impl<'a> Indexer<'a> {
         for (id, former) in &batch.replaced {
             if let Ok(position) = mapped.binary_search_by(|one| one.id.cmp(id)) {
                 mapped[position].add_former(index, self.view, former.as_ref());
+                mapped[position].may_lack_entries = self.ahead.contains(id);
             }
         }
         for id in batch.inserted.iter().filter(|_| !batch.replaced.is_empty()) {
             if let Ok(position) = mapped.binary_search_by(|one| one.id.cmp(id)) {
-                mapped[position].is_inserted = true;
+                mapped[position].may_lack_entries = true;
             }
+        }
+        if index.derives_keys && !batch.is_last {
+            mapped.iter().for_each(|one| self.ahead.add(&one.id));
         }
         let state = batch.next.encode();
         let write = |plan: &mut Plan<'_>| {

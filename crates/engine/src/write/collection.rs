@@ -35,6 +35,8 @@ pub(super) struct CollectionPlanner<'a> {
     /// Set if the collection has expiry or foreign keys.
     pub deferred: Option<Box<Deferred<'a>>>,
     changes: ChangeList,
+    /// The number of changes that this attempt adds to the change log.
+    logged: u64,
     /// The field names, if this plan has needed more than are cached.
     names: Option<Dictionary>,
     /// The before-images, if history is enabled.
@@ -55,6 +57,7 @@ impl<'a> CollectionPlanner<'a> {
             ids: IdAssigner::default(),
             deferred: constraints.map(|constraints| Box::new(Deferred::new(constraints))),
             changes: ChangeList::default(),
+            logged: 0,
             names: None,
             before_images: context
                 .transaction_log
@@ -67,6 +70,7 @@ impl<'a> CollectionPlanner<'a> {
     pub fn begin(&mut self) {
         self.ids.rewind();
         self.changes.clear();
+        self.logged = 0;
         self.names = None;
         self.eager.clear();
         if let Some(deferred) = &mut self.deferred {
@@ -406,6 +410,22 @@ impl<'a> CollectionPlanner<'a> {
                 self.collection.keeps_replaced_row(fields) && !self.context.store.is_disk_full();
             let change = Change::new(id, stored, fields);
             self.changes.push(change, stored.filter(|_| is_kept));
+            self.logged += 1;
+        }
+    }
+
+    /// Returns whether a write would have to wait for the indexes.
+    pub fn has_full_backlog(&self) -> bool {
+        let observer = self.context.observer();
+        observer.is_some_and(|observer| observer.has_full_backlog(&self.collection.name))
+    }
+
+    /// Lets the indexes follow the changes of an admitted transaction. If it `may_wait`, it waits until they have room for more.
+    pub fn add_to_backlog(&self, may_wait: bool) {
+        if self.logged > 0
+            && let Some(observer) = self.context.observer()
+        {
+            observer.on_logged(&self.collection.name, self.logged, may_wait);
         }
     }
 

@@ -303,7 +303,12 @@ impl<'a> TransactionPlanner<'a> {
             .iter()
             .flat_map(CollectionPlanner::affected_views);
         let may_lease = wait != WaitPolicy::Inline;
-        if !may_lease && self.writer.context.has_full_backlog() {
+        if !may_lease
+            && self
+                .collections
+                .iter()
+                .any(CollectionPlanner::has_full_backlog)
+        {
             return Err(bonsaidb_store::Error::WouldBlock.into());
         }
         let _paused = build_eager_views(&self.writer.context, views, repairs)?;
@@ -348,10 +353,6 @@ impl<'a> TransactionPlanner<'a> {
         };
         Ok(pending.map(|planned| match planned {
             Ok((output, index)) => {
-                // Keys stay locked until the commit.
-                if may_lease && !self.has_keys {
-                    self.writer.context.apply_back_pressure(self.changed);
-                }
                 if let Some(index) = index {
                     for one in &self.collections {
                         one.collection.record_change(index);
@@ -365,6 +366,10 @@ impl<'a> TransactionPlanner<'a> {
                     }
                 }
                 self.writer.context.count_writes(self.changed);
+                for one in &self.collections {
+                    // Keys stay locked until the commit.
+                    one.add_to_backlog(may_lease && !self.has_keys);
+                }
                 Ok(output)
             }
             Err(error) => {

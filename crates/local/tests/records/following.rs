@@ -17,15 +17,9 @@ use bonsaidb_testkit::seeds::with_seeds;
 use serde::{Deserialize, Deserializer, Serialize};
 
 use super::{
-    Status, Ticket, TicketByProject, TicketByReference, Unindexed, file_bytes, open, push, ticket,
-    wait_until,
+    Status, Ticket, TicketByProject, TicketByReference, Unindexed, behind, file_bytes, open, push,
+    ticket, wait_until,
 };
-
-fn behind(db: &Database) -> u64 {
-    let databases = db.storage().statistics().unwrap().databases;
-    let views = databases.iter().flat_map(|database| &database.views);
-    views.map(|view| view.behind_documents).max().unwrap()
-}
 
 /// Compares both indexes with the documents, by their entries and by their counts.
 fn check(db: &Database) {

@@ -1,9 +1,11 @@
 //! Storage-level tests of typed documents with `#[index]` indexes, and their shared schema.
 
+mod backlogs;
 mod field_names;
 mod following;
 mod indexes;
 mod space_bounds;
+mod spilled;
 
 use std::fs;
 use std::ops::Range;
@@ -11,6 +13,7 @@ use std::path::{Path, PathBuf};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
+use bonsaidb_core::connection::Connection;
 use bonsaidb_core::schema::{Collection, Schema, SerializedCollection};
 use bonsaidb_local::Database;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
@@ -63,6 +66,13 @@ fn tickets(db: &Database) -> Vec<Ticket> {
         .unwrap()
         .map(|ticket| ticket.unwrap().contents)
         .collect()
+}
+
+/// Returns the greatest backlog of an index.
+fn behind(db: &Database) -> u64 {
+    let databases = db.storage().statistics().unwrap().databases;
+    let views = databases.iter().flat_map(|database| &database.views);
+    views.map(|view| view.behind_documents).max().unwrap()
 }
 
 fn data_file(folder: &Path) -> PathBuf {
