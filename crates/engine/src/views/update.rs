@@ -231,7 +231,9 @@ impl<'a> Indexer<'a> {
             }
         }
         if index.derives_keys && !batch.is_last {
-            mapped.iter().for_each(|one| self.ahead.add(&one.id));
+            for one in &mapped {
+                self.ahead.add(&one.id);
+            }
         }
         let state = batch.next.encode();
         let write = |plan: &mut Plan<'_>| {

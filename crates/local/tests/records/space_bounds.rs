@@ -9,6 +9,7 @@ use bonsaidb_core::schema::{Collection, SerializedCollection, SerializedView};
 use bonsaidb_core::transaction::Transaction;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_local::{Database, Storage};
+use bonsaidb_store::Usage;
 use serde::{Deserialize, Serialize};
 
 use super::{Ticket, TicketByProject, file_bytes, open, push, ticket, tickets, wait_until};
@@ -200,4 +201,28 @@ fn a_program_that_ends_after_its_deletions_leaves_a_small_file() {
     Ticket::push_all((0..1_000).map(long), &open::<Ticket>(folder.path())).unwrap();
     delete_all(&open::<Ticket>(folder.path()));
     assert!(file_bytes(folder.path()) < 1_000_000);
+}
+
+#[test]
+fn rows_of_a_large_file_are_cached_until_they_change() {
+    let folder = tempfile::tempdir().unwrap();
+    let configuration = || StorageConfiguration::new(folder.path()).memory_bytes(2 << 20);
+    // Each short ticket gets a leaf of its own.
+    let padded = |reference| Ticket {
+        long_description: "ж".repeat(reference as usize % 2 * 1_800 + 50),
+        ..ticket(reference)
+    };
+    Ticket::push_all((0..4_000).map(padded), &open::<Ticket>(folder.path())).unwrap();
+    let db = &Database::open::<Ticket>(configuration()).unwrap();
+    let ids = (1..4_000).step_by(2).collect::<Vec<u64>>();
+    let read = || Ticket::get_multiple(&ids, db).unwrap();
+    let mut documents = read();
+    let engine = db.access().engine;
+    assert!(engine.store.memory().reserved_bytes(Usage::Rows) > 100_000);
+    assert_eq!(read(), documents);
+    documents[7].contents.project = 777;
+    documents[7].update(db).unwrap();
+    assert_eq!(read(), documents);
+    db.compact().unwrap();
+    assert_eq!(read(), documents);
 }

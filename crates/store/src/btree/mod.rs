@@ -21,6 +21,7 @@ mod page_writer;
 mod pinned;
 mod read_ahead;
 mod row_buffer;
+mod row_cache;
 #[cfg(feature = "salvage")]
 pub(crate) mod scan;
 #[cfg(test)]

@@ -4,7 +4,7 @@
 use std::ops::Range;
 
 use super::leaf::Leaf;
-use super::page::{BRANCH, Branch, LEVELS_MAX, PageRef};
+use super::page::{BRANCH, Branch, LEVELS_MAX, PageRef, offset_of};
 use super::page_file::Page;
 use super::pinned::Pinned;
 use super::tree::{Tree, VALUE_LINES};
@@ -12,7 +12,12 @@ use crate::ids::TableId;
 use crate::memory::{PREFETCH_KEYS, Reuse, prefetch_start};
 use crate::rows::with_row_key;
 
-/// A value within its page.
+/// A file uses a [row cache](super::row_cache) from so many times the size of the caches.
+const ROW_CACHE_FILE_FACTOR: u64 = 4;
+
+type Values = [Option<PinnedValue>; PREFETCH_KEYS];
+
+/// A value within its page, or a copy of it.
 pub(crate) struct PinnedValue(Page, Range<usize>);
 
 impl PinnedValue {
@@ -33,13 +38,34 @@ impl PinnedValue {
 }
 
 impl Tree {
-    /// Looks up at most [`PREFETCH_KEYS`] keys on the fast path; `None` means unknown, not absent. Each step is done
-    /// for all keys before the next, so that cache misses overlap (group prefetching).
-    pub fn find_many(
-        &self,
-        table: TableId,
-        keys: &[&[u8]],
-    ) -> [Option<PinnedValue>; PREFETCH_KEYS] {
+    /// Looks up at most [`PREFETCH_KEYS`] keys on the fast path; `None` means unknown, not absent.
+    pub fn find_many(&self, table: TableId, keys: &[&[u8]]) -> Values {
+        let caches_bytes = self.file.memory.caches_bytes() as u64;
+        if offset_of(self.commit.blocks) / ROW_CACHE_FILE_FACTOR < caches_bytes {
+            return self.find_in_pages(table, keys, &mut [false; PREFETCH_KEYS]);
+        }
+        let mut values = [const { None }; PREFETCH_KEYS];
+        self.rows.get(table, keys, |position, value| {
+            values[position] = Some(PinnedValue(value.into(), 0..value.len()));
+        });
+        let missed = keys
+            .iter()
+            .zip(&values)
+            .filter(|(_, value)| value.is_none());
+        let missed = missed.map(|(key, _)| *key).collect::<Vec<_>>();
+        let mut are_read = [false; PREFETCH_KEYS];
+        let found = self.find_in_pages(table, &missed, &mut are_read);
+        let read = (0..missed.len()).filter(|position| are_read[*position]);
+        let read = read.filter_map(|at| Some((missed[at], found[at].as_ref()?.bytes())));
+        self.rows
+            .add(table, read, keys.len(), keys.len() - missed.len());
+        let unknown = values.iter_mut().filter(|value| value.is_none());
+        unknown.zip(found).for_each(|(value, found)| *value = found);
+        values
+    }
+
+    /// Does each step for all keys before the next. `are_read` tells the keys whose leaves were not cached.
+    fn find_in_pages(&self, table: TableId, keys: &[&[u8]], are_read: &mut [bool]) -> Values {
         let mut values = [const { None }; PREFETCH_KEYS];
         let root = self
             .commit
@@ -67,6 +93,9 @@ impl Tree {
                 break;
             }
             pages = self.file.cached(leaves);
+        }
+        for (is_read, page) in are_read.iter_mut().zip(&pages) {
+            *is_read = page.is_none();
         }
         for (((value, page), key), at) in values.iter_mut().zip(pages).zip(keys).zip(leaves) {
             let load = || (at.blocks == 1).then(|| self.file.page(*at, Reuse::Likely).ok())?;

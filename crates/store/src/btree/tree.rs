@@ -13,6 +13,7 @@ use super::page::{
 };
 use super::page_file::{Page, PageFile};
 use super::pinned::Pinned;
+use super::row_cache::RowCache;
 use crate::error::{Error, Result};
 use crate::memory::{Reservation, Reuse, Usage, prefetch_start};
 use crate::rows::{KeyRange, is_less};
@@ -37,6 +38,7 @@ pub(crate) struct Tree {
     root: OnceLock<Pinned>,
     pinned_bytes: AtomicUsize,
     reservation: Reservation,
+    pub(super) rows: RowCache,
 }
 
 impl Tree {
@@ -47,6 +49,7 @@ impl Tree {
             root: OnceLock::new(),
             pinned_bytes: AtomicUsize::new(0),
             reservation: file.memory.reserve(Usage::Branches),
+            rows: RowCache::new(&file.memory),
         }
     }
 

@@ -25,9 +25,9 @@ const SMALL_MEMTABLE_BYTES: usize = 16 << 20;
 /// The memory that all databases of a store share.
 pub struct MemoryBudget {
     bytes: usize,
-    reserved: [AtomicUsize; 5],
+    reserved: [AtomicUsize; 6],
     /// The most that was reserved for each purpose, up to its share of the budget.
-    peaks: [AtomicUsize; 5],
+    peaks: [AtomicUsize; 6],
     pub(crate) cache: PageCache,
 }
 
@@ -44,6 +44,8 @@ pub enum Usage {
     Branches,
     /// The sort buffers and groups of queries.
     Queries,
+    /// The row caches. They take the place of cached pages, and give it back.
+    Rows,
 }
 
 impl MemoryBudget {
@@ -82,7 +84,19 @@ impl MemoryBudget {
         }
     }
 
+    /// Returns the limit of the page cache.
     pub(crate) fn cache_bytes_max(&self) -> usize {
+        let shared = self.caches_bytes();
+        shared - self.reserved_bytes(Usage::Rows).min(shared / 3 * 2)
+    }
+
+    /// Returns whether the row caches may grow.
+    pub(crate) fn has_room_for_rows(&self) -> bool {
+        self.reserved_bytes(Usage::Rows) < self.caches_bytes() / 3 * 2
+    }
+
+    /// Returns the size that the page cache shares with the row caches.
+    pub(crate) fn caches_bytes(&self) -> usize {
         self.peaks
             .iter()
             .map(|peak| peak.load(Ordering::Relaxed))
@@ -125,6 +139,7 @@ impl Reservation {
             .fetch_add(bytes.wrapping_sub(before), Ordering::Relaxed);
         let share = match self.usage {
             Usage::Memtables => MemoryBudget::memtable_share(budget.bytes),
+            Usage::Rows => 0, // They are mapped, so the allocator retains none of them.
             _ => budget.bytes / 4,
         };
         let now = budget.reserved_bytes(self.usage).min(share);
