@@ -16,6 +16,10 @@ use {super::AsyncFind, crate::connection::AsyncConnection};
 
 /// The most documents in one transaction.
 const BATCH_DOCUMENTS: usize = 1_000;
+/// The limits on the ids that are selected before their transactions. Between them it is a quarter of those so far, since a scan by an
+/// index sorts the remaining ids each time that it resumes.
+const SELECTED_MIN: usize = 16_384;
+const SELECTED_MAX: usize = 1 << 20;
 
 /// A query whose documents are deleted or updated in several transactions; see [`AsyncFind::non_atomic`].
 #[twin(optional)]
@@ -29,7 +33,8 @@ impl<'a, Cn: AsyncConnection, C> AsyncFind<'a, Cn, C> {
     /// One scan selects the documents, so each is changed at most once. Its transaction skips a document that no longer matches
     /// the filter. Readers see the batches one by one, and an error leaves the earlier ones committed.
     ///
-    /// A session's scan continues beyond its scan budget, unless it has an order or a `skip`.
+    /// Without an order or a `skip`, the scan resumes on later snapshots, so it may also select documents that are written meanwhile.
+    /// It then retains no disk space, and continues beyond the scan budget of a session.
     pub fn non_atomic(self) -> AsyncNonAtomic<'a, Cn, C> {
         AsyncNonAtomic(self)
     }
@@ -72,25 +77,38 @@ pub async fn modify_in_batches_async(
     // No update moves a document in the order of ids, so that scan can resume after each scan budget of a session.
     query.pauses_at_budget =
         query.order.is_empty() && query.skip == 0 && query.scan_budget.is_none();
-    let mut pages = connection
-        .read_in_pages(query.clone().select(Projection::Headers))
-        .await?;
     let shards = connection.count_shards().await?.max(1);
     let (mut batches, mut count) = (vec![Vec::new(); shards.into()], 0);
-    while let Some(page) = pages.next_page().await? {
+    let (mut open_scan, mut selected, mut has_more) = (None, 0_usize, true);
+    while mem::take(&mut has_more) {
+        let mut pages = if let Some(pages) = open_scan.take() {
+            pages
+        } else {
+            let headers = query.clone().select(Projection::Headers);
+            connection.read_in_pages(headers).await?
+        };
+        let (mut ids, mut resumes) = (Vec::new(), false);
+        while !has_more && let Some(page) = pages.next_page().await? {
+            ids.extend(page.documents.iter().map(|one| one.header.id.clone()));
+            has_more = page.paused_at.is_some()
+                || ids.len() >= (selected / 4).clamp(SELECTED_MIN, SELECTED_MAX);
+            let last = page.sort_keys.iter().last();
+            let last = last.filter(|_| has_more && query.pauses_at_budget);
+            if let Some(key) = page.paused_at.as_deref().map(|key| &key[..]).or(last) {
+                let after = query.token(key, &page);
+                (query.pauses_at_budget, query.after) = (after != query.after, after);
+                resumes = true;
+            }
+        }
+        // Its snapshot would keep the file from reusing the pages that the transactions replace.
+        open_scan = (has_more && !resumes).then_some(pages);
         query.limit = query
             .limit
-            .map(|limit| limit.saturating_sub(page.documents.len() as u64));
-        if let Some(key) = &page.paused_at {
-            let after = query.token(key, &page);
-            (query.pauses_at_budget, query.after) = (after != query.after, after);
-            pages = connection
-                .read_in_pages(query.clone().select(Projection::Headers))
-                .await?;
-        }
-        for document in page.documents {
-            let batch = &mut batches[usize::from(document.header.id.shard(shards) - 1)];
-            batch.push(document.header.id);
+            .map(|limit| limit.saturating_sub(ids.len() as u64));
+        selected = selected.saturating_add(ids.len());
+        for id in ids {
+            let batch = &mut batches[usize::from(id.shard(shards) - 1)];
+            batch.push(id);
             if batch.len() == BATCH_DOCUMENTS {
                 count += commit_async(connection, &query, &mutation, mem::take(batch)).await?;
             }

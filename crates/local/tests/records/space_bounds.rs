@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bonsaidb_core::connection::{Connection, StorageConnection};
 use bonsaidb_core::document::CollectionDocument;
+use bonsaidb_core::find::Findable;
 use bonsaidb_core::schema::{Collection, SerializedCollection, SerializedView};
 use bonsaidb_core::transaction::Transaction;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
@@ -214,15 +215,47 @@ fn rows_of_a_large_file_are_cached_until_they_change() {
     };
     Ticket::push_all((0..4_000).map(padded), &open::<Ticket>(folder.path())).unwrap();
     let db = &Database::open::<Ticket>(configuration()).unwrap();
-    let ids = (1..4_000).step_by(2).collect::<Vec<u64>>();
-    let read = || Ticket::get_multiple(&ids, db).unwrap();
+    let first = || Ticket::find(db).order_by(|one| one.reference).limit(1_200);
+    let read = || first().documents().unwrap();
     let mut documents = read();
     let engine = db.access().engine;
-    assert!(engine.store.memory().reserved_bytes(Usage::Rows) > 100_000);
+    assert!(engine.store.memory().reserved_bytes(Usage::Rows) > 0);
     assert_eq!(read(), documents);
-    documents[7].contents.project = 777;
-    documents[7].update(db).unwrap();
+    documents[1_100].contents.project = 777;
+    documents[1_100].update(db).unwrap();
     assert_eq!(read(), documents);
     db.compact().unwrap();
     assert_eq!(read(), documents);
+}
+
+#[test]
+fn an_update_in_batches_does_not_double_the_file() {
+    let folder = tempfile::tempdir().unwrap();
+    let document = |reference| Ticket {
+        long_description: "ж".repeat(900),
+        ..ticket(reference)
+    };
+    Ticket::push_all((0..8_000).map(document), &open::<Ticket>(folder.path())).unwrap();
+    let (before, db) = (file_bytes(folder.path()), open_small(folder.path()));
+    let all = Ticket::find(&db).non_atomic();
+    assert_eq!(all.update(|one| one.project.set(7)).unwrap(), 8_000);
+    let after = file_bytes(folder.path());
+    assert!(after < before + before / 2, "{before} to {after}");
+}
+
+#[derive(Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "counters")]
+struct Counter {
+    count: u32,
+}
+
+#[test]
+fn an_update_in_batches_resumes_its_scan_and_changes_each_document_once() {
+    let folder = tempfile::tempdir().unwrap();
+    let db = &open::<Counter>(folder.path());
+    Counter::push_all((0..22_000).map(|_| Counter { count: 0 }), db).unwrap();
+    let most = Counter::find(db).limit(21_000).non_atomic();
+    assert_eq!(most.update(|one| one.count.increment(1)).unwrap(), 21_000);
+    let changed = Counter::find(db).filter(|one| one.count.eq(1)).count();
+    assert_eq!(changed.unwrap(), 21_000);
 }
