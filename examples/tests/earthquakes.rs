@@ -105,8 +105,8 @@ fn unknown_values_are_omitted() {
     ]);
     assert_eq!(
         printed,
-        "imported 5 reports\nreports: 5\n\nmagnitude 5: 1\n\n\n\
-         strongest: 17 M5.1 at an unknown place\nmagnitude 4.5 or more: 1\nfelt reports: 0\n"
+        "imported 5 reports\nreports: 5\n\nmagnitude 5: 1\n\n\nstrongest: 17 M5.1 at an unknown \
+         place\nmagnitude 4.5 or more: 1\nfelt reports: 0\n"
     );
 }
 
@@ -183,9 +183,9 @@ fn a_later_feed_updates_revised_reports() {
     let printed = folder.import_features(&[revised, report("b", 2.0), report("c", 1.5)]);
     assert_eq!(
         printed,
-        "imported 1 reports, 2 were already there\nupdated 1 of those already there\nreports: 3\n\n\
-         magnitude 1: 1\nmagnitude 2: 1\nmagnitude 3: 1\n\n1970-01-01: 3\n\n\
-         strongest: a M3.5 here\nmagnitude 4.5 or more: 0\nfelt reports: 0\n"
+        "imported 1 reports, 2 were already there\nupdated 1 of those already there\nreports: \
+         3\n\nmagnitude 1: 1\nmagnitude 2: 1\nmagnitude 3: 1\n\n1970-01-01: 3\n\nstrongest: a \
+         M3.5 here\nmagnitude 4.5 or more: 0\nfelt reports: 0\n"
     );
 }
 
@@ -198,9 +198,8 @@ fn an_earlier_feed_reverts_nothing() {
     let printed = folder.import_features(&[earlier]);
     assert!(
         printed.starts_with(
-            "all 1 reports are here since an earlier run\n\
-             kept 1 of those already there, which are newer than in the file\n\
-             reports: 1\n\nmagnitude 1: 1\n"
+            "all 1 reports are here since an earlier run\nkept 1 of those already there, which \
+             are newer than in the file\nreports: 1\n\nmagnitude 1: 1\n"
         ),
         "{printed}"
     );

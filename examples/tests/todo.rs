@@ -29,7 +29,8 @@ impl Drop for Server {
 
 /// Lists the tasks on the page, with an x before completed ones.
 const TASKS: &str = "[...document.querySelectorAll('li')].map(item => \
-    (item.querySelector('input').checked ? 'x ' : '') + item.querySelector('span').textContent).join(', ')";
+                     (item.querySelector('input').checked ? 'x ' : '') + \
+                     item.querySelector('span').textContent).join(', ')";
 
 const STATUS: &str = "document.querySelector('#status').textContent";
 

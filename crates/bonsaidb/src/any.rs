@@ -5,10 +5,11 @@ use bonsaidb_client::{AsyncClient, AsyncRemoteDatabase};
 use bonsaidb_core::Result;
 use bonsaidb_core::async_trait::async_trait;
 use bonsaidb_core::connection::{
-    AsyncPages, Authentication, HasSchema, HasSession, IdentityReference, Selection, Session,
+    Authentication, HasSchema, HasSession, IdentityReference, Session,
 };
-use bonsaidb_core::handle::{AsyncDatabaseHandle, AsyncStorageHandle};
-use bonsaidb_core::request::{AsyncService, Request, Response, StorageRequest};
+use bonsaidb_core::internal::request::page::{AsyncPages, Selection};
+use bonsaidb_core::internal::request::{AsyncService, Request, Response, StorageRequest};
+use bonsaidb_core::internal::typed::handle::{AsyncDatabaseHandle, AsyncStorageHandle};
 use bonsaidb_core::schema::{Schema, Schematic};
 use bonsaidb_server::{Backend, CustomServer, NoBackend, ServerDatabase};
 

@@ -87,7 +87,7 @@
 //! | aggregate its entries | [`CollectionMapReduce`](core::schema::CollectionMapReduce) |
 //! | query it | [`schema::view`](core::schema::view), [`AccessPolicy`](core::connection::AccessPolicy) |
 //! | change the type of documents that are stored already | [`versions`](core::schema::versions) |
-//! | change several documents at once | [`transact`](core::transact), [`Transaction`](core::transaction::Transaction) |
+//! | change several documents at once | [`transact`](core::transaction), [`Transaction`](core::transaction::Transaction) |
 //! | list committed changes | [`Executed`](core::transaction::Executed) |
 //! | define users and permissions | [`admin`](core::admin), [`permissions`](core::permissions) |
 //! | open a database, or several | `local::Database`, `local::Storage`, `local::config::StorageConfiguration` |

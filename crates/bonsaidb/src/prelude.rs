@@ -8,7 +8,7 @@ pub use bonsaidb_core::key::Key;
 pub use bonsaidb_core::schema::{Collection, Ref, Schema, SerializedCollection};
 #[cfg(feature = "search")]
 pub use bonsaidb_core::search::Searchable;
-pub use bonsaidb_core::transact::Transact;
+pub use bonsaidb_core::transaction::Transact;
 #[cfg(all(feature = "embedded", feature = "async"))]
 pub use bonsaidb_local::{AsyncDatabase, AsyncStorage};
 #[cfg(feature = "embedded")]
@@ -19,5 +19,5 @@ pub use bonsaidb_local::{
 
 bonsaidb_core::__if_async! {
     pub use bonsaidb_core::connection::{AsyncConnection, AsyncStorageConnection};
-    pub use bonsaidb_core::transact::AsyncTransact;
+    pub use bonsaidb_core::transaction::AsyncTransact;
 }

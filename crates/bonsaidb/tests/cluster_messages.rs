@@ -2,9 +2,9 @@
 
 use bonsaidb::client::AsyncClient;
 use bonsaidb::core::connection::AsyncStorageConnection;
+use bonsaidb::core::internal::request::RequestContext;
+use bonsaidb::core::internal::request::write::WriteToken;
 use bonsaidb::core::pubsub::{AsyncPubSub, AsyncSubscriber};
-use bonsaidb::core::request::RequestContext;
-use bonsaidb::core::transaction::WriteToken;
 use bonsaidb::local::AsyncDatabase;
 
 use crate::cluster_clients::{TestNode, wait_until};

@@ -168,7 +168,8 @@ fn plant(name: &str) -> Plant {
 fn the_error_reference_matches_the_messages() {
     let folder = tempfile::tempdir().unwrap();
     let mut page = Page {
-        text: "# Errors\n\nThe error messages of BonsaiDb, by cause. A test generates this page: it provokes the common errors, and constructs the rare ones.\n"
+        text: "# Errors\n\nThe error messages of BonsaiDb, by cause. A test generates this page: \
+               it provokes the common errors, and constructs the rare ones.\n"
             .to_owned(),
         folder: folder.path().display().to_string(),
         codes: BTreeSet::new(),
@@ -562,7 +563,8 @@ fn rare_errors(page: &mut Page) {
     page.section("Rare errors");
     let collection = Plant::collection_name();
     let path = || "/data/garden".into();
-    let full = "a commit to database `garden` failed because the disk is full: free some space, then try again";
+    let full = "a commit to database `garden` failed because the disk is full: free some space, \
+                then try again";
     for (what, error) in [
         (
             "Two views of a collection have the same name.",
@@ -761,7 +763,8 @@ fn clusters(page: &mut Page) {
         &NodeError::LeaderReachable,
     );
     page.text.push_str(
-        "\nSee also [the errors of an unavailable cluster](../operations/cluster.md#clients), and [what shards refuse](../operations/shards.md#unsupported-operations).\n",
+        "\nSee also [the errors of an unavailable cluster](../operations/cluster.md#clients), and \
+         [what shards refuse](../operations/shards.md#unsupported-operations).\n",
     );
 }
 

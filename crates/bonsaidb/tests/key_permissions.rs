@@ -8,11 +8,11 @@ use bonsaidb::core::Error;
 use bonsaidb::core::admin::User;
 use bonsaidb::core::connection::IdentityReference;
 use bonsaidb::core::document::KeyId;
+use bonsaidb::core::internal::request::{Request, Service};
 use bonsaidb::core::permissions::bonsai::{
     encryption_key_resource_name, parse_action_name, parse_resource_name,
 };
 use bonsaidb::core::permissions::{Permissions, Statement};
-use bonsaidb::core::request::{Request, Service};
 use bonsaidb::core::transaction::Transaction;
 use bonsaidb::files::{Attached, Attachments};
 use bonsaidb::http::gateway::{self, Access, Body, Method};

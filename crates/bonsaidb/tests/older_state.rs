@@ -7,7 +7,8 @@ use std::marker::PhantomData;
 use std::path::PathBuf;
 
 use bonsaidb::core::Error;
-use bonsaidb::core::connection::{ChangesError, SnapshotId};
+use bonsaidb::core::connection::ChangesError;
+use bonsaidb::core::internal::request::page::SnapshotId;
 use bonsaidb::core::keyvalue::KeyValue;
 use bonsaidb::local::RestoreOptions;
 use bonsaidb::local::config::KeyValuePersistence;

@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::sync::Mutex;
 
 use bonsaidb::core::connection::{SensitiveString, StorageConnection};
-use bonsaidb::core::hex;
+use bonsaidb::core::internal::support::hex;
 use bonsaidb::core::pubsub::{PubSub, Subscriber};
 use bonsaidb::core::schema::{Collection, Schema, SerializedCollection};
 use bonsaidb::files::{FileConfig, FilesSchema};

@@ -8,8 +8,8 @@ use bonsaidb_client::AsyncClient;
 use bonsaidb_client::fabruic::Certificate;
 use bonsaidb_client::url::Url;
 use bonsaidb_core::async_trait::async_trait;
-use bonsaidb_core::boxed;
 use bonsaidb_core::connection::AsyncStorageConnection;
+use bonsaidb_core::internal::boxed;
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_local::config::StorageConfiguration;
 use bonsaidb_local::vfs::{DATA_FILE, DiskFolder, Folder};
@@ -128,7 +128,8 @@ impl Invocation {
                 }
             }
             _ if self.login.is_given() => {
-                let text = "this command runs as the owner of the folder, and takes no `--username` or `--token`";
+                let text = "this command runs as the owner of the folder, and takes no \
+                            `--username` or `--token`";
                 return Err(failure(USAGE, text));
             }
             #[cfg(feature = "cluster")]

@@ -68,7 +68,8 @@ impl LoginCommand {
             token,
         } = target
         else {
-            let text = "a login needs a remote server: specify it with `--url`, and the user with `--username`";
+            let text = "a login needs a remote server: specify it with `--url`, and the user with \
+                        `--username`";
             return Err(failure(USAGE, text));
         };
         let token = match token {
@@ -109,8 +110,9 @@ async fn create_token(client: &AsyncClient) -> Result<Token> {
         }),
         Err(Error::PermissionDenied(_)) => {
             let text = format!(
-                "a login is kept as a token, which this user may not create: ask an administrator for one, made by \
-                 `admin token create {create}`, and run this again with it in {TOKEN} and without `--username`"
+                "a login is kept as a token, which this user may not create: ask an administrator \
+                 for one, made by `admin token create {create}`, and run this again with it in \
+                 {TOKEN} and without `--username`"
             );
             Err(failure(FORBIDDEN, text))
         }
@@ -130,7 +132,10 @@ fn write(logins: &BTreeMap<String, SavedLogin>) -> Result<()> {
 pub(crate) fn expect(name: &str) -> Result<SavedLogin> {
     let found = find(name)?;
     found.ok_or_else(|| {
-        let text = format!("`{name}` is not a folder, an address or a login saved by `login`. For a new storage, create its folder first");
+        let text = format!(
+            "`{name}` is not a folder, an address or a login saved by `login`. For a new storage, \
+             create its folder first"
+        );
         failure(NOT_FOUND, text)
     })
 }

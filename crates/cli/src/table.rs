@@ -6,7 +6,7 @@
 
 use std::fmt::Write;
 
-use bonsaidb_core::json::Json;
+use bonsaidb_core::internal::value::json::Json;
 use unicode_width::UnicodeWidthStr;
 
 const GAP: &str = "  ";

@@ -9,10 +9,11 @@ use anyhow::{Context, Result};
 use bonsaidb_client::fabruic::Certificate;
 use bonsaidb_client::url::Url;
 use bonsaidb_client::{AsyncClient, Builder, Connect, GatewayBody, Stream};
+use bonsaidb_core::Error;
 use bonsaidb_core::admin::AuthenticationToken;
 use bonsaidb_core::async_trait::async_trait;
 use bonsaidb_core::connection::{AsyncStorageConnection, Authentication, SensitiveString};
-use bonsaidb_core::{Error, boxed};
+use bonsaidb_core::internal::boxed;
 use bonsaidb_http::gateway::{
     Access, Body, BodyStream, Method, Problem, Request, Response, WARNING, respond,
 };
@@ -64,7 +65,8 @@ impl Login {
         let token = AuthenticationToken::from_text(text.trim());
         let (id, secret) = token.with_context(|| {
             format!(
-                "{TOKEN} is not a valid token: one begins with bdb_, as `admin token create` prints it"
+                "{TOKEN} is not a valid token: one begins with bdb_, as `admin token create` \
+                 prints it"
             )
         })?;
         Ok(Self {

@@ -5,16 +5,19 @@ use std::time::Duration;
 
 use bonsaidb_core::api::Api;
 use bonsaidb_core::arc_bytes::serde::Bytes;
+use bonsaidb_core::connection;
 use bonsaidb_core::connection::{
-    self, Authentication, HasSchema, HasSession, IdentityReference, Page, Pages, Range, Selection,
-    Session, StorageConnection,
+    Authentication, HasSchema, HasSession, IdentityReference, Range, Session, StorageConnection,
 };
-use bonsaidb_core::handle::{
+use bonsaidb_core::internal::request::page::{AsyncPages, Page, Pages, Selection};
+use bonsaidb_core::internal::request::{
+    AsyncService, Request, Response, Service, StorageRequest, block_on,
+};
+use bonsaidb_core::internal::typed::handle::{
     AsyncDatabaseHandle, AsyncPubSubHandle, AsyncStorageHandle, DatabaseHandle, PubSubHandle,
     StorageHandle,
 };
 use bonsaidb_core::pubsub::{AsyncSubscriber, Receiver, Subscriber};
-use bonsaidb_core::request::{AsyncService, Request, Response, Service, StorageRequest, block_on};
 use bonsaidb_core::schema::{CollectionName, Schema, SchemaSummary, Schematic};
 use bonsaidb_core::{Error, Result};
 
@@ -51,7 +54,7 @@ pub struct BlockingRemoteDatabase(AsyncRemoteDatabase);
 #[derive(Debug)]
 pub struct BlockingRemoteSubscriber(AsyncRemoteSubscriber);
 
-struct BlockingPages(Box<dyn connection::AsyncPages>);
+struct BlockingPages(Box<dyn AsyncPages>);
 
 impl Pages for BlockingPages {
     fn next_page(&mut self) -> Result<Option<Page>> {

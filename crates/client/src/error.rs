@@ -24,7 +24,8 @@ pub enum Error {
     Network(#[from] networking::Error),
     /// The URL has an unknown scheme, or lacks a host or a path.
     #[error(
-        "invalid server address: {0}. One looks like `bonsaidb://example.com` or `wss://example.com`"
+        "invalid server address: {0}. One looks like `bonsaidb://example.com` or \
+         `wss://example.com`"
     )]
     InvalidUrl(String),
     /// An error of the operation itself.
@@ -40,7 +41,8 @@ pub enum Error {
     },
     /// The server speaks another version of the protocol.
     #[error(
-        "the server speaks another version of the protocol than this client (`{}`): use the same version of BonsaiDb on both sides",
+        "the server speaks another version of the protocol than this client (`{}`): use the same \
+         version of BonsaiDb on both sides",
         networking::CURRENT_PROTOCOL_VERSION
     )]
     ProtocolVersionMismatch,

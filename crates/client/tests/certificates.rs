@@ -128,9 +128,9 @@ async fn a_protocol_version_mismatch_is_reported() {
         .next()
         .unwrap();
     let mut stream = TcpStream::connect(address).await.unwrap();
-    let request = "GET / HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\
-                   Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\
-                   Sec-WebSocket-Protocol: bonsaidb.0\r\n\r\n";
+    let request = "GET / HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: \
+                   websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: \
+                   dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Protocol: bonsaidb.0\r\n\r\n";
     stream.write_all(request.as_bytes()).await.unwrap();
     let mut response = vec![0; 12];
     stream.read_exact(&mut response).await.unwrap();

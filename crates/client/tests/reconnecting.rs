@@ -14,8 +14,8 @@ use bonsaidb_core::async_trait::async_trait;
 use bonsaidb_core::connection::{
     AsyncConnection, AsyncStorageConnection, HasSession, StorageConnection,
 };
-use bonsaidb_core::filter::Filter;
 use bonsaidb_core::find::{AsyncFind, FilterWatch, Findable};
+use bonsaidb_core::internal::expr::syntax::Filter;
 use bonsaidb_core::keyvalue::AsyncKeyValue;
 use bonsaidb_core::networking;
 use bonsaidb_core::pubsub::{AsyncPubSub, AsyncSubscriber};

@@ -19,12 +19,14 @@ pub enum Error {
     Io(#[from] io::Error),
     /// The storage is part of a cluster already.
     #[error(
-        "this storage is part of a cluster already: `serve` starts it, and finishes a join. A node that was removed joins with a new folder"
+        "this storage is part of a cluster already: `serve` starts it, and finishes a join. A \
+         node that was removed joins with a new folder"
     )]
     IsMember,
     /// The storage has data of its own, which joining would replace.
     #[error(
-        "this storage has databases or users of its own, which joining a cluster would replace: join with a new folder"
+        "this storage has databases or users of its own, which joining a cluster would replace: \
+         join with a new folder"
     )]
     NotEmpty,
     /// The text is not a valid invitation.
@@ -32,7 +34,8 @@ pub enum Error {
     InvalidInvitation,
     /// The invitation was already used, or has expired.
     #[error(
-        "the invitation is mistyped, already used, or expired: create another one with `cluster add`"
+        "the invitation is mistyped, already used, or expired: create another one with `cluster \
+         add`"
     )]
     UsedInvitation,
     /// The request is invalid, or unsafe in the current state of the cluster.
@@ -40,7 +43,8 @@ pub enum Error {
     Refused(String),
     /// A member has the address that a new node wants.
     #[error(
-        "node {node:016x} has the address {address}: `cluster remove` it first, or choose another address with `--reached-at`"
+        "node {node:016x} has the address {address}: `cluster remove` it first, or choose another \
+         address with `--reached-at`"
     )]
     AddressTaken {
         /// The address.
@@ -58,7 +62,8 @@ pub enum Error {
     Removed,
     /// The leader is reachable.
     #[error(
-        "the leader is reachable, and every database has a quorum: promote another node without `--leader-is-off`"
+        "the leader is reachable, and every database has a quorum: promote another node without \
+         `--leader-is-off`"
     )]
     LeaderReachable,
     /// There is no such node.

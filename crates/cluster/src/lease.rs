@@ -28,7 +28,7 @@ const CUT_OFF_AFTER: Duration = Duration::from_millis(900);
 const FAIL_FAST_AFTER: Duration = Duration::from_secs(5);
 
 /// The lease of this node, and those that it grants as the leader of `_admin`.
-#[derive(bonsaidb_core::Inject)]
+#[derive(bonsaidb_core::internal::Inject)]
 pub(crate) struct Leases {
     node: Arc<LocalNode>,
     groups: Arc<GroupRegistry>,

@@ -16,6 +16,7 @@ mod change_signal;
 mod control;
 mod epoch;
 mod error;
+mod forwarding;
 mod group;
 mod lease;
 mod lease_duration;
@@ -37,7 +38,6 @@ mod registry;
 mod replica_files;
 mod roster;
 mod route;
-mod router;
 mod sha256;
 #[cfg(test)]
 mod simulation;

@@ -13,7 +13,7 @@ use crate::registry::{GroupRegistry, RunningGroup};
 use crate::{Error, NodeId, Result, lock};
 
 /// Sends requests to the leader of a group, or to any of its replicas.
-#[derive(bonsaidb_core::Inject)]
+#[derive(bonsaidb_core::internal::Inject)]
 pub(crate) struct Locator {
     node: Arc<LocalNode>,
     peers: Arc<PeerTable>,

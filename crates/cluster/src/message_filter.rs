@@ -3,7 +3,7 @@
 
 use std::mem::replace;
 
-use bonsaidb_core::transaction::WriteToken;
+use bonsaidb_core::internal::request::write::WriteToken;
 use bonsaidb_wire::{OrderFilter, Recent, Stamp};
 
 use crate::sha256;

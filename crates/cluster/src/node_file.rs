@@ -190,7 +190,9 @@ impl NodeFile {
             Some(sealed) => unseal(storage, sealed).ok_or_else(|| {
                 let path = path.display();
                 io::Error::other(format!(
-                    "`master-keys` does not decrypt the key in {path}: put back the `master-keys` of this node. Its data is intact. Without a copy, `cluster remove` this node and join with a new folder"
+                    "`master-keys` does not decrypt the key in {path}: put back the `master-keys` \
+                     of this node. Its data is intact. Without a copy, `cluster remove` this node \
+                     and join with a new folder"
                 ))
             })?,
             None => key,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bonsaidb_core::arc_bytes::serde::Bytes;
-use bonsaidb_core::transaction::WriteToken;
+use bonsaidb_core::internal::request::write::WriteToken;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 

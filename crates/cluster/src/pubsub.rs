@@ -13,7 +13,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bonsaidb_core::circulate::Message;
-use bonsaidb_core::transaction::WriteToken;
+use bonsaidb_core::internal::request::write::WriteToken;
 use bonsaidb_wire::{Recent, encode};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
@@ -27,7 +27,7 @@ use crate::tasks::POLL_INTERVAL;
 use crate::{NodeId, lock};
 
 /// Sends, receives and deduplicates published messages.
-#[derive(bonsaidb_core::Inject)]
+#[derive(bonsaidb_core::internal::Inject)]
 pub(crate) struct PubSub {
     node: Arc<LocalNode>,
     peers: Arc<PeerTable>,

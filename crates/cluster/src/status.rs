@@ -441,7 +441,10 @@ impl Status {
         let failed = || {
             self.nodes.keys().find_map(|id| {
                 let database = self.failed_on(*id)?;
-                Some(format!("node {id:016x} cannot open or write database `{database}`: see its log and its disk"))
+                Some(format!(
+                    "node {id:016x} cannot open or write database `{database}`: see its log and \
+                     its disk"
+                ))
             })
         };
         self.steps()

@@ -7,7 +7,9 @@ use tokio::sync::Semaphore;
 
 use crate::Result;
 #[cfg(not(test))]
-pub(crate) use {bonsaidb_core::request::block_on, tokio::task::spawn_blocking};
+pub(crate) use bonsaidb_core::internal::request::block_on;
+#[cfg(not(test))]
+pub(crate) use tokio::task::spawn_blocking;
 
 #[cfg(test)]
 pub(crate) use crate::simulation::runtime::{block_on, spawn_blocking};

@@ -90,7 +90,7 @@ impl Ticker {
 
 #[cfg(test)]
 mod tests {
-    use bonsaidb_core::request::block_on;
+    use bonsaidb_core::internal::request::block_on;
 
     use super::*;
 

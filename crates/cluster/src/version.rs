@@ -27,7 +27,8 @@ impl ProtocolVersions {
     /// Explains that a peer has no version in common with this node.
     pub(crate) fn mismatch(self, peer: Self) -> String {
         format!(
-            "it speaks cluster protocol {peer}, and this node speaks {self}: run releases that have a version in common"
+            "it speaks cluster protocol {peer}, and this node speaks {self}: run releases that \
+             have a version in common"
         )
     }
 }

@@ -2,7 +2,8 @@
 
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::Session;
-use bonsaidb_core::connection::{Pages, Selection};
+use bonsaidb_core::internal::request::page::{Pages, Selection};
+use bonsaidb_core::internal::request::{Request, Response, Service};
 use bonsaidb_core::keyvalue::{
     Command, KeyCheck, KeyOperation, KeyStatus, KeyValue, Numeric, Output, SetCommand, Timestamp,
     Value,
@@ -12,7 +13,6 @@ use bonsaidb_core::permissions::bonsai::{
     keyvalue_key_resource_name,
 };
 use bonsaidb_core::permissions::{Permissions, Statement};
-use bonsaidb_core::request::{Request, Response, Service};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 

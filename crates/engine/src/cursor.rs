@@ -7,8 +7,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use bonsaidb_core::connection::{Page, Selection};
 use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::internal::request::page::{Page, Selection};
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::schema::view::map::Serialized;
 use bonsaidb_store::Snapshot;
@@ -17,8 +17,8 @@ use crate::Result;
 use crate::database::Engine;
 use crate::documents::packed::UNKNOWN;
 use crate::documents::{Documents, List};
-use crate::find::{Prepared, Scanner};
 use crate::limits::PageCapacity;
+use crate::query::{Prepared, Scanner};
 use crate::views::{Expired, Query, Reads, ViewIndex, ViewSnapshot};
 
 /// The unread part of a selection.

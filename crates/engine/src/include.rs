@@ -1,15 +1,16 @@
 //! The execution of `include` (eager loading): a query's rows, and then the documents that they refer to, from one snapshot.
 
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
-use bonsaidb_core::find::{BoundIncludes, Include, Included, Projection, Query};
+use bonsaidb_core::internal::request::query::HitDetails;
+use bonsaidb_core::internal::request::query::include::{BoundIncludes, Include, Included};
+use bonsaidb_core::internal::request::query::{Projection, Query};
 use bonsaidb_core::schema::CollectionName;
-use bonsaidb_core::search::HitDetails;
 use bonsaidb_store::Snapshot;
 
 use crate::cursor::documents;
 use crate::database::Engine;
-use crate::find::Overlay;
 use crate::limits::Budget;
+use crate::query::Overlay;
 use crate::views::Expired;
 use crate::{Result, user_code};
 

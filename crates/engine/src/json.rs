@@ -45,7 +45,7 @@ pub fn from_value(value: Stored) -> Value {
 
 /// Converts opaque bytes.
 pub fn bytes(bytes: &[u8]) -> Value {
-    json!({ "$bytes": core::hex::encode(bytes) })
+    json!({ "$bytes": core::internal::support::hex::encode(bytes) })
 }
 
 /// Converts the state of a reduction to its result. A state of another shape is returned unchanged.

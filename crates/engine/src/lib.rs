@@ -10,7 +10,6 @@
 // These docs are for contributors, who read them with the private items.
 #![allow(rustdoc::private_intra_doc_links)]
 
-mod access;
 mod alarm;
 pub mod changeset;
 pub mod compression;
@@ -21,7 +20,7 @@ pub mod description;
 pub mod documents;
 pub mod encryption;
 mod error;
-pub mod find;
+mod execute;
 mod fold;
 mod housekeeping;
 pub mod idempotency;
@@ -34,6 +33,7 @@ pub mod limits;
 pub mod live;
 mod options;
 pub mod progress;
+pub mod query;
 mod redact;
 mod replica;
 #[cfg(feature = "access")]
@@ -58,7 +58,6 @@ pub mod views;
 mod watch;
 pub mod write;
 
-pub use access::{Access, DeletionRetries, Policy, Unrestricted};
 pub use compression::Compression;
 pub use context::Context;
 #[cfg(feature = "replication")]
@@ -70,6 +69,7 @@ use error::Result;
 #[cfg(feature = "encryption")]
 pub use error::VaultError;
 pub use error::{Error, ReadPasswordError, with_sources};
+pub use execute::{Access, DeletionRetries, Policy, Unrestricted};
 pub use options::{
     ClusterHooks, DroppedFields, EngineOptions, KeyValuePersistence, PersistenceThreshold,
 };

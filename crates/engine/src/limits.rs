@@ -17,7 +17,8 @@ impl Budget {
     /// The limit for documents or keys that one request reads repeatedly, which prevents amplification.
     pub const REPEATED: Self = Self {
         remaining: 16 << 20,
-        message: "the request names the same documents or keys too often: more than 16 MiB would be repeated",
+        message: "the request names the same documents or keys too often: more than 16 MiB would \
+                  be repeated",
     };
     /// No limit.
     pub const UNLIMITED: Self = Self {
@@ -49,7 +50,7 @@ pub struct PageCapacity {
     is_empty: bool,
     /// Whether the last item did not fit, so that another page follows.
     pub is_full: bool,
-    /// The buffer size, if the reader accepts [flat](core::connection::Page::flat) documents.
+    /// The buffer size, if the reader accepts [flat](core::internal::request::page::Page::flat) documents.
     pub flat_bytes: Option<usize>,
     /// Whether the page belongs to a long scan, which bypasses the cache.
     pub bypasses_cache: bool,

@@ -2,7 +2,7 @@
 
 use bonsaidb_core::Error;
 use bonsaidb_core::document::{DocumentId, Revision};
-use bonsaidb_core::request::Response;
+use bonsaidb_core::internal::request::Response;
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::transaction::Changes;
 

@@ -1,6 +1,6 @@
 //! The scope of a document that may be unreadable.
 
-use bonsaidb_core::evaluate::{Contents, Evaluator, Predicate};
+use bonsaidb_core::internal::expr::evaluate::{Contents, Evaluator, Predicate};
 use bonsaidb_core::schema::CollectionName;
 
 use crate::{Error, user_code};
@@ -26,5 +26,9 @@ pub fn is_in_scope(
 
 /// Returns the error for a document that may belong to any scope, and so cannot be named.
 pub fn unknown_scope(collection: &CollectionName) -> Error {
-    bonsaidb_core::Error::serialization(format_args!("the scope of a document of `{collection}` cannot be read: an operator can find it with `verify`")).into()
+    bonsaidb_core::Error::serialization(format_args!(
+        "the scope of a document of `{collection}` cannot be read: an operator can find it with \
+         `verify`"
+    ))
+    .into()
 }

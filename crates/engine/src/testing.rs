@@ -4,8 +4,9 @@ use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bonsaidb_core::connection::{AccessPolicy, Sort, ViewQuery};
+use bonsaidb_core::connection::{AccessPolicy, Sort};
 use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::internal::request::query::ViewQuery;
 use bonsaidb_core::key::{ByteSource, Key};
 use bonsaidb_core::schema::{Schema, SerializedCollection, SerializedView, View};
 use bonsaidb_core::transaction::{Operation, Transaction};
@@ -82,9 +83,9 @@ impl TestDatabase {
     pub fn apply(&self, operations: impl IntoIterator<Item = Operation>) {
         let operations = operations.into_iter().collect();
         self.access()
-            .execute(bonsaidb_core::request::Request::Transaction(Transaction {
-                operations,
-            }))
+            .execute(bonsaidb_core::internal::request::Request::Transaction(
+                Transaction { operations },
+            ))
             .unwrap();
     }
 

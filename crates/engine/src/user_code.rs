@@ -50,8 +50,8 @@ pub fn may_wait_for(view: &ViewName) -> Result<()> {
         return Ok(());
     }
     Err(Error::Core(core::Error::user_code(format!(
-        "a map or reduce function cannot wait for view `{view}` to be brought up to date; \
-             query it with `AccessPolicy::NoUpdate`"
+        "a map or reduce function cannot wait for view `{view}` to be brought up to date; query \
+         it with `AccessPolicy::NoUpdate`"
     ))))
 }
 

@@ -43,11 +43,12 @@
 use bonsaidb_core::connection::{
     AsyncStorageConnection, HasSchema, HasSession, Identity, IdentityReference, Session,
 };
+use bonsaidb_core::internal::boxed;
 use bonsaidb_core::permissions::Statement;
 use bonsaidb_core::permissions::bonsai::{
     BonsaiAction, SCAN_BUDGET, ServerAction, bonsaidb_resource_name,
 };
-use bonsaidb_core::{Error, Result, boxed};
+use bonsaidb_core::{Error, Result};
 use bonsaidb_local::AsyncStorage;
 
 use crate::handlers::events;
@@ -148,7 +149,9 @@ async fn assume_user(storage: &AsyncStorage, name: &str) -> Result<AsyncStorage,
     {
         Err(Error::InvalidCredentials) => Err(Error::UserNotFound.into()),
         Err(denied @ Error::PermissionDenied(_)) => Err(Problem {
-            detail: "`as_user` needs `Server.AssumeIdentity`: on `bonsaidb.end_users` for all end users, or on `bonsaidb.user.ID` for one account".to_owned(),
+            detail: "`as_user` needs `Server.AssumeIdentity`: on `bonsaidb.end_users` for all end \
+                     users, or on `bonsaidb.user.ID` for one account"
+                .to_owned(),
             ..denied.into()
         }),
         assumed => Ok(assumed?),

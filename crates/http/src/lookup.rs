@@ -4,7 +4,7 @@
 use bonsaidb_core::connection::HasSchema;
 use bonsaidb_core::document::{DocumentId, Revision};
 
-use bonsaidb_core::json::Json;
+use bonsaidb_core::internal::value::json::Json;
 use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::schema::json::{FromJson, JsonDocuments};
 use bonsaidb_core::schema::reductions::Shape;
@@ -100,21 +100,25 @@ impl Collection {
     pub fn read(&self, json: &[u8]) -> Result<FromJson> {
         let codec = self.codec()?;
         run_cpu_bound(json.len(), || codec.read(json)).map_err(|error| {
-    let mut problem = Problem::from(error);
-    if json.trim_ascii_start().starts_with(b"[") {
-        problem.detail += "; several documents are sent in lines, with the content type `application/x-ndjson`";
-    }
-    problem
-})
+            let mut problem = Problem::from(error);
+            if json.trim_ascii_start().starts_with(b"[") {
+                problem.detail += "; several documents are sent in lines, with the content type \
+                                   `application/x-ndjson`";
+            }
+            problem
+        })
     }
 
     /// Fails unless this program has the type of the documents.
     pub fn codec(&self) -> Result<JsonDocuments> {
         self.json.ok_or_else(|| {
-let name = short_name(&self.name);
-let detail = format!("documents of `{name}` can be written only by a program that has their type, with serde's traits");
-Problem::new(405, "type-unknown", detail)
-})
+            let name = short_name(&self.name);
+            let detail = format!(
+                "documents of `{name}` can be written only by a program that has their type, with \
+                 serde's traits"
+            );
+            Problem::new(405, "type-unknown", detail)
+        })
     }
 
     /// Returns the item of an unreadable document.

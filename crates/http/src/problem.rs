@@ -1,6 +1,6 @@
 //! HTTP error responses: the mapping of database errors to status codes and JSON problem details (RFC 9457).
 
-use bonsaidb_core::filter::ParseError;
+use bonsaidb_core::internal::expr::syntax::ParseError;
 use bonsaidb_core::schema::InsertError;
 use bonsaidb_core::{Error, Refusal};
 use bonsaidb_local as local;

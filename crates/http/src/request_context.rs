@@ -6,8 +6,9 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use bonsaidb_core::Error;
 use bonsaidb_core::connection::SensitiveString;
-use bonsaidb_core::{Error, json};
+use bonsaidb_core::internal::value::json;
 use bonsaidb_local::{AsyncDatabase, AsyncStorage};
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};

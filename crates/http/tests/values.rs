@@ -220,7 +220,9 @@ async fn kv_values_round_trip() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_import_keeps_ids_or_refuses() {
     let fixture = Fixture::new().await;
-    let rows = "\u{feff}{\"id\": 3, \"shop\": \"a\", \"amount\": 1}\r\n{\"_id\": {\"$numberLong\": \"9007199254740993\"}, \"shop\": \"b\", \"amount\": 2, \"tax\": 1}";
+    let rows = "\u{feff}{\"id\": 3, \"shop\": \"a\", \"amount\": 1}\r\n{\"_id\": \
+                {\"$numberLong\": \"9007199254740993\"}, \"shop\": \"b\", \"amount\": 2, \"tax\": \
+                1}";
     assert_eq!(
         fixture.json(import("docs/sales", rows)).await,
         json!({"stored": 2, "skipped": 0, "ignored": ["tax"]})

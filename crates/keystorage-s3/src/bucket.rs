@@ -50,7 +50,8 @@ impl Bucket {
             let uri = endpoint.parse::<http::Uri>().ok();
             let scheme = uri.as_ref().and_then(http::Uri::scheme_str);
             if !(scheme == Some("https") || (scheme == Some("http") && allows_http)) {
-                let text = "the endpoint has to begin with https://, or with http:// if AWS_ALLOW_HTTP is true";
+                let text = "the endpoint has to begin with https://, or with http:// if \
+                            AWS_ALLOW_HTTP is true";
                 return Err(Error::Failed {
                     location: name,
                     cause: text.into(),

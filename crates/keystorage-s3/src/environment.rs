@@ -142,10 +142,11 @@ mod tests {
         finds(&environment(&home, &[]), ["", "", "", ""]);
 
         fs::create_dir(home.path().join(".aws")).unwrap();
-        let credentials = "# ours\n[default]\naws_access_key_id = one\naws_secret_access_key=1==\n\n\
-                           [ other ]\naws_access_key_id=two\naws_secret_access_key=2\naws_session_token=t\n";
-        let settings = "[profile other]\nservices = x\n  region = nested\nregion = eu-west-1\n\
-                        [profile inline]\naws_access_key_id=three\naws_secret_access_key=3\n";
+        let credentials = "# ours\n[default]\naws_access_key_id = one\naws_secret_access_key=1==\n\n[ other \
+             ]\naws_access_key_id=two\naws_secret_access_key=2\naws_session_token=t\n";
+        let settings = "[profile other]\nservices = x\n  region = nested\nregion = \
+                        eu-west-1\n[profile \
+                        inline]\naws_access_key_id=three\naws_secret_access_key=3\n";
         fs::write(home.path().join(".aws/credentials"), credentials).unwrap();
         fs::write(home.path().join(".aws/config"), settings).unwrap();
         finds(&environment(&home, &[]), ["one", "1==", "", ""]);

@@ -7,10 +7,10 @@
 use async_trait::async_trait;
 use bonsaidb_core::admin::{ADMIN_DATABASE_NAME, PermissionGroup, Role, User};
 use bonsaidb_core::connection::{HasSession, IdentityReference, ReadLevel};
+use bonsaidb_core::internal::request::{Effect, Response, StorageRequest};
 #[cfg(feature = "async")]
-use bonsaidb_core::handle::AsyncStorageHandle;
-use bonsaidb_core::handle::StorageHandle;
-use bonsaidb_core::request::{Effect, Response, StorageRequest};
+use bonsaidb_core::internal::typed::handle::AsyncStorageHandle;
+use bonsaidb_core::internal::typed::handle::StorageHandle;
 use bonsaidb_core::schema::{Schema, SchemaName, SerializedCollection};
 use bonsaidb_core::{Error, Result};
 use bonsaidb_macros::twin;

@@ -22,8 +22,10 @@ use crate::service::LocalService;
 pub trait Cluster: Placement + ClusterHooks {
     /// Wraps the local replica of a database in the routing layer.
     #[cfg(feature = "async")]
-    fn route(self: Arc<Self>, local: LocalService)
-    -> Box<dyn bonsaidb_core::request::AsyncService>;
+    fn route(
+        self: Arc<Self>,
+        local: LocalService,
+    ) -> Box<dyn bonsaidb_core::internal::request::AsyncService>;
 
     /// Whether this node holds its lease: it has all acknowledged changes of users, permissions and the catalog.
     fn has_lease(&self) -> bool;

@@ -3,10 +3,10 @@
 use bonsaidb_core as core;
 use bonsaidb_core::connection::HasSession;
 use bonsaidb_core::document::KeyId;
+use bonsaidb_core::internal::request::{Needs, Resource};
 use bonsaidb_core::permissions::bonsai::{
     DatabaseAction, EncryptionKeyAction, encryption_key_resource_name,
 };
-use bonsaidb_core::request::{Needs, Resource};
 
 use crate::vault::{self, Vault};
 use crate::{Error, Result, Storage};

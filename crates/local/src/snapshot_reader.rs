@@ -6,7 +6,8 @@
 
 use std::collections::BTreeMap;
 
-use bonsaidb_core::connection::{Page, TransactionsAfter};
+use bonsaidb_core::internal::request::change::TransactionsAfter;
+use bonsaidb_core::internal::request::page::Page;
 use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::schema::{CollectionName, SchemaName};
 use bonsaidb_engine::kv::Entry;

@@ -7,8 +7,8 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
+use bonsaidb_core::internal::request::{Needs, Resource};
 use bonsaidb_core::permissions::bonsai::ServerAction;
-use bonsaidb_core::request::{Needs, Resource};
 pub use bonsaidb_engine::statistics::{BEHIND_MAX, ViewStatistics};
 pub use bonsaidb_store::{Durations, Health, Histogram, Writing};
 

@@ -5,8 +5,8 @@ use std::fmt::{self, Display};
 
 use bonsaidb_core::connection::HasSession;
 use bonsaidb_core::document::Header;
+use bonsaidb_core::internal::request::{Needs, Resource};
 use bonsaidb_core::permissions::bonsai::{DatabaseAction, DocumentAction};
-use bonsaidb_core::request::{Needs, Resource};
 use bonsaidb_core::schema::ViewName;
 use bonsaidb_engine::{json, sort};
 use bonsaidb_store::Snapshot;

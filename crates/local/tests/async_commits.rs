@@ -196,7 +196,7 @@ fn a_locked_key_is_awaited_outside_of_tokio() {
     test.expect_free_thread();
     let (notes, (sender, receiver)) = (test.notes.clone(), std::sync::mpsc::channel());
     let get = async move { notes.get_key("hot").into_u64().await.unwrap() };
-    std::thread::spawn(move || sender.send(bonsaidb_core::request::block_on(get)));
+    std::thread::spawn(move || sender.send(bonsaidb_core::internal::request::block_on(get)));
     receiver.recv_timeout(20 * STEP).unwrap_err();
     drop(held);
     assert_eq!(receiver.recv_timeout(TIMEOUT), Ok(Some(1)));

@@ -10,6 +10,7 @@ use bonsaidb_core::Error;
 use bonsaidb_core::admin::{PermissionGroup, Role, User};
 use bonsaidb_core::connection::{Connection, IdentityReference, StorageConnection};
 use bonsaidb_core::document::{CollectionDocument, Emit};
+use bonsaidb_core::internal::request::write::WriteToken;
 use bonsaidb_core::keyvalue::{AppliedWithKeys, KeyTransaction, KeyValue, Output, Value};
 use bonsaidb_core::permissions::Statement;
 use bonsaidb_core::permissions::bonsai::{BonsaiAction, ServerAction};
@@ -17,7 +18,7 @@ use bonsaidb_core::schema::{
     Collection, CollectionMapReduce, NamedCollection, ReduceResult, Schema, SerializedCollection,
     View, ViewMapResult, ViewMappedValue, ViewSchema,
 };
-use bonsaidb_core::transaction::{Operation, OperationResult, Transaction, WriteToken};
+use bonsaidb_core::transaction::{Operation, OperationResult, Transaction};
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_local::{Database, Storage};
 use bonsaidb_testkit::golden::{contents, pack, read_or_write, unpack};

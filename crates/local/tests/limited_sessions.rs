@@ -3,11 +3,12 @@
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::LowLevelConnection;
 use bonsaidb_core::connection::StorageConnection;
+use bonsaidb_core::internal::request::write::WriteToken;
 use bonsaidb_core::keyvalue::{KeyTransaction, KeyValue};
 use bonsaidb_core::permissions::Statement;
 use bonsaidb_core::permissions::bonsai::{parse_action_name, parse_resource_name};
 use bonsaidb_core::schema::{Collection, SerializedCollection};
-use bonsaidb_core::transaction::{Operation, Transaction, WriteToken};
+use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_local::{Database, Storage};
 use serde::{Deserialize, Serialize};

@@ -3,15 +3,16 @@
 use std::fmt::Debug;
 
 use bonsaidb_core::Error;
-use bonsaidb_core::connection::ViewQuery;
 use bonsaidb_core::connection::{
-    AccessPolicy, Bound, Connection, HasSchema, HasSession, LowLevelConnection, Page, Pages,
-    Position, Range, Selection, SerializedQueryKey, Session, Sort,
+    AccessPolicy, Bound, Connection, HasSchema, HasSession, LowLevelConnection, Position, Range,
+    SerializedQueryKey, Session, Sort,
 };
 use bonsaidb_core::document::{CollectionDocument, DocumentId, Emit, Header, OwnedDocument};
+use bonsaidb_core::internal::request::Service;
+use bonsaidb_core::internal::request::page::{Page, Pages, Selection};
+use bonsaidb_core::internal::request::query::ViewQuery;
 use bonsaidb_core::permissions::bonsai::{BonsaiAction, DatabaseAction, ViewAction};
 use bonsaidb_core::permissions::{Permissions, Statement};
-use bonsaidb_core::request::Service;
 use bonsaidb_core::schema::view::map::{
     MappedSerializedDocuments, MappedSerializedValue, Serialized,
 };
@@ -512,7 +513,8 @@ async fn async_programs_read_pages() {
         fixture.put(id, &[], 1_000);
     }
     let db = fixture.db.to_async();
-    let scan = |selection| bonsaidb_core::request::AsyncService::scan(&db, selection, 4_500);
+    let scan =
+        |selection| bonsaidb_core::internal::request::AsyncService::scan(&db, selection, 4_500);
     let mut pages = scan(items(true)).await.unwrap();
     let mut lengths = Vec::new();
     while let Some(page) = pages.next_page().await.unwrap() {

@@ -1,6 +1,7 @@
 //! Tests that a result stream buffers only one page, and releases its database resources when it is dropped.
 
-use bonsaidb_core::connection::{Connection, LowLevelConnection, Range, Selection, Sort};
+use bonsaidb_core::connection::{Connection, LowLevelConnection, Range, Sort};
+use bonsaidb_core::internal::request::page::Selection;
 use bonsaidb_core::schema::{Collection, SerializedCollection};
 use bonsaidb_core::transaction::Transaction;
 use bonsaidb_local::Database;

@@ -31,7 +31,7 @@ pub fn expand(input: &DeriveInput) -> Result<TokenStream> {
         quote! {
                     fn json_schemas() -> [::core::option::Option<#core::api::Describe>; 3] {
                         #[allow(unused_imports)]
-                        use #core::json_schema::{OfType as _, Unknown as _};
+                        use #core::internal::typed::json_schema::{OfType as _, Unknown as _};
                         [
                             (&#core::schema::json::Probe::<Self>::new()).schema(),
                             (&#core::schema::json::Probe::<#response>::new()).schema(),

@@ -72,8 +72,8 @@ fn choose_files(
     } else if let Some(files) = known_as(FILES) {
         Ok(parse_quote!(::#files))
     } else {
-        let text = "neither `bonsaidb` nor `bonsaidb-files` is among the dependencies: add one, or say where it is\n\
-            help: #[file_config(files = path::to::bonsaidb_files)]";
+        let text = "neither `bonsaidb` nor `bonsaidb-files` is among the dependencies: add one, \
+                    or say where it is\nhelp: #[file_config(files = path::to::bonsaidb_files)]";
         Err(Error::new(Span::call_site(), text))
     }
 }

@@ -22,7 +22,7 @@ pub fn listing(input: &DeriveInput, core: &Path) -> Option<TokenStream> {
         "the collection does not have this view: write `#[collection(views = [{}])]` there",
         input.ident
     );
-    let only = quote!(where T: #core::schema::View<Collection: #core::__derive_lints::Lists>);
+    let only = quote!(where T: #core::schema::View<Collection: #core::internal::typed::derive_lints::Lists>);
     warning(input, core, &quote!(IsListed), &only, &note)
 }
 
@@ -47,16 +47,16 @@ fn warning(
     Some(quote! {
         #(#allowed)*
         const _: () = {
-            use #core::__derive_lints::{#expected as _, Fallback as _};
+            use #core::internal::typed::derive_lints::{#expected as _, Fallback as _};
 
             trait __Lint {
                 #[deprecated(note = #note)]
                 fn check(&self) {}
             }
-            impl<T> __Lint for &#core::__derive_lints::Probe<T> #only {}
+            impl<T> __Lint for &#core::internal::typed::derive_lints::Probe<T> #only {}
 
             #[allow(dead_code)]
-            fn __derive_lints(probe: &&&#core::__derive_lints::Probe<#ident>) {
+            fn __derive_lints(probe: &&&#core::internal::typed::derive_lints::Probe<#ident>) {
                 probe.#check();
             }
         };

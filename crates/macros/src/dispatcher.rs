@@ -108,8 +108,10 @@ mod tests {
                     <Self as a::BDispatcher<C> >::Output,
                     <Self as a::BDispatcher<C> >::Error,
                 >;
-                async fn dispatch(&self, permissions: &x::Permissions, request: a::B<C>) -> Self::Result {
-                    <Self as a::BDispatcher<C> >::dispatch_to_handlers(self, permissions, request).await
+                async fn dispatch(&self, permissions: &x::Permissions, request: a::B<C>) -> \
+             Self::Result {
+                    <Self as a::BDispatcher<C> >::dispatch_to_handlers(self, permissions, \
+             request).await
                 }
             }",
         );

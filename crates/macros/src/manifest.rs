@@ -138,7 +138,8 @@ mod tests {
                 "my_db",
             ),
             (
-                "[[bin]]\nname = 'a'\n[dependencies]\nx = { features = ['a', 'b'] } # c\n\"db\" = { features = [], package = 'bonsaidb-core', path = '.' }",
+                "[[bin]]\nname = 'a'\n[dependencies]\nx = { features = ['a', 'b'] } # c\n\"db\" = \
+                 { features = [], package = 'bonsaidb-core', path = '.' }",
                 "db",
             ),
             ("[dev-dependencies.db]\npackage = 'bonsaidb-core'", "db"),
@@ -153,7 +154,8 @@ mod tests {
 
     #[test]
     fn a_second_version_under_another_name_is_passed_over() {
-        let manifest = "[dependencies]\na = { package = 'bonsaidb-core' }\nbonsaidb-core = '1'\nz.package = 'bonsaidb-core'";
+        let manifest = "[dependencies]\na = { package = 'bonsaidb-core' }\nbonsaidb-core = \
+                        '1'\nz.package = 'bonsaidb-core'";
         assert_eq!(
             name(&[("/root/app", manifest)]).as_deref(),
             Some("bonsaidb_core")

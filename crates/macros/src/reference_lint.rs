@@ -35,10 +35,14 @@ pub fn nested(input: &DeriveInput, core: &Path) -> Vec<TokenStream> {
             .flat_map(|field| &field.attrs)
             .filter(|mark| !is_unchecked(mark)),
     );
-    let errors = attributes.into_iter().filter(|one| is_mark(one)).map(|mark| {
-        let text = "a foreign key must be a named field of the collection's own struct: other fields take only `#[references(unchecked)]`";
-        Error::new_spanned(mark, text).into_compile_error()
-    });
+    let errors = attributes
+        .into_iter()
+        .filter(|one| is_mark(one))
+        .map(|mark| {
+            let text = "a foreign key must be a named field of the collection's own struct: other \
+                        fields take only `#[references(unchecked)]`";
+            Error::new_spanned(mark, text).into_compile_error()
+        });
     let warnings = fields
         .iter()
         .filter_map(|field| warning(field, core, &quote!(IsNestedReference)));
@@ -82,7 +86,7 @@ fn warning(field: &Field, core: &Path, lint: &TokenStream) -> Option<TokenStream
     let check = quote_spanned!(span=> check);
     Some(quote! {{
         #[allow(unused_imports)]
-        use #core::__derive_lints::{Fallback as _, #lint as _};
-        let _ = |probe: &&&#core::__derive_lints::Probe<#reference>| probe.#check();
+        use #core::internal::typed::derive_lints::{Fallback as _, #lint as _};
+        let _ = |probe: &&&#core::internal::typed::derive_lints::Probe<#reference>| probe.#check();
     }})
 }

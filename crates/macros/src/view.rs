@@ -105,7 +105,8 @@ mod tests {
     fn value_and_name_have_defaults() {
         expansion(
             expand,
-            "#[view(collection = C<A, B>, key = (u32, String), core = x)] struct ByName<'a>(D) where D: E;",
+            "#[view(collection = C<A, B>, key = (u32, String), core = x)] struct ByName<'a>(D) \
+             where D: E;",
             r#"#[automatically_derived]
             impl<'a> x::schema::View for ByName<'a> where D: E {
                 type Collection = C<A, B>;
@@ -166,8 +167,10 @@ mod tests {
             expand,
             "struct A;",
             &[
-                "the argument `collection` is missing\nhelp: #[view(collection = MyCollection, key = String)]",
-                "the argument `key` is missing\nhelp: #[view(collection = MyCollection, key = String)]",
+                "the argument `collection` is missing\nhelp: #[view(collection = MyCollection, \
+                 key = String)]",
+                "the argument `key` is missing\nhelp: #[view(collection = MyCollection, key = \
+                 String)]",
             ],
         );
     }

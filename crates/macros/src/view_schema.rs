@@ -88,7 +88,8 @@ mod tests {
     fn every_argument_is_used() {
         expansion(
             expand,
-            "#[view_schema(core = x, view = V, mapped_key = Cow<'doc, str>, version = 3, policy = Unique, approximate)] struct A;",
+            "#[view_schema(core = x, view = V, mapped_key = Cow<'doc, str>, version = 3, policy = \
+             Unique, approximate)] struct A;",
             "#[automatically_derived]
             impl x::schema::ViewSchema for A {
                 type View = V;

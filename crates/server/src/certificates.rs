@@ -3,10 +3,10 @@
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::SystemTime;
 
-use bonsaidb_core::boxed;
 use bonsaidb_core::connection::AsyncConnection;
 use bonsaidb_core::document::DocumentId;
-use bonsaidb_core::schema::upgrade::{Upgrade, Upgraded};
+use bonsaidb_core::internal::boxed;
+use bonsaidb_core::internal::catalog::upgrade::{Upgrade, Upgraded};
 use bonsaidb_core::schema::{Collection, CollectionName, Qualified, SerializedCollection};
 use bonsaidb_engine::sync::lock;
 use bonsaidb_local::{AsyncDatabase, AsyncStorage};
@@ -191,7 +191,8 @@ impl Certificates {
         let stored = self.stored().await?;
         let stored = stored.ok_or_else(|| {
             Error::configuration(format!(
-                "there is no certificate for `{}`: install one, for example by `install_self_signed_certificate`",
+                "there is no certificate for `{}`: install one, for example by \
+                 `install_self_signed_certificate`",
                 self.host()
             ))
         })?;

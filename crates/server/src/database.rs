@@ -4,12 +4,12 @@ use std::ops::Deref;
 
 use async_trait::async_trait;
 use bonsaidb_core::Result;
-use bonsaidb_core::connection::{
-    self, AsyncConnection, AsyncPages, HasSchema, HasSession, Selection, Session,
-};
-use bonsaidb_core::handle::{AsyncDatabaseHandle, AsyncPubSubHandle};
+use bonsaidb_core::connection;
+use bonsaidb_core::connection::{AsyncConnection, HasSchema, HasSession, Session};
+use bonsaidb_core::internal::request::page::{AsyncPages, Selection};
+use bonsaidb_core::internal::request::{AsyncService, Request, Response};
+use bonsaidb_core::internal::typed::handle::{AsyncDatabaseHandle, AsyncPubSubHandle};
 use bonsaidb_core::permissions::Permissions;
-use bonsaidb_core::request::{AsyncService, Request, Response};
 use bonsaidb_core::schema::Schematic;
 use bonsaidb_local::{AsyncDatabase, Database, Subscriber};
 

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::task::Poll;
 
 use bonsaidb_core::Error;
-use bonsaidb_core::transaction::WriteToken;
+use bonsaidb_core::internal::request::write::WriteToken;
 use bonsaidb_engine::idempotency::MemoryTier;
 use bonsaidb_engine::sync::lock;
 use bonsaidb_wire::Fault;

@@ -21,7 +21,7 @@ impl Format {
         match self {
             Self::Pot => serialization::from_slice(bytes).map_err(Error::from),
             #[cfg(feature = "json")]
-            Self::Json => bonsaidb_core::json::read(bytes).map(|read| read.value),
+            Self::Json => bonsaidb_core::internal::value::json::read(bytes).map(|read| read.value),
         }
     }
 
@@ -31,7 +31,7 @@ impl Format {
             #[cfg(feature = "json")]
             Self::Json => {
                 let mut json = Vec::new();
-                bonsaidb_core::json::write(value, &mut json).map(|()| json)
+                bonsaidb_core::internal::value::json::write(value, &mut json).map(|()| json)
             }
         };
         bytes.map(Bytes::from)

@@ -9,12 +9,13 @@ use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::{Arc, OnceLock};
 
+use ::bonsaidb_core as core;
 use async_trait::async_trait;
 use bonsaidb_core::api::ApiName;
 use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::connection::{HasSession, Session};
-use bonsaidb_core::opaque::Opaque;
-use bonsaidb_core::{self as core, boxed};
+use bonsaidb_core::internal::boxed;
+use bonsaidb_core::internal::support::opaque::Opaque;
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_wire::Fault;
 

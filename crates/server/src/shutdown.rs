@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use bonsaidb_core::boxed;
+use bonsaidb_core::internal::boxed;
 use tokio::sync::watch;
 use tokio::time::timeout;
 

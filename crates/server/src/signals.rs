@@ -3,7 +3,7 @@
 use std::io;
 use std::time::Duration;
 
-use bonsaidb_core::boxed;
+use bonsaidb_core::internal::boxed;
 
 use crate::platform;
 use crate::shutdown::Shutdown;

@@ -4,9 +4,12 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
 use bonsaidb_core::Result;
-use bonsaidb_core::connection::AsyncPages;
-use bonsaidb_core::find::{Aggregate, Aggregation, Explanation, Group, Partial, Projection, Query};
-use bonsaidb_core::request::{PAGE_BYTES, Request};
+use bonsaidb_core::find::Explanation;
+use bonsaidb_core::internal::request::page::AsyncPages;
+use bonsaidb_core::internal::request::query::{
+    Aggregate, Aggregation, Group, Partial, Projection, Query,
+};
+use bonsaidb_core::internal::request::{PAGE_BYTES, Request};
 use bonsaidb_core::serialization::from_slice;
 use bonsaidb_engine::limits::Budget;
 

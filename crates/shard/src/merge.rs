@@ -6,12 +6,13 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bonsaidb_core::Result;
-use bonsaidb_core::connection::{AsyncPages, DamagedDocument, Page, Selection, Sort};
+use bonsaidb_core::connection::Sort;
 use bonsaidb_core::document::{DocumentId, Header, OwnedDocument, Revision};
-use bonsaidb_core::find::Query;
-use bonsaidb_core::request::PAGE_BYTES;
+use bonsaidb_core::internal::request::PAGE_BYTES;
+use bonsaidb_core::internal::request::page::{AsyncPages, DamagedDocument, Page, Selection};
+use bonsaidb_core::internal::request::query::Query;
+use bonsaidb_core::internal::request::query::{HitDetails, SearchResults};
 use bonsaidb_core::schema::view::map::Serialized;
-use bonsaidb_core::search::{HitDetails, SearchResults};
 use bonsaidb_engine::limits::PageCapacity;
 
 use crate::{Shards, search};

@@ -6,9 +6,11 @@ use std::sync::Arc;
 
 use bonsaidb_core::Result;
 use bonsaidb_core::arc_bytes::serde::Bytes;
-use bonsaidb_core::connection::{AsyncPages, Page, Sort, ViewQuery};
+use bonsaidb_core::connection::Sort;
+use bonsaidb_core::internal::request::page::{AsyncPages, Page};
+use bonsaidb_core::internal::request::query::ViewQuery;
+use bonsaidb_core::internal::request::{PAGE_BYTES, Request};
 use bonsaidb_core::key::KeyLayout;
-use bonsaidb_core::request::{PAGE_BYTES, Request};
 use bonsaidb_engine::Fold;
 use futures_util::future::join;
 

@@ -2,9 +2,9 @@
 
 use std::hash::{BuildHasher, RandomState};
 
-use bonsaidb_core::find::Query;
-use bonsaidb_core::request::Request;
-use bonsaidb_core::search::{SearchContext, SearchResults, SearchStatistics};
+use bonsaidb_core::internal::request::Request;
+use bonsaidb_core::internal::request::query::Query;
+use bonsaidb_core::internal::request::query::{SearchContext, SearchResults, SearchStatistics};
 use bonsaidb_core::{Error, Result};
 
 use crate::Shards;
@@ -36,7 +36,8 @@ pub(crate) async fn pin_all(
         let part = SearchStatistics::try_from(response)?;
         if part.frequencies.len() != sum.frequencies.len() {
             return Err(Error::unavailable(format!(
-                "the shards of database `{}` split the searched text differently: run the same program on every node",
+                "the shards of database `{}` split the searched text differently: run the same \
+                 program on every node",
                 shards.name()
             )));
         }

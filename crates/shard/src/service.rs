@@ -5,11 +5,12 @@ use std::collections::BTreeMap;
 use std::hash::{BuildHasher, RandomState};
 
 use async_trait::async_trait;
-use bonsaidb_core::connection::{AsyncPages, Selection};
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
-use bonsaidb_core::find::{BoundIncludes, Include, Projection, Query};
+use bonsaidb_core::internal::request::page::{AsyncPages, Selection};
+use bonsaidb_core::internal::request::query::include::{BoundIncludes, Include};
+use bonsaidb_core::internal::request::query::{Projection, Query};
+use bonsaidb_core::internal::request::{AsyncService, CompactionTarget, Request, Response};
 use bonsaidb_core::keyvalue::KeyTransaction;
-use bonsaidb_core::request::{AsyncService, CompactionTarget, Request, Response};
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::transaction::{Command, Operation, Transaction};
 use bonsaidb_core::{Error, Result};
@@ -98,14 +99,14 @@ impl AsyncService for Sharded<'_> {
                 shards.call(0, rest).await
             }
             Request::DeleteSelected(_) => Err(Error::unsupported(format!(
-                "deleting through a view is one transaction, and the shards of database `{name}` cannot commit together: \
-                 query the view, and delete the documents that it returns"
+                "deleting through a view is one transaction, and the shards of database `{name}` \
+                 cannot commit together: query the view, and delete the documents that it returns"
             ))),
             Request::ListTransactions(..)
             | Request::FollowTransactions { .. }
             | Request::LastTransactionId => Err(Error::unsupported(format!(
-                "database `{name}` has no single order of transactions, because each shard has its own: \
-                 publish a message for each change, or use a database without shards"
+                "database `{name}` has no single order of transactions, because each shard has \
+                 its own: publish a message for each change, or use a database without shards"
             ))),
         }
     }
@@ -123,14 +124,15 @@ impl Sharded<'_> {
             match &operation.command {
                 Command::Validate(_) | Command::Read(_) => {
                     return Err(Error::unsupported(format!(
-                        "`transact` needs one order of transactions, and each shard of database `{name}` has its own: \
-                         use `update_fields`, or a `Transaction` on documents of one shard"
+                        "`transact` needs one order of transactions, and each shard of database \
+                         `{name}` has its own: use `update_fields`, or a `Transaction` on \
+                         documents of one shard"
                     )));
                 }
                 command if command.count_queries() > 0 => {
                     return Err(Error::unsupported(format!(
-                        "deleting or updating by filter is one transaction, and the shards of database `{name}` cannot commit together: \
-                         use `non_atomic()`"
+                        "deleting or updating by filter is one transaction, and the shards of \
+                         database `{name}` cannot commit together: use `non_atomic()`"
                     )));
                 }
                 Command::Modify(modification) => ids.extend(modification.target.ids()),
@@ -141,11 +143,16 @@ impl Sharded<'_> {
         let Some(one) = numbers.next() else {
             return Ok(self.routing_id()?.shard(self.0.count()));
         };
-        numbers.find(|other| *other != one).map_or(Ok(one), |other| Err(Error::unsupported(format!(
-            "the transaction has documents of shards {one} and {other} of database `{}`, which cannot commit together: \
-             give documents that change together the same id, or apply the parts of `Transaction::split_by_shard` one by one",
-            self.0.name()
-        ))))
+        numbers
+            .find(|other| *other != one)
+            .map_or(Ok(one), |other| {
+                Err(Error::unsupported(format!(
+                    "the transaction has documents of shards {one} and {other} of database `{}`, \
+                     which cannot commit together: give documents that change together the same \
+                     id, or apply the parts of `Transaction::split_by_shard` one by one",
+                    self.0.name()
+                )))
+            })
     }
 
     /// Returns the part that executes a transaction with key-value entries. These are in part 0, except for import checkpoints.
@@ -171,7 +178,8 @@ impl Sharded<'_> {
             }
             _ if documents.operations.is_empty() => Ok(0),
             _ => Err(Error::unsupported(format!(
-                "database `{name}` keeps its key-value entries apart from its shards, so they cannot commit together with documents: use two transactions"
+                "database `{name}` keeps its key-value entries apart from its shards, so they \
+                 cannot commit together with documents: use two transactions"
             ))),
         }
     }

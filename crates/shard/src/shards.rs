@@ -8,9 +8,9 @@ use std::thread;
 
 use async_trait::async_trait;
 use bonsaidb_core::Result;
-use bonsaidb_core::request::{AsyncService, Request, Response, block_on};
+use bonsaidb_core::internal::request::write::WriteToken;
+use bonsaidb_core::internal::request::{AsyncService, Request, Response, block_on};
 use bonsaidb_core::schema::Schematic;
-use bonsaidb_core::transaction::WriteToken;
 use futures_util::future::{join_all, maybe_done};
 
 /// The most responses with groups that are held at once. Each may be as large as the result.

@@ -10,15 +10,16 @@ use std::{mem, thread};
 use async_trait::async_trait;
 use bonsaidb_core::Result;
 use bonsaidb_core::admin::{Admin, Database, database::ByName};
-use bonsaidb_core::connection::{
-    AccessPolicy, AsyncPages, Page, Range, Selection, Sort, ViewQuery,
-};
+use bonsaidb_core::connection::{AccessPolicy, Range, Sort};
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
-use bonsaidb_core::find::{Aggregate, Explanation, Group, Projection, Query};
-use bonsaidb_core::request::{AsyncService, Request, Response, block_on};
+use bonsaidb_core::find::Explanation;
+use bonsaidb_core::internal::request::page::{AsyncPages, Page, Selection};
+use bonsaidb_core::internal::request::query::ViewQuery;
+use bonsaidb_core::internal::request::query::{Aggregate, Group, Projection, Query};
+use bonsaidb_core::internal::request::query::{SearchQuery, SearchStatistics};
+use bonsaidb_core::internal::request::write::WriteToken;
+use bonsaidb_core::internal::request::{AsyncService, Request, Response, block_on};
 use bonsaidb_core::schema::{Collection, Schema, Schematic, View};
-use bonsaidb_core::search::{SearchQuery, SearchStatistics};
-use bonsaidb_core::transaction::WriteToken;
 
 use crate::combine::Partial;
 use crate::{Sharded, Shards};

@@ -123,7 +123,9 @@ pub enum Error {
     },
     /// A page is damaged, and none of its values can be read. Other pages are unaffected.
     #[error(
-        "a page of database `{database}` is damaged, with its values{keys} in table {table}. Restore the file from a backup, or salvage the other values (`recover_database`, with the feature `maintenance`)"
+        "a page of database `{database}` is damaged, with its values{keys} in table {table}. \
+         Restore the file from a backup, or salvage the other values (`recover_database`, with \
+         the feature `maintenance`)"
     )]
     DamagedPage {
         /// The database.
@@ -185,7 +187,8 @@ pub enum Error {
     },
     /// The transaction was rolled back, because a new leader's entry took its index.
     #[error(
-        "the transaction was rolled back, since another node is the leader of database `{database}`: try again"
+        "the transaction was rolled back, since another node is the leader of database \
+         `{database}`: try again"
     )]
     Displaced {
         /// The database.
@@ -193,8 +196,8 @@ pub enum Error {
     },
     /// This node lost its quorum, or closed the database, before the Raft group had decided on the transaction. It may still be committed.
     #[error(
-        "this node stopped leading database `{database}` before the transaction was decided, and it may \
-         still be committed: check whether it was"
+        "this node stopped leading database `{database}` before the transaction was decided, and \
+         it may still be committed: check whether it was"
     )]
     Undecided {
         /// The database.
@@ -244,7 +247,8 @@ pub enum Error {
     },
     /// The store is used in a child of `fork`.
     #[error(
-        "the storage was opened before `fork`, and a child process cannot use it: open it after forking"
+        "the storage was opened before `fork`, and a child process cannot use it: open it after \
+         forking"
     )]
     Forked,
     /// [`Database::try_submit`](crate::Database::try_submit) needed a lease, and wrote nothing.

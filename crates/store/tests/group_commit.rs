@@ -387,8 +387,8 @@ fn a_commit_whose_sync_finds_the_disk_full_has_an_unknown_outcome() {
     folder.open_failing_with(std::io::ErrorKind::StorageFull);
     let error = try_put(&database, table, b"first", b"").unwrap_err();
     assert!(!error.is_disk_full());
-    let start = "a commit to database `test` failed, and its outcome is unknown; \
-        open the storage again: cannot sync";
+    let start = "a commit to database `test` failed, and its outcome is unknown; open the storage \
+                 again: cannot sync";
     assert!(error.to_string().starts_with(start), "{error}");
     let error = try_put(&database, table, b"later", b"").unwrap_err();
     assert!(matches!(error, Error::Poisoned { .. }), "{error}");

@@ -83,7 +83,8 @@ pub(crate) fn reason(error: &core::Error) -> String {
     match error {
         core::Error::InvalidJson(message) | core::Error::InvalidRequest(message) => message.clone(),
         core::Error::DocumentConflict(..) => format!(
-            "{}: the id exists. `resume` continues an earlier import, and `existing` can skip or replace documents",
+            "{}: the id exists. `resume` continues an earlier import, and `existing` can skip or \
+             replace documents",
             without_advice(error)
         ),
         error => error.to_string(),

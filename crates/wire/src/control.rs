@@ -8,13 +8,13 @@ use bonsaidb_core::api::ApiName;
 use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::circulate::Message;
 use bonsaidb_core::connection::{Authentication, IdentityReference, Session};
-use bonsaidb_core::request::{Effect, StorageRequest};
+use bonsaidb_core::internal::request::{Effect, StorageRequest};
 use serde::{Deserialize, Serialize};
 
 /// An operation without a database. Its response is empty, unless the variant names one. New variants go to the end.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Control {
-    /// An operation on the storage: a [`Response`](bonsaidb_core::request::Response).
+    /// An operation on the storage: a [`Response`](bonsaidb_core::internal::request::Response).
     Storage(StorageRequest),
     /// Begins a session: a [`NewSession`].
     Login(Login),

@@ -19,7 +19,7 @@ pub struct Envelope<'a> {
     pub cluster: Option<ClusterOptions>,
     /// The database that the operation is for.
     pub database: Option<&'a str>,
-    /// An encoded [`Request`](bonsaidb_core::request::Request) if there is a database, and otherwise a [`Control`](crate::Control).
+    /// An encoded [`Request`](bonsaidb_core::internal::request::Request) if there is a database, and otherwise a [`Control`](crate::Control).
     #[serde(serialize_with = "serialize_bytes")]
     pub operation: &'a [u8],
 }

@@ -4,17 +4,17 @@
 use std::time::Duration;
 
 use bonsaidb_core::arc_bytes::serde::Bytes;
-use bonsaidb_core::connection::ViewQuery;
-use bonsaidb_core::connection::{
-    AccessPolicy, Page, Position, Range, Selection, SerializedQueryKey, Sort,
-};
+use bonsaidb_core::connection::{AccessPolicy, Position, Range, SerializedQueryKey, Sort};
 use bonsaidb_core::document::DocumentId;
-use bonsaidb_core::find::{Projection, Query};
-use bonsaidb_core::request::{Request, Response};
-use bonsaidb_core::schema::{CollectionName, Name, Qualified, ViewName};
-use bonsaidb_core::search::{
-    HitDetails, SearchContext, SearchQuery, SearchResults, SearchStatistics, Snippet,
+use bonsaidb_core::internal::request::page::{Page, Selection};
+use bonsaidb_core::internal::request::query::ViewQuery;
+use bonsaidb_core::internal::request::query::{
+    HitDetails, SearchContext, SearchQuery, SearchResults, SearchStatistics,
 };
+use bonsaidb_core::internal::request::query::{Projection, Query};
+use bonsaidb_core::internal::request::{Request, Response};
+use bonsaidb_core::schema::{CollectionName, Name, Qualified, ViewName};
+use bonsaidb_core::search::Snippet;
 use bonsaidb_wire::{Connection, Control, Envelope, Fault, Limits, Side, WriteNumber, encode};
 
 fn hex(bytes: &[u8]) -> String {
@@ -45,8 +45,8 @@ fn request_bytes_are_stable() {
         timeout_ms: 60_000,
         ..Envelope::new(Some("db"), &get)
     };
-    let expected = "01 e0 d4 03 00 00 01 02 64 62 18 \
-         05 07 70 72 69 76 61 74 65 05 6e 6f 74 65 73 08 00 00 00 00 00 00 01 02";
+    let expected = "01 e0 d4 03 00 00 01 02 64 62 18 05 07 70 72 69 76 61 74 65 05 6e 6f 74 65 73 \
+                    08 00 00 00 00 00 00 01 02";
     assert_eq!(hex(&encode(&request).unwrap()), expected);
     assert_eq!(hex(&encode(&Response::Document(None)).unwrap()), "05 00");
     let request = Envelope {
@@ -96,7 +96,8 @@ fn selection_bytes_are_stable() {
         continues: None,
     };
     let expected = format!(
-        "07 01 {notes} 06 62 79 2d 74 61 67 01 00 01 61 01 01 61 04 00 00 01 02 01 00 00 00 00 01 00"
+        "07 01 {notes} 06 62 79 2d 74 61 67 01 00 01 61 01 01 61 04 00 00 01 02 01 00 00 00 00 01 \
+         00"
     );
     assert_eq!(read(mappings), expected);
 }
@@ -107,7 +108,8 @@ fn search_bytes_are_stable() {
     (search.snippet_words, search.is_paged) = (12, true);
     let mut query = Query::new(CollectionName::private("notes"));
     query.search = Some(Box::new(search));
-    let bytes = "07 70 72 69 76 61 74 65 05 6e 6f 74 65 73 00 00 00 00 00 00 00 00 00 00 01 02 61 62 00 0c 01 00";
+    let bytes = "07 70 72 69 76 61 74 65 05 6e 6f 74 65 73 00 00 00 00 00 00 00 00 00 00 01 02 61 \
+                 62 00 0c 01 00";
     let select = Request::Select(query.clone().select(Projection::Headers));
     assert_eq!(hex(&encode(&select).unwrap()), format!("07 02 {bytes} 01"));
     let pin = Request::PinSearch(Box::new(query), 9);
@@ -142,8 +144,8 @@ fn search_bytes_are_stable() {
         search: Some(Box::new(results)),
         ..Page::default()
     };
-    let expected = "07 00 00 00 00 00 00 00 00 00 01 01 00 00 c0 3f \
-        01 01 74 02 61 62 02 00 01 01 02 03 04 01 00 00 01 09 05 06 01 04";
+    let expected = "07 00 00 00 00 00 00 00 00 00 01 01 00 00 c0 3f 01 01 74 02 61 62 02 00 01 01 \
+                    02 03 04 01 00 00 01 09 05 06 01 04";
     assert_eq!(hex(&encode(&Response::Page(page)).unwrap()), expected);
 }
 

@@ -259,7 +259,8 @@ fn support_staff_view_as_end_users_only() {
     let typo = node.messages("admin group create typo --allow Acess.Bypass");
     assert!(typo.contains("did you mean `Access.Bypass`"), "{typo}");
     for command in [
-        "group create support --on bonsaidb.end_users --allow EndUsers.List --allow Server.AssumeIdentity",
+        "group create support --on bonsaidb.end_users --allow EndUsers.List --allow \
+         Server.AssumeIdentity",
         "user create boss",
         "user create sam",
         "user add-group sam support",

@@ -37,7 +37,8 @@ impl Person {
     /// Runs `action` on a visible element as soon as there is one. Live updates move elements, so it uses no coordinates.
     async fn with(&mut self, condition: &str, action: &str) -> Result<()> {
         let script = format!(
-            "[...document.querySelectorAll('a, button, [name]')].some(one => one.checkVisibility() && !one.disabled && {condition} && ({action}, true))"
+            "[...document.querySelectorAll('a, button, [name]')].some(one => \
+             one.checkVisibility() && !one.disabled && {condition} && ({action}, true))"
         );
         self.0.expect(&self.1, &script, true).await
     }
@@ -58,7 +59,8 @@ impl Person {
 
     async fn choose(&mut self, name: &str, value: &str) -> Result<()> {
         let action = format!(
-            "one.value = {value:?}, ['input', 'change'].map(kind => one.dispatchEvent(new Event(kind, {{ bubbles: true }})))"
+            "one.value = {value:?}, ['input', 'change'].map(kind => one.dispatchEvent(new \
+             Event(kind, {{ bubbles: true }})))"
         );
         self.with(&format!("one.name == {name:?}"), &action).await
     }
@@ -98,7 +100,8 @@ impl Person {
         self.see("#problem, img", &[""]).await?;
         self.evaluate(&(std::fs::read_to_string(std::env::var("BONSAIDB_AXE")?)? + ";0"))
             .await?;
-        let faults = "axe.run().then(({ violations }) => violations.map(one => one.id + one.nodes[0].html).join())";
+        let faults = "axe.run().then(({ violations }) => violations.map(one => one.id + \
+                      one.nodes[0].html).join())";
         self.0.expect(&self.1, faults, "").await
     }
 }
@@ -113,8 +116,8 @@ async fn two_users_see_only_their_teams() -> Result<()> {
     ada.report(MARKUP).await?;
     ada.evaluate(
         "{ const chosen = new DataTransfer(), input = document.querySelector('[type=file]'); \
-            chosen.items.add(new File(['a trace'], 'log #1.txt', { type: 'text/plain' })); \
-            input.files = chosen.files; input.dispatchEvent(new Event('change')); }",
+         chosen.items.add(new File(['a trace'], 'log #1.txt', { type: 'text/plain' })); \
+         input.files = chosen.files; input.dispatchEvent(new Event('change')); }",
     )
     .await?;
     ada.see(".files a", &["log #1.txt"]).await?;

@@ -98,7 +98,8 @@ async fn refusals_are_at_their_fields(page: &mut Console) -> Result<()> {
 #[ignore = "needs Chromium and axe-core, which `.ci/ignored` installs"]
 async fn files_are_uploaded_and_previewed_but_never_run() -> Result<()> {
     const NAME: &str = "<img src=x onerror=alert(1)> #1?.html";
-    const DRAW: &str = "new Promise(done => document.createElement('canvas').toBlob(blob => done(void (window.png = blob))))";
+    const DRAW: &str = "new Promise(done => document.createElement('canvas').toBlob(blob => \
+                        done(void (window.png = blob))))";
     let mut page = Console::open().await?;
     page.run(DRAW).await?;
     for (address, empty, folder) in [

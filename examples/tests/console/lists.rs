@@ -41,7 +41,11 @@ async fn lists_are_filtered_arranged_exported_and_imported() -> Result<()> {
 }
 
 async fn export_delete_and_import(page: &mut Console) -> Result<()> {
-    page.run("URL.createObjectURL = blob => { window.saved = blob; }; HTMLAnchorElement.prototype.click = () => {}; 0").await?;
+    page.run(
+        "URL.createObjectURL = blob => { window.saved = blob; }; \
+         HTMLAnchorElement.prototype.click = () => {}; 0",
+    )
+    .await?;
     page.click(&["Export", "CSV, for spreadsheets", "Download"])
         .await?;
     page.see("Exported 1 document.").await?;
@@ -78,7 +82,8 @@ async fn export_delete_and_import(page: &mut Console) -> Result<()> {
 #[tokio::test]
 #[ignore = "needs Chromium and axe-core, which `.ci/ignored` installs"]
 async fn an_operator_finds_an_end_user_and_sees_their_view() -> Result<()> {
-    const WRITE: &str = "import('./api.js').then(api => api.post('/users', { name: 'x' })).catch(error => error.message)";
+    const WRITE: &str = "import('./api.js').then(api => api.post('/users', { name: 'x' \
+                         })).catch(error => error.message)";
     let mut page = Console::open().await?;
     page.click(&["Operations"]).await?;
     page.expect_texts("[aria-label=Databases] tr:not(:has(.danger)) a", "_admin")

@@ -19,7 +19,8 @@ const SCRIPT: &str =
     "<img src=x onerror=\"document.title='broken'\"><script>document.title = 'broken'</script>";
 
 /// The first column after the id.
-const TEXTS: &str = "[...document.querySelectorAll('.documents tbody tr')].map(row => row.children[2].textContent).join(', ')";
+const TEXTS: &str = "[...document.querySelectorAll('.documents tbody tr')].map(row => \
+                     row.children[2].textContent).join(', ')";
 const REVISION: &str = "document.querySelector('.editor .revision').textContent";
 
 /// The arguments that start a server on free ports.
@@ -62,9 +63,10 @@ impl Browser {
     /// Clicks the element with this text or label.
     async fn click(&mut self, tab: &Tab, text: &str) -> anyhow::Result<()> {
         let element = format!(
-            "[...(document.querySelector('dialog') ?? document).querySelectorAll('a, button, label, summary, input, [role=option] span')] \
-                .find(one => one.checkVisibility() && !one.closest('.working') \
-                && [one.textContent.trim(), one.getAttribute('aria-label')].includes({text:?}))"
+            "[...(document.querySelector('dialog') ?? document).querySelectorAll('a, button, \
+             label, summary, input, [role=option] span')] .find(one => one.checkVisibility() && \
+             !one.closest('.working') && [one.textContent.trim(), \
+             one.getAttribute('aria-label')].includes({text:?}))"
         );
         self.0.click(tab, &element).await
     }
@@ -96,7 +98,8 @@ impl Browser {
                 .evaluate(tab, &(std::fs::read_to_string(axe)? + "; 0"))
                 .await?;
         }
-        let run = "axe.run().then(({ violations }) => violations.map(one => `${location.hash}: ${one.help}: ${one.nodes[0].html}`).join('; '))";
+        let run = "axe.run().then(({ violations }) => violations.map(one => `${location.hash}: \
+                   ${one.help}: ${one.nodes[0].html}`).join('; '))";
         self.expect(tab, run, "").await?;
         self.0
             .expect(

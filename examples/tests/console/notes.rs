@@ -140,8 +140,9 @@ async fn search_the_notes(browser: &mut Browser, tab: &Tab) -> anyhow::Result<()
     const MARKS: &str =
         "[...document.querySelectorAll('.snippet mark')].map(one => one.textContent).join()";
     // It holds back the next search, whose response must then be unwanted.
-    const HOLD: &str = "{ const real = fetch; window.fetch = (to, options) => to.includes('search=') \
-        ? new Promise(() => { window.held = options.signal; window.fetch = real; }) : real(to, options); } 0";
+    const HOLD: &str = "{ const real = fetch; window.fetch = (to, options) => \
+                        to.includes('search=') ? new Promise(() => { window.held = \
+                        options.signal; window.fetch = real; }) : real(to, options); } 0";
     browser.go(tab, "#/data/notes/notes").await?;
     browser.0.evaluate(tab, HOLD).await?;
     browser.enter(tab, "[name=search]", "wat").await?;
@@ -206,7 +207,8 @@ async fn name_a_key(browser: &mut Browser, one: &Tab, two: &Tab) -> anyhow::Resu
         )
         .await?;
     for tab in [one, two] {
-        let broken = "document.querySelectorAll('main img, main script').length + document.title.startsWith('broken')";
+        let broken = "document.querySelectorAll('main img, main script').length + \
+                      document.title.startsWith('broken')";
         browser.0.expect(tab, broken, 0).await?;
     }
     Ok(())

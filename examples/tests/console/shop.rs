@@ -175,8 +175,9 @@ impl Console {
     /// Sets a property of a control whose picker is outside of the page. `assignment` is like `value = 'Paid'`.
     pub async fn set(&mut self, control: &str, assignment: &str) -> anyhow::Result<()> {
         let set = format!(
-            "(one => {{ one.{assignment}; for (const name of ['input', 'change']) one.dispatchEvent(new Event(name)); \
-                return 'set'; }})(document.querySelector({control:?}))"
+            "(one => {{ one.{assignment}; for (const name of ['input', 'change']) \
+             one.dispatchEvent(new Event(name)); return 'set'; \
+             }})(document.querySelector({control:?}))"
         );
         self.expect(&set, "set").await
     }

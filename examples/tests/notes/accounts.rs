@@ -181,7 +181,7 @@ fn groups_grant_permissions_to_users() {
     assert_eq!(admin("role list"), "reporter  groups: readers\n");
     let can = admin("can ada Database.Document.Get bonsaidb.notes.notes.document.1");
     let expected = "yes\n  the group `readers` allows Database.Document.Get on \
-        bonsaidb.notes.private.notes, by the role `reporter`\n";
+                    bonsaidb.notes.private.notes, by the role `reporter`\n";
     assert_eq!(can, expected);
     let delete = ["admin", "can", "ada", "Database.Document.Delete"];
     folder.fails(

@@ -153,7 +153,11 @@ fn filters_work_on_a_folder_and_through_its_server() {
         use_filters(&folder);
         // The scan budget of 2 binds clients, and not the owner of the folder.
         folder.text(&["add", "notes", WATER]);
-        folder.text_of(&["shell"], "admin user create ada\nadmin group create all --allow-all\nadmin user add-group ada all");
+        folder.text_of(
+            &["shell"],
+            "admin user create ada\nadmin group create all --allow-all\nadmin user add-group ada \
+             all",
+        );
         let token = folder.text(&["admin", "token", "create", "ada"]);
         let list = format!(
             "--url bonsaidb://{} -c notes.bonsaidb/pinned-certificate.der list notes --order text",

@@ -123,7 +123,8 @@ fn request(address: &str, head: &str, body: &str) -> String {
     let length = body.len();
     write!(
         connection,
-        "{head} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nContent-Length: {length}\r\n\r\n{body}"
+        "{head} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nContent-Length: \
+         {length}\r\n\r\n{body}"
     )
     .unwrap();
     let mut response = String::new();

@@ -12,8 +12,8 @@ fn an_import_names_the_first_bad_line_and_continues_from_there() {
     fs::write(&file, lines.join("\n")).unwrap();
     let (status, error) = folder.error(&["import", "notes", "notes.jsonl"], "");
     assert_eq!(status, 1);
-    let expected = "error: line 1204: color: invalid type: integer `5`, expected a string\n\
-        1,000 documents are stored. Continue with --resume\n";
+    let expected = "error: line 1204: color: invalid type: integer `5`, expected a string\n1,000 \
+                    documents are stored. Continue with --resume\n";
     assert_eq!(error, expected);
 
     lines[1_203] = line(1_204);
@@ -54,7 +54,8 @@ fn an_import_names_the_first_bad_line_and_continues_from_there() {
 #[test]
 fn an_import_reads_arrays_and_byte_order_marks_and_keeps_ids() {
     let folder = Folder::new();
-    let array = "\u{feff}[\n  {\"id\": 3,\n   \"text\": \"a\"},\n  {\"id\": 7, \"text\": \"b\", \"colour\": \"red\"}\n]\n";
+    let array = "\u{feff}[\n  {\"id\": 3,\n   \"text\": \"a\"},\n  {\"id\": 7, \"text\": \"b\", \
+                 \"colour\": \"red\"}\n]\n";
     let message = String::from_utf8(folder.run(&["import", "notes"], array).stderr).unwrap();
     assert!(
         message.starts_with("2 documents are stored") && message.contains("colour"),

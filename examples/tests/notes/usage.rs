@@ -40,7 +40,8 @@ fn output_that_cannot_be_written_is_an_error() {
 fn the_shell_runs_commands_one_by_one() {
     let folder = Folder::new();
     let commands = format!(
-        "add notes '{WATER}'\nget notes 1\nget notes '2\nget notes 2\nnonsense\nexit\nget notes 1\n"
+        "add notes '{WATER}'\nget notes 1\nget notes '2\nget notes 2\nnonsense\nexit\nget notes \
+         1\n"
     );
     let output = folder.run(&["shell"], &commands);
     let (text, errors) = (

@@ -12,7 +12,8 @@ pub(crate) const HELP: &str = "\
 Measures databases, each workload in a process of its own, interleaved and several times.
 
   --quick            100,000 documents and short measurements instead of 1,000,000 and long ones
-  --only NAMES       workloads and databases, separated by commas; all of a kind if none of it is named
+  --only NAMES       workloads and databases, separated by commas; all of a kind if none of it is \
+                               named
   --json FILE        writes everything that was measured
   --markdown FILE    writes tables; they are printed otherwise
   --plot FILE        writes a picture (SVG)
@@ -21,7 +22,8 @@ Measures databases, each workload in a process of its own, interleaved and sever
   --documents N      how many documents there are
   --seconds N        the duration of each time-bound measurement
   --limit SECONDS    how long a measurement may take in all (600; 60 with --quick)
-  --folder PATH      where the databases are, on the disk to be measured (the system's temporary folder)
+  --folder PATH      where the databases are, on the disk to be measured (the system's temporary \
+                               folder)
   --list             prints the names of workloads and databases
   --help             prints this
 ";

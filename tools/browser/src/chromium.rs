@@ -175,8 +175,9 @@ impl Chromium {
     /// If it is not there in half a minute.
     pub async fn click(&mut self, tab: &Tab, element: &str) -> anyhow::Result<()> {
         let middle = format!(
-            "(element => {{ element.scrollIntoView({{ block: 'nearest' }}); const box = element.getBoundingClientRect(); \
-                return [box.x + box.width / 2, box.y + box.height / 2]; }})({element})"
+            "(element => {{ element.scrollIntoView({{ block: 'nearest' }}); const box = \
+             element.getBoundingClientRect(); return [box.x + box.width / 2, box.y + box.height / \
+             2]; }})({element})"
         );
         let started = Instant::now();
         let middle = loop {

@@ -6,9 +6,9 @@
 use std::time::{Duration, Instant};
 
 use bonsaidb_core::admin::PermissionGroup;
-use bonsaidb_core::evaluate::{Contents, Evaluator};
-use bonsaidb_core::filter::Filter;
-use bonsaidb_core::json::Json;
+use bonsaidb_core::internal::expr::evaluate::{Contents, Evaluator};
+use bonsaidb_core::internal::expr::syntax::Filter;
+use bonsaidb_core::internal::value::json::Json;
 use bonsaidb_core::schema::Collection;
 use libfuzzer_sys::fuzz_target;
 

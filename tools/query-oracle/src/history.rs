@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use bonsaidb_core::connection::{Connection, LowLevelConnection};
 use bonsaidb_core::document::CollectionDocument;
 use bonsaidb_core::schema::SerializedCollection;
-use bonsaidb_core::transact::Transact;
+use bonsaidb_core::transaction::Transact;
 use bonsaidb_local::Database;
 use fastrand::Rng;
 

@@ -142,7 +142,7 @@ impl Cell {
             Self::Number(number) => number.to_string().replace("inf", "9e999"),
             Self::Text(text) => format!(
                 "CAST(x'{}' AS TEXT)",
-                bonsaidb_core::hex::encode(text.as_bytes())
+                bonsaidb_core::internal::support::hex::encode(text.as_bytes())
             ),
         }
     }

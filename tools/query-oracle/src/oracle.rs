@@ -104,7 +104,8 @@ impl Oracles {
         let sqlite = rusqlite::Connection::open_in_memory().unwrap();
         let columns = Column::ALL.map(|column| format!("{column:?}")).join(", ");
         let tables = format!(
-            "CREATE TABLE items ({columns}); CREATE TABLE tags (item, tag); CREATE INDEX by_item ON tags (item);"
+            "CREATE TABLE items ({columns}); CREATE TABLE tags (item, tag); CREATE INDEX by_item \
+             ON tags (item);"
         );
         sqlite.execute_batch(&tables).unwrap();
         Self {

@@ -1,8 +1,8 @@
 //! The import graph of a crate's top-level modules, parsed from its sources.
 //!
-//! An import is any path that starts at the crate root (`crate::`, `$crate::`, or enough `super::`), in a `use` or
-//! in an expression. A name that the root re-exports counts for the module that it comes from. Test code, comments
-//! and items defined in the root file do not count.
+//! An import is any path that starts with `crate::`, `$crate::` or `super::`, in a `use` or in an expression. A folder can be
+//! *split*: its children, named `folder/child`, then count as the top-level modules. A name that the root or a split folder
+//! re-exports counts for the module that it comes from. Test code, comments and items defined in those files do not count.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -31,7 +31,12 @@ pub(crate) struct ModuleGraph {
 
 impl ModuleGraph {
     /// Parses the crate whose root file is `root`. `read` returns the text of a file that exists.
-    pub fn parse(root: &Path, read: &dyn Fn(&Path) -> Option<String>) -> Self {
+    pub fn parse(root: &Path, split: &[&str], read: &dyn Fn(&Path) -> Option<String>) -> Self {
+        let module_of = |path: &[&str]| match path {
+            [folder, child, ..] if split.contains(folder) => format!("{folder}/{child}"),
+            [module, ..] => (*module).to_owned(),
+            [] => String::new(),
+        };
         let mut graph = Self::default();
         let mut reexports = BTreeMap::new();
         let mut files = vec![(root.to_owned(), true, Vec::<String>::new())];
@@ -46,16 +51,21 @@ impl ModuleGraph {
                 }
             }
             let code = code_of(&text);
-            let Some(from) = module_path.first() else {
-                reexports = reexports_of(&tokens(&code));
+            let here: Vec<_> = module_path.iter().map(String::as_str).collect();
+            let from = module_of(&here);
+            if here.is_empty() || split.contains(&&*from) {
+                for (name, origin) in reexports_of(&tokens(&code)) {
+                    let within = |path: &[&str]| module_of(&[&here, path].concat());
+                    reexports.insert(within(&[name]), within(&origin));
+                }
                 continue;
-            };
+            }
             let lines = code.lines().filter(|line| !line.trim().is_empty());
             *graph.lines.entry(from.clone()).or_default() += lines.count();
-            for path in paths_from_root(&tokens(&code), module_path.len()) {
+            for path in paths_from_root(&tokens(&code), &here) {
                 graph.imports.push(Import {
                     from: from.clone(),
-                    to: path.segments[0].to_owned(),
+                    to: module_of(&path.segments),
                     path: path.segments.join("::"),
                     file: file.clone(),
                     line: path.line,
@@ -115,8 +125,8 @@ struct UsePath<'a> {
     line: usize,
 }
 
-/// Maps each name that the root file imports to the first segment of its path.
-fn reexports_of(mut tokens: &[Token<'_>]) -> BTreeMap<String, String> {
+/// Returns each name that a file imports, with its path below that file.
+fn reexports_of<'a>(mut tokens: &[Token<'a>]) -> Vec<(&'a str, Vec<&'a str>)> {
     let (mut paths, mut depth) = (Vec::new(), 0);
     while let Some(token) = tokens.split_off_first() {
         match token.text {
@@ -126,16 +136,15 @@ fn reexports_of(mut tokens: &[Token<'_>]) -> BTreeMap<String, String> {
             _ => {}
         }
     }
-    let entry = |path: &UsePath<'_>| {
-        let module = path.segments.iter().find(|name| **name != "crate")?;
-        let name = path.alias.or(path.segments.last().copied())?;
-        Some((name.to_owned(), (*module).to_owned()))
+    let entry = |mut path: UsePath<'a>| {
+        path.segments.retain(|name| *name != "crate");
+        Some((path.alias.or(path.segments.last().copied())?, path.segments))
     };
-    paths.iter().filter_map(entry).collect()
+    paths.into_iter().filter_map(entry).collect()
 }
 
-/// Returns the paths that start at the crate root, without that prefix, in a file `depth` modules below the root.
-fn paths_from_root<'a>(mut tokens: &[Token<'a>], depth: usize) -> Vec<UsePath<'a>> {
+/// Returns the paths that start with `crate` or `super` in the file of `module`, as seen from the crate root.
+fn paths_from_root<'a>(mut tokens: &[Token<'a>], module: &[&'a str]) -> Vec<UsePath<'a>> {
     let mut found = Vec::new();
     // For each open brace, whether it opens an inline module.
     let mut braces = Vec::new();
@@ -145,15 +154,22 @@ fn paths_from_root<'a>(mut tokens: &[Token<'a>], depth: usize) -> Vec<UsePath<'a
             "{" => braces.push(previous[0] == "mod"),
             "}" => drop(braces.pop()),
             "crate" | "super" => {
-                let depth = depth + braces.iter().filter(|is_module| **is_module).count();
-                let prefix = vec![token.text; if token.text == "crate" { 1 } else { depth }];
+                let inline = braces.iter().filter(|is_module| **is_module).count();
+                let is_absolute = token.text == "crate";
                 let mut paths = Vec::new();
                 use_tree(&mut tokens, Vec::new(), &mut paths);
                 for mut path in paths {
-                    if path.segments.len() > prefix.len() && path.segments.starts_with(&prefix) {
-                        path.segments.drain(..prefix.len());
-                        found.push(path);
-                    }
+                    let is_prefix = |name: &&&str| matches!(**name, "crate" | "super");
+                    let prefix = path.segments.iter().take_while(is_prefix).count();
+                    let up = prefix.saturating_sub(inline);
+                    let kept = if is_absolute {
+                        0
+                    } else {
+                        module.len().saturating_sub(up)
+                    };
+                    path.segments
+                        .splice(..prefix, module[..kept].iter().copied());
+                    found.push(path);
                 }
                 continue;
             }
@@ -207,7 +223,7 @@ pub(crate) mod tests {
     use super::*;
 
     pub fn graph(files: &[(&str, &str)]) -> ModuleGraph {
-        ModuleGraph::parse(Path::new("lib.rs"), &|path| {
+        ModuleGraph::parse(Path::new("lib.rs"), &["split"], &|path| {
             let file = files.iter().find(|(name, _)| Path::new(name) == path);
             file.map(|(_, text)| (*text).to_owned())
         })
@@ -215,7 +231,8 @@ pub(crate) mod tests {
 
     /// Returns the modules that `a` imports, given the texts of `a.rs` and `a/inner.rs`.
     fn imports(outer: &str, inner: &str) -> String {
-        let root = "mod a; mod b; mod c; pub use self::b::{B, deep::{Old as New}}; use c::C; pub use std::fmt;";
+        let root = "mod a; mod b; mod c; pub use self::b::{B, deep::{Old as New}}; use c::C; pub \
+                    use std::fmt;";
         let graph = graph(&[
             ("lib.rs", root),
             ("a.rs", outer),
@@ -249,6 +266,23 @@ pub(crate) mod tests {
             imports("mod inner;", "use super::b; use super::super::c;"),
             "c"
         );
+    }
+
+    #[test]
+    fn the_children_of_a_split_folder_are_modules() {
+        let graph = graph(&[
+            ("lib.rs", "mod split; pub use split::c;"),
+            ("split/mod.rs", "mod a; mod b; mod c; mod d; pub use d::D;"),
+            (
+                "split/a.rs",
+                "use super::b::B; use crate::{c::C, split::D};",
+            ),
+            ("split/b.rs", ""),
+            ("split/c.rs", ""),
+            ("split/d.rs", ""),
+        ]);
+        let imported = Vec::from_iter(graph.imported_by("split/a"));
+        assert_eq!(imported, ["split/b", "split/c", "split/d"]);
     }
 
     #[test]

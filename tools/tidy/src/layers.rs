@@ -7,7 +7,7 @@
 //! layers = ["error ids", "wal", "database"]
 //! ```
 //!
-//! 1. Every top-level module is in exactly one layer.
+//! 1. Every top-level module is in exactly one layer. Or each of its children is, as `folder/child`.
 //! 2. A module imports only from its own layer and lower ones.
 //! 3. No import cycle holds more than a fifth of the crate's lines.
 
@@ -24,7 +24,7 @@ const CYCLE_PERCENT_MAX: usize = 20;
 pub(crate) fn check(workspace: &Workspace) -> Vec<Finding> {
     crates(workspace)
         .flat_map(|(folder, package)| {
-            violations(folder, &parse(workspace, folder), &package.layers)
+            violations(folder, &parse(workspace, folder, package), &package.layers)
         })
         .collect()
 }
@@ -34,7 +34,7 @@ pub(crate) fn check(workspace: &Workspace) -> Vec<Finding> {
 /// Returns `None` if there is no such crate.
 pub fn report(workspace: &Workspace, name: &str) -> Option<String> {
     let (folder, package) = crates(workspace).find(|(folder, _)| folder.ends_with(name))?;
-    let graph = parse(workspace, folder);
+    let graph = parse(workspace, folder, package);
     let components = graph.components();
     let mut lines = Vec::new();
     for module in components.concat() {
@@ -63,9 +63,13 @@ fn crates(workspace: &Workspace) -> impl Iterator<Item = (&Path, &Package)> {
     })
 }
 
-fn parse(workspace: &Workspace, folder: &Path) -> ModuleGraph {
+fn parse(workspace: &Workspace, folder: &Path, package: &Package) -> ModuleGraph {
+    let names = package.layers.iter().flat_map(|layer| layer.split(' '));
+    let split: Vec<_> = names
+        .filter_map(|name| Some(name.split_once('/')?.0))
+        .collect();
     let read = |file: &Path| fs::read_to_string(workspace.root.join(file)).ok();
-    ModuleGraph::parse(&folder.join("src/lib.rs"), &read)
+    ModuleGraph::parse(&folder.join("src/lib.rs"), &split, &read)
 }
 
 /// Returns the largest cycle's share of the crate in percent, rounded up, and its description.

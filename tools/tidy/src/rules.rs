@@ -58,7 +58,8 @@ pub(crate) fn source(path: &str, text: &str) -> Vec<Finding> {
     for at in errors_with_sources(path, &code) {
         let line = line(&code, at);
         problems.push(format!(
-            "line {line}: an error has its cause in its message, or is `transparent`: a `source` would be printed twice"
+            "line {line}: an error has its cause in its message, or is `transparent`: a `source` \
+             would be printed twice"
         ));
     }
     let findings = problems.into_iter();

@@ -125,7 +125,8 @@ mod tests {
     use super::*;
 
     fn problems(path: &str, text: &str) -> Vec<String> {
-        let list = "# A list.\ntype Old -> `New`\nitem old -> b\npart WAIT -> c\nfile stuff -> d\ntext old hat -> e";
+        let list = "# A list.\ntype Old -> `New`\nitem old -> b\npart WAIT -> c\nfile stuff -> \
+                    d\ntext old hat -> e";
         let findings = Vocabulary::parse(list)
             .unwrap()
             .check(Path::new(path), text);

@@ -3,14 +3,14 @@
 use std::sync::LazyLock;
 
 use bonsaidb::core::arc_bytes::serde::Bytes;
-use bonsaidb::core::connection::{
-    AccessPolicy, Bound, Position, Range, Selection, SerializedQueryKey, Sort, ViewQuery,
-};
+use bonsaidb::core::connection::{AccessPolicy, Bound, Position, Range, SerializedQueryKey, Sort};
 use bonsaidb::core::document::DocumentId;
-use bonsaidb::core::filter::{Filter, Order, Path, parse_paths};
-use bonsaidb::core::find::{Aggregate, Aggregation, Projection, Query};
+use bonsaidb::core::internal::expr::syntax::{Filter, Order, Path, parse_paths};
+use bonsaidb::core::internal::request::page::Selection;
+use bonsaidb::core::internal::request::query::SearchQuery;
+use bonsaidb::core::internal::request::query::ViewQuery;
+use bonsaidb::core::internal::request::query::{Aggregate, Aggregation, Projection, Query};
 use bonsaidb::core::schema::{Ref, Schema, ViewName, view};
-use bonsaidb::core::search::SearchQuery;
 use bonsaidb::core::serialization::to_vec;
 use bonsaidb_testkit::disk::Random;
 

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use bonsaidb::core::Error;
-use bonsaidb::core::connection::Page;
 use bonsaidb::core::document::OwnedDocument;
-use bonsaidb::core::filter::Filter;
-use bonsaidb::core::find::{Aggregate, Projection, Query};
-use bonsaidb::core::request::{Request, Response, Service};
+use bonsaidb::core::internal::expr::syntax::Filter;
+use bonsaidb::core::internal::request::page::Page;
+use bonsaidb::core::internal::request::query::{Aggregate, Projection, Query};
+use bonsaidb::core::internal::request::write::reads::{Output, QueryRead, Read, ReadSet};
+use bonsaidb::core::internal::request::{Request, Response, Service};
 use bonsaidb::core::serialization::from_slice;
-use bonsaidb::core::transaction::reads::{Output, QueryRead, Read, ReadSet};
 use bonsaidb::core::transaction::{Command, Operation, OperationResult, Transaction};
 use bonsaidb_testkit::seeds::effort;
 

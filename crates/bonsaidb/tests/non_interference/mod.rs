@@ -17,9 +17,9 @@ mod world;
 
 use bonsaidb::client::AsyncClient;
 use bonsaidb::core::connection::IdentityReference;
+use bonsaidb::core::internal::request::{Blocking, Service};
 use bonsaidb::core::permissions::bonsai::{BonsaiAction, ServerAction};
 use bonsaidb::core::permissions::{ActionName, Permissions, Statement};
-use bonsaidb::core::request::{Blocking, Service};
 use bonsaidb::prelude::*;
 use bonsaidb::server::ServerConfiguration;
 use bonsaidb::server::cluster::PlacementPolicy;

@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use bonsaidb::core::connection::{Page, Selection, Sort};
+use bonsaidb::core::connection::Sort;
 use bonsaidb::core::document::OwnedDocument;
-use bonsaidb::core::filter::Filter;
-use bonsaidb::core::request::{Request, Service};
+use bonsaidb::core::internal::expr::syntax::Filter;
+use bonsaidb::core::internal::request::page::{Page, Selection};
+use bonsaidb::core::internal::request::{Request, Service};
 use bonsaidb::core::serialization;
 use serde::Deserialize;
 

@@ -5,9 +5,9 @@
 //! - Sequential ids, which count the documents of all teams.
 
 use bonsaidb::core::Error;
-use bonsaidb::core::connection::Page;
 use bonsaidb::core::document::DocumentId;
-use bonsaidb::core::request::{Request, Response};
+use bonsaidb::core::internal::request::page::Page;
+use bonsaidb::core::internal::request::{Request, Response};
 use bonsaidb::core::serialization::from_slice;
 use bonsaidb::core::transaction::OperationResult;
 

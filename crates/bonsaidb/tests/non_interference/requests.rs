@@ -7,14 +7,14 @@ use std::time::Duration;
 
 use bonsaidb::core::arc_bytes::serde::Bytes;
 use bonsaidb::core::document::{DocumentId, Header, OwnedDocument, Revision};
-use bonsaidb::core::filter::{Change, Edit, Filter, Literal, Update};
-use bonsaidb::core::find::Include;
+use bonsaidb::core::internal::expr::syntax::{Change, Edit, Filter, Literal, Update};
+use bonsaidb::core::internal::request::change::WatchRequest;
+use bonsaidb::core::internal::request::query::include::Include;
+use bonsaidb::core::internal::request::write::reads::{Output, QueryRead, Read, ReadSet};
+use bonsaidb::core::internal::request::write::{Modification, Mutation, Target};
+use bonsaidb::core::internal::request::{CompactionTarget, Request};
 use bonsaidb::core::keyvalue::{self, KeyOperation, KeyRange, KeyTransaction};
-use bonsaidb::core::request::{CompactionTarget, Request, WatchRequest};
-use bonsaidb::core::transaction::reads::{Output, QueryRead, Read, ReadSet};
-use bonsaidb::core::transaction::{
-    Command, Modification, Mutation, Operation, Target, Transaction,
-};
+use bonsaidb::core::transaction::{Command, Operation, Transaction};
 
 use super::generate::{Generator, IDS};
 use super::schema::Kind;

@@ -3,11 +3,12 @@
 use std::time::SystemTime;
 
 use bonsaidb::core::Error;
-use bonsaidb::core::connection::TransactionsAfter;
 use bonsaidb::core::document::DocumentId;
-use bonsaidb::core::request::{Effect, Request, Response, Service};
+use bonsaidb::core::internal::request::change::TransactionsAfter;
+use bonsaidb::core::internal::request::write::{Modification, Mutation, Target};
+use bonsaidb::core::internal::request::{Effect, Request, Response, Service};
 use bonsaidb::core::serialization::to_vec;
-use bonsaidb::core::transaction::{Modification, Mutation, Operation, Target};
+use bonsaidb::core::transaction::Operation;
 use bonsaidb_testkit::disk::Random;
 
 use super::generate::{Generator, IDS, TEAMS};

@@ -1,8 +1,8 @@
 //! The startup checks for parts of an application that its users could never reach.
 
 use axum::Router;
-use bonsaidb_core::access::Grant;
-use bonsaidb_core::filter::DisplayPath;
+use bonsaidb_core::internal::catalog::rules::Grant;
+use bonsaidb_core::internal::expr::syntax::DisplayPath;
 use bonsaidb_core::schema::{CollectionName, Schematic};
 use bonsaidb_core::{Error, Result};
 
@@ -16,7 +16,8 @@ pub fn check_routes(router: &Router) -> Result<()> {
     // axum lists the paths of a router only in its debug output.
     match format!("{router:?}").split('"').find(is_reserved) {
         Some(path) => Err(Error::invalid_request(format!(
-            "the route `{path}` would never be called: the server reserves /api, /admin, /metrics, /livez and /readyz"
+            "the route `{path}` would never be called: the server reserves /api, /admin, \
+             /metrics, /livez and /readyz"
         ))),
         None => Ok(()),
     }
@@ -36,7 +37,8 @@ pub fn schema_warnings(schematic: &Schematic) -> Vec<String> {
 fn warning(schematic: &Schematic, name: &CollectionName) -> Option<String> {
     let Some(rules) = schematic.rules(name) else {
         return Some(format!(
-            "`{name}` has no `#[access(..)]`, so by default users can neither read nor write it: add rules, or `#[access(read = nobody)]` if only operators should"
+            "`{name}` has no `#[access(..)]`, so by default users can neither read nor write it: \
+             add rules, or `#[access(read = nobody)]` if only operators should"
         ));
     };
     let scope = rules.scope.as_ref()?.column.path();

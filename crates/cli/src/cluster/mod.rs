@@ -158,7 +158,8 @@ impl Command {
                 });
                 if mode == Mode::Leader && !force && has_quorum_mode {
                     return refuse(
-                        "without a quorum, failover is not automatic, and the loss of the leader can lose writes: add `--force`",
+                        "without a quorum, failover is not automatic, and the loss of the leader \
+                         can lose writes: add `--force`",
                     );
                 }
                 if let Some(database) = database {
@@ -186,7 +187,10 @@ async fn unfinished_restore(folder: &Path) -> Option<String> {
         .ok()?;
     let names = databases.join("`, `");
     (!names.is_empty()).then(|| {
-        format!("the restore of `{names}` is unfinished: wait for it, repeat its command, or run `backups abandon`")
+        format!(
+            "the restore of `{names}` is unfinished: wait for it, repeat its command, or run \
+             `backups abandon`"
+        )
     })
 }
 
@@ -223,7 +227,8 @@ fn print(text: &str) -> Result<(), Error> {
 async fn confirm_failover(folder: &Path, node: NodeId, is_confirmed: bool) -> Result<(), Error> {
     if !is_confirmed && !io::stdin().is_terminal() {
         return refuse(
-            "a forced failover can lose writes, and standard input is not a terminal: pass `--yes` to confirm it",
+            "a forced failover can lose writes, and standard input is not a terminal: pass \
+             `--yes` to confirm it",
         );
     }
     print(&report::data_loss(
@@ -268,7 +273,8 @@ async fn join(
     let copied = node.wait_for_data().await;
     if !node.has_full_replication() {
         print(
-            "Some databases are on chosen nodes. Once this one runs, `cluster balance --apply` gives it its share.",
+            "Some databases are on chosen nodes. Once this one runs, `cluster balance --apply` \
+             gives it its share.",
         )?;
     }
     node.stop().await;

@@ -226,7 +226,8 @@ fn replicas(status: &Status, policy: &PlacementPolicy) -> usize {
 fn check_replicas(after: usize, before: usize, force: bool) -> Result<(), Error> {
     if !force && (1..before.min(SAFE_REPLICAS)).contains(&after) {
         return refuse(format!(
-            "that leaves {after} of {before} replicas, and deletes the others. Three are needed to survive the loss of a node: add `--force` to confirm"
+            "that leaves {after} of {before} replicas, and deletes the others. Three are needed \
+             to survive the loss of a node: add `--force` to confirm"
         ));
     }
     Ok(())
@@ -303,7 +304,8 @@ impl Set {
 fn too_few_nodes(replicas: Replicas, nodes: usize) -> Option<String> {
     matches!(replicas, Replicas::Count(count) if count > nodes).then(|| {
         format!(
-            "\nThe cluster has nodes for only {nodes} of {replicas} replicas. Databases get the others as nodes join."
+            "\nThe cluster has nodes for only {nodes} of {replicas} replicas. Databases get the \
+             others as nodes join."
         )
     })
 }

@@ -62,7 +62,8 @@ impl WaitOption {
                 changed = Instant::now();
             } else if changed.elapsed() > STALL_TIMEOUT {
                 return refuse(format!(
-                    "no progress for a minute ({first}). The cluster keeps trying: see `cluster status`"
+                    "no progress for a minute ({first}). The cluster keeps trying: see `cluster \
+                     status`"
                 ));
             }
             if changed > reported_at && reported_at.elapsed() > REPORT_INTERVAL {

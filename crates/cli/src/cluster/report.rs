@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bonsaidb_server::cluster::{Labels, NodeId, Plan, Replicas, Settings, Status};
 
-const NARROW_KEYS: &str = "Ids jump after a failover. A collection whose key has less than 32 bits, or a \
-    `next_value` that does not add one, then refuses documents without an id.";
+const NARROW_KEYS: &str = "Ids jump after a failover. A collection whose key has less than 32 \
+                           bits, or a `next_value` that does not add one, then refuses documents \
+                           without an id.";
 
 /// Lines up columns.
 fn table<const N: usize>(headers: [&str; N], rows: impl Iterator<Item = [String; N]>) -> String {
@@ -85,8 +86,8 @@ pub(super) fn settings(settings: &Settings) -> String {
 
 pub(super) fn failover_warning() -> String {
     format!(
-        "\nAn automatic failover loses the writes that the new leader lacks. During a partition both sides may \
-         take writes, and those of the old leader are lost.\n{NARROW_KEYS}"
+        "\nAn automatic failover loses the writes that the new leader lacks. During a partition \
+         both sides may take writes, and those of the old leader are lost.\n{NARROW_KEYS}"
     )
 }
 
@@ -113,7 +114,8 @@ pub(super) fn plan(plan: &Plan, status: &Status) -> String {
     let mut loads = table(["NODE", "SIZE", "DATABASES", "LEADER OF"], loads)
         + "\nEach database counts as 1 MB at least.";
     if status.settings.replicas == Replicas::All && status.nodes.len() > 3 {
-        loads += "\n\nDatabases are on every node by default: `cluster set --replicas 3` distributes them.";
+        loads += "\n\nDatabases are on every node by default: `cluster set --replicas 3` \
+                  distributes them.";
     }
     if plan.moves.is_empty() {
         return format!("{loads}\n\nNo move would make this more even.");
@@ -243,7 +245,11 @@ pub(super) fn status(status: &Status) -> String {
         databases(status),
     ];
     if status.voters.len() == 2 && !status.is_changing {
-        parts.push("Two nodes vote, so writes need both: add a third one, or choose `cluster mode leader --force`.".to_owned());
+        parts.push(
+            "Two nodes vote, so writes need both: add a third one, or choose `cluster mode leader \
+             --force`."
+                .to_owned(),
+        );
     }
     if let Some(after) = status.settings.failover_after {
         parts.push(format!(
@@ -302,23 +308,38 @@ pub(super) fn data_loss(status: &Status) -> String {
         .filter_map(|name| Some((name, status.source_of(name)?)))
         .collect::<BTreeMap<_, _>>();
     let mut notes = Vec::new();
-    let rows = status.nodes.iter().filter(|(id, _)| **id != status.node).map(|(id, node)| {
-        let ahead = node.replicas.iter().filter_map(|(name, replica)| {
-            let more = replica.last.saturating_sub(status.replica(*sources.get(name.as_str())?, name)?.last);
-            (more > 0).then(|| format!("{more} of {name}"))
+    let rows = status
+        .nodes
+        .iter()
+        .filter(|(id, _)| **id != status.node)
+        .map(|(id, node)| {
+            let ahead = node.replicas.iter().filter_map(|(name, replica)| {
+                let more = replica
+                    .last
+                    .saturating_sub(status.replica(*sources.get(name.as_str())?, name)?.last);
+                (more > 0).then(|| format!("{more} of {name}"))
+            });
+            let ahead = ahead.collect::<Vec<_>>().join(", ");
+            if node.is_up && !ahead.is_empty() {
+                notes.push(format!(
+                    "Node {id:016x} is running and has newer data than this one: it is the better \
+                     one to promote."
+                ));
+            }
+            let known = if ahead.is_empty() { "none" } else { &ahead };
+            let (last_seen, ahead) = match node.heartbeat_age {
+                _ if node.is_up => ("now".to_owned(), known.to_owned()),
+                Some(time) => (
+                    format!("{} s ago", time.as_secs()),
+                    format!("{known} then; its later writes are unknown"),
+                ),
+                None => (
+                    "not since this node started".to_owned(),
+                    "not known".to_owned(),
+                ),
+            };
+            [format!("{id:016x}"), node.address.clone(), last_seen, ahead]
         });
-        let ahead = ahead.collect::<Vec<_>>().join(", ");
-        if node.is_up && !ahead.is_empty() {
-            notes.push(format!("Node {id:016x} is running and has newer data than this one: it is the better one to promote."));
-        }
-        let known = if ahead.is_empty() { "none" } else { &ahead };
-        let (last_seen, ahead) = match node.heartbeat_age {
-            _ if node.is_up => ("now".to_owned(), known.to_owned()),
-            Some(time) => (format!("{} s ago", time.as_secs()), format!("{known} then; its later writes are unknown")),
-            None => ("not since this node started".to_owned(), "not known".to_owned()),
-        };
-        [format!("{id:016x}"), node.address.clone(), last_seen, ahead]
-    });
     let others = table(
         ["NODE", "ADDRESS", "HEARD", "ENTRIES THAT WILL BE LOST"],
         rows,
@@ -334,8 +355,10 @@ pub(super) fn data_loss(status: &Status) -> String {
     notes.extend(unreachable(status));
     notes.push(NARROW_KEYS.to_owned());
     notes.push(
-        "Writes that the new leader lacks will be lost, also acknowledged ones. A node that has some keeps them in its folder _lost.\n\
-         If the old leader is only partitioned, clients that reach no other node can write there until it learns of the failover. Those writes are lost too."
+        "Writes that the new leader lacks will be lost, also acknowledged ones. A node that has \
+         some keeps them in its folder _lost.\nIf the old leader is only partitioned, clients \
+         that reach no other node can write there until it learns of the failover. Those writes \
+         are lost too."
             .to_owned(),
     );
     format!("{others}\n\n{}\n", notes.join("\n"))
@@ -345,7 +368,12 @@ fn unreachable(status: &Status) -> impl Iterator<Item = String> {
     let names = status
         .databases()
         .filter(|name| status.newest_of(name).is_none());
-    names.map(|name| format!("No reachable node has database `{name}`. It stays unavailable until one is back, or you delete it."))
+    names.map(|name| {
+        format!(
+            "No reachable node has database `{name}`. It stays unavailable until one is back, or \
+             you delete it."
+        )
+    })
 }
 
 pub(super) fn after_failover(status: &Status) -> String {
@@ -355,7 +383,8 @@ pub(super) fn after_failover(status: &Status) -> String {
         "The cluster continues"
     };
     let done = format!(
-        "{leader}, in epoch {}. The others follow when they are back; `cluster remove` those that are lost.",
+        "{leader}, in epoch {}. The others follow when they are back; `cluster remove` those that \
+         are lost.",
         status.epoch
     );
     list([done].into_iter().chain(unreachable(status)), "\n")
@@ -363,10 +392,12 @@ pub(super) fn after_failover(status: &Status) -> String {
 
 pub(super) fn initialized((address, is_local): (String, bool)) -> String {
     let mut text = format!(
-        "This server is a cluster of one now. Others reach it at {address}: `cluster add` says how."
+        "This server is a cluster of one now. Others reach it at {address}: `cluster add` says \
+         how."
     );
     if !is_local {
-        text += "\nThat is not an address of this machine. If it is a mistake, run `cluster init` again with the right one.";
+        text += "\nThat is not an address of this machine. If it is a mistake, run `cluster init` \
+                 again with the right one.";
     }
     text
 }
@@ -376,10 +407,15 @@ pub(super) fn invitation((address, token, status): (String, String, Status)) -> 
     let mut nodes = status.nodes.iter();
     let missing = nodes.find(|(id, node)| !node.is_up && status.voters.contains(*id));
     let warning = missing.map_or_else(String::new, |(id, _)| {
-        format!("\n\nWarning: node {id:016x} is missing. It will refuse the new node until it learns of the change from an existing member. Start it or `cluster remove` it before you remove any other node.")
+        format!(
+            "\n\nWarning: node {id:016x} is missing. It will refuse the new node until it learns \
+             of the change from an existing member. Start it or `cluster remove` it before you \
+             remove any other node."
+        )
     });
     format!(
-        "On the other machine, with a new folder:\n\n  cluster join {address} {token}\n  serve{warning}"
+        "On the other machine, with a new folder:\n\n  cluster join {address} {token}\n  \
+         serve{warning}"
     )
 }
 

@@ -54,7 +54,8 @@ impl Export {
     fn write(&self, export: export::Export<'_>) -> Result<()> {
         if !export.is_one_snapshot() {
             eprintln!(
-                "warning: each collection and shard has its own snapshot, so a transaction at this moment may be exported in part"
+                "warning: each collection and shard has its own snapshot, so a transaction at \
+                 this moment may be exported in part"
             );
         }
         let format = if self.csv {
@@ -93,7 +94,8 @@ impl Export {
         }
         if self.collections.is_empty() {
             eprintln!(
-                "note: an export omits the key-value store. `kv list` reads it, and a backup keeps it"
+                "note: an export omits the key-value store. `kv list` reads it, and a backup \
+                 keeps it"
             );
         }
         Ok(())
@@ -103,7 +105,8 @@ impl Export {
 fn warn_of_ignored(exported: &export::Exported) {
     if !exported.ignored.is_empty() {
         eprintln!(
-            "warning: the type of `{}` lacks the stored fields {:?}, so they were left out. The plain `bonsaidb` binary exports them from the folder",
+            "warning: the type of `{}` lacks the stored fields {:?}, so they were left out. The \
+             plain `bonsaidb` binary exports them from the folder",
             exported.collection,
             Vec::from_iter(&exported.ignored)
         );
@@ -140,7 +143,8 @@ fn with_status(error: ExportError) -> anyhow::Error {
         ExportError::Unreadable { .. } => failure(
             DAMAGED,
             format!(
-                "{error}\nIf a newer program wrote them, export with that one, or with the plain `bonsaidb` binary. For damage, see docs/operations/damage.md"
+                "{error}\nIf a newer program wrote them, export with that one, or with the plain \
+                 `bonsaidb` binary. For damage, see docs/operations/damage.md"
             ),
         ),
         _ => error.into(),

@@ -16,7 +16,7 @@ mod selection;
 use std::time::Duration;
 
 use anyhow::Result;
-use bonsaidb_core::boxed;
+use bonsaidb_core::internal::boxed;
 use bonsaidb_http::gateway::{Method, Request};
 use clap::{ArgMatches, Args, Error, FromArgMatches, Subcommand};
 

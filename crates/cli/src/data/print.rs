@@ -1,7 +1,7 @@
 //! The printing of JSON API responses, as JSON or as tables: once, or again on each change with `--watch`.
 
 use anyhow::Result;
-use bonsaidb_core::json::Json;
+use bonsaidb_core::internal::value::json::Json;
 use bonsaidb_http::gateway::{Body, NDJSON, Request};
 use clap::Args;
 use indicatif::HumanCount;
@@ -105,7 +105,8 @@ impl Presentation {
 
 /// The error for watching a storage that this process has locked.
 pub(super) fn cannot_watch() -> anyhow::Error {
-    let text = "while this command has the folder open, nothing else can change it: start `serve` first, then repeat this command";
+    let text = "while this command has the folder open, nothing else can change it: start `serve` \
+                first, then repeat this command";
     failure(1, text)
 }
 
@@ -156,7 +157,8 @@ impl<'a> Printer<'a> {
         }
         if let Some(count @ 1..) = self.unreadable {
             anyhow::bail!(
-                "{count} of the documents could not be read: their rows have the reason, and `--skip-unreadable` accepts them"
+                "{count} of the documents could not be read: their rows have the reason, and \
+                 `--skip-unreadable` accepts them"
             );
         }
         Ok(())

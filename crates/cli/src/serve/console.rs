@@ -55,12 +55,14 @@ impl Console {
         if !io::stderr().is_terminal() && !server.as_blocking().is_memory_only() {
             folder.replace_file(LINK_FILE, format!("{link}\n").as_bytes())?;
             eprintln!(
-                "To become the first administrator, open the link in the file {}. It works once, for 30 minutes.",
+                "To become the first administrator, open the link in the file {}. It works once, \
+                 for 30 minutes.",
                 folder.locate(LINK_FILE).display()
             );
         } else {
             eprintln!(
-                "\nOpen this link to become the first administrator. It works once, for 30 minutes:\n\n    {link}\n"
+                "\nOpen this link to become the first administrator. It works once, for 30 \
+                 minutes:\n\n    {link}\n"
             );
         }
         Ok(())

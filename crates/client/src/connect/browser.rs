@@ -118,7 +118,8 @@ impl Socket {
         match socket.events.recv().await {
             Some(Event::Open) => Ok(socket),
             _ => Err(Error::WebSocket(format!(
-                "{url} is unreachable, or does not support `{CURRENT_PROTOCOL_VERSION}`: browsers do not report which"
+                "{url} is unreachable, or does not support `{CURRENT_PROTOCOL_VERSION}`: browsers \
+                 do not report which"
             ))),
         }
     }

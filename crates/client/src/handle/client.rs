@@ -11,10 +11,10 @@ use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::connection::{
     Authentication, HasSession, IdentityReference, ReadLevel, Session,
 };
-use bonsaidb_core::handle::AsyncStorageHandle;
-use bonsaidb_core::opaque::Opaque;
+use bonsaidb_core::internal::request::{Effect, Response, StorageRequest};
+use bonsaidb_core::internal::support::opaque::Opaque;
+use bonsaidb_core::internal::typed::handle::AsyncStorageHandle;
 use bonsaidb_core::permissions::Permissions;
-use bonsaidb_core::request::{Effect, Response, StorageRequest};
 use bonsaidb_core::schema::{Schema, Schematic};
 use bonsaidb_core::{Result, serialization};
 use bonsaidb_wire::{Control, Login, decode, encode};

@@ -5,12 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use bonsaidb_core::connection::{
-    self, AsyncPages, HasSchema, HasSession, Page, Selection, Session,
-};
-use bonsaidb_core::handle::{AsyncDatabaseHandle, AsyncPubSubHandle};
+use bonsaidb_core::connection;
+use bonsaidb_core::connection::{HasSchema, HasSession, Session};
+use bonsaidb_core::internal::request::change::WatchRequest;
+use bonsaidb_core::internal::request::page::{AsyncPages, Page, Selection};
+use bonsaidb_core::internal::request::{AsyncService, Request, Response};
+use bonsaidb_core::internal::typed::handle::{AsyncDatabaseHandle, AsyncPubSubHandle};
 use bonsaidb_core::networking::Error::{Connect, RequestTimeout};
-use bonsaidb_core::request::{AsyncService, Request, Response, WatchRequest};
 use bonsaidb_core::schema::Schematic;
 use bonsaidb_core::{Error, Result};
 use bonsaidb_wire::decode;

@@ -2,8 +2,8 @@
 
 use async_trait::async_trait;
 use bonsaidb_core::Result;
-use bonsaidb_core::connection::{AsyncPages, Page, Selection};
-use bonsaidb_core::request::{Request, Response};
+use bonsaidb_core::internal::request::page::{AsyncPages, Page, Selection};
+use bonsaidb_core::internal::request::{Request, Response};
 use bonsaidb_wire::decode;
 
 use super::AsyncRemoteDatabase;

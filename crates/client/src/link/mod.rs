@@ -11,8 +11,8 @@ use std::time::Duration;
 
 use bonsaidb_core as core;
 use bonsaidb_core::connection::{Bookmark, ReadLevel};
+use bonsaidb_core::internal::request::Effect;
 use bonsaidb_core::networking;
-use bonsaidb_core::request::Effect;
 use bonsaidb_wire::runtime::{Handle, Instant};
 use bonsaidb_wire::{Identity, decode};
 use tokio::sync::watch;

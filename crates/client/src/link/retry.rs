@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bonsaidb_core as core;
-use bonsaidb_core::request::Effect;
+use bonsaidb_core::internal::request::Effect;
 use bonsaidb_wire::runtime::Instant;
 use bonsaidb_wire::{ClusterOptions, Envelope, Identity, WriteNumber, encode};
 

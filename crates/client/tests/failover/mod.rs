@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use bonsaidb_client::AsyncClient;
 use bonsaidb_core::connection::AsyncStorageConnection;
+use bonsaidb_core::internal::request::{AsyncService, Request};
 use bonsaidb_core::keyvalue::KeyTransaction;
 use bonsaidb_core::pubsub::{AsyncPubSub, AsyncSubscriber};
-use bonsaidb_core::request::{AsyncService, Request};
 use bonsaidb_core::transaction::Transaction;
 use bonsaidb_core::{Error, Result};
 use bonsaidb_wire::Health;

@@ -11,7 +11,7 @@ use bonsaidb_core::Error;
 use bonsaidb_core::async_trait::async_trait;
 use bonsaidb_core::circulate::Message;
 use bonsaidb_core::connection::Bookmark;
-use bonsaidb_core::request::Response;
+use bonsaidb_core::internal::request::Response;
 use bonsaidb_wire::{
     Control, Delivery, Driver, Envelope, Event, Fault, Health, Limits, Side, Stamp, WriteNumber,
     decode, encode,

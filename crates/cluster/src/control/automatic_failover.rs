@@ -20,7 +20,7 @@ use crate::registry::GroupRegistry;
 use crate::{NodeId, Result, Status, lock};
 
 /// Replaces lost leaders.
-#[derive(bonsaidb_core::Inject)]
+#[derive(bonsaidb_core::internal::Inject)]
 pub(crate) struct AutomaticFailover {
     node: Arc<LocalNode>,
     peers: Arc<PeerTable>,

@@ -32,7 +32,7 @@ use crate::{Error, NodeId, Result, Status};
 const LEADER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Begins and adopts epochs.
-#[derive(bonsaidb_core::Inject)]
+#[derive(bonsaidb_core::internal::Inject)]
 pub(crate) struct Failover {
     node: Arc<LocalNode>,
     peers: Arc<PeerTable>,
@@ -193,7 +193,8 @@ impl Failover {
             })?;
             this.files.finish_transition().map_err(|error| {
                 Error::Io(io::Error::other(format!(
-                    "the failover has taken effect, but is not finished: {error}. This node retries it"
+                    "the failover has taken effect, but is not finished: {error}. This node \
+                     retries it"
                 )))
             })
         })

@@ -28,7 +28,7 @@ use crate::{NodeId, NodeStatus, ReplicaStatus, lock};
 const FIRST_TIMEOUT: Duration = Duration::from_millis(3_500);
 
 /// Sends and serves heartbeats.
-#[derive(bonsaidb_core::Inject)]
+#[derive(bonsaidb_core::internal::Inject)]
 pub(crate) struct Gossip {
     node: Arc<LocalNode>,
     peers: Arc<PeerTable>,

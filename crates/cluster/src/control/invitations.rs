@@ -22,7 +22,7 @@ const INVITATION_TTL: Duration = Duration::from_secs(60 * 60);
 const INVITATIONS_MAX: usize = 100;
 
 /// The open invitations of this node.
-#[derive(bonsaidb_core::Inject)]
+#[derive(bonsaidb_core::internal::Inject)]
 pub(crate) struct Invitations {
     node: Arc<LocalNode>,
     leases: Arc<Leases>,

@@ -30,7 +30,7 @@ use crate::{Error, Mode, NodeId, Result, Status};
 const LEADER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Serializes all changes of the cluster on the leader of `_admin`.
-#[derive(bonsaidb_core::Inject)]
+#[derive(bonsaidb_core::internal::Inject)]
 pub(crate) struct Membership {
     node: Arc<LocalNode>,
     peers: Arc<PeerTable>,
@@ -49,7 +49,8 @@ impl Membership {
     pub async fn set_host(&self, host: String) -> Result<()> {
         if self.node.others().next().is_some() {
             return refused(
-                "this server is part of a cluster already. Its address can change only while it is the only node",
+                "this server is part of a cluster already. Its address can change only while it \
+                 is the only node",
             );
         }
         let address = format!("{host}:{}", self.node.file().port()?);
@@ -115,7 +116,8 @@ impl Membership {
                     refused(if members.len() < 3 {
                         "a quorum requires three running nodes: `cluster add` invites one"
                     } else {
-                        "a quorum requires three running nodes that respond in time: see `cluster status`, and try again"
+                        "a quorum requires three running nodes that respond in time: see `cluster \
+                         status`, and try again"
                     })
                 }
                 Change::Mode(mode) => self.set_mode(Some(mode)).await,

@@ -23,7 +23,7 @@ pub(crate) const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
 const FIRST_ELECTION_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Derives the status of the cluster.
-#[derive(bonsaidb_core::Inject)]
+#[derive(bonsaidb_core::internal::Inject)]
 pub(crate) struct Monitor {
     node: Arc<LocalNode>,
     peers: Arc<PeerTable>,
@@ -124,7 +124,8 @@ impl Monitor {
                 Some(_) if steps != last => (last, since) = (steps, Instant::now()),
                 Some(step) if since.elapsed() > CHANGE_TIMEOUT => {
                     return refused(format!(
-                        "the change is stored, but makes no progress ({step}): see `cluster status`"
+                        "the change is stored, but makes no progress ({step}): see `cluster \
+                         status`"
                     ));
                 }
                 Some(_) => {}

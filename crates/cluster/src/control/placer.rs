@@ -27,7 +27,7 @@ const COPY_BYTES_PER_SECOND_MIN: u64 = 1_000_000;
 const LOADS_AGE_MAX: Duration = Duration::from_secs(1);
 
 /// Plans placements and stores them.
-#[derive(bonsaidb_core::Inject)]
+#[derive(bonsaidb_core::internal::Inject)]
 pub(crate) struct Placer {
     node: Arc<LocalNode>,
     peers: Arc<PeerTable>,
@@ -313,7 +313,8 @@ fn apply_layout_change(
                 || settings.copy_bytes_per_second < COPY_BYTES_PER_SECOND_MIN
             {
                 return refused(
-                    "a database needs at least one replica, and the copy rate must be at least 1 MB per second",
+                    "a database needs at least one replica, and the copy rate must be at least 1 \
+                     MB per second",
                 );
             }
             if !(500..=60_000).contains(&settings.election_timeout.as_millis()) {

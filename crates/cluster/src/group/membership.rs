@@ -6,7 +6,7 @@ use std::io;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use bonsaidb_core::boxed;
+use bonsaidb_core::internal::boxed;
 use bonsaidb_store::EntryId;
 use openraft::ChangeMembers;
 use openraft::async_runtime::WatchReceiver;

@@ -18,7 +18,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-use bonsaidb_core::boxed;
+use bonsaidb_core::internal::boxed;
 use bonsaidb_store::{EntryId, Replica, Store};
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::Fatal;

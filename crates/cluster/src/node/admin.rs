@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use bonsaidb_core::boxed;
+use bonsaidb_core::internal::boxed;
 
 use super::Node;
 use crate::error::refused;

@@ -100,7 +100,7 @@ impl Services {
     ) -> Result<Vec<u8>> {
         Ok(match request {
             PeerRequest::Read { group, read } => {
-                Box::pin(self.router.serve_read(group, *read, responder)).await?
+                Box::pin(self.forwarder.serve_read(group, *read, responder)).await?
             }
             PeerRequest::Term(group) => {
                 let term = self.groups.on_channel(group)?.group.highest_term();
@@ -117,7 +117,7 @@ impl Services {
                 encode(&(index, crate::now()))?
             }
             PeerRequest::Forward { group, request } => {
-                Box::pin(self.router.serve_write(group, request)).await?
+                Box::pin(self.forwarder.serve_write(group, request)).await?
             }
             PeerRequest::Apply(index) => {
                 let admin = self.groups.admin()?;
@@ -137,15 +137,15 @@ impl Services {
                 self.reconciler.serve_release(group, from).await?
             }
             PeerRequest::Watch { group, after } => {
-                encode(&self.router.serve_watch(group, after).await?)?
+                encode(&self.forwarder.serve_watch(group, after).await?)?
             }
             PeerRequest::Backup(request) => {
-                Box::pin(self.router.serve_backup(request, responder)).await?
+                Box::pin(self.forwarder.serve_backup(request, responder)).await?
             }
             PeerRequest::ConfirmRemoved(schema, dropped) => {
                 let checked = self
-                    .router
-                    .offload(move |router| Ok(router.check_removed(&schema, dropped)));
+                    .forwarder
+                    .offload(move |forwarder| Ok(forwarder.check_removed(&schema, dropped)));
                 encode(&checked.await?)?
             }
             PeerRequest::Fork(group) => encode(&self.groups.fork(group)?)?,

@@ -13,8 +13,8 @@ mod serving;
 use std::io;
 use std::sync::Arc;
 
-use bonsaidb_core::boxed;
-use bonsaidb_core::opaque::Opaque;
+use bonsaidb_core::internal::boxed;
+use bonsaidb_core::internal::support::opaque::Opaque;
 use bonsaidb_engine::write::FencingToken;
 use bonsaidb_local::Storage;
 use futures_util::FutureExt;
@@ -116,14 +116,16 @@ impl Node {
                 if let Some(error) = &*lock(&running.snapshot_error) {
                     let name = &running.database;
                     return refused(format!(
-                        "the copy of database `{name}` cannot be written: {error}. `serve` tries again"
+                        "the copy of database `{name}` cannot be written: {error}. `serve` tries \
+                         again"
                     ));
                 }
             }
             if services.groups.holds_lease() {
                 let catalog = services.groups.catalog();
                 let is_served = |(name, id): (&String, &u64)| {
-                    !catalog.is_assigned(*id, self.id()) || services.router.readable(name).is_some()
+                    !catalog.is_assigned(*id, self.id())
+                        || services.forwarder.readable(name).is_some()
                 };
                 if catalog.ids.iter().all(is_served) {
                     return Ok(());

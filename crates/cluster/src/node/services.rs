@@ -19,6 +19,7 @@ use tokio::time::timeout;
 use crate::control::{
     AutomaticFailover, Failover, Gossip, Invitations, Membership, Monitor, Placer, Reconciler,
 };
+use crate::forwarding::Forwarder;
 use crate::lease::Leases;
 use crate::local_node::LocalNode;
 use crate::locator::Locator;
@@ -30,7 +31,6 @@ use crate::raft::LogSyncer;
 use crate::read_index::ReadIndex;
 use crate::registry::GroupRegistry;
 use crate::replica_files::ReplicaFiles;
-use crate::router::Router;
 use crate::tasks::Offload;
 use crate::{Error, Member, Result, group, lock};
 
@@ -54,7 +54,7 @@ pub(crate) struct Services {
     pub automatic_failover: Arc<AutomaticFailover>,
     pub reconciler: Arc<Reconciler>,
     pub pubsub: Arc<PubSub>,
-    pub router: Arc<Router>,
+    pub forwarder: Arc<Forwarder>,
     pub tasks: Mutex<JoinSet<()>>,
 }
 
@@ -98,7 +98,7 @@ impl Services {
             AutomaticFailover::new(&node, &peers, &groups, &monitor, &membership, &failover);
         let reconciler = Reconciler::new(&node, &peers, &files, &groups, &locator, &reads);
         let pubsub = PubSub::new(&node, &peers);
-        let router = Router::new(
+        let forwarder = Forwarder::new(
             &node, &peers, &groups, &locator, &reads, &leases, &placer, &pubsub,
         );
         Ok(Arc::new(Self {
@@ -118,7 +118,7 @@ impl Services {
             automatic_failover,
             reconciler,
             pubsub,
-            router,
+            forwarder,
             tasks: Mutex::default(),
         }))
     }
@@ -128,7 +128,7 @@ impl Services {
         let mut guard = self.groups.lock().await;
         self.node
             .storage
-            .set_cluster(Arc::downgrade(&self.router) as Weak<dyn Cluster>);
+            .set_cluster(Arc::downgrade(&self.forwarder) as Weak<dyn Cluster>);
         self.files.offload(ReplicaFiles::finish_transition).await?;
         lock(&self.tasks).spawn(Arc::clone(&self).serve());
         // Before any write is admitted: a failover may have been forced while this node was down.
@@ -170,15 +170,21 @@ impl Services {
             node: self.node.id,
             address: address.clone(),
         };
-        let response = self.node.mesh
+        let response = self
+            .node
+            .mesh
             .join(&host, &request)
             .await
             .map_err(|error| {
                 if error.kind() == io::ErrorKind::Unsupported {
-                    return Error::Refused(format!("cannot join the node at {}: {error}", host.address));
+                    return Error::Refused(format!(
+                        "cannot join the node at {}: {error}",
+                        host.address
+                    ));
                 }
                 let text = format!(
-                    "the node that issued the invitation does not respond at {} (TCP): {error}. Give address and token as `cluster add` has printed them",
+                    "the node that issued the invitation does not respond at {} (TCP): {error}. \
+                     Give address and token as `cluster add` has printed them",
                     host.address
                 );
                 io::Error::new(error.kind(), text).into()
@@ -196,12 +202,15 @@ impl Services {
         })?;
         Arc::clone(&self).start().await?;
         let admin = self.groups.admin()?;
-        timeout(JOIN_TIMEOUT, self.reads.confirm(&admin)).await.map_err(|_| {
-            Error::Refused(format!(
-                "the leader does not reach this node at {address} (TCP): open that port and `serve`, or `cluster remove {:016x}` and join with a new folder",
-                self.node.id
-            ))
-        })?
+        timeout(JOIN_TIMEOUT, self.reads.confirm(&admin))
+            .await
+            .map_err(|_| {
+                Error::Refused(format!(
+                    "the leader does not reach this node at {address} (TCP): open that port and \
+                     `serve`, or `cluster remove {:016x}` and join with a new folder",
+                    self.node.id
+                ))
+            })?
     }
 
     /// Fails if joining would replace users or databases.

@@ -36,7 +36,7 @@ impl Node {
     /// [`Overloaded`](bonsaidb_core::Error::Overloaded), with the time to wait.
     pub fn check_load(&self, database: &str) -> bonsaidb_core::Result<()> {
         self.services
-            .router
+            .forwarder
             .admission()
             .check(database, &self.services.node.timing)
     }
@@ -45,13 +45,13 @@ impl Node {
     #[doc(hidden)] // for the server
     pub fn track_queued_write(&self, database: &str, bytes: usize) -> impl Send + use<> {
         self.services
-            .router
+            .forwarder
             .admission()
             .track_queued(database, bytes)
     }
 
     /// Returns how often [`check_load`](Self::check_load) has failed since the node's start.
     pub fn writes_refused(&self) -> u64 {
-        self.services.router.admission().refused()
+        self.services.forwarder.admission().refused()
     }
 }

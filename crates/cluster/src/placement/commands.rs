@@ -39,7 +39,8 @@ impl Planner {
             if (1..before.min(3)).contains(&count(self)) {
                 let name = &self.layout.databases[&id].name;
                 return Err(format!(
-                    "database `{name}` would lose a replica: label another node first, or `cluster place` it elsewhere"
+                    "database `{name}` would lose a replica: label another node first, or \
+                     `cluster place` it elsewhere"
                 ));
             }
         }
@@ -59,14 +60,16 @@ impl Planner {
             let (name, placement) = (&self.layout.databases[&id].name, self.placement(id));
             if !self.bytes.contains_key(&id) {
                 return Err(format!(
-                    "database `{name}` has no quorum: bring its nodes back, force a failover, or delete it"
+                    "database `{name}` has no quorum: bring its nodes back, force a failover, or \
+                     delete it"
                 ));
             }
             let is_counted = self.layout.replicas(name, &placement.policy) != Replicas::All
                 && self.health[&node] < Health::Missing;
             if placement.nodes.is_some() && count(self) <= if is_counted { others } else { 0 } {
                 return Err(format!(
-                    "no other node can take its replica of database `{name}`: add one, or lower the replica count"
+                    "no other node can take its replica of database `{name}`: add one, or lower \
+                     the replica count"
                 ));
             }
         }
@@ -147,7 +150,8 @@ impl Planner {
             self.admin.nodes.contains(node) && !policy.allows(self.layout.labels(**node))
         }) {
             return Err(format!(
-                "database `{name}` is for nodes{with_labels}, and {node:016x} is not one of them: `cluster place` changes that"
+                "database `{name}` is for nodes{with_labels}, and {node:016x} is not one of them: \
+                 `cluster place` changes that"
             ));
         }
         if let Some(node) = policy
@@ -170,7 +174,8 @@ impl Planner {
         Err(match count {
             _ if eligible == 0 => {
                 format!(
-                    "there is no node{with_labels} for database `{name}`: `cluster label` sets labels"
+                    "there is no node{with_labels} for database `{name}`: `cluster label` sets \
+                     labels"
                 )
             }
             _ if policy.nodes.iter().copied().collect::<Nodes>().len() < policy.nodes.len() => {
@@ -178,7 +183,8 @@ impl Planner {
             }
             0 => format!("database `{name}` needs one replica at least"),
             _ if count > eligible => format!(
-                "database `{name}` cannot have {count} replicas: the number of nodes{with_labels} is {eligible}"
+                "database `{name}` cannot have {count} replicas: the number of nodes{with_labels} \
+                 is {eligible}"
             ),
             1 | 2 if policy.mode == Some(Mode::Quorum) => {
                 format!(

@@ -30,7 +30,7 @@ use crate::{Error, NodeId, Result, lock};
 const QUORUM_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Advances the read barriers of groups.
-#[derive(bonsaidb_core::Inject)]
+#[derive(bonsaidb_core::internal::Inject)]
 pub(crate) struct ReadIndex {
     node: Arc<LocalNode>,
     groups: Arc<GroupRegistry>,

@@ -33,7 +33,7 @@ pub(crate) struct LifecycleGuard {
 pub(crate) const NOT_SYNCED: u64 = u64::MAX;
 
 /// The Raft groups of this node, and the catalog that they follow.
-#[derive(bonsaidb_core::Inject)]
+#[derive(bonsaidb_core::internal::Inject)]
 pub(crate) struct GroupRegistry {
     node: Arc<LocalNode>,
     files: Arc<ReplicaFiles>,

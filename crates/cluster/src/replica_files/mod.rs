@@ -22,7 +22,7 @@ use crate::raft::{assign_group, bootstrap, group_of};
 use crate::{Error, Result};
 
 /// Creates, quarantines and deletes replicas. Methods block, and changes require the lifecycle lock of the registry.
-#[derive(bonsaidb_core::Inject)]
+#[derive(bonsaidb_core::internal::Inject)]
 pub(crate) struct ReplicaFiles {
     node: Arc<LocalNode>,
 }
@@ -34,7 +34,8 @@ impl ReplicaFiles {
         match self.replica(name)? {
             Some((group, _)) if group == id => Ok(()),
             _ if was_member => Err(Error::Refused(format!(
-                "the files of database `{name}` are lost: stop this node, `cluster remove` it, and join with a new folder"
+                "the files of database `{name}` are lost: stop this node, `cluster remove` it, \
+                 and join with a new folder"
             ))),
             // `_admin` is being replicated from scratch, and is still behind this replica.
             Some((group, replica)) if group > id && replica.entries().last().index.as_u64() > 0 => {

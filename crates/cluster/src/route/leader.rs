@@ -12,8 +12,8 @@ use std::sync::Arc;
 use bonsaidb_core as core;
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::connection::ReadLevel;
-use bonsaidb_core::request::RequestContext;
-use bonsaidb_core::transaction::reads::is_confirmation;
+use bonsaidb_core::internal::request::RequestContext;
+use bonsaidb_core::internal::request::write::reads::is_confirmation;
 use bonsaidb_engine::sync::WaitPolicy;
 use bonsaidb_engine::{Error, write};
 use bonsaidb_local::node_support::LocalService;
@@ -65,7 +65,10 @@ fn attribute_to_leader(mut error: core::Error) -> core::Error {
         core::Error::Other { origin, error } if origin == "serialization" => error,
         _ => return error,
     };
-    message.push_str(" (reported by the leader, whose program runs all writes: if it is older than this node's, update it)");
+    message.push_str(
+        " (reported by the leader, whose program runs all writes: if it is older than this \
+         node's, update it)",
+    );
     error
 }
 

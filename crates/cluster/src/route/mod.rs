@@ -20,8 +20,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bonsaidb_core::Result;
-use bonsaidb_core::connection::{AsyncPages, Selection};
-use bonsaidb_core::request::{AsyncService, Request, Response, Scope};
+use bonsaidb_core::internal::request::page::{AsyncPages, Selection};
+use bonsaidb_core::internal::request::{AsyncService, Request, Response, Scope};
 use bonsaidb_local::DatabaseNonBlocking;
 use bonsaidb_local::node_support::LocalService;
 pub(crate) use leader::{execute_as_leader, retryable};

@@ -6,9 +6,11 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bonsaidb_core::arc_bytes::OwnedBytes;
-use bonsaidb_core::connection::{AsyncPages, ReadLevel, Selection, ViewQuery};
+use bonsaidb_core::connection::ReadLevel;
+use bonsaidb_core::internal::request::page::{AsyncPages, Selection};
+use bonsaidb_core::internal::request::query::ViewQuery;
+use bonsaidb_core::internal::request::{Request, RequestContext, Response};
 use bonsaidb_core::keyvalue::{AppliedWithKeys, Timestamp};
-use bonsaidb_core::request::{Request, RequestContext, Response};
 use bonsaidb_core::{Error, Result};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;

@@ -4,8 +4,8 @@
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::arc_bytes::OwnedBytes;
 use bonsaidb_core::connection::{HasSession, ReadLevel};
+use bonsaidb_core::internal::request::{AsyncService, Request, RequestContext};
 use bonsaidb_core::keyvalue::Output;
-use bonsaidb_core::request::{AsyncService, Request, RequestContext};
 use bonsaidb_core::{Error, Result};
 use bonsaidb_engine::tables::ABSENT;
 use bonsaidb_local::node_support::LocalService;

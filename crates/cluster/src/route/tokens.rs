@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Mutex};
 
-use bonsaidb_core::transaction::WriteToken;
+use bonsaidb_core::internal::request::write::WriteToken;
 
 use bonsaidb_core::{Error, Result};
 

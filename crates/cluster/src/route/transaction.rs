@@ -4,9 +4,10 @@
 //! sent. The leader decodes them with the same function, so it executes what was authorized.
 
 use bonsaidb_core::arc_bytes::ArcBytes;
+use bonsaidb_core::internal::request::Request;
+use bonsaidb_core::internal::request::write::WriteToken;
 use bonsaidb_core::keyvalue::KeyTransaction;
-use bonsaidb_core::request::Request;
-use bonsaidb_core::transaction::{Transaction, WriteToken};
+use bonsaidb_core::transaction::Transaction;
 use bonsaidb_core::{Error, Result};
 use bonsaidb_engine::rules::Actor;
 use bonsaidb_engine::write::{FencingToken, Restored};

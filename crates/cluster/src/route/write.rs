@@ -5,9 +5,9 @@ use std::pin::pin;
 use std::sync::Arc;
 
 use bonsaidb_core::admin::{self, ADMIN_DATABASE_NAME};
-use bonsaidb_core::connection::ViewQuery;
+use bonsaidb_core::internal::request::query::ViewQuery;
+use bonsaidb_core::internal::request::{Needs, Request, Response};
 use bonsaidb_core::keyvalue::KeyTransaction;
-use bonsaidb_core::request::{Needs, Request, Response};
 use bonsaidb_core::schema::Collection;
 use bonsaidb_core::transaction::{OperationResult, Transaction};
 use bonsaidb_core::{Error, Result};

@@ -214,8 +214,15 @@ impl Cluster {
         let lines = self.nodes.iter().filter_map(|node| {
             let group = node.group()?;
             Some(format!(
-                "  node {}: leader {:?}, admits {}, over {}, voters {:?}, applied {:?}, replicated {:?}",
-                node.id, group.leader(), group.is_leading(), group.is_terminated(), group.members().1, group.applied(), group.match_indexes(),
+                "  node {}: leader {:?}, admits {}, over {}, voters {:?}, applied {:?}, \
+                 replicated {:?}",
+                node.id,
+                group.leader(),
+                group.is_leading(),
+                group.is_terminated(),
+                group.members().1,
+                group.applied(),
+                group.match_indexes(),
             ))
         });
         lines.collect::<Vec<_>>().join("\n")

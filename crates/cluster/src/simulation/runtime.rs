@@ -167,7 +167,7 @@ pub(super) async fn scheduling_delay() {
 /// Blocks the calling thread on a future. A simulation goes on meanwhile.
 pub(crate) fn block_on<T>(future: impl Future<Output = T>) -> T {
     let Some(process) = simulator() else {
-        return bonsaidb_core::request::block_on(future);
+        return bonsaidb_core::internal::request::block_on(future);
     };
     let mut future = std::pin::pin!(future);
     loop {

@@ -4,7 +4,7 @@ use bonsaidb_cluster::Mode;
 use bonsaidb_core::connection::StorageConnection;
 use bonsaidb_core::keyvalue::KeyValue;
 use bonsaidb_core::schema::{Collection, SerializedCollection};
-use bonsaidb_core::transact::Transact;
+use bonsaidb_core::transaction::Transact;
 use serde::{Deserialize, Serialize};
 
 use crate::machines::{Machine, cluster, note, wait};

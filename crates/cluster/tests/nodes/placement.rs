@@ -139,14 +139,14 @@ fn streams_and_change_feeds_survive_a_move() {
     a.push(0..3);
     b.expect(0..3);
     let notes = b.notes();
-    let all = bonsaidb_core::connection::Selection::documents(
+    let all = bonsaidb_core::internal::request::page::Selection::documents(
         &Note::collection_name(),
         Range::default(),
         Sort::Ascending,
         None,
         true,
     );
-    let mut pages = bonsaidb_core::request::Service::scan(&notes, all, 1).unwrap();
+    let mut pages = bonsaidb_core::internal::request::Service::scan(&notes, all, 1).unwrap();
     let last = notes.last_transaction_id().unwrap().unwrap();
     let follower = std::thread::spawn(move || {
         while notes

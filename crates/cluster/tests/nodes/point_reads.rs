@@ -4,8 +4,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use bonsaidb_cluster::Mode;
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
+use bonsaidb_core::internal::request::Request;
 use bonsaidb_core::permissions::Permissions;
-use bonsaidb_core::request::Request;
 use bonsaidb_core::schema::{Collection, SerializedCollection};
 use bonsaidb_core::{Error, Result};
 use bonsaidb_local::Database;

@@ -6,12 +6,13 @@ use bonsaidb_cluster::Mode;
 use bonsaidb_core::Error;
 use bonsaidb_core::admin::PermissionGroup;
 use bonsaidb_core::connection::{Connection, IdentityReference, ReadLevel, StorageConnection};
+use bonsaidb_core::internal::request::RequestContext;
+use bonsaidb_core::internal::request::write::WriteToken;
 use bonsaidb_core::keyvalue::KeyValue;
 use bonsaidb_core::permissions::Statement;
 use bonsaidb_core::pubsub::{PubSub, Subscriber};
-use bonsaidb_core::request::RequestContext;
 use bonsaidb_core::schema::SerializedCollection;
-use bonsaidb_core::transaction::{Operation, Transaction, WriteToken};
+use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_local::config::{Builder, KeyValuePersistence, PersistenceThreshold};
 
 use crate::machines::{Machine, Note, cluster, note, wait};

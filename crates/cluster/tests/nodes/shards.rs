@@ -6,9 +6,10 @@ use std::time::Duration;
 use bonsaidb_cluster::Mode;
 use bonsaidb_core::connection::{LowLevelConnection, ReadLevel, StorageConnection};
 use bonsaidb_core::find::Findable;
-use bonsaidb_core::request::RequestContext;
+use bonsaidb_core::internal::request::RequestContext;
+use bonsaidb_core::internal::request::write::WriteToken;
 use bonsaidb_core::schema::{Collection, SerializedCollection};
-use bonsaidb_core::transaction::{Operation, Transaction, WriteToken};
+use bonsaidb_core::transaction::{Operation, Transaction};
 use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::machines::cluster;

@@ -1,18 +1,9 @@
-//! Authentication: credentials, identities and sessions.
+//! Authentication and authorization.
+//!
+//! - [`login`]: credentials, identities and sessions.
+//! - [`statements`]: the permission statements, and the test of an action on a resource against them.
+//! - [`builtin`]: the actions and resources that BonsaiDb defines.
 
-mod authentication;
-#[cfg(feature = "token-authentication")]
-pub(crate) mod challenge;
-mod identity;
-mod sensitive;
-mod session;
-pub(crate) mod verifier;
-
-#[cfg(any(feature = "password-hashing", feature = "token-authentication"))]
-pub use authentication::Authentication;
-pub use authentication::AuthenticationMethod;
-#[cfg(feature = "token-authentication")]
-pub use authentication::TokenChallengeAlgorithm;
-pub use identity::{Identity, IdentityId, IdentityReference};
-pub use sensitive::{SensitiveBytes, SensitiveString};
-pub use session::{HasSession, Session, SessionAuthentication, SessionId};
+pub mod builtin;
+pub(crate) mod login;
+pub mod statements;

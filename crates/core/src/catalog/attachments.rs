@@ -1,6 +1,6 @@
 //! The run-time definition of the attachments of a collection, which `bonsaidb-files` implements.
 
-use crate::names::CollectionName;
+use crate::value::names::CollectionName;
 
 /// The collections and limits of attachments.
 #[derive(Clone, Debug)]

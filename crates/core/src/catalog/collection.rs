@@ -2,9 +2,9 @@
 
 use crate::Result;
 use crate::catalog::{JsonDocuments, Schematic};
-use crate::key::Key;
-use crate::names::CollectionName;
-use crate::record::{DocumentId, KeyId};
+use crate::value::key::Key;
+use crate::value::names::CollectionName;
+use crate::value::record::{DocumentId, KeyId};
 
 /// A namespace of documents, each under a primary key.
 ///
@@ -118,7 +118,8 @@ use crate::record::{DocumentId, KeyId};
 #[diagnostic::on_unimplemented(
     message = "`{Self}` is not a collection",
     label = "not a collection",
-    note = "derive it: `#[derive(Collection, Serialize, Deserialize)]` and `#[collection(name = \"..\")]`"
+    note = "derive it: `#[derive(Collection, Serialize, Deserialize)]` and `#[collection(name = \
+            \"..\")]`"
 )]
 pub trait Collection: Send + Sync {
     /// The type of document ids. An encoded id has at most
@@ -156,7 +157,7 @@ pub trait Collection: Send + Sync {
 
     /// Returns the types of the contents and the id, for queries. The derive supplies them.
     #[doc(hidden)]
-    fn reflection() -> Option<&'static crate::reflect::Reflection>
+    fn reflection() -> Option<&'static crate::expr::reflect::Reflection>
     where
         Self: 'static,
     {
@@ -172,7 +173,7 @@ pub trait Collection: Send + Sync {
     /// Returns the JSON Schema of the contents. The derive supplies it if there is one.
     #[cfg(feature = "schemars")]
     #[doc(hidden)]
-    fn contents_schema() -> Option<crate::api::Describe> {
+    fn contents_schema() -> Option<crate::catalog::api::Describe> {
         None
     }
 
@@ -204,7 +205,8 @@ pub trait Collection: Send + Sync {
 #[diagnostic::on_unimplemented(
     message = "`{Self}` is not a collection of serialized documents",
     label = "neither `DefaultSerialization` nor `SerializedCollection`",
-    note = "derive both: `#[derive(Collection, Serialize, Deserialize)]` and `#[collection(name = \"..\")]`",
+    note = "derive both: `#[derive(Collection, Serialize, Deserialize)]` and `#[collection(name = \
+            \"..\")]`",
     note = "with `serialization = None`, implement `SerializedCollection`"
 )]
 pub trait DefaultSerialization: Collection {

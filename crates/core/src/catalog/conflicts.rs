@@ -2,7 +2,7 @@
 
 use crate::Error;
 use crate::catalog::{self, HasSchema};
-use crate::record::Header;
+use crate::value::record::Header;
 
 impl Error {
     /// Returns true if this is a [`UniqueKeyViolation`](Self::UniqueKeyViolation) of `View` as

@@ -1,11 +1,12 @@
 //! The run-time side of `#[index(..)]`: the constant that the derive generates, and its binding to the collection.
 
+use crate::Result;
 use crate::catalog::index::{Entries, IndexColumn, IndexDefinition, IndexReduction, ReductionKind};
-use crate::evaluate::{Contents, Evaluator, Predicate};
-use crate::filter::Filter;
-use crate::key::KeyLayout;
-use crate::record::{BorrowedDocument, Revision};
-use crate::{Result, serialization};
+use crate::expr::evaluate::{Contents, Evaluator, Predicate};
+use crate::expr::syntax::Filter;
+use crate::value::key::KeyLayout;
+use crate::value::record::{BorrowedDocument, Revision};
+use crate::value::serialization;
 
 /// The Rust names of a field and its parents, outermost first.
 type Names = &'static [&'static str];

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use crate::Result;
 use crate::catalog::{Collection, JsonDocuments, Schematic, versions};
-use crate::evaluate::{Evaluator, Source};
-use crate::key::{KeyEncoding, KeyLayout};
-use crate::names::CollectionName;
-use crate::reflect::Reflection;
+use crate::expr::evaluate::{Evaluator, Source};
+use crate::expr::reflect::Reflection;
+use crate::value::key::{KeyEncoding, KeyLayout};
+use crate::value::names::CollectionName;
 
 impl Evaluator {
     /// Returns the evaluator of a collection, without a schema.
@@ -37,7 +37,7 @@ impl Schematic {
     pub fn field_key(
         &self,
         collection: &CollectionName,
-        column: &crate::evaluate::Column,
+        column: &crate::expr::evaluate::Column,
         contents: &[u8],
     ) -> Result<Vec<u8>> {
         self.source(collection)?.field_key(column, contents)

@@ -5,13 +5,13 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use crate::Result;
 use crate::catalog::implicit_index::ImplicitIndex;
 use crate::catalog::{Schematic, Serialized};
-use crate::key::time::limited::{
+use crate::value::key::time::limited::{
     LimitedResolutionTimestamp, SignedDuration, TimeEpoch, TimeResolution,
 };
-use crate::key::timestamp::Timestamp;
-use crate::key::{KeyDescription, KeyEncoding};
-use crate::names::{CollectionName, Name, ViewName};
-use crate::record::{BorrowedDocument, OwnedDocument};
+use crate::value::key::timestamp::Timestamp;
+use crate::value::key::{KeyDescription, KeyEncoding};
+use crate::value::names::{CollectionName, Name, ViewName};
+use crate::value::record::{BorrowedDocument, OwnedDocument};
 
 /// The name of the index. It alone tells a tool without the program's types that a collection expires.
 pub(super) const INDEX_NAME: &str = "_expiry";
@@ -20,7 +20,8 @@ pub(super) const INDEX_NAME: &str = "_expiry";
 #[diagnostic::on_unimplemented(
     message = "`{Self}` is not a point in time, so it cannot have `#[expires]`",
     label = "not a point in time",
-    note = "use `SystemTime`, a timestamp of BonsaiDb, or a time with an offset of `jiff`, `time` or `chrono` (by these features)",
+    note = "use `SystemTime`, a timestamp of BonsaiDb, or a time with an offset of `jiff`, `time` \
+            or `chrono` (by these features)",
     note = "a type of your own implements `ExpiryTime`"
 )]
 pub trait ExpiryTime {
@@ -41,7 +42,7 @@ impl<T: ExpiryTime> ExpiryTime for Option<T> {
 }
 
 impl ExpiryTime for SystemTime {
-    const INDEX_VERSION: u64 = crate::platform::SYSTEM_TIME_VERSION;
+    const INDEX_VERSION: u64 = crate::support::platform::SYSTEM_TIME_VERSION;
 
     fn unix_nanos(&self) -> Option<i128> {
         let since = self.duration_since(UNIX_EPOCH);

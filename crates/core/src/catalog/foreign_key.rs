@@ -1,9 +1,9 @@
 //! The run-time definition of a foreign key (a field with `#[references]`), and its validation against the schema.
 
 use crate::catalog::Schematic;
-use crate::key::KeyLayout;
-use crate::names::{CollectionName, ViewName};
-use crate::record::DocumentId;
+use crate::value::key::KeyLayout;
+use crate::value::names::{CollectionName, ViewName};
+use crate::value::record::DocumentId;
 use crate::{BrokenReference, Error, Result};
 
 /// Returns contents without the references whose index keys the predicate selects.
@@ -105,9 +105,12 @@ impl Schematic {
             match self.collection_key_layout(&key.target) {
                 Some(layout) if *layout == key.id_layout => {}
                 Some(_) => return Err(key.invalid("which has another type of ids in this schema")),
-                None => return Err(key.invalid(
-                    "which is not part of the schema: list it in `#[schema(collections = [..])]`",
-                )),
+                None => {
+                    return Err(key.invalid(
+                        "which is not part of the schema: list it in `#[schema(collections = \
+                         [..])]`",
+                    ));
+                }
             }
             if self.expiry_index(&key.target).is_some() {
                 let mut reached = self.foreign_keys_reached_from(&key.target).into_iter();
@@ -115,7 +118,9 @@ impl Schematic {
                     reached.find(|key| matches!(key.on_delete, OnDelete::Restrict))
                 {
                     return Err(restricting.invalid(&format!(
-                        "and would forbid the expiry of `{}`: choose `on_delete = cascade` or `clear`", key.target
+                        "and would forbid the expiry of `{}`: choose `on_delete = cascade` or \
+                         `clear`",
+                        key.target
                     )));
                 }
             }

@@ -1,9 +1,9 @@
 //! The type-erased functions of a collection's primary key.
 
 use crate::catalog::Collection;
-use crate::key::{Key, NextValueError};
-use crate::names::CollectionName;
-use crate::record::DocumentId;
+use crate::value::key::{Key, NextValueError};
+use crate::value::names::CollectionName;
+use crate::value::record::DocumentId;
 use crate::{Error, Result};
 
 #[inline(never)]
@@ -37,6 +37,6 @@ fn next_id<K: for<'k> Key<'k>>(
 
 #[cold]
 fn invalid_greatest_id(error: Error, collection: fn() -> CollectionName, id: &DocumentId) -> Error {
-    let document = crate::display::Document(&collection(), id);
+    let document = crate::error::display::Document(&collection(), id);
     error.context(|| format!("the greatest id: {document}"))
 }

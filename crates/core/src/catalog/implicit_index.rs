@@ -1,13 +1,14 @@
 //! The eager secondary index that `#[expires]` or `#[references]` adds to a collection. It has no Rust type, so that a
 //! program compiles only the function that reads the field.
 
+use crate::Result;
 use crate::catalog::index::IndexDefinition;
 use crate::catalog::reductions::{Count, Reduction};
 use crate::catalog::{Error, Serialized, ViewKind, ViewUpdatePolicy};
-use crate::key::{KeyDescription, KeyLayout};
-use crate::names::{CollectionName, ViewName};
-use crate::record::BorrowedDocument;
-use crate::{Result, mapping, serialization};
+use crate::value::key::{KeyDescription, KeyLayout};
+use crate::value::names::{CollectionName, ViewName};
+use crate::value::record::BorrowedDocument;
+use crate::value::{mapping, serialization};
 
 /// Decodes contents, and returns their index keys.
 type Keys = Box<dyn Fn(&[u8]) -> Result<Vec<Vec<u8>>> + Send + Sync>;

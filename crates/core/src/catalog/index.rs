@@ -5,10 +5,10 @@
 
 use std::ops::Bound;
 
-use crate::evaluate::{FieldBits, ReadFields};
-use crate::filter::{Filter, Segment};
-use crate::key::range::Range;
-use crate::key::{ByteRange, ByteSource, CompositeKeyDecoder, append_field, descending};
+use crate::expr::evaluate::{FieldBits, ReadFields};
+use crate::expr::syntax::{Filter, Segment};
+use crate::value::key::range::Range;
+use crate::value::key::{ByteRange, ByteSource, CompositeKeyDecoder, append_field, descending};
 
 /// The first byte in the key of a `Some`.
 const SOME: u8 = 1;

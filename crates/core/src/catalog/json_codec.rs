@@ -3,9 +3,11 @@
 #[cfg(feature = "json")]
 use crate::Result;
 #[cfg(feature = "json")]
-use crate::json::{self, Slot, Writable};
+use crate::value::json;
 #[cfg(feature = "json")]
-use crate::record::DocumentId;
+use crate::value::json::{Slot, Writable};
+#[cfg(feature = "json")]
+use crate::value::record::DocumentId;
 
 /// The functions that convert a collection's documents to and from JSON.
 #[derive(Clone, Copy, Debug)]
@@ -88,7 +90,7 @@ impl JsonDocuments {
         })
     }
 
-    /// Returns stored contents after a [merge patch](crate::json::patch).
+    /// Returns stored contents after a [merge patch](crate::value::json::patch).
     ///
     /// # Errors
     ///

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Debug};
 
 use crate::catalog::{Collection, View};
-use crate::mapping::CollectionMap;
+use crate::value::mapping::CollectionMap;
 
 type PrimaryKeyOf<V> = <<V as View>::Collection as Collection>::PrimaryKey;
 

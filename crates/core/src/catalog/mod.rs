@@ -1,5 +1,6 @@
 //! The schema catalog: definitions of collections and views, independent of any connection.
 
+pub mod api;
 mod attachments;
 mod collection;
 mod conflicts;
@@ -18,12 +19,12 @@ mod reference;
 #[doc(hidden)]
 pub mod reference_field;
 #[cfg(feature = "access")]
-pub(crate) mod rules;
+pub mod rules;
 mod schema;
 mod schematic;
-pub(crate) mod search;
+pub mod search;
 mod summary;
-pub(crate) mod unknown_fields;
+pub mod unknown_fields;
 mod update_policy;
 pub mod upgrade;
 pub mod versions;

@@ -8,7 +8,7 @@ use std::hash::{Hash, Hasher};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::catalog::Collection;
-use crate::key::{ByteSource, Key, KeyEncoding, KeyLayout, KeyVisitor};
+use crate::value::key::{ByteSource, Key, KeyEncoding, KeyLayout, KeyVisitor};
 
 /// The id of a document of the collection `C`. It is stored, sorted and shown as that id.
 ///

@@ -7,15 +7,16 @@ pub use crate::catalog::foreign_key::{Clear, ForeignKey, OnDelete};
 use crate::catalog::implicit_index::ImplicitIndex;
 use crate::catalog::index::{Entries, IndexColumn, IndexDefinition, IndexReduction, ReductionKind};
 use crate::catalog::{Collection, Ref, Schematic};
-use crate::key::{Key, KeyDescription, KeyEncoding};
-use crate::names::{CollectionName, Name, ViewName};
+use crate::value::key::{Key, KeyDescription, KeyEncoding};
+use crate::value::names::{CollectionName, Name, ViewName};
 use crate::{Error, Result};
 
 /// A field type that names its target collection: a [`Ref`], an `Option` of one, or a list or set of them.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` is not a reference to a collection",
     label = "not a `Ref<..>`, an `Option` of one, or a list of them",
-    note = "use the type `Ref<Team>`; for the foreign key of a plain id, write `#[references(Team)]`"
+    note = "use the type `Ref<Team>`; for the foreign key of a plain id, write \
+            `#[references(Team)]`"
 )]
 pub trait Reference: Ids<Ref<Self::Target>> {
     /// The collection that the field refers to.

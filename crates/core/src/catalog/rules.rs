@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use crate::catalog::Schematic;
 use crate::catalog::foreign_key::OnDelete;
-use crate::evaluate::Column;
-use crate::key::KeyEncoding;
-use crate::names::{CollectionName, ViewName};
+use crate::expr::evaluate::Column;
+use crate::value::key::KeyEncoding;
+use crate::value::names::{CollectionName, ViewName};
 use crate::{Error, Result};
 
 /// The arguments of `#[access(..)]`. An operation is allowed if one of its grants holds.
@@ -111,12 +111,15 @@ impl Schematic {
                 .and_then(|target| self.rules(target))
                 .is_some_and(|rules| rules.members.is_some());
             return (is_group || layout != <u64 as KeyEncoding>::layout()).then(|| {
-                "has a scope that is not the id of a user (`u64`): name the memberships of such scopes by `members = ..`".to_owned()
+                "has a scope that is not the id of a user (`u64`): name the memberships of such \
+                 scopes by `members = ..`"
+                    .to_owned()
             });
         };
         let Some(theirs) = self.membership(members).map(|membership| &membership.scope) else {
             return Some(format!(
-                "names the members `{members}`, which is not part of the schema: list it in `#[schema(collections = [..])]`"
+                "names the members `{members}`, which is not part of the schema: list it in \
+                 `#[schema(collections = [..])]`"
             ));
         };
         let expected = theirs.column.layout()?;
@@ -127,7 +130,8 @@ impl Schematic {
                 _ => return None,
             };
         Some(format!(
-            "has a scope of `{found}`, and `{members}` has one of `{expected}`: give both fields the same type"
+            "has a scope of `{found}`, and `{members}` has one of `{expected}`: give both fields \
+             the same type"
         ))
     }
 
@@ -143,7 +147,8 @@ impl Schematic {
                 })
         })?;
         Some(format!(
-            "lets users block deletions from `{}` by the field `{}`: choose `on_delete = cascade` or `clear`",
+            "lets users block deletions from `{}` by the field `{}`: choose `on_delete = cascade` \
+             or `clear`",
             key.target, key.field
         ))
     }
@@ -197,8 +202,8 @@ impl Schematic {
                 _ => Some("users join any scope"),
             })?;
         Some(format!(
-            "lets {effect}: use the scope of `#[membership]` and grant `create` and `update` to one role, \
-             or check these writes by `#[collection(validate = ..)]`"
+            "lets {effect}: use the scope of `#[membership]` and grant `create` and `update` to \
+             one role, or check these writes by `#[collection(validate = ..)]`"
         ))
     }
 }

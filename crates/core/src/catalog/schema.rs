@@ -2,7 +2,7 @@
 
 use crate::Result;
 use crate::catalog::{Collection, Schematic};
-use crate::names::{Qualified, SchemaName};
+use crate::value::names::{Qualified, SchemaName};
 
 /// The collections of a database, with their views.
 ///

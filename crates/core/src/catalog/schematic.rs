@@ -12,10 +12,10 @@ use crate::catalog::search::SearchDefinition;
 use crate::catalog::unknown_fields::{self, FindUnknownFields};
 use crate::catalog::upgrade::BeginUpgrade;
 use crate::catalog::{Collection, Decode, JsonDocuments, Schema, Serialized, View};
-use crate::evaluate::Source;
-use crate::key::{KeyDescription, KeyEncoding, KeyLayout};
-use crate::names::{CollectionName, SchemaName, ViewName};
-use crate::record::{BorrowedDocument, DocumentId, KeyId};
+use crate::expr::evaluate::Source;
+use crate::value::key::{KeyDescription, KeyEncoding, KeyLayout};
+use crate::value::names::{CollectionName, SchemaName, ViewName};
+use crate::value::record::{BorrowedDocument, DocumentId, KeyId};
 use crate::{Error, Result};
 
 /// The collections and views of a schema.
@@ -49,7 +49,7 @@ struct CollectionDefinition {
     generates_ids: bool,
     json: Option<JsonDocuments>,
     #[cfg(feature = "schemars")]
-    json_schema: Option<crate::api::Describe>,
+    json_schema: Option<crate::catalog::api::Describe>,
     source: std::sync::Arc<Source>,
     decode: Option<Decode>,
     reencode_id: fn(&DocumentId) -> Result<DocumentId>,
@@ -69,8 +69,8 @@ struct CollectionFunctions {
     next_id: NextId,
     json: fn() -> Option<JsonDocuments>,
     #[cfg(feature = "schemars")]
-    json_schema: fn() -> Option<crate::api::Describe>,
-    reflection: fn() -> Option<&'static crate::reflect::Reflection>,
+    json_schema: fn() -> Option<crate::catalog::api::Describe>,
+    reflection: fn() -> Option<&'static crate::expr::reflect::Reflection>,
     decode: fn() -> Option<Decode>,
     reencode_id: fn(&DocumentId) -> Result<DocumentId>,
     has_natural_id: fn() -> bool,
@@ -416,7 +416,10 @@ impl Schematic {
     /// Returns the JSON Schema of a collection's contents, if their type has one.
     #[cfg(feature = "schemars")]
     #[doc(hidden)]
-    pub fn json_schema(&self, collection: &CollectionName) -> Option<crate::api::Describe> {
+    pub fn json_schema(
+        &self,
+        collection: &CollectionName,
+    ) -> Option<crate::catalog::api::Describe> {
         self.collections.get(collection)?.json_schema
     }
 

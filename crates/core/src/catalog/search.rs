@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::names::{CollectionName, Name, ViewName};
-use crate::path::Path;
+use crate::expr::path::Path;
+use crate::value::names::{CollectionName, Name, ViewName};
 
 pub(super) const INDEX_NAME: &str = "_search";
 

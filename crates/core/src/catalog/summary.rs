@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::catalog::search::SearchDefinition;
 use crate::catalog::{Schematic, ViewUpdatePolicy};
-use crate::key::KeyDescription;
-use crate::names::{CollectionName, SchemaName, ViewName};
+use crate::value::key::KeyDescription;
+use crate::value::names::{CollectionName, SchemaName, ViewName};
 
 /// A summary of a schema.
 #[derive(Debug, Eq, PartialEq, Clone, Serialize, Deserialize)]

@@ -8,7 +8,8 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 
 use crate::Result;
 use crate::catalog::versions;
-use crate::serialization::{self, Value};
+use crate::value::serialization;
+use crate::value::serialization::Value;
 
 /// The most fields of one document that are probed. Each probe is a round trip.
 const PROBES_MAX: usize = 256;

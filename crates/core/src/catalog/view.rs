@@ -2,8 +2,8 @@
 
 use crate::catalog::Collection;
 use crate::catalog::reductions::Shape;
-use crate::key::Key;
-use crate::names::{Name, ViewName};
+use crate::value::key::Key;
+use crate::value::names::{Name, ViewName};
 use crate::{Error, Result};
 
 /// An index over the documents of a collection: keys, and a value for each.
@@ -66,7 +66,8 @@ use crate::{Error, Result};
 #[diagnostic::on_unimplemented(
     message = "`{Self}` is not a view",
     label = "not a view",
-    note = "derive it: `#[derive(Clone, View, ViewSchema)]` and `#[view(collection = .., key = .., value = ..)]`"
+    note = "derive it: `#[derive(Clone, View, ViewSchema)]` and `#[view(collection = .., key = \
+            .., value = ..)]`"
 )]
 pub trait View: Sized + Send + Sync + 'static {
     /// The collection whose documents are mapped.

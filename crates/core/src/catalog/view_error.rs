@@ -21,7 +21,7 @@ impl Error {
 }
 
 crate::impl_from! { for Error:
-    |error: crate::serialization::Error| Self::Core(error.into());
+    |error: crate::value::serialization::Error| Self::Core(error.into());
     #[cfg(feature = "compat")]
     |error: transmog_pot::pot::Error| Self::Core(error.into());
 }

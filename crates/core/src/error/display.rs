@@ -2,9 +2,9 @@
 
 use std::fmt::{self, Display};
 
-use crate::hex;
-use crate::names::CollectionName;
-use crate::record::DocumentId;
+use crate::support::hex;
+use crate::value::names::CollectionName;
+use crate::value::record::DocumentId;
 
 /// The origin of an error as a prefix. The names of our own crates are omitted.
 pub struct Origin<'a>(pub &'a str);
@@ -51,7 +51,8 @@ pub fn damaged(collection: &CollectionName, id: &DocumentId) -> String {
 }
 
 /// The remedy for a damaged page, which cannot be overwritten.
-const REMEDY: &str = "restore the folder from a backup, or salvage the other documents (`recover_database`, with the feature `maintenance`)";
+const REMEDY: &str = "restore the folder from a backup, or salvage the other documents \
+                      (`recover_database`, with the feature `maintenance`)";
 
 /// Returns the message for a damaged document that cannot be overwritten.
 pub fn damaged_unwritable(collection: &CollectionName, id: &DocumentId) -> String {
@@ -77,7 +78,7 @@ pub fn unreadable(collection: &CollectionName, id: &DocumentId) -> String {
 }
 
 /// The id in a header, which is blank for a session that may not get the document.
-pub(crate) struct IdOf<'a>(pub &'a crate::record::Header);
+pub(crate) struct IdOf<'a>(pub &'a crate::value::record::Header);
 
 impl std::fmt::Display for IdOf<'_> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {

@@ -5,8 +5,8 @@ use std::fmt::{self, Display};
 use serde::{Deserialize, Serialize};
 
 use super::display;
-use crate::names::ViewName;
-use crate::record::DocumentId;
+use crate::value::names::ViewName;
+use crate::value::record::DocumentId;
 
 /// The maximum number of ids in the message.
 const SHOWN_MAX: usize = 10;
@@ -53,7 +53,8 @@ impl Display for IncompleteView {
         }
         write!(
             f,
-            ". If a newer program wrote {them}, update this one (in a cluster, on every node). Otherwise overwrite or delete {them}, or query with `skip_unreadable`"
+            ". If a newer program wrote {them}, update this one (in a cluster, on every node). \
+             Otherwise overwrite or delete {them}, or query with `skip_unreadable`"
         )
     }
 }

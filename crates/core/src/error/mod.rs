@@ -5,6 +5,7 @@ mod broken_reference;
 pub mod display;
 mod incomplete_view;
 mod insert;
+pub mod networking;
 mod newer_document;
 mod refusal;
 
@@ -18,12 +19,11 @@ pub use self::incomplete_view::IncompleteView;
 pub use self::insert::InsertError;
 pub use self::newer_document::NewerDocument;
 pub use self::refusal::Refusal;
-use crate::actionable::PermissionDenied;
-use crate::key::NextValueError;
-use crate::key::time::TimeError;
-use crate::names::{ApiName, CollectionName, InvalidNameError, SchemaName, ViewName};
-use crate::networking;
-use crate::record::{DocumentId, Header, InvalidHexadecimal};
+use crate::auth::statements::PermissionDenied;
+use crate::value::key::NextValueError;
+use crate::value::key::time::TimeError;
+use crate::value::names::{ApiName, CollectionName, InvalidNameError, SchemaName, ViewName};
+use crate::value::record::{DocumentId, Header, InvalidHexadecimal};
 
 /// A result whose error is an [`Error`] by default.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
@@ -57,7 +57,9 @@ pub enum Error {
     ViewAlreadyRegistered(ViewName),
     /// The text cannot name a database.
     #[error(
-        "`{0}` cannot name a database: the first character must be an ASCII letter, a digit or `_`, the others ASCII letters, digits, `.` or `-`; names that the storage uses itself are taken"
+        "`{0}` cannot name a database: the first character must be an ASCII letter, a digit or \
+         `_`, the others ASCII letters, digits, `.` or `-`; names that the storage uses itself \
+         are taken"
     )]
     InvalidDatabaseName(String),
     /// No database has this name.
@@ -65,13 +67,14 @@ pub enum Error {
     DatabaseNotFound(String),
     /// The view is not part of the database's schema.
     #[error(
-        "the view is not part of the database's schema: list it in `#[collection(views = [..])]` of its \
-         collection, and that in `#[schema(collections = [..])]`"
+        "the view is not part of the database's schema: list it in `#[collection(views = [..])]` \
+         of its collection, and that in `#[schema(collections = [..])]`"
     )]
     ViewNotFound,
     /// The collection is not part of the database's schema.
     #[error(
-        "the collection is not part of the database's schema: list it in `#[schema(collections = [..])]`"
+        "the collection is not part of the database's schema: list it in `#[schema(collections = \
+         [..])]`"
     )]
     CollectionNotFound,
     /// The server has no such API.
@@ -101,7 +104,8 @@ pub enum Error {
     DocumentConflict(CollectionName, Box<Header>),
     /// Two documents emit the same key in a unique view.
     #[error(
-        "document {} has the same key as document {} in the unique view `{view}`: change one of them",
+        "document {} has the same key as document {} in the unique view `{view}`: change one of \
+         them",
         display::IdOf(conflicting_document),
         display::IdOf(existing_document)
     )]
@@ -136,8 +140,8 @@ pub enum Error {
     InvalidCredentials,
     /// The view has no reduce function.
     #[error(
-        "the view has no `reduce` function: write one, or use a built-in reduction with the argument `reduce` of \
-         `#[view(..)]`"
+        "the view has no `reduce` function: write one, or use a built-in reduction with the \
+         argument `reduce` of `#[view(..)]`"
     )]
     ReduceUnimplemented,
     /// A key-value operation would store NaN.
@@ -163,7 +167,8 @@ pub enum Error {
     IncompleteView(Box<IncompleteView>),
     /// The natural id in the contents of a document is not the id that it is stored under.
     #[error(
-        "{} has the natural id {} in its contents: an id cannot change, so delete the document and insert another one",
+        "{} has the natural id {} in its contents: an id cannot change, so delete the document \
+         and insert another one",
         display::Document(collection, id),
         display::Id(natural_id)
     )]
@@ -227,12 +232,14 @@ pub enum Error {
     ReferenceNotFound(Box<BrokenReference>),
     /// A transaction deletes a document that a field with `on_delete = restrict` still refers to.
     #[error(
-        "{0}, which therefore cannot be deleted: remove the reference first, or in the same transaction"
+        "{0}, which therefore cannot be deleted: remove the reference first, or in the same \
+         transaction"
     )]
     DocumentReferenced(Box<BrokenReference>),
-    /// Other writers have changed what a [transaction](crate::transact) read. It has written nothing.
+    /// Other writers have changed what a [transaction](crate::transaction) read. It has written nothing.
     #[error(
-        "other writers changed what the transaction read from `{collection}` (attempts: {attempts}): retry it, read less, or use field updates"
+        "other writers changed what the transaction read from `{collection}` (attempts: \
+         {attempts}): retry it, read less, or use field updates"
     )]
     TransactionConflict {
         /// The collection of the last conflict.
@@ -429,7 +436,7 @@ impl Error {
 }
 
 crate::impl_from! { for Error:
-    |error: crate::serialization::Error| Self::other("pot", error);
+    |error: crate::value::serialization::Error| Self::other("pot", error);
     #[cfg(feature = "compat")]
     |error: transmog_pot::pot::Error| Self::other("pot", error);
     [T] |error: InsertError<T>| error.error;

@@ -4,7 +4,7 @@ use std::fmt::{self, Display};
 
 use serde::{Deserialize, Serialize};
 
-use crate::names::CollectionName;
+use crate::value::names::CollectionName;
 
 /// The reason why a validator refuses a document. [`Error::refused`](crate::Error::refused) makes one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

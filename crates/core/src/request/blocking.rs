@@ -9,7 +9,7 @@ use std::thread::{self, Thread};
 
 use super::{AsyncService, Request, Response, Service};
 use crate::Result;
-use crate::query::{AsyncPages, Page, Pages, Selection};
+use crate::request::page::{AsyncPages, Page, Pages, Selection};
 
 /// The blocking form of an [`AsyncService`], or of its pages.
 #[derive(Debug)]

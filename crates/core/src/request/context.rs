@@ -3,8 +3,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::query::{Bookmark, ReadLevel};
-use crate::transaction::WriteToken;
+use crate::request::write::WriteToken;
+use crate::request::{Bookmark, ReadLevel};
 
 /// The options that accompany a [`Request`](super::Request) through the layers.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]

@@ -7,19 +7,22 @@
 use arc_bytes::serde::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::{Effect, Needs, Resource, WatchRequest};
-use crate::key::range::Range;
-use crate::keyvalue::{Command, KeyOperation, KeyRange, KeyTransaction};
-use crate::names::CollectionName;
-use crate::permissions::bonsai::DatabaseAction::{self, Document, KeyValue, View};
-use crate::permissions::bonsai::{
+use super::change::WatchRequest;
+use super::{Effect, Needs, Resource};
+use crate::auth::builtin::DatabaseAction;
+use crate::auth::builtin::DatabaseAction::{Document, KeyValue, View};
+use crate::auth::builtin::{
     DocumentAction, KeyValueAction, PubSubAction, TransactionAction, ViewAction,
 };
-use crate::query::include::Include;
-use crate::query::{Selection, ViewQuery};
-use crate::record::DocumentId;
-use crate::statement::{Aggregation, Query};
-use crate::transaction::{Operation, Transaction};
+use crate::request::keyvalue::{Command, KeyOperation, KeyRange, KeyTransaction};
+use crate::request::page::Selection;
+use crate::request::query::ViewQuery;
+use crate::request::query::include::Include;
+use crate::request::query::{Aggregation, Query};
+use crate::request::write::{Operation, Transaction};
+use crate::value::key::range::Range;
+use crate::value::names::CollectionName;
+use crate::value::record::DocumentId;
 
 /// An operation on a database. Each variant names the [`Response`](super::Response) that it gets.
 ///

@@ -7,7 +7,7 @@ pub enum Effect {
     Read,
     /// Executing it twice has the same result as executing it once.
     Idempotent,
-    /// It commits its result under its [`WriteToken`](crate::transaction::WriteToken), so a retry returns that result, also after a
+    /// It commits its result under its [`WriteToken`](crate::request::write::WriteToken), so a retry returns that result, also after a
     /// restart or on another node.
     Transaction,
     /// It is deduplicated by its token on all nodes of a cluster. A single server acknowledges it without a commit, and treats it

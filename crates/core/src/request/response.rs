@@ -5,14 +5,16 @@ use arc_bytes::serde::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::catalog::{Database, SchemaSummary};
-use crate::key::timestamp::Timestamp;
-use crate::keyvalue::{AppliedWithKeys, Output};
-use crate::mapping::MappedSerializedValue;
-use crate::query::include::Included;
-use crate::query::{Page, TransactionsAfter};
-use crate::record::{DocumentId, OwnedDocument};
-use crate::statement::{Explanation, Group, SearchStatistics};
-use crate::transaction::{Executed, OperationResult};
+use crate::request::change::Executed;
+use crate::request::change::TransactionsAfter;
+use crate::request::keyvalue::{AppliedWithKeys, Output};
+use crate::request::page::Page;
+use crate::request::query::include::Included;
+use crate::request::query::{Explanation, Group, SearchStatistics};
+use crate::request::write::OperationResult;
+use crate::value::key::timestamp::Timestamp;
+use crate::value::mapping::MappedSerializedValue;
+use crate::value::record::{DocumentId, OwnedDocument};
 use crate::{Error, Result};
 
 macro_rules! responses {

@@ -8,8 +8,8 @@ use bonsaidb_macros::twin;
 use super::{Request, Response};
 use crate::Result;
 #[cfg(feature = "async")]
-use crate::query::AsyncPages;
-use crate::query::{Pages, Selection};
+use crate::request::page::AsyncPages;
+use crate::request::page::{Pages, Selection};
 
 /// The page size of streams, in bytes: large enough to amortize a seek, and small enough not to delay other requests.
 pub const PAGE_BYTES: usize = 64 << 10;

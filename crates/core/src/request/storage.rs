@@ -6,10 +6,10 @@
 use serde::{Deserialize, Serialize};
 
 use super::{Effect, Needs, Resource};
-use crate::auth::SensitiveString;
-use crate::names::SchemaName;
-use crate::permissions::bonsai::ServerAction;
-use crate::record::NamedReference;
+use crate::auth::builtin::ServerAction;
+use crate::auth::login::SensitiveString;
+use crate::value::names::SchemaName;
+use crate::value::record::NamedReference;
 
 /// A user, group or role, by name or id.
 type Named = NamedReference<'static, u64>;

@@ -1,9 +1,11 @@
 //! The definitions that `#[access]`, `#[membership]` and validators add to a schema, and the schemas that are refused.
 
-use bonsaidb_core::access::{self, Audience, Grant, Write};
+use bonsaidb_core::access;
+use bonsaidb_core::access::{Audience, Write};
 use bonsaidb_core::connection::Session;
 use bonsaidb_core::document::{BorrowedDocument, DocumentId};
-use bonsaidb_core::filter::Segment;
+use bonsaidb_core::internal::catalog::rules::Grant;
+use bonsaidb_core::internal::expr::syntax::Segment;
 use bonsaidb_core::key::{Key, KeyEncoding};
 use bonsaidb_core::permissions::bonsai::{
     BonsaiAction, DatabaseAction, DocumentAction, document_resource_name, parse_action_name,

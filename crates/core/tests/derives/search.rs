@@ -6,14 +6,13 @@ use std::collections::{BTreeSet, HashSet, VecDeque};
 use bonsaidb_core::Result;
 use bonsaidb_core::connection::Connection;
 use bonsaidb_core::field::{Fields, root};
+use bonsaidb_core::internal::catalog::search::SearchDefinition;
 use bonsaidb_core::key::{Key, KeyFormat};
 use bonsaidb_core::schema::{
     Collection, CollectionName, DefaultSerialization, Qualified, Ref, Schema, Schematic,
     SerializedCollection,
 };
-use bonsaidb_core::search::{
-    HasSearchIndex, SearchDeclaration, SearchDefinition, SearchText, Searchable,
-};
+use bonsaidb_core::search::{HasSearchIndex, SearchDeclaration, SearchText, Searchable};
 use bonsaidb_local::Database;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use serde::de::DeserializeOwned;
@@ -115,9 +114,9 @@ fn every_kind_of_text_is_found() {
     });
     let db = open::<Kinds>();
     Kinds::push(serde_json::from_value(document).unwrap(), &db).unwrap();
-    for text in
-        "title:a color:red lists:b sorted:c hashed:d pair:e slice:f author.name:g flat.name:h"
-            .split(' ')
+    for text in "title:a color:red lists:b sorted:c hashed:d pair:e slice:f author.name:g \
+                 flat.name:h"
+        .split(' ')
     {
         assert_eq!(Kinds::search(&db, text).count().unwrap(), 1, "{text}");
     }

@@ -10,9 +10,9 @@ use std::borrow::Cow;
 use std::marker::PhantomData;
 use std::sync::Mutex;
 
-use bonsaidb_core::evaluate::Evaluator;
 use bonsaidb_core::field::{Fields, root};
-use bonsaidb_core::filter::{Comparison, Filter, Literal, Test};
+use bonsaidb_core::internal::expr::evaluate::Evaluator;
+use bonsaidb_core::internal::expr::syntax::{Comparison, Filter, Literal, Test};
 use bonsaidb_core::schema::Collection;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};

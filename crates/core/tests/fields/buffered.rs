@@ -4,9 +4,9 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
-use bonsaidb_core::evaluate::Evaluator;
 use bonsaidb_core::field::{Fields, root};
-use bonsaidb_core::filter::{Change, Edit, Literal, Update};
+use bonsaidb_core::internal::expr::evaluate::Evaluator;
+use bonsaidb_core::internal::expr::syntax::{Change, Edit, Literal, Update};
 use bonsaidb_core::schema::Collection;
 use jiff::Timestamp;
 use rust_decimal::Decimal;

@@ -1,10 +1,10 @@
 //! Tests of equality by serde value, for types whose equal values have several serialized forms.
 
 use bonsaidb_core::Result;
-use bonsaidb_core::evaluate::{Contents, Evaluator};
 use bonsaidb_core::field::root;
-use bonsaidb_core::filter::{Comparison, Filter, Literal, Number, Test};
 use bonsaidb_core::find::Findable;
+use bonsaidb_core::internal::expr::evaluate::{Contents, Evaluator};
+use bonsaidb_core::internal::expr::syntax::{Comparison, Filter, Literal, Number, Test};
 use bonsaidb_core::schema::{Collection, SerializedCollection};
 use bonsaidb_local::Database;
 use bonsaidb_local::config::{Builder, StorageConfiguration};

@@ -4,8 +4,8 @@ use std::cell::Cell;
 use std::cmp::Ordering;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use bonsaidb_core::evaluate::{Contents, Evaluator};
 use bonsaidb_core::field::{Condition, Field, root};
+use bonsaidb_core::internal::expr::evaluate::{Contents, Evaluator};
 use bonsaidb_core::key::KeyEncoding;
 use bonsaidb_core::keyvalue::Timestamp;
 use bonsaidb_core::schema::Collection;

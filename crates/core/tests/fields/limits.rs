@@ -1,8 +1,8 @@
 //! Tests that no filter overflows the stack or takes unbounded work, however it was made.
 
-use bonsaidb_core::evaluate::Evaluator;
 use bonsaidb_core::field::{Condition, root};
-use bonsaidb_core::filter::{DEPTH_MAX, Filter, PARTS_MAX};
+use bonsaidb_core::internal::expr::evaluate::Evaluator;
+use bonsaidb_core::internal::expr::syntax::{DEPTH_MAX, Filter, PARTS_MAX};
 use bonsaidb_core::serialization::{from_slice, to_vec};
 
 use super::typed::{Bug, bugs};

@@ -18,8 +18,8 @@ mod untyped;
 mod updates;
 
 use bonsaidb_core::Result;
-use bonsaidb_core::evaluate::{Contents, Evaluator};
-use bonsaidb_core::filter::Filter;
+use bonsaidb_core::internal::expr::evaluate::{Contents, Evaluator};
+use bonsaidb_core::internal::expr::syntax::Filter;
 use bonsaidb_core::schema::{Collection, SerializedCollection, versions};
 use bonsaidb_pot::Dictionary;
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bonsaidb_core::field::{Fields, root};
-use bonsaidb_core::filter::Segment;
+use bonsaidb_core::internal::expr::syntax::Segment;
 use bonsaidb_core::schema::{Collection, SerializedCollection};
 use bonsaidb_core::serialization::to_vec;
 use serde::{Deserialize, Deserializer, Serialize};

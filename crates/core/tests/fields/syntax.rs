@@ -1,7 +1,7 @@
 //! Tests of text filters on dynamic values: semantics, parse errors and limits.
 
-use bonsaidb_core::filter::{Comparison, Filter, Literal, Number, Order, Test};
-use bonsaidb_core::json::Json;
+use bonsaidb_core::internal::expr::syntax::{Comparison, Filter, Literal, Number, Order, Test};
+use bonsaidb_core::internal::value::json::Json;
 use bonsaidb_core::serialization::{Value, from_slice, to_vec};
 use proptest::prelude::*;
 
@@ -70,7 +70,8 @@ fn errors_report_their_column() {
     let error = |text: &str| text.parse::<Filter>().unwrap_err();
     assert_eq!(
         error("état == Open").to_string(),
-        "expected a value (text needs quotes, another field `@.`) at column 9 of the filter, before `Open`"
+        "expected a value (text needs quotes, another field `@.`) at column 9 of the filter, \
+         before `Open`"
     );
     for (text, column) in [
         ("", 1),

@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 use std::time::SystemTime;
 
 use bonsaidb_core::field::root;
-use bonsaidb_core::filter::Filter;
+use bonsaidb_core::internal::expr::syntax::Filter;
 use bonsaidb_core::schema::Collection;
 use serde::{Deserialize, Serialize};
 

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::ops::Bound::{Excluded, Included, Unbounded};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use bonsaidb_core::evaluate::{Evaluator, Predicate};
 use bonsaidb_core::field::{Condition, Fields, path_of, root};
+use bonsaidb_core::internal::expr::evaluate::{Evaluator, Predicate};
 use bonsaidb_core::key::Key;
 use bonsaidb_core::key::time::TimestampAsSeconds;
 use bonsaidb_core::schema::Collection;
@@ -254,7 +254,7 @@ fn rust_names_lead_through_options() {
         first: Option<Line>,
     }
 
-    let evaluator = bonsaidb_core::evaluate::Evaluator::of::<Order>();
+    let evaluator = bonsaidb_core::internal::expr::evaluate::Evaluator::of::<Order>();
     let column = evaluator.column(&["first".into(), "price".into()]).unwrap();
     assert_eq!(column.rust_names(), Some(vec!["first", "price"]));
 }

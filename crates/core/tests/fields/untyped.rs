@@ -1,9 +1,10 @@
 //! Tests of comparisons and orders in a program that lacks the type of the documents. They used to go by the stored text.
 
 use bonsaidb_core::Result;
-use bonsaidb_core::evaluate::Evaluator;
-use bonsaidb_core::filter::{Filter, parse_paths};
-use bonsaidb_core::schema::{Collection, DescribedCollection, Qualified, SchemaName, Schematic};
+use bonsaidb_core::internal::catalog::DescribedCollection;
+use bonsaidb_core::internal::expr::evaluate::Evaluator;
+use bonsaidb_core::internal::expr::syntax::{Filter, parse_paths};
+use bonsaidb_core::schema::{Collection, Qualified, SchemaName, Schematic};
 use bonsaidb_core::serialization::to_vec;
 use serde::Serialize;
 

@@ -1,9 +1,9 @@
 //! Tests of field updates: each equals a change in Rust, or fails.
 
 use bonsaidb_core::Result;
-use bonsaidb_core::evaluate::Evaluator;
 use bonsaidb_core::field::{Changes, root};
-use bonsaidb_core::filter::{Edit, Literal, Update};
+use bonsaidb_core::internal::expr::evaluate::Evaluator;
+use bonsaidb_core::internal::expr::syntax::{Edit, Literal, Update};
 use bonsaidb_core::schema::SerializedCollection;
 use proptest::prelude::*;
 

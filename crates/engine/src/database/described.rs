@@ -3,10 +3,11 @@
 
 use bonsaidb_core as core;
 use bonsaidb_core::document::BorrowedDocument;
+use bonsaidb_core::internal::catalog::DescribedCollection;
 use bonsaidb_core::key::{KeyDescription, KeyLayout};
 use bonsaidb_core::schema::reductions::Shape;
 use bonsaidb_core::schema::view::{self, ViewUpdatePolicy, map};
-use bonsaidb_core::schema::{CollectionName, DescribedCollection, SchemaName, Schematic, ViewName};
+use bonsaidb_core::schema::{CollectionName, SchemaName, Schematic, ViewName};
 use bonsaidb_store::Snapshot;
 
 use crate::Result;

@@ -9,7 +9,7 @@ use std::ops::Deref;
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 
 use bonsaidb_core as core;
-use bonsaidb_core::find::{Aggregation, Query};
+use bonsaidb_core::internal::request::query::{Aggregation, Query};
 use bonsaidb_core::schema::{Schematic, ViewName};
 use bonsaidb_store::{self as store, Scope};
 
@@ -21,13 +21,13 @@ use super::table_setup::{
 use super::unknown_schema::{self, UnknownItem};
 use crate::context::Context;
 use crate::documents::{self, Collection};
-use crate::find::Prepared;
 use crate::housekeeping::Housekeeper;
 use crate::idempotency::IDEMPOTENCY_TABLE;
 use crate::index::Indexes;
 use crate::kv::KeyValueStore;
 use crate::live::Dispatcher;
 use crate::options::EngineOptions;
+use crate::query::Prepared;
 use crate::replica::ReplicaState;
 use crate::statistics::ViewStatistics;
 use crate::sync::lock;
@@ -96,7 +96,11 @@ impl Engine {
         outdated: Option<&Self>,
     ) -> Result<Self> {
         if !cfg!(feature = "access") && schematic.is_governed() {
-            return Err(core::Error::unsupported(format!("database `{name}` has access rules or validators: enable the feature `access` of `bonsaidb-local`")).into());
+            return Err(core::Error::unsupported(format!(
+                "database `{name}` has access rules or validators: enable the feature `access` of \
+                 `bonsaidb-local`"
+            ))
+            .into());
         }
         recovery_marker::check_absent(name, &store.snapshot()?)?;
         description::check_key_types(name, &store.snapshot()?, &schematic)?;
@@ -249,7 +253,8 @@ impl Engine {
         encryption::check_key(&view.encryption_key)?;
         if self.store.is_replicated() && !self.options.read_only && view.tables().is_err() {
             let text = format!(
-                "the program of the leader lacks view `{name}`, or has another version of it or of its documents: run the same program on every node"
+                "the program of the leader lacks view `{name}`, or has another version of it or \
+                 of its documents: run the same program on every node"
             );
             return Err(core::Error::unavailable(text).into());
         }
@@ -262,7 +267,7 @@ impl Engine {
             #[cfg(feature = "search")]
             return Prepared::search(&self.context, &self.indexes, query, aggregation);
             #[cfg(not(feature = "search"))]
-            return Err(crate::find::search_disabled(&query));
+            return Err(crate::query::search_disabled(&query));
         }
         Prepared::new(&self.context, &self.views, query, aggregation)
     }

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use bonsaidb_core::document::DocumentId;
-use bonsaidb_core::evaluate::ChangedFields;
+use bonsaidb_core::internal::expr::evaluate::ChangedFields;
 use bonsaidb_store::{self as store, Entry, Plan, Read, Scope, TableId};
 
 use super::kinds::KINDS;

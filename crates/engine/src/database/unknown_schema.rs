@@ -2,9 +2,9 @@
 
 use std::fmt::{self, Display};
 
+use bonsaidb_core::internal::catalog::search::SearchDefinition;
 use bonsaidb_core::schema::view::ViewUpdatePolicy::Unique;
 use bonsaidb_core::schema::{CollectionName, Schematic, ViewName};
-use bonsaidb_core::search::SearchDefinition;
 use bonsaidb_store::Snapshot;
 
 use super::kinds::stored_indexes;
@@ -84,7 +84,8 @@ pub(super) fn find(
     for item in &items {
         tracing::warn!(
             db.namespace = database,
-            "the schema of this program lacks {item}: a newer program has added it, or this one has removed it"
+            "the schema of this program lacks {item}: a newer program has added it, or this one \
+             has removed it"
         );
     }
     Ok(items)

@@ -7,7 +7,7 @@
 
 use std::ops::ControlFlow;
 
-use bonsaidb_core::evaluate::{ChangedFields, ReadFields};
+use bonsaidb_core::internal::expr::evaluate::{ChangedFields, ReadFields};
 use bonsaidb_store::{LogIndex, Plan, Read, Snapshot, TableId};
 
 use super::packed;

@@ -8,8 +8,8 @@ use std::sync::{Arc, OnceLock};
 
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::document::KeyId;
-use bonsaidb_core::evaluate::{ChangedFields, FieldBits, ReadFields};
-use bonsaidb_core::schema::checked;
+use bonsaidb_core::internal::expr::evaluate::{ChangedFields, FieldBits, ReadFields};
+use bonsaidb_core::internal::value::record::natural_id_cache as checked;
 use bonsaidb_core::schema::contents::Decode;
 use bonsaidb_core::schema::view::{self, ViewKind};
 use bonsaidb_core::schema::{CollectionName, Schematic};

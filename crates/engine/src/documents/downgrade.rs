@@ -4,7 +4,8 @@
 //! server.
 
 use bonsaidb_core::document::DocumentId;
-use bonsaidb_core::schema::{CollectionName, FindUnknownFields, Schematic, versions};
+use bonsaidb_core::internal::catalog::unknown_fields::FindUnknownFields;
+use bonsaidb_core::schema::{CollectionName, Schematic, versions};
 use bonsaidb_core::{self as core, NewerDocument};
 use bonsaidb_store::{Plan, Snapshot};
 

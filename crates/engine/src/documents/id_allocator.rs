@@ -11,8 +11,8 @@ use std::sync::{Arc, OnceLock};
 
 use bonsaidb_core as core;
 use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::internal::catalog::NextId;
 use bonsaidb_core::key::NextValueError;
-use bonsaidb_core::schema::NextId;
 
 use super::id_share::{IdShare, IntegerKey};
 use crate::sync::Latch;
@@ -124,7 +124,8 @@ impl IdAllocator {
             }
             id = before_run.or(Some(next));
         }
-        let text = "this database may assign none of the next values of the primary key: insert the document with an id";
+        let text = "this database may assign none of the next values of the primary key: insert \
+                    the document with an id";
         Err(core::Error::unsupported(text).into())
     }
 

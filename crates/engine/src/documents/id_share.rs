@@ -137,8 +137,9 @@ mod tests {
     use std::sync::Arc;
 
     use bonsaidb_core as core;
+    use bonsaidb_core::internal::catalog::NextId;
     use bonsaidb_core::key::Key;
-    use bonsaidb_core::schema::{CollectionName, NextId, Qualified};
+    use bonsaidb_core::schema::{CollectionName, Qualified};
 
     use super::super::id_allocator::IdAllocator;
     use super::*;

@@ -105,8 +105,9 @@ impl IdAssigner {
     fn set_share(&mut self, collection: &Collection, share: IdShare) -> Result<()> {
         if !collection.ids.can_assign(share)? {
             let text = format!(
-                "collection `{}` assigns no ids after a forced failover, since the old leader may have assigned \
-                 any value of its primary key: insert the document with an id, or use a key such as `u64`",
+                "collection `{}` assigns no ids after a forced failover, since the old leader may \
+                 have assigned any value of its primary key: insert the document with an id, or \
+                 use a key such as `u64`",
                 collection.name
             );
             return Err(core::Error::unsupported(text).into());

@@ -3,7 +3,7 @@
 //! Writes enforce the equality, but documents may predate the attribute or the version of the type, or come from a backup. A row of the
 //! meta table names the field and version under which all were written. Without it, one scan in each process decides.
 
-use bonsaidb_core::filter::DisplayPath;
+use bonsaidb_core::internal::expr::syntax::DisplayPath;
 use bonsaidb_core::schema::{CollectionName, Qualified, Schematic};
 use bonsaidb_store::{Plan, Read, Scope, Snapshot};
 

@@ -5,8 +5,8 @@
 
 use std::borrow::Cow;
 
-use bonsaidb_core::display;
 use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::internal::error::display;
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_store::{Scope, Snapshot, TableId};
 

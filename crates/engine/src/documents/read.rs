@@ -3,9 +3,11 @@
 use std::ops::{Bound, ControlFlow};
 
 use bonsaidb_core as core;
-use bonsaidb_core::connection::{self, DamagedDocument, FlatDocuments, Page, Range, Sort};
-use bonsaidb_core::display;
+use bonsaidb_core::connection;
+use bonsaidb_core::connection::{Range, Sort};
 use bonsaidb_core::document::{DocumentId, Header, OwnedDocument};
+use bonsaidb_core::internal::error::display;
+use bonsaidb_core::internal::request::page::{DamagedDocument, FlatDocuments, Page};
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_store::{self as store, Direction, KeyGap, Read};
 

@@ -34,7 +34,8 @@ pub enum Error {
     TransactionTooLarge,
     /// A retry arrived after a later write in the same slot had replaced its idempotency record.
     #[error(
-        "write {number} of slot {slot} was followed by write {last} already, and its result is no longer stored"
+        "write {number} of slot {slot} was followed by write {last} already, and its result is no \
+         longer stored"
     )]
     OutdatedWrite {
         /// The slot of the client.
@@ -46,7 +47,8 @@ pub enum Error {
     },
     /// Two different transactions used the same idempotency token.
     #[error(
-        "write {number} of slot {slot} was another transaction: an idempotency token must not be reused"
+        "write {number} of slot {slot} was another transaction: an idempotency token must not be \
+         reused"
     )]
     ReusedWriteToken {
         /// The slot of the client.
@@ -70,7 +72,8 @@ pub enum Error {
     },
     /// An increment or decrement met a key that holds bytes.
     #[error(
-        "the key holds bytes, which cannot be incremented or decremented: set it with `set_numeric_key`"
+        "the key holds bytes, which cannot be incremented or decremented: set it with \
+         `set_numeric_key`"
     )]
     NotANumber,
     /// A condition of a key-value transaction does not hold. It aborts the plan; callers get `None`.
@@ -125,18 +128,21 @@ pub enum Error {
     CommandLinePassword(ReadPasswordError),
     /// The backup location is empty.
     #[error(
-        "there is no backup in this location: specify the backup's own folder, not a parent or a subfolder"
+        "there is no backup in this location: specify the backup's own folder, not a parent or a \
+         subfolder"
     )]
     NoBackup,
     /// A full restore was attempted on a location with incremental backups.
     #[error(
-        "this location has incremental backups: restore them with `IncrementalBackups::restore`, or the command `backups restore`"
+        "this location has incremental backups: restore them with `IncrementalBackups::restore`, \
+         or the command `backups restore`"
     )]
     IsIncrementalBackup,
     /// The backup was interrupted.
     #[error(
-        "the backup was not finished: make it again, or restore another one. To restore its partial contents, add the line \
-         `unchecked` to the object `databases` in `_backup` of database `_admin`"
+        "the backup was not finished: make it again, or restore another one. To restore its \
+         partial contents, add the line `unchecked` to the object `databases` in `_backup` of \
+         database `_admin`"
     )]
     UnfinishedBackup,
     /// A backup does not have a database that is to be restored from it.
@@ -151,8 +157,9 @@ pub enum Error {
     /// and stored everything else. A restore from several repositories found databases in none of them, and restored
     /// the rest.
     #[error(
-        "everything was copied but {count} damaged or missing documents, keys, records or databases, of which there may be an earlier state: \
-         `Storage::verify` lists what is damaged in a storage. The first: {first}"
+        "everything was copied but {count} damaged or missing documents, keys, records or \
+         databases, of which there may be an earlier state: `Storage::verify` lists what is \
+         damaged in a storage. The first: {first}"
     )]
     IncompleteBackup {
         /// The number of damaged or missing items.
@@ -163,8 +170,9 @@ pub enum Error {
     /// A restore would lose the documents of a collection that the schema lacks.
     /// `RestoreOptions::skip_unknown_collections` accepts that.
     #[error(
-        "the backup of database `{database}` has documents of `{collection}`, which the schema lacks: add that collection to the \
-         schema, or leave it out with `RestoreOptions::skip_unknown_collections`. A restore into a new database keeps them, \
+        "the backup of database `{database}` has documents of `{collection}`, which the schema \
+         lacks: add that collection to the schema, or leave it out with \
+         `RestoreOptions::skip_unknown_collections`. A restore into a new database keeps them, \
          unless the backup is of 0.5"
     )]
     UnknownCollectionInBackup {
@@ -175,8 +183,9 @@ pub enum Error {
     },
     /// No incremental backup has the state of a database after a transaction.
     #[error(
-        "no backup has database `{database}` as it was after transaction {transaction}: the transaction is not backed up yet, history was disabled then, or the \
-         backup is damaged or was removed"
+        "no backup has database `{database}` as it was after transaction {transaction}: the \
+         transaction is not backed up yet, history was disabled then, or the backup is damaged or \
+         was removed"
     )]
     StateNotInBackups {
         /// The database.
@@ -186,7 +195,8 @@ pub enum Error {
     },
     /// A restore into an existing database exceeds the 1 GiB of one transaction.
     #[error(
-        "database `{database}` already exists, so the restore is one transaction and limited to 1 GiB: delete it first, or restore it under another name with `Storage::restore_with`"
+        "database `{database}` already exists, so the restore is one transaction and limited to 1 \
+         GiB: delete it first, or restore it under another name with `Storage::restore_with`"
     )]
     RestoreTooLarge {
         /// The database.
@@ -227,7 +237,8 @@ pub enum Error {
     },
     /// The recovery of a database was interrupted.
     #[error(
-        "the recovery of database `{database}` was interrupted: recover it again (`recover_database`, with the feature `maintenance`)"
+        "the recovery of database `{database}` was interrupted: recover it again \
+         (`recover_database`, with the feature `maintenance`)"
     )]
     UnfinishedRecovery {
         /// The database.
@@ -275,8 +286,8 @@ pub enum Error {
     /// The documents of a collection have keys of another type than the schema declares.
     #[error(
         "the documents of `{collection}` in database `{database}` have primary keys of the type \
-         {former}, and the schema says {wanted}: open it with the former type, or give the collection another \
-         name and copy the documents into it"
+         {former}, and the schema says {wanted}: open it with the former type, or give the \
+         collection another name and copy the documents into it"
     )]
     ChangedPrimaryKey {
         /// The database.
@@ -291,9 +302,10 @@ pub enum Error {
     /// A view is not up to date, and the storage was opened read-only. With
     /// [`AccessPolicy::NoUpdate`](core::connection::AccessPolicy::NoUpdate) a lazy view serves its stale index.
     #[error(
-        "view `{view}` is not up to date, and nothing can be indexed in a storage that is opened read-only: run the command \
-         `reindex`, or query it with write access. `AccessPolicy::NoUpdate` (in commands and by HTTP: `stale`) returns the entries that \
-         it has; their documents may need the program's types"
+        "view `{view}` is not up to date, and nothing can be indexed in a storage that is opened \
+         read-only: run the command `reindex`, or query it with write access. \
+         `AccessPolicy::NoUpdate` (in commands and by HTTP: `stale`) returns the entries that it \
+         has; their documents may need the program's types"
     )]
     OutdatedView {
         /// The view.
@@ -339,13 +351,15 @@ pub enum VaultError {
     Initializing(String),
     /// The vault key storage has no key for this storage.
     #[error(
-        "there is no vault key for this storage: put the key back, by default into its folder `vault-keys`, or configure the `vault_key_storage` that has it"
+        "there is no vault key for this storage: put the key back, by default into its folder \
+         `vault-keys`, or configure the `vault_key_storage` that has it"
     )]
     VaultKeyNotFound,
     /// An encrypted backup would be lost together with the storage.
     #[error(
-        "the vault key is in the folder of the storage, and encrypted backups cannot be read without it: give the configuration a \
-         `vault_key_storage` elsewhere, or make the backups `plain`"
+        "the vault key is in the folder of the storage, and encrypted backups cannot be read \
+         without it: give the configuration a `vault_key_storage` elsewhere, or make the backups \
+         `plain`"
     )]
     VaultKeyInDataFolder,
 }

@@ -213,8 +213,9 @@ impl Trimmer {
 mod tests {
     use std::sync::{Arc, mpsc};
 
+    use bonsaidb_core::internal::request::write::WriteToken;
     use bonsaidb_core::schema::Collection;
-    use bonsaidb_core::transaction::{Operation, Transaction, WriteToken};
+    use bonsaidb_core::transaction::{Operation, Transaction};
     use bonsaidb_store::{Direction, Read};
     use serde::{Deserialize, Serialize};
 

@@ -3,9 +3,10 @@
 //! It is stored, so it must be stable across builds. It hashes the fields directly, because Pot's output depends on the
 //! addresses of field names.
 
+use bonsaidb_core::internal::request::write::{Modification, Target};
 use bonsaidb_core::keyvalue::{self, KeyCheck, KeyTransaction, SetCommand, Timestamp, Value};
 use bonsaidb_core::schema::Qualified;
-use bonsaidb_core::transaction::{Command, Modification, Operation, Target};
+use bonsaidb_core::transaction::{Command, Operation};
 use crc32fast::Hasher;
 
 use crate::kv::Entry;
@@ -188,9 +189,9 @@ mod tests {
 
     #[test]
     fn every_part_of_a_modification_but_its_budget_affects_the_checksum() {
-        use bonsaidb_core::filter::{Change, Edit, Filter, Literal, Update};
-        use bonsaidb_core::find::Query;
-        use bonsaidb_core::transaction::Mutation;
+        use bonsaidb_core::internal::expr::syntax::{Change, Edit, Filter, Literal, Update};
+        use bonsaidb_core::internal::request::query::Query;
+        use bonsaidb_core::internal::request::write::Mutation;
 
         let name = CollectionName::private("notes");
         let query = |change: fn(&mut Query)| {

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, HashMap};
 use std::time::Instant;
 
-use bonsaidb_core::transaction::WriteToken;
+use bonsaidb_core::internal::request::write::WriteToken;
 
 use super::{Record, SlotKey, slot_key};
 use crate::Result;

@@ -6,13 +6,13 @@
 //! - The [`table`] of a database has the records that commit with a transaction. They survive restarts, and are replicated.
 //! - The [`MemoryTier`] has the records of all other writes, such as buffered key-value writes and calls of custom APIs.
 //!
-//! The [`Effect`](bonsaidb_core::request::Effect) of a request selects the tier.
+//! The [`Effect`](bonsaidb_core::internal::request::Effect) of a request selects the tier.
 
 mod checksum;
 mod memory;
 mod table;
 
-use bonsaidb_core::transaction::WriteToken;
+use bonsaidb_core::internal::request::write::WriteToken;
 pub use memory::MemoryTier;
 pub(crate) use table::IdempotentWrite;
 pub use table::{IDEMPOTENCY_TABLE, expired, remove_expired, verify};

@@ -17,9 +17,10 @@
 use std::ops::{Bound, ControlFlow};
 
 use bonsaidb_core::document::{Header, Revision};
+use bonsaidb_core::internal::request::write::WriteToken;
 use bonsaidb_core::keyvalue::{AppliedWithKeys, KeyTransaction, Output};
 use bonsaidb_core::serialization;
-use bonsaidb_core::transaction::{Command, Operation, OperationResult, WriteToken};
+use bonsaidb_core::transaction::{Command, Operation, OperationResult};
 use bonsaidb_store::{Direction, Plan, Read, Snapshot, TableId};
 
 use super::checksum::checksum;

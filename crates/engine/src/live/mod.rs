@@ -17,8 +17,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::{Duration, Instant};
 
-use bonsaidb_core::filter::Filter;
-use bonsaidb_core::request::WatchRequest;
+use bonsaidb_core::internal::expr::syntax::Filter;
+use bonsaidb_core::internal::request::change::WatchRequest;
 
 use self::subscriptions::Subscriptions;
 pub use self::waiters::{FilterHash, Registration, Waiters};

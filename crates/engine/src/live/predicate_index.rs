@@ -9,7 +9,7 @@ use std::ops::Bound;
 use std::slice;
 
 use bonsaidb_core::Result;
-use bonsaidb_core::evaluate::{Column, Predicate, Row};
+use bonsaidb_core::internal::expr::evaluate::{Column, Predicate, Row};
 use bonsaidb_core::key::append_sort_key;
 
 /// The number of signatures beyond which a new one has only its first field. Beyond twice as many it has none, and its predicates
@@ -139,9 +139,9 @@ fn equality(conjunct: &Predicate) -> Option<Equality<'_>> {
 
 #[cfg(test)]
 mod tests {
-    use bonsaidb_core::evaluate::{Contents, Evaluator};
     use bonsaidb_core::field::root;
-    use bonsaidb_core::filter::{Filter, Literal, Segment, Test};
+    use bonsaidb_core::internal::expr::evaluate::{Contents, Evaluator};
+    use bonsaidb_core::internal::expr::syntax::{Filter, Literal, Segment, Test};
     use bonsaidb_core::schema::Collection;
     use serde::{Deserialize, Serialize};
 

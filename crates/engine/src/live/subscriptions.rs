@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use bonsaidb_core as core;
 use bonsaidb_core::document::OwnedDocument;
-use bonsaidb_core::evaluate::{Contents, Evaluator, Predicate};
-use bonsaidb_core::filter::Filter;
-use bonsaidb_core::request::WatchRequest;
+use bonsaidb_core::internal::expr::evaluate::{Contents, Evaluator, Predicate};
+use bonsaidb_core::internal::expr::syntax::Filter;
+use bonsaidb_core::internal::request::change::WatchRequest;
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::transaction::DocumentChanges;
 use bonsaidb_store::Snapshot;
@@ -232,7 +232,8 @@ impl Subscriptions {
                 one.owner == Some(owner) && !waiters.contains(one.waiter)
             });
             if !fits(&self.bytes) {
-                let text = "there are too many different live queries on this database: end some, or shorten their filters";
+                let text = "there are too many different live queries on this database: end some, \
+                            or shorten their filters";
                 return Err(core::Error::limit_exceeded(text).into());
             }
         }

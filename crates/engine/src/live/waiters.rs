@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use bonsaidb_core::circulate::flume::Sender;
 use bonsaidb_core::document::Revision;
-use bonsaidb_core::request::WatchRequest;
+use bonsaidb_core::internal::request::change::WatchRequest;
 use bonsaidb_core::{Error, Result, serialization};
 
 use crate::sync::Latch;

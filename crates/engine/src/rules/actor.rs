@@ -104,7 +104,8 @@ impl Actor {
             return Ok(());
         };
         Err(Error::unsupported(format!(
-            "the node that executes this request lacks the access rules or validators of `{name}`: update its program"
+            "the node that executes this request lacks the access rules or validators of \
+             `{name}`: update its program"
         )))
     }
 }

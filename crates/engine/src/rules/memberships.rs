@@ -5,10 +5,10 @@ use std::ops::Bound::Unbounded;
 use std::sync::Arc;
 
 use bonsaidb_core::arc_bytes::serde::Bytes;
-use bonsaidb_core::connection::{
-    AccessPolicy, Range, Selection, SerializedQueryKey, Sort, ViewQuery,
-};
+use bonsaidb_core::connection::{AccessPolicy, Range, SerializedQueryKey, Sort};
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
+use bonsaidb_core::internal::request::page::Selection;
+use bonsaidb_core::internal::request::query::ViewQuery;
 use bonsaidb_core::schema::index::IndexDefinition;
 use bonsaidb_core::schema::{CollectionName, Schematic, ViewName};
 use bonsaidb_store::{Direction, Plan, Read};
@@ -178,10 +178,13 @@ impl<'a> MembershipIndex<'a> {
             match get(&row?.0) {
                 Ok(document) if document.as_ref().is_none_or(is_foreign) => {}
                 Err(error) if !error.is_damaged_data() => return Err(error),
-                _ => return Err(bonsaidb_core::Error::serialization(format_args!(
-                    "a membership in `{name}` cannot be read: an operator can find it with `verify`"
-                ))
-                .into()),
+                _ => {
+                    return Err(bonsaidb_core::Error::serialization(format_args!(
+                        "a membership in `{name}` cannot be read: an operator can find it with \
+                         `verify`"
+                    ))
+                    .into());
+                }
             }
         }
         Ok(())

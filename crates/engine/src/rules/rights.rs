@@ -4,11 +4,11 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 use bonsaidb_core as core;
-use bonsaidb_core::access::{Grant, Rules};
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
-use bonsaidb_core::evaluate::Column;
-use bonsaidb_core::filter::Segment;
-use bonsaidb_core::find::Scopes;
+use bonsaidb_core::internal::catalog::rules::{Grant, Rules};
+use bonsaidb_core::internal::expr::evaluate::Column;
+use bonsaidb_core::internal::expr::syntax::Segment;
+use bonsaidb_core::internal::request::query::Scopes;
 use bonsaidb_core::permissions::bonsai::{
     BonsaiAction, DatabaseAction, DocumentAction, collection_resource_name,
 };

@@ -2,9 +2,10 @@
 
 use std::ops::Bound::Unbounded;
 
-use bonsaidb_core::connection::{AccessPolicy, Bound, Range, SerializedQueryKey, ViewQuery};
-use bonsaidb_core::filter::DisplayPath;
-use bonsaidb_core::find::Scopes;
+use bonsaidb_core::connection::{AccessPolicy, Bound, Range, SerializedQueryKey};
+use bonsaidb_core::internal::expr::syntax::DisplayPath;
+use bonsaidb_core::internal::request::query::Scopes;
+use bonsaidb_core::internal::request::query::ViewQuery;
 use bonsaidb_core::schema::index::{Entries, IndexDefinition};
 use bonsaidb_core::{Error, Result};
 
@@ -21,7 +22,10 @@ pub fn confine_view_query(
         })
     };
     let index = index.filter(begins_with_scope).ok_or_else(|| {
-        Error::unsupported(format!("access rules cannot restrict view `{view}`: use `find`, or an `#[index]` that begins with `{field}`"))
+        Error::unsupported(format!(
+            "access rules cannot restrict view `{view}`: use `find`, or an `#[index]` that begins \
+             with `{field}`"
+        ))
     })?;
     let allowed = scopes
         .keys
@@ -57,7 +61,8 @@ pub fn confine_view_query(
                 }
                 _ => {
                     return Err(Error::unsupported(format!(
-                        "this range of view `{view}` spans several scopes: select one value of `{field}`, or use `find`"
+                        "this range of view `{view}` spans several scopes: select one value of \
+                         `{field}`, or use `find`"
                     )));
                 }
             }

@@ -1,10 +1,11 @@
 //! The extraction of the text and the partition of a document.
 
-use bonsaidb_core::evaluate::{Column, Contents, Evaluator};
+use ::bonsaidb_core as core;
+use bonsaidb_core::internal::catalog::search::SearchDefinition;
+use bonsaidb_core::internal::error::display;
+use bonsaidb_core::internal::expr::evaluate::{Column, Contents, Evaluator};
 use bonsaidb_core::schema::{CollectionName, Schematic};
-use bonsaidb_core::search::SearchDefinition;
 use bonsaidb_core::serialization::Value;
-use bonsaidb_core::{self as core, display};
 use bonsaidb_search::{DocumentText, FIELDS_MAX};
 
 use crate::index::Changed;

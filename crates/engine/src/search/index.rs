@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use bonsaidb_core::IncompleteView;
-use bonsaidb_core::evaluate::Column;
-use bonsaidb_core::evaluate::ReadFields;
+use bonsaidb_core::internal::catalog::search::SearchDefinition;
+use bonsaidb_core::internal::expr::evaluate::Column;
+use bonsaidb_core::internal::expr::evaluate::ReadFields;
 use bonsaidb_core::schema::{CollectionName, ViewName};
-use bonsaidb_core::search::SearchDefinition;
 use bonsaidb_search::Analyzer;
 use bonsaidb_store::{Reservation, Scope, Snapshot, TableId, Usage};
 

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use bonsaidb_core::internal::catalog::search::SearchDefinition;
 use bonsaidb_core::schema::{CollectionName, Schematic};
-use bonsaidb_core::search::SearchDefinition;
 use bonsaidb_store::{Plan, Scope, Snapshot};
 
 use super::index::SearchIndex;

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use bonsaidb_core::internal::catalog::search::SearchDefinition;
 use bonsaidb_core::schema::{CollectionName, Qualified};
-use bonsaidb_core::search::SearchDefinition;
 use bonsaidb_search::{Analyzer, Deletions, Location, Segment, SegmentInfo};
 use bonsaidb_store::{LogIndex, Plan, Read, Snapshot, TableId};
 

@@ -8,7 +8,7 @@ use std::mem;
 use std::time::{Duration, Instant};
 
 use bonsaidb_core::document::Revision;
-use bonsaidb_core::find::Scopes;
+use bonsaidb_core::internal::request::query::Scopes;
 use bonsaidb_core::key::append_sort_key;
 
 use super::SearchSnapshot;

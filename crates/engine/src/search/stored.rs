@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, HashSet};
 use std::ops::ControlFlow;
 
-use bonsaidb_core::display;
 use bonsaidb_core::document::{DocumentId, Header};
+use bonsaidb_core::internal::catalog::search::SearchDefinition;
+use bonsaidb_core::internal::error::display;
 use bonsaidb_core::schema::{CollectionName, Schematic, ViewName};
-use bonsaidb_core::search::SearchDefinition;
 use bonsaidb_search::{Analyzer, Segment, SegmentBuilder};
 use bonsaidb_store::{Read, Scope, Snapshot, TableId};
 
@@ -238,7 +238,11 @@ impl Verifier<'_> {
             {
                 let (id, checksum) = expected?;
                 if stored.get(&id) != Some(&checksum) {
-                    self.report(&id, "is indexed with other words than it has: raise `version` in `#[search]` to rebuild the index")?;
+                    self.report(
+                        &id,
+                        "is indexed with other words than it has: raise `version` in `#[search]` \
+                         to rebuild the index",
+                    )?;
                 }
             }
         }

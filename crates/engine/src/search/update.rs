@@ -340,8 +340,8 @@ impl<'a> Update<'a> {
 
     fn too_far_behind(&self) -> Error {
         let message = format!(
-            "index `{}` is too far behind to catch up in memory, and the storage is opened read-only: run the command `reindex`, \
-             or search with write access",
+            "index `{}` is too far behind to catch up in memory, and the storage is opened \
+             read-only: run the command `reindex`, or search with write access",
             self.index.name
         );
         bonsaidb_core::Error::Storage {

@@ -4,8 +4,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use bonsaidb_core::connection::{SnapshotId, TransactionsAfter};
 use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::internal::request::change::TransactionsAfter;
+use bonsaidb_core::internal::request::page::SnapshotId;
 use bonsaidb_core::limits::{
     LIST_TRANSACTIONS_DEFAULT_RESULT_COUNT, LIST_TRANSACTIONS_MAX_RESULTS,
 };
@@ -94,8 +95,8 @@ impl TransactionLog {
         {
             return Ok(());
         }
-        let text = "the token belongs to another database, or to this one before it was rolled back, \
-            restored or recreated: begin with the first page";
+        let text = "the token belongs to another database, or to this one before it was rolled \
+                    back, restored or recreated: begin with the first page";
         Err(bonsaidb_core::Error::expired(text).into())
     }
 

@@ -2,7 +2,7 @@
 
 use std::ops::Bound::{Excluded, Included, Unbounded};
 
-use bonsaidb_core::evaluate::KeyRange;
+use bonsaidb_core::internal::expr::evaluate::KeyRange;
 use bonsaidb_store::{Direction, Read, TableId};
 
 use super::entry::{EntryRange, after};

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64};
 
 use bonsaidb_core as core;
 use bonsaidb_core::document::{Header, KeyId};
-use bonsaidb_core::evaluate::ReadFields;
+use bonsaidb_core::internal::expr::evaluate::ReadFields;
 use bonsaidb_core::schema::ViewName;
 use bonsaidb_core::schema::index::IndexDefinition;
 use bonsaidb_core::schema::view::{self, ViewKind, ViewUpdatePolicy};

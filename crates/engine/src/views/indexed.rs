@@ -6,8 +6,8 @@
 use std::collections::{BTreeMap, HashSet};
 use std::hash::BuildHasher;
 
-use bonsaidb_core::display;
 use bonsaidb_core::document::{BorrowedDocument, DocumentId, OwnedDocument};
+use bonsaidb_core::internal::error::display;
 use bonsaidb_core::schema::view;
 use bonsaidb_store::{Plan, Read};
 

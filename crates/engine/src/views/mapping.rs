@@ -3,8 +3,8 @@
 
 use std::thread;
 
-use bonsaidb_core::display;
 use bonsaidb_core::document::{BorrowedDocument, DocumentId, OwnedDocument, Revision};
+use bonsaidb_core::internal::error::display;
 use bonsaidb_core::schema::ViewName;
 use bonsaidb_core::schema::view::{self, ViewKind, map};
 use bonsaidb_store::KEY_BYTES_MAX;
@@ -59,7 +59,8 @@ impl Emissions {
         let length = self.keys().find(is_too_long)?.len();
         let id = display::Id(id);
         Some(format!(
-            "a key that document {id} emits has {length} bytes, which is over the limit of {KEY_BYTES_MAX} bytes with the id"
+            "a key that document {id} emits has {length} bytes, which is over the limit of \
+             {KEY_BYTES_MAX} bytes with the id"
         ))
     }
 

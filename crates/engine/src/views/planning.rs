@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use bonsaidb_core::connection::{AccessPolicy, ViewQuery};
+use bonsaidb_core::connection::AccessPolicy;
 use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::internal::request::query::ViewQuery;
 use bonsaidb_store::{Snapshot, TableId};
 
 use super::reduce::Reduction;

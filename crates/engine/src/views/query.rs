@@ -6,9 +6,10 @@ use std::mem;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use bonsaidb_core::connection::{Position, ViewQuery};
+use bonsaidb_core::connection::Position;
 use bonsaidb_core::connection::{SerializedQueryKey, Sort};
 use bonsaidb_core::document::{BorrowedDocument, DocumentId, OwnedDocument};
+use bonsaidb_core::internal::request::query::ViewQuery;
 use bonsaidb_core::schema::view::map::{MappedSerializedValue, Serialized};
 use bonsaidb_store::{Read, Snapshot, TableId};
 

@@ -6,7 +6,8 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-use bonsaidb_core::connection::{AccessPolicy, ViewQuery};
+use bonsaidb_core::connection::AccessPolicy;
+use bonsaidb_core::internal::request::query::ViewQuery;
 use bonsaidb_core::schema::view::ViewKind;
 use bonsaidb_store as store;
 

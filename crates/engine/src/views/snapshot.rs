@@ -10,7 +10,8 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use bonsaidb_core::connection::{AccessPolicy, ViewQuery};
+use bonsaidb_core::connection::AccessPolicy;
+use bonsaidb_core::internal::request::query::ViewQuery;
 use bonsaidb_store::Snapshot;
 
 use crate::Result;
@@ -263,7 +264,11 @@ mod tests {
         }
 
         fn query_with_docs(&self, policy: AccessPolicy) -> Result<usize> {
-            let query = bonsaidb_core::connection::ViewQuery::new(&self.view.name, None, policy);
+            let query = bonsaidb_core::internal::request::query::ViewQuery::new(
+                &self.view.name,
+                None,
+                policy,
+            );
             let found = self
                 .db
                 .access()

@@ -167,12 +167,16 @@ impl StoredIndex for StoredView {
             ));
         }
         if found.reduce_tree {
-            let detail = "its partial reductions are not those of its entries: with another `version` of the view they are rebuilt";
+            let detail = "its partial reductions are not those of its entries: with another \
+                          `version` of the view they are rebuilt";
             problems.push(detail.to_owned());
         }
         for (header, _) in self.skipped(snapshot)? {
             let id = format_ids(snapshot, collection, &header.id, 1);
-            problems.push(format!("document {id} cannot be read, and is left out; `unreadable_documents` has the reason"));
+            problems.push(format!(
+                "document {id} cannot be read, and is left out; `unreadable_documents` has the \
+                 reason"
+            ));
         }
         Ok(())
     }

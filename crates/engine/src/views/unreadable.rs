@@ -9,7 +9,8 @@ use std::collections::HashSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use bonsaidb_core::document::{BorrowedDocument, Header, decode_failure};
+use bonsaidb_core::document::{BorrowedDocument, Header};
+use bonsaidb_core::internal::value::record::decode_failure;
 use bonsaidb_core::schema::{ViewName, view};
 use bonsaidb_core::{self as core, IncompleteView};
 use bonsaidb_store::{Plan, Read, Snapshot, TableId};

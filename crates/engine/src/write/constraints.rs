@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bonsaidb_core::document::DocumentId;
-use bonsaidb_core::schema::reference_field::ForeignKey;
+use bonsaidb_core::internal::catalog::reference_field::ForeignKey;
 use bonsaidb_core::schema::{CollectionName, Schematic, ViewName};
 use bonsaidb_store::Plan;
 

@@ -6,8 +6,8 @@
 use std::collections::BTreeSet;
 
 use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::internal::catalog::reference_field::OnDelete;
 use bonsaidb_core::schema::CollectionName;
-use bonsaidb_core::schema::reference_field::OnDelete;
 use bonsaidb_core::transaction::{Command, Operation};
 use bonsaidb_store::Plan;
 

@@ -4,7 +4,8 @@
 //! relied on its absence, and even extend its life. So the first guards the fence, and the second writes it (a materialized
 //! conflict). The first is then planned again, and reads the clock again.
 
-use bonsaidb_core::transaction::{Command, Operation, Target};
+use bonsaidb_core::internal::request::write::Target;
+use bonsaidb_core::transaction::{Command, Operation};
 use bonsaidb_store::Plan;
 
 use crate::Result;

@@ -4,11 +4,11 @@
 //! log then names the documents that have changed since, and those that match the filter before or after overlay the snapshot.
 
 use bonsaidb_core as core;
-use bonsaidb_core::display;
 use bonsaidb_core::document::{DocumentId, OwnedDocument, Revision};
-use bonsaidb_core::evaluate::{Contents, Evaluator, Predicate};
-use bonsaidb_core::filter::Filter;
-use bonsaidb_core::find::{Aggregation, Query};
+use bonsaidb_core::internal::error::display;
+use bonsaidb_core::internal::expr::evaluate::{Contents, Evaluator, Predicate};
+use bonsaidb_core::internal::expr::syntax::Filter;
+use bonsaidb_core::internal::request::query::{Aggregation, Query};
 use bonsaidb_core::transaction::Operation;
 use bonsaidb_store::{ALL_KEYS, Plan};
 
@@ -16,7 +16,7 @@ use super::Writer;
 use super::work::Work;
 use crate::context::Context;
 use crate::documents::{Collection, Documents};
-use crate::find::{Overlay, Prepared, STEP_ROWS_MIN};
+use crate::query::{Overlay, Prepared, STEP_ROWS_MIN};
 use crate::views::Expired;
 use crate::{Error, Result, user_code};
 

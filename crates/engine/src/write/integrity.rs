@@ -10,7 +10,7 @@ use std::mem::take;
 
 use bonsaidb_core as core;
 use bonsaidb_core::document::{DocumentId, Revision};
-use bonsaidb_core::schema::reference_field::{Clear, OnDelete};
+use bonsaidb_core::internal::catalog::reference_field::{Clear, OnDelete};
 use bonsaidb_core::transaction::Command;
 use bonsaidb_store::Plan;
 
@@ -45,9 +45,14 @@ impl<'a> TransactionPlanner<'a> {
             return Ok(());
         }
         Err(core::Error::limit_exceeded(format!(
-            "the deletion would change too many documents through field `{}` of `{}` (`memory_bytes` allows {} small ones): \
-             delete or change them first, in several transactions", link.key.field, link.source(), limit / WRITE_BYTES
-        )).into())
+            "the deletion would change too many documents through field `{}` of `{}` \
+             (`memory_bytes` allows {} small ones): delete or change them first, in several \
+             transactions",
+            link.key.field,
+            link.source(),
+            limit / WRITE_BYTES
+        ))
+        .into())
     }
 
     /// Applies all constraints, after the last operation.
@@ -239,8 +244,12 @@ impl<'a> TransactionPlanner<'a> {
                 .any(|key| is_selected(key))
         {
             return Err(core::Error::user_code(format!(
-                "field `{}` of `{}` cannot be cleared: it is part of the natural id, or does not read back as it was written", link.key.field, link.source()
-            )).into());
+                "field `{}` of `{}` cannot be cleared: it is part of the natural id, or does not \
+                 read back as it was written",
+                link.key.field,
+                link.source()
+            ))
+            .into());
         }
         self.record_change(position, id, false);
         Ok(())

@@ -32,9 +32,10 @@ use std::sync::Arc;
 
 use bonsaidb_core as core;
 use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::internal::request::write::{Mutation, Target, WriteToken};
 use bonsaidb_core::keyvalue::{AppliedWithKeys, Command::Get, KeyTransaction};
 use bonsaidb_core::schema::{CollectionName, ViewName};
-use bonsaidb_core::transaction::{Command, Mutation, Operation, Target, WriteToken};
+use bonsaidb_core::transaction::{Command, Operation};
 use bonsaidb_store::environment;
 use bonsaidb_store::{Error::WouldBlock, Pending, Snapshot};
 use constraints::Constraints;

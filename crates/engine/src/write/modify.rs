@@ -8,11 +8,12 @@ use std::ops::Bound;
 use bonsaidb_core as core;
 
 use bonsaidb_core::document::{DocumentId, OwnedDocument, Revision};
-use bonsaidb_core::evaluate::{Predicate, Updater};
-use bonsaidb_core::filter::Segment;
-use bonsaidb_core::find::{Projection, Query};
+use bonsaidb_core::internal::expr::evaluate::{Predicate, Updater};
+use bonsaidb_core::internal::expr::syntax::Segment;
+use bonsaidb_core::internal::request::query::{Projection, Query};
+use bonsaidb_core::internal::request::write::{Modification, Modified, Mutation, Target};
 use bonsaidb_core::schema::view::ViewKind;
-use bonsaidb_core::transaction::{Modification, Modified, Mutation, OperationResult, Target};
+use bonsaidb_core::transaction::OperationResult;
 use bonsaidb_store::Plan;
 
 use super::Writer;
@@ -20,8 +21,8 @@ use super::contents::LONG_BYTES;
 use super::head_query::{HeadQuery, Matcher, check_collection};
 use super::transaction::{TransactionPlanner, check_natural_id};
 use crate::documents::{Collection, packed};
-use crate::find::Overlay;
 use crate::limits::Budget;
+use crate::query::Overlay;
 use crate::{Error, Result, user_code};
 
 /// The approximate memory of one changed document in a transaction, beyond its contents.
@@ -219,7 +220,7 @@ fn update(
         .rewrites
         .inspect(&writes.writer.context, plan, collection, document)?;
     if contents.len() > GROWN_BYTES_MAX.max(document.contents.len()) {
-        let name = core::display::Document(&collection.name, id);
+        let name = core::internal::error::display::Document(&collection.name, id);
         return Err(core::Error::limit_exceeded(format!(
             "a field update may not grow {name} beyond {} MiB",
             GROWN_BYTES_MAX >> 20
@@ -278,7 +279,13 @@ fn check_memory(writes: &TransactionPlanner<'_>, collection: &Collection) -> Res
     if writes.modified_bytes <= limit {
         return Ok(());
     }
-    Err(core::Error::limit_exceeded(format!("changing these documents of `{}` in one transaction needs more than {} MiB: set a `limit`, or use `non_atomic()`", collection.name, limit >> 20)).into())
+    Err(core::Error::limit_exceeded(format!(
+        "changing these documents of `{}` in one transaction needs more than {} MiB: set a \
+         `limit`, or use `non_atomic()`",
+        collection.name,
+        limit >> 20
+    ))
+    .into())
 }
 
 /// Returns the one id that a predicate allows. Its modification needs no snapshot, and guards only that row.

@@ -1,4 +1,4 @@
-//! The reads of closure transactions, and their validation. [`core::transaction::reads`] has the protocol.
+//! The reads of closure transactions, and their validation. [`core::internal::request::write::reads`] has the protocol.
 //!
 //! Validation is by value: a document must have the same revision, and a query the same result. The transaction log saves that work
 //! for documents and collections that nobody has changed.
@@ -8,11 +8,11 @@ use std::time::Duration;
 
 use bonsaidb_core as core;
 use bonsaidb_core::document::{DocumentId, Revision};
-use bonsaidb_core::keyvalue::AppliedWithKeys;
-use bonsaidb_core::serialization;
-use bonsaidb_core::transaction::reads::{
+use bonsaidb_core::internal::request::write::reads::{
     NEW_IDS_MAX, Output, QueryRead, Read, ReadResult, ReadSet, ReadVersion,
 };
+use bonsaidb_core::keyvalue::AppliedWithKeys;
+use bonsaidb_core::serialization;
 use bonsaidb_core::transaction::{Command, Operation, OperationResult};
 use bonsaidb_store::{ALL_KEYS, Plan};
 
@@ -21,8 +21,8 @@ use super::visibility::Visibility;
 use super::work::Work;
 use super::{PendingWrite, Submitted, Write, Writer};
 use crate::documents::{Collection, Documents, IdAssigner};
-use crate::find::{Overlay, Prepared};
 use crate::limits::Budget;
+use crate::query::{Overlay, Prepared};
 use crate::sync::WaitPolicy;
 use crate::views::Expired;
 use crate::{Error, Result, alarm, varint};

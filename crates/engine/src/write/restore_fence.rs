@@ -50,7 +50,9 @@ pub(super) fn plan(plan: &mut Plan<'_>, context: &Context, write: &Write<'_>) ->
             plan.guard(meta, KEY);
             if has_row(plan, meta, KEY)? && !write.is_read_only() {
                 let text = format!(
-                    "database `{}` takes no writes, because a restore is replacing it: open it again afterwards. If the restore was interrupted, repeat it, or use `Storage::abandon_restores`",
+                    "database `{}` takes no writes, because a restore is replacing it: open it \
+                     again afterwards. If the restore was interrupted, repeat it, or use \
+                     `Storage::abandon_restores`",
                     context.store.name()
                 );
                 return Err(core::Error::invalid_request(text).into());

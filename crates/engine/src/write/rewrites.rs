@@ -139,6 +139,7 @@ fn without_keys(path: &str) -> String {
 #[cold]
 pub(super) fn unconfirmed() -> core::Error {
     core::Error::unavailable(
-        "the write would drop fields that the leader's program lacks, and other nodes may know them",
+        "the write would drop fields that the leader's program lacks, and other nodes may know \
+         them",
     )
 }

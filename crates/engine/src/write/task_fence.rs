@@ -40,7 +40,8 @@ pub(super) fn plan(plan: &mut Plan<'_>, context: &Context, write: &Write<'_>) ->
         None | Some(Ordering::Less) => plan.put(context.meta, KEY.to_vec(), own),
         Some(Ordering::Equal) => {}
         Some(Ordering::Greater) => {
-            let text = "this handle belongs to a background task that a later leader of the cluster has taken over, so it can no longer write";
+            let text = "this handle belongs to a background task that a later leader of the \
+                        cluster has taken over, so it can no longer write";
             return Err(core::Error::invalid_request(text).into());
         }
     }

@@ -3,9 +3,10 @@
 use std::pin::Pin;
 use std::task::{Context, Poll, Waker};
 
+use bonsaidb_core::internal::request::write::WriteToken;
 use bonsaidb_core::keyvalue::{Command, KeyOperation, KeyTransaction, Numeric, Output, Value};
 use bonsaidb_core::schema::Collection;
-use bonsaidb_core::transaction::{Operation, WriteToken};
+use bonsaidb_core::transaction::Operation;
 use serde::{Deserialize, Serialize};
 
 use super::{PendingWrite, Write};

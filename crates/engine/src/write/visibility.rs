@@ -6,7 +6,7 @@
 )] // everything is visible
 
 use bonsaidb_core::document::DocumentId;
-use bonsaidb_core::find::Query;
+use bonsaidb_core::internal::request::query::Query;
 use bonsaidb_store::Plan;
 
 use super::Writer;

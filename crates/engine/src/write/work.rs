@@ -5,7 +5,7 @@ use bonsaidb_core as core;
 
 use crate::Result;
 use crate::context::Context;
-use crate::find::{STEP_ROWS_MIN, STEPS_PER_ROW};
+use crate::query::{STEP_ROWS_MIN, STEPS_PER_ROW};
 
 /// The scan budgets that one attempt may spend.
 const BUDGETS_MAX: u64 = 4;
@@ -25,7 +25,8 @@ impl Work {
             return Ok(());
         }
         let text = format!(
-            "the filters and updates of the transaction take more than {BUDGETS_MAX} scan budgets: add indexes, or use several transactions or `non_atomic()`"
+            "the filters and updates of the transaction take more than {BUDGETS_MAX} scan \
+             budgets: add indexes, or use several transactions or `non_atomic()`"
         );
         Err(core::Error::limit_exceeded(text).into())
     }

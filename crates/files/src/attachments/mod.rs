@@ -7,8 +7,9 @@ use bonsaidb_core::connection::{
     AccessPolicy, AsyncConnection, Connection, HasSchema, SerializedQueryKey, Sort,
 };
 use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::internal::catalog::AttachmentDefinition;
 use bonsaidb_core::key::time::TimestampAsNanoseconds;
-use bonsaidb_core::schema::{AttachmentDefinition, Collection, CollectionName, Name, ViewName};
+use bonsaidb_core::schema::{Collection, CollectionName, Name, ViewName};
 use bonsaidb_core::transaction::Operation;
 use bonsaidb_core::{Error, Result};
 use bonsaidb_macros::twin;
@@ -84,9 +85,15 @@ impl Attached {
         database: &impl HasSchema,
     ) -> Result<Self> {
         let mut all = database.schematic().attachments().iter();
-        let definition = all.find(|one| one.documents == *collection).cloned().ok_or_else(|| {
-            Error::unsupported(format!("`{collection}` has no attachments: add `include = [Attachments<..>]` to the schema"))
-        })?;
+        let definition = all
+            .find(|one| one.documents == *collection)
+            .cloned()
+            .ok_or_else(|| {
+                Error::unsupported(format!(
+                    "`{collection}` has no attachments: add `include = [Attachments<..>]` to the \
+                     schema"
+                ))
+            })?;
         Ok(Self {
             definition,
             document,

@@ -7,11 +7,11 @@ use std::marker::PhantomData;
 use std::time::Duration;
 
 use bonsaidb_core::document::{DocumentId, KeyId};
+use bonsaidb_core::internal::catalog::AttachmentDefinition;
+use bonsaidb_core::internal::catalog::reference_field::{Declaration, OnDelete};
 use bonsaidb_core::key::time::TimestampAsNanoseconds;
-use bonsaidb_core::schema::reference_field::{Declaration, OnDelete};
 use bonsaidb_core::schema::{
-    AttachmentDefinition, Collection, CollectionName, ExpiryTime, Qualified, Schema, SchemaName,
-    Schematic,
+    Collection, CollectionName, ExpiryTime, Qualified, Schema, SchemaName, Schematic,
 };
 use bonsaidb_core::{Error, Result, serialization};
 use serde::{Deserialize, Serialize};

@@ -173,7 +173,8 @@ impl Upload {
         self.header = match database.apply_transaction(transaction).await {
             Err(Error::DocumentNotFound(..) | Error::DocumentConflict(..)) => {
                 return Err(Error::Expired(format!(
-                    "the upload of `{}` has ended: another one has finished first, its document was deleted, or it was idle for too long",
+                    "the upload of `{}` has ended: another one has finished first, its document \
+                     was deleted, or it was idle for too long",
                     entry.name
                 )));
             }
@@ -187,7 +188,8 @@ fn check_texts(name: &str, media_type: &str) -> Result<()> {
     let is_invalid = |text: &str| text.len() > TEXT_BYTES_MAX || text.contains(char::is_control);
     if is_invalid(name) || is_invalid(media_type) {
         return Err(Error::invalid_request(
-            "the name and the media type of an attachment have at most 255 bytes, and no control characters",
+            "the name and the media type of an attachment have at most 255 bytes, and no control \
+             characters",
         ));
     }
     if matches!(name, "" | "." | "..") || name.contains(['/', '\\']) {

@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use std::marker::PhantomData;
 
 use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::internal::catalog::upgrade::{Upgrade, Upgraded};
 use bonsaidb_core::key::time::TimestampAsNanoseconds;
-use bonsaidb_core::schema::upgrade::{Upgrade, Upgraded};
 use bonsaidb_core::schema::{CollectionName, SerializedCollection};
 use bonsaidb_core::{Error, Result};
 use serde::Deserialize;

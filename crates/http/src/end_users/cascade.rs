@@ -9,10 +9,11 @@ use bonsaidb_core::connection::{
     AccessPolicy, AsyncLowLevelConnection, HasSchema, SerializedQueryKey, Sort,
 };
 use bonsaidb_core::document::{DocumentId, Header, OwnedDocument};
-use bonsaidb_core::filter::Update;
+use bonsaidb_core::internal::catalog::reference_field::{Clear, ForeignKey, OnDelete};
+use bonsaidb_core::internal::expr::syntax::Update;
+use bonsaidb_core::internal::request::write::{Modification, Mutation, Target};
 use bonsaidb_core::schema::CollectionName;
-use bonsaidb_core::schema::reference_field::{Clear, ForeignKey, OnDelete};
-use bonsaidb_core::transaction::{Modification, Mutation, Operation, Target, Transaction};
+use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_core::{Error, Result};
 use bonsaidb_local::AsyncDatabase;
 

@@ -141,7 +141,8 @@ impl EndUsers {
             Err(Error::UniqueKeyViolation { .. }) => Err(Problem::new(
                 409,
                 "email-taken",
-                "another account has this address: reset the password of that one, or use another address",
+                "another account has this address: reset the password of that one, or use another \
+                 address",
             )),
             saved => Ok(saved?),
         }

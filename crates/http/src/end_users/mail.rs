@@ -103,8 +103,8 @@ impl Outbox {
             minutes => format!("{} hours", minutes / 60),
         };
         let text = format!(
-            "Open this link to {action} for the account \"{username}\" at {host}:\n\n{link}\n\n\
-             It works once, for {lifetime}. If you did not ask for it, ignore this mail.\n"
+            "Open this link to {action} for the account \"{username}\" at {host}:\n\n{link}\n\nIt \
+             works once, for {lifetime}. If you did not ask for it, ignore this mail.\n"
         );
         Mail {
             purpose,

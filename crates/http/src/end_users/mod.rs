@@ -82,7 +82,8 @@ impl EndUsers {
             && profiles.schematic().json_documents(name).is_none()
         {
             return Err(Error::invalid_request(format!(
-                "the database `{database}` has no collection `{name}` with serde's traits for the profiles"
+                "the database `{database}` has no collection `{name}` with serde's traits for the \
+                 profiles"
             )));
         }
         Ok(Self {
@@ -112,7 +113,8 @@ impl EndUsers {
     pub(crate) fn check_mailer(&self) -> Result<(), Error> {
         if self.settings.requires_verification && self.outbox.get().is_none() {
             return Err(Error::unsupported(
-                "sign-up requires verified addresses, but there is no mailer: use `serve --smtp`, or `enable_mail`",
+                "sign-up requires verified addresses, but there is no mailer: use `serve --smtp`, \
+                 or `enable_mail`",
             ));
         }
         Ok(())

@@ -16,11 +16,14 @@ use bonsaidb_local::Storage;
 use bonsaidb_local::{end_users_resource_name, list_end_users_action};
 
 /// Names that suggest authority, or that the first administrator is likely to want.
-const RESERVED_NAMES: &str = "admin administrator anonymous help moderator operator postmaster root security staff support system";
+const RESERVED_NAMES: &str = "admin administrator anonymous help moderator operator postmaster \
+                              root security staff support system";
 /// Words that begin many leaked passwords.
-const COMMON_WORDS: &str = "admin baseball dragon football iloveyou letmein monkey p@ssw0rd passw0rd password princess qwerty sunshine superman trustno welcome";
+const COMMON_WORDS: &str = "admin baseball dragon football iloveyou letmein monkey p@ssw0rd \
+                            passw0rd password princess qwerty sunshine superman trustno welcome";
 /// Runs of keys. A part of one is no password.
-const SEQUENCES: &str = "01234567890123456789 09876543210 abcdefghijklmnopqrstuvwxyz qwertyuiopasdfghjklzxcvbnm 1q2w3e4r5t6y 1qaz2wsx3edc abcd12345";
+const SEQUENCES: &str = "01234567890123456789 09876543210 abcdefghijklmnopqrstuvwxyz \
+                         qwertyuiopasdfghjklzxcvbnm 1q2w3e4r5t6y 1qaz2wsx3edc abcd12345";
 const SEPARATORS: [char; 3] = ['-', '.', '_'];
 
 pub fn check_name(name: &str) -> Result<()> {
@@ -119,7 +122,8 @@ pub fn mailbox(email: &str) -> String {
 pub fn check_permissions(permissions: &Permissions, database: &str) -> Result<()> {
     let refuse = |action: &dyn std::fmt::Display| {
         Err(Error::invalid_request(format!(
-            "anyone could sign up and get `{action}`: move it from `authenticated_permissions` to a group of staff accounts"
+            "anyone could sign up and get `{action}`: move it from `authenticated_permissions` to \
+             a group of staff accounts"
         )))
     };
     let session = Session {

@@ -16,7 +16,7 @@ use bonsaidb_core::connection::{
     HasSchema, Identity, SensitiveString, Session, SessionAuthentication,
 };
 use bonsaidb_core::document::DocumentId;
-use bonsaidb_core::filter::DisplayPath;
+use bonsaidb_core::internal::expr::syntax::DisplayPath;
 use bonsaidb_core::permissions::Permissions;
 use bonsaidb_core::permissions::Statement;
 use bonsaidb_core::permissions::bonsai::{

@@ -7,9 +7,9 @@ use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::connection::{
     AsyncConnection, AsyncLowLevelConnection, AsyncStorageConnection, HasSchema, Range,
 };
-use bonsaidb_core::filter::{DisplayPath, Segment};
+use bonsaidb_core::internal::catalog::search::SearchDefinition;
+use bonsaidb_core::internal::expr::syntax::{DisplayPath, Segment};
 use bonsaidb_core::schema::{CollectionName, SchemaName, Schematic, ViewName, view};
-use bonsaidb_core::search::SearchDefinition;
 use bonsaidb_local::{self as local, Storage};
 use serde::Deserialize;
 use serde_json::{Value, json};

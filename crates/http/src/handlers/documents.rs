@@ -3,9 +3,8 @@
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::AsyncLowLevelConnection;
 use bonsaidb_core::document::{DocumentId, Header, OwnedDocument};
-use bonsaidb_core::transaction::{
-    Command, Modification, Mutation, Operation, OperationResult, Target, Transaction,
-};
+use bonsaidb_core::internal::request::write::{Modification, Mutation, Target};
+use bonsaidb_core::transaction::{Command, Operation, OperationResult, Transaction};
 use bonsaidb_local::AsyncDatabase;
 use serde_json::{Value, json};
 

@@ -8,8 +8,9 @@ use std::pin::Pin;
 use async_trait::async_trait;
 use bonsaidb_core::Error;
 use bonsaidb_core::circulate::Message;
-use bonsaidb_core::connection::{AsyncConnection, HasSession, TransactionsAfter};
-use bonsaidb_core::json::Json;
+use bonsaidb_core::connection::{AsyncConnection, HasSession};
+use bonsaidb_core::internal::request::change::TransactionsAfter;
+use bonsaidb_core::internal::value::json::Json;
 use bonsaidb_core::permissions::bonsai::{
     BonsaiAction, DatabaseAction, TransactionAction, database_resource_name,
 };

@@ -3,12 +3,13 @@
 use std::time::Duration;
 
 use bonsaidb_core::Error;
-use bonsaidb_core::json::{self, Json};
+use bonsaidb_core::internal::request::{AsyncService, Request};
+use bonsaidb_core::internal::value::json;
+use bonsaidb_core::internal::value::json::Json;
 use bonsaidb_core::keyvalue::{
     AsyncKeyValue, Command, KeyCheck, KeyOperation, KeyRange, KeyStatus, Numeric, Output,
     SetCommand, Timestamp, Value,
 };
-use bonsaidb_core::request::{AsyncService, Request};
 use bonsaidb_local::AsyncDatabase;
 use bonsaidb_maintenance::inspect::Contents;
 use serde_json::json;

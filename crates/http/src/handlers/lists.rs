@@ -4,10 +4,9 @@ use std::cmp::Ordering;
 
 use async_trait::async_trait;
 use bonsaidb_core::Error;
-use bonsaidb_core::connection::{
-    AsyncLowLevelConnection, AsyncPages, Bound, Page, Range, Selection, SnapshotId, Sort,
-};
+use bonsaidb_core::connection::{AsyncLowLevelConnection, Bound, Range, Sort};
 use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::internal::request::page::{AsyncPages, Page, Selection, SnapshotId};
 use bonsaidb_core::key::KeyLayout;
 use bonsaidb_local::AsyncDatabase;
 use data_encoding::HEXLOWER;

@@ -58,7 +58,8 @@ pub async fn back_up(context: RequestContext<'_>, _: &mut Query) -> Result<Respo
         storage.backup(&location)?;
         Ok::<_, local::Error>(encrypts_backups(&storage).unwrap_or(true))
     });
-    let warning = "a full backup is not encrypted, although the storage is: `backups add` makes encrypted ones";
+    let warning = "a full backup is not encrypted, although the storage is: `backups add` makes \
+                   encrypted ones";
     Ok(Response::no_content()
         .with_warnings(is_encrypted.await?.then(|| warning.to_owned()).as_slice()))
 }
@@ -72,10 +73,14 @@ pub async fn restore(context: RequestContext<'_>, _: &mut Query) -> Result<Respo
     restored.map_err(|error| match Error::from(error) {
         Error::DocumentConflict(collection, header) => {
             let (collection, id) = (short_name(&collection), &header.id);
-            let detail = format!("there is document {id} of `{collection}` already: restore into a new folder, or delete the database before");
+            let detail = format!(
+                "there is document {id} of `{collection}` already: restore into a new folder, or \
+                 delete the database before"
+            );
             Problem::new(409, "document-conflict", detail)
         }
-        error => error.into(), })?;
+        error => error.into(),
+    })?;
     let warnings = notes
         .try_iter()
         .filter(|note| !note.ends_with(": restored"));
@@ -99,7 +104,8 @@ pub async fn backups(context: RequestContext<'_>, _: &mut Query) -> Result<Respo
         };
         let changes_series = matches!(command, BackupsCommand::Add { keep, this_node, .. } if keep.is_some() || this_node != tasks.is_this_node_only.load(Ordering::Relaxed));
         if changes_series || !command.locations().iter().all(|path| is_scheduled(path)) {
-            let detail = "a remote client may only use the location and scope of `serve --backups`, without `keep`: run this command on the server's machine";
+            let detail = "a remote client may only use the location and scope of `serve \
+                          --backups`, without `keep`: run this command on the server's machine";
             return Err(Problem::new(403, "not-on-this-machine", detail));
         }
     }

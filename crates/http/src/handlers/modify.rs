@@ -1,8 +1,8 @@
 //! The routes that patch and delete the documents that match a filter.
 
-use bonsaidb_core::filter::Filter;
 use bonsaidb_core::find::modify_in_batches_async;
-use bonsaidb_core::transaction::{Modification, Mutation, Target};
+use bonsaidb_core::internal::expr::syntax::Filter;
+use bonsaidb_core::internal::request::write::{Modification, Mutation, Target};
 use serde_json::json;
 
 use super::find::{CollectionQuery, first};
@@ -31,7 +31,8 @@ async fn take_query(
     // A client that has lost its id or its filter must not change everything.
     if parameters.take_flag("all")? == parameters.has_any(&["where"]) {
         return Err(Problem::invalid(
-            "choose the documents in one way: by an id in the path, by `where`, or by `all` for the whole collection",
+            "choose the documents in one way: by an id in the path, by `where`, or by `all` for \
+             the whole collection",
         ));
     }
     let mut query = CollectionQuery::take(database, collection, parameters)?;

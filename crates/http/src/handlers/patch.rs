@@ -2,9 +2,11 @@
 
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::HasSchema;
-use bonsaidb_core::filter::{CHANGES_MAX, Change, Edit, Literal, Path, Update, parse_paths};
-use bonsaidb_core::json::Json;
-use bonsaidb_core::transaction::Mutation;
+use bonsaidb_core::internal::expr::syntax::{
+    CHANGES_MAX, Change, Edit, Literal, Path, Update, parse_paths,
+};
+use bonsaidb_core::internal::request::write::Mutation;
+use bonsaidb_core::internal::value::json::Json;
 use bonsaidb_local::AsyncDatabase;
 use serde_json::Value;
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bonsaidb_core::connection::{
     AsyncStorageConnection, HasSession, Identity, SensitiveString, Session,
 };
-use bonsaidb_core::json::Json;
+use bonsaidb_core::internal::value::json::Json;
 use bonsaidb_local::END_USER_IDS;
 use serde::Deserialize;
 use serde::de::IgnoredAny;

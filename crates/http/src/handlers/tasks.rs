@@ -33,7 +33,8 @@ pub async fn begin(context: RequestContext<'_>, _: &mut Query) -> Result<Respons
     match (request.name, &request.path) {
         (Kind::Backup, Some(_)) => maintenance::require_local(&context)?,
         (Kind::Backup, None) if backups.is_none() => {
-            let detail = "this server has no folder for backups: name a `path`, or serve with `--backups FOLDER`";
+            let detail = "this server has no folder for backups: name a `path`, or serve with \
+                          `--backups FOLDER`";
             return Err(Problem::invalid(detail));
         }
         (_, None) => {}

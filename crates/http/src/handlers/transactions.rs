@@ -6,11 +6,10 @@ use std::collections::btree_map::Entry;
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::AsyncLowLevelConnection;
 use bonsaidb_core::document::{DocumentId, Header};
-use bonsaidb_core::json::Json;
+use bonsaidb_core::internal::request::write::{Modification, Target};
+use bonsaidb_core::internal::value::json::Json;
 use bonsaidb_core::schema::CollectionName;
-use bonsaidb_core::transaction::{
-    Command, Modification, Operation, OperationResult, Target, Transaction,
-};
+use bonsaidb_core::transaction::{Command, Operation, OperationResult, Transaction};
 use bonsaidb_local::AsyncDatabase;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
@@ -113,7 +112,8 @@ async fn operation(
         .filter_map(|(command, name)| Some((*command, name.as_ref()?)));
     let (Some((command, name)), None) = (named.next(), named.next()) else {
         return Err(Problem::invalid(
-            "a change is `insert`, `update`, `patch`, `overwrite`, `delete` or `check`, with the name of a collection",
+            "a change is `insert`, `update`, `patch`, `overwrite`, `delete` or `check`, with the \
+             name of a collection",
         ));
     };
     match command {

@@ -4,9 +4,11 @@ use async_trait::async_trait;
 use bonsaidb_core::Error;
 use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::connection::{
-    AccessPolicy, AsyncLowLevelConnection, Page, Position, SerializedQueryKey, ViewQuery,
+    AccessPolicy, AsyncLowLevelConnection, Position, SerializedQueryKey,
 };
 use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::internal::request::page::Page;
+use bonsaidb_core::internal::request::query::ViewQuery;
 use bonsaidb_core::schema::view::map::Serialized;
 use bonsaidb_maintenance::inspect::{Contents, key_json};
 use serde_json::{Value, json};

@@ -105,7 +105,8 @@ impl Budget {
             + bytes;
         if bytes > group.limits.bytes {
             let detail = format!(
-                "the result of a live query is limited to {} MiB: ask for fewer documents or fields",
+                "the result of a live query is limited to {} MiB: ask for fewer documents or \
+                 fields",
                 group.limits.bytes >> 20
             );
             return Err(Problem::new(400, "live-result-too-large", detail));

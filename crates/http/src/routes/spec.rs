@@ -122,7 +122,8 @@ pub const CONFIRM: &[Parameter] = &parameters! {
 pub static NAME: Parameter = Parameter::optional(
     "name",
     r#""..""#,
-    "The last path segment, if the path has `-` as its placeholder. Clients and proxies rewrite names such as `..` or `a/b` in a path",
+    "The last path segment, if the path has `-` as its placeholder. Clients and proxies rewrite \
+     names such as `..` or `a/b` in a path",
 );
 
 pub static AS_USER: Parameter = Parameter::optional(

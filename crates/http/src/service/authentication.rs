@@ -113,7 +113,13 @@ impl<'a> Authenticator<'a> {
 
         if self.address.is_none() && self.caller.is_from_router {
             static UNKNOWN: std::sync::Once = std::sync::Once::new();
-            UNKNOWN.call_once(|| tracing::warn!("the router does not provide client addresses, so password guessing can throttle the owner of an account: serve it with `into_make_service_with_connect_info::<SocketAddr>()`"));
+            UNKNOWN.call_once(|| {
+                tracing::warn!(
+                    "the router does not provide client addresses, so password guessing can \
+                     throttle the owner of an account: serve it with \
+                     `into_make_service_with_connect_info::<SocketAddr>()`"
+                )
+            });
         }
         let password = Authentication::password(username, password)?;
         let limiter = &self.server.login_limiter;
@@ -188,7 +194,9 @@ impl Logins for Authenticator<'_> {
         let (setup, storage) = (&self.http.state.setup, &self.server.storage);
         let created = setup.complete(storage, secret, username, password).await?;
         let Some(id) = created else {
-            let detail = "the link is no longer valid: it works once, for 30 minutes, and as long as there are no staff accounts; without any, starting the server again gives another one";
+            let detail = "the link is no longer valid: it works once, for 30 minutes, and as long \
+                          as there are no staff accounts; without any, starting the server again \
+                          gives another one";
             return Err(Problem::new(403, "link-expired", detail));
         };
         self.log_in_as(username, id).await

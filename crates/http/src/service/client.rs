@@ -73,7 +73,8 @@ impl HttpClient {
         if self.is_confidential() {
             return Ok(());
         }
-        let detail = "passwords and tokens are accepted over HTTPS only: use `serve DOMAIN`, `--https`, or `--behind-proxy ADDRESS` if a proxy of yours terminates TLS";
+        let detail = "passwords and tokens are accepted over HTTPS only: use `serve DOMAIN`, \
+                      `--https`, or `--behind-proxy ADDRESS` if a proxy of yours terminates TLS";
         Err(Problem::new(403, "not-encrypted", detail))
     }
 

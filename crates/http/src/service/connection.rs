@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bonsaidb_core::boxed;
+use bonsaidb_core::internal::boxed;
 use bonsaidb_server::internal::{ActivityFlag, BoxedStream, Protocol};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;

@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bonsaidb_core::connection::{AsyncStorageConnection, HasSchema, HasSession};
+use bonsaidb_core::internal::boxed;
 use bonsaidb_core::schema::SerializedView;
-use bonsaidb_core::{Error, Result, boxed};
+use bonsaidb_core::{Error, Result};
 use serde::Serialize;
 
 use super::Http;
@@ -108,7 +109,8 @@ impl Http {
             return Ok(());
         }
         Err(Error::invalid_request(
-            "this storage has end users, whose password policy, resets and deletion need `sign_up`: keep it in the program, and close sign-up with `users_max(0)`",
+            "this storage has end users, whose password policy, resets and deletion need \
+             `sign_up`: keep it in the program, and close sign-up with `users_max(0)`",
         ))
     }
 

@@ -28,7 +28,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use async_trait::async_trait;
-use bonsaidb_core::boxed;
+use bonsaidb_core::internal::boxed;
 use bonsaidb_server::internal::{HalfOpen, Meter, ServerHandle, upgrade};
 use bonsaidb_server::{Backend, CustomServer, HttpService, Peer};
 use hyper::header::{self, HeaderValue};

@@ -103,7 +103,8 @@ impl FromStr for TrustedProxies {
                     let network = entry.parse().or(address);
                     proxies.networks.push(network.map_err(|_| {
                         format!(
-                            "`{entry}` is not an address: expected 192.168.1.5, 10.0.0.0/8 or loopback"
+                            "`{entry}` is not an address: expected 192.168.1.5, 10.0.0.0/8 or \
+                             loopback"
                         )
                     })?);
                 }

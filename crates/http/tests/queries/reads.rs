@@ -88,9 +88,9 @@ async fn fields_and_groups_have_the_json_of_the_documents() {
 async fn reductions_are_named_and_groups_ascend() {
     let fixture = Fixture::new(3).await;
     let all = fixture
-        .ok(get(
-            "reduce=count, sum(votes),average(votes),max(createdAt),min(author),min(closedAt)",
-        ))
+        .ok(get("reduce=count, \
+                 sum(votes),average(votes),max(createdAt),min(author),\
+                 min(closedAt)"))
         .await;
     let expected = json!({
         "count": 12, "sum(votes)": 780, "average(votes)": 65.0,

@@ -364,8 +364,8 @@ async fn a_delayed_body_does_not_outlast_a_logout() {
     let (token, body) = (fixture.log_in(&http).await, r#"{"text": "late"}"#);
     let mut client = request_to(&http, &Method::GET, NOTES).connect();
     let head = format!(
-        "POST {NOTES} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {token}\r\n\
-         Expect: 100-continue\r\nContent-Length: {}\r\n\r\n",
+        "POST {NOTES} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {token}\r\nExpect: \
+         100-continue\r\nContent-Length: {}\r\n\r\n",
         body.len()
     );
     let mut exchange = async |sent: &str, expected: &str| {

@@ -345,14 +345,14 @@ impl AsyncDatabase {
 
     /// Returns a handle for one idempotent transaction. See [`Database::with_token`].
     #[must_use]
-    pub fn with_token(&self, token: core::transaction::WriteToken) -> Self {
+    pub fn with_token(&self, token: core::internal::request::write::WriteToken) -> Self {
         let database = self.database.with_token(token);
         database.into_async_with_runtime(self.runtime.clone())
     }
 
     /// Returns a handle whose requests have this context. See [`Database::with_context`].
     #[must_use]
-    pub fn with_context(mut self, context: core::request::RequestContext) -> Self {
+    pub fn with_context(mut self, context: core::internal::request::RequestContext) -> Self {
         self.database = self.database.with_context(context);
         self
     }

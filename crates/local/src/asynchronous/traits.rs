@@ -6,9 +6,11 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use bonsaidb_core::Result;
 use bonsaidb_core::arc_bytes::ArcBytes;
-use bonsaidb_core::connection::{AsyncPages, Selection};
-use bonsaidb_core::handle::{AsyncDatabaseHandle, AsyncPubSubHandle, PubSubHandle};
-use bonsaidb_core::request::{AsyncService, Request, Response};
+use bonsaidb_core::internal::request::page::{AsyncPages, Selection};
+use bonsaidb_core::internal::request::{AsyncService, Request, Response};
+use bonsaidb_core::internal::typed::handle::{
+    AsyncDatabaseHandle, AsyncPubSubHandle, PubSubHandle,
+};
 
 use super::{AsyncDatabase, AsyncStorage};
 use crate::Subscriber;
@@ -88,7 +90,7 @@ impl AsyncDatabase {
     ) -> Result<Response> {
         let replica = match self
             .database
-            .cluster_for(bonsaidb_core::request::Scope::Replica)
+            .cluster_for(bonsaidb_core::internal::request::Scope::Replica)
         {
             Some(cluster) if self.database.shards() == 1 => {
                 let replica = cluster.await_replica(&self.service()).await;

@@ -6,11 +6,11 @@ use bonsaidb_core::admin::{Role, User};
 use bonsaidb_core::connection::{
     HasSession, Identity, IdentityReference, Session, SessionAuthentication,
 };
+use bonsaidb_core::internal::request::Needs;
 use bonsaidb_core::permissions::ResourceName;
 use bonsaidb_core::permissions::bonsai::{
     BonsaiAction, ServerAction, role_resource_name, user_resource_name,
 };
-use bonsaidb_core::request::Needs;
 use bonsaidb_core::schema::{NamedCollection, NamedReference};
 
 use super::grants;

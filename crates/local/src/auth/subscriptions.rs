@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex, Weak};
 use std::time::{Duration, Instant};
 
 use bonsaidb_core::circulate::Relay;
+use bonsaidb_core::internal::request::Needs;
 use bonsaidb_core::permissions::bonsai::PubSubAction;
-use bonsaidb_core::request::Needs;
 
 use super::Principal;
 use super::proof::has_expired;

@@ -9,9 +9,11 @@
 
 use bonsaidb_core as core;
 use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::internal::error::display;
+use bonsaidb_core::internal::support::hex;
 use bonsaidb_core::key::{KeyKind, KeyLayout};
 use bonsaidb_core::keyvalue::{Timestamp, Value};
-use bonsaidb_core::{display, hex, serialization};
+use bonsaidb_core::serialization;
 use bonsaidb_engine::tables::split_row_key;
 use serde::{Deserialize, Serialize};
 
@@ -47,7 +49,8 @@ pub(super) fn document_name(layout: &KeyLayout, id: &DocumentId) -> Result<Strin
     if document_id(layout, &name).as_ref() != Some(id) {
         let id = display::Id(id);
         let text = format!(
-            "document {id} cannot be stored in a backup: its id is not a valid key of its collection"
+            "document {id} cannot be stored in a backup: its id is not a valid key of its \
+             collection"
         );
         return Err(core::Error::damaged(text).into());
     }

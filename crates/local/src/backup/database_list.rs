@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::io;
 
 use bonsaidb_core::admin::{ADMIN_DATABASE_NAME, Admin};
-use bonsaidb_core::hex;
+use bonsaidb_core::internal::support::hex;
 use bonsaidb_core::schema::{Qualified, Schema, SchemaName};
 
 use super::inventory::{self, Checksum, MISSING};
@@ -149,7 +149,8 @@ impl<'a> DatabaseList<'a> {
             None => Ok(manifest),
             Some(FORMAT) => Ok(manifest.filter(|_| text.lines().any(|line| line == "end"))),
             Some(other) => Err(self.invalid(&format!(
-                "the backup has format {other}, and this version reads {FORMAT}: use the one that wrote it"
+                "the backup has format {other}, and this version reads {FORMAT}: use the one that \
+                 wrote it"
             ))),
         }
     }

@@ -5,7 +5,7 @@
 //! 2. An object name of that form is its own file name. All others begin with [`HEX_PREFIX`].
 
 use bonsaidb_core::document::Revision;
-use bonsaidb_core::hex;
+use bonsaidb_core::internal::support::hex;
 use bonsaidb_store::is_portable_name;
 
 use super::compat_v05::SEPARATOR;

@@ -5,8 +5,8 @@ use std::io;
 
 use bonsaidb_core::admin::AuthenticationToken;
 use bonsaidb_core::document::DocumentId;
-use bonsaidb_core::hex;
-use bonsaidb_core::schema::upgrade::Upgrade;
+use bonsaidb_core::internal::catalog::upgrade::Upgrade;
+use bonsaidb_core::internal::support::hex;
 use bonsaidb_core::schema::{
     Collection, CollectionName, Qualified, SchemaName, Schematic, SerializedCollection,
 };
@@ -118,7 +118,8 @@ fn current_schema(storage: &Storage, schema: &SchemaName) -> Option<SchemaName> 
     let present = SchemaName::new("bonsaidb", "hosted");
     if storage.registry().schema(&present).is_err() {
         tracing::warn!(
-            "the backup is of a server, whose certificate is left out: restore it with a server to keep that"
+            "the backup is of a server, whose certificate is left out: restore it with a server \
+             to keep that"
         );
         return None;
     }

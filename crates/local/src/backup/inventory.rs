@@ -25,8 +25,9 @@ pub(super) fn checksum(object: &[u8]) -> Checksum {
 /// The error for an object that is not as the backup stored it.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "it {0}, as after an incomplete copy, or one to a file system that ignores case: restore the original, or another backup. \
-     To restore what is left, add the line `unchecked` to the object `databases` in `_backup` of database `_admin`"
+    "it {0}, as after an incomplete copy, or one to a file system that ignores case: restore the \
+     original, or another backup. To restore what is left, add the line `unchecked` to the object \
+     `databases` in `_backup` of database `_admin`"
 )]
 pub(super) struct Mismatch(&'static str);
 

@@ -112,10 +112,13 @@ pub fn epoch(storage: &Storage) -> u64 {
 /// The error of a storage that does not descend from the last backup in a location.
 pub fn foreign_backup(storage: &Storage) -> Error {
     if storage.is_node() {
-        let text = "the last backup in this location is of another node or another storage, and is left unchanged: a location belongs to one node, so make the backup on that node, or choose another location";
+        let text = "the last backup in this location is of another node or another storage, and \
+                    is left unchanged: a location belongs to one node, so make the backup on that \
+                    node, or choose another location";
         return core::Error::invalid_request(text).into();
     }
-    let text = "the last backup in this location is of another storage, or of a later state of this one, and is left unchanged: check that the \
-        right folder is open, restore that backup first, or choose another location";
+    let text = "the last backup in this location is of another storage, or of a later state of \
+                this one, and is left unchanged: check that the right folder is open, restore \
+                that backup first, or choose another location";
     core::Error::invalid_request(text).into()
 }

@@ -3,8 +3,10 @@
 use std::ops::{Bound, ControlFlow};
 
 use bonsaidb_core as core;
-use bonsaidb_core::connection::{Page, Range, Sort, TransactionsAfter};
+use bonsaidb_core::connection::{Range, Sort};
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
+use bonsaidb_core::internal::request::change::TransactionsAfter;
+use bonsaidb_core::internal::request::page::Page;
 use bonsaidb_core::keyvalue::Timestamp;
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_engine::limits::PageCapacity;

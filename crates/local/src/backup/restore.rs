@@ -62,7 +62,9 @@ pub fn restore_all<T>(
         restore_merging(storage, options, restores, &mut fill)?;
     }
     if is_partial && has_end_users(storage) {
-        let text = "the accounts of end users and the other data are now from different times, so accounts may lack profiles, and profiles accounts: see \"After a partial restore\" in the guide to end users";
+        let text = "the accounts of end users and the other data are now from different times, so \
+                    accounts may lack profiles, and profiles accounts: see \"After a partial \
+                    restore\" in the guide to end users";
         options.warn(ADMIN_DATABASE_NAME, text);
     }
     Ok(())

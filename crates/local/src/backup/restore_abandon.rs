@@ -1,8 +1,8 @@
 //! The abandonment of interrupted restores.
 
 use bonsaidb_core::connection::{HasSession, ReadLevel, StorageConnection};
+use bonsaidb_core::internal::request::{Needs, Resource};
 use bonsaidb_core::permissions::bonsai::ServerAction;
-use bonsaidb_core::request::{Needs, Resource};
 
 use super::restore::LOCK;
 use super::restore_journal as journal;

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use bonsaidb_core as core;
 use bonsaidb_core::admin::{self, ADMIN_DATABASE_NAME};
 use bonsaidb_core::connection::HasSession;
+use bonsaidb_core::internal::request::{Needs, Resource};
 use bonsaidb_core::keyvalue::{Command, KeyOperation, KeyTransaction};
 use bonsaidb_core::permissions::bonsai::ServerAction;
-use bonsaidb_core::request::{Needs, Resource};
 use bonsaidb_core::schema::Collection;
 use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_engine::tables::split_row_key;
@@ -76,7 +76,8 @@ impl Planner<'_> {
             } else {
                 // Every server makes a certificate when it first starts.
                 Step::Skip(
-                    "skipped, so the cluster keeps its certificate. `--only _hosted --replace` restores that of the backup",
+                    "skipped, so the cluster keeps its certificate. `--only _hosted --replace` \
+                     restores that of the backup",
                 )
             },
         )
@@ -108,7 +109,8 @@ impl Planner<'_> {
         });
         let existing = Source::take(&storage.unrestricted(), name, true, &DamageCounts::new());
         if existing.is_err() {
-            let text = "it cannot be read, so only the backup and the configuration decide on its encryption";
+            let text = "it cannot be read, so only the backup and the configuration decide on its \
+                        encryption";
             self.options.warn(name, text);
         }
         Ok(Some(Layout {
@@ -217,7 +219,8 @@ pub(super) fn refusal(databases: &[&str]) -> crate::Error {
     });
     let names = names.collect::<Vec<_>>().join(", ");
     let text = format!(
-        "the restore would overwrite the data in {names}: select or rename a database with `Storage::restore_with`, or discard that data with `RestoreOptions::replace`"
+        "the restore would overwrite the data in {names}: select or rename a database with \
+         `Storage::restore_with`, or discard that data with `RestoreOptions::replace`"
     );
     core::Error::invalid_request(text).into()
 }

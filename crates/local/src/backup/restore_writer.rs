@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use bonsaidb_core::admin::{self, ADMIN_DATABASE_NAME};
 use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::internal::request::Scope;
 use bonsaidb_core::keyvalue::{Command, KeyOperation, KeyTransaction, SetCommand, Timestamp};
-use bonsaidb_core::request::Scope;
 use bonsaidb_core::schema::{Collection, CollectionName, Schematic};
 use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_engine::tables::split_row_key;
@@ -92,7 +92,8 @@ impl<'a> RestoreWriter<'a> {
     /// that state is to replace present data.
     pub fn report_stale(&self, stored: &str) -> Result<String> {
         let text = format!(
-            "`{stored}` had no quorum during the backup or was damaged, and may lack its last writes"
+            "`{stored}` had no quorum during the backup or was damaged, and may lack its last \
+             writes"
         );
         if matches!(self.target, Target::Nowhere) {
             let text = format!("{text}: restore another backup, or delete the database first");
@@ -105,7 +106,8 @@ impl<'a> RestoreWriter<'a> {
     /// Reports that the backup has earlier versions of some documents or entries, or lacks them.
     pub fn report_damage(&self) {
         if !matches!(self.target, Target::Nowhere) {
-            let text = "some documents or entries were damaged during the backup, and are older or missing";
+            let text = "some documents or entries were damaged during the backup, and are older \
+                        or missing";
             self.options.warn(self.name, text);
         }
     }

@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 
 use bonsaidb_core as core;
 use bonsaidb_core::connection::{HasSession, StorageConnection};
+use bonsaidb_core::internal::request::{Needs, Resource};
 use bonsaidb_core::permissions::bonsai::{
     DatabaseAction, DocumentAction, EncryptionKeyAction, KeyValueAction, ServerAction,
 };
-use bonsaidb_core::request::{Needs, Resource};
 use bonsaidb_core::schema::{SchemaName, Schematic};
 
 use super::restore_options::RestoreOptions;
@@ -120,7 +120,8 @@ pub(super) fn select<T>(
         match listed.iter().find(|listed| listed.name == *name) {
             Some(_) if options.replaces && database.check_complete().is_err() => {
                 let text = format!(
-                    "replacing `{name}` by some of its shards would delete the others: select the whole database, or restore these under another name"
+                    "replacing `{name}` by some of its shards would delete the others: select the \
+                     whole database, or restore these under another name"
                 );
                 return Err(core::Error::invalid_request(text).into());
             }

@@ -11,9 +11,9 @@ use std::ops::Deref;
 use bonsaidb_core as core;
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::connection::{self, HasSession, ReadLevel, StorageConnection};
+use bonsaidb_core::internal::request::{Needs, Resource};
 use bonsaidb_core::permissions::bonsai::EncryptionKeyAction::Decrypt;
 use bonsaidb_core::permissions::bonsai::{DatabaseAction, DocumentAction, KeyValueAction};
-use bonsaidb_core::request::{Needs, Resource};
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_store::{self as store, Reservation, Usage};
 

@@ -172,7 +172,8 @@ impl<H: Host> Catalog<'_, H> {
         for name in store.release_log(is_lost)? {
             tracing::warn!(
                 db.namespace = name,
-                "the file of a database is missing: the WAL retains its last writes until the file is put back or the database is deleted"
+                "the file of a database is missing: the WAL retains its last writes until the \
+                 file is put back or the database is deleted"
             );
         }
         for name in store.journaled() {

@@ -64,6 +64,7 @@ impl<H: Host> Catalog<'_, H> {
 /// The error of a request between the deletion of a database and the end of its restore.
 pub fn being_restored(name: &str) -> Error {
     Error::unavailable(format!(
-        "database `{name}` is being restored: try again later, or repeat the restore if it was interrupted"
+        "database `{name}` is being restored: try again later, or repeat the restore if it was \
+         interrupted"
     ))
 }

@@ -5,11 +5,11 @@ use std::str::FromStr;
 
 use bonsaidb_core as core;
 use bonsaidb_core::connection::{AsyncStorageConnection, StorageConnection};
-use bonsaidb_core::filter::DisplayPath;
+use bonsaidb_core::internal::catalog::search::SearchDefinition;
+use bonsaidb_core::internal::expr::syntax::DisplayPath;
 use bonsaidb_core::schema::{
     CollectionName, InvalidNameError, SchemaName, SchemaSummary, ViewName,
 };
-use bonsaidb_core::search::SearchDefinition;
 use bonsaidb_macros::twin;
 use clap::Parser;
 

@@ -5,16 +5,16 @@ mod operator;
 mod pubsub;
 mod routing;
 
+use bonsaidb_core::internal::request::{Request, Service};
 use bonsaidb_core::keyvalue::Timestamp;
-use bonsaidb_core::request::{Request, Service};
 use std::sync::Arc;
 
 use bonsaidb_core::connection::{HasSchema, HasSession, Session, StorageConnection};
 use bonsaidb_core::document::DocumentId;
-use bonsaidb_core::opaque::Opaque;
+use bonsaidb_core::internal::request::{Needs, Resource};
+use bonsaidb_core::internal::support::opaque::Opaque;
 use bonsaidb_core::permissions::Permissions;
 use bonsaidb_core::permissions::bonsai::{DocumentAction, ServerAction};
-use bonsaidb_core::request::{Needs, Resource};
 use bonsaidb_core::schema::{CollectionName, Schema, Schematic};
 use bonsaidb_engine::Access;
 use bonsaidb_engine::limits::Budget;

@@ -7,11 +7,11 @@ use bonsaidb_core::circulate;
 #[cfg(feature = "async")]
 use async_trait::async_trait;
 use bonsaidb_core::Result;
-use bonsaidb_core::handle::PubSubHandle;
-use bonsaidb_core::opaque::Opaque;
+use bonsaidb_core::internal::request::{Needs, Resource};
+use bonsaidb_core::internal::support::opaque::Opaque;
+use bonsaidb_core::internal::typed::handle::PubSubHandle;
 use bonsaidb_core::permissions::bonsai::{DatabaseAction, PubSubAction};
 use bonsaidb_core::pubsub::{self, Receiver};
-use bonsaidb_core::request::{Needs, Resource};
 use bonsaidb_macros::twin;
 
 use crate::Database;

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use bonsaidb_core::internal::request::{Request, Service};
 use bonsaidb_core::keyvalue::KeyTransaction;
-use bonsaidb_core::request::{Request, Service};
 use bonsaidb_engine::write::FencingToken;
 
 use crate::{Database, Result};

@@ -5,8 +5,9 @@ use std::sync::{Arc, Mutex, Weak};
 use bonsaidb_core as core;
 use bonsaidb_core::admin::database::ByName;
 use bonsaidb_core::arc_bytes::serde::Bytes;
-use bonsaidb_core::connection::{AccessPolicy, SerializedQueryKey, Sort, ViewQuery};
+use bonsaidb_core::connection::{AccessPolicy, SerializedQueryKey, Sort};
 use bonsaidb_core::document::Header;
+use bonsaidb_core::internal::request::query::ViewQuery;
 use bonsaidb_core::schema::View;
 use bonsaidb_engine::Access;
 

@@ -7,14 +7,17 @@ use std::time::{Duration, Instant};
 
 #[cfg(feature = "async")]
 use async_trait::async_trait;
-use bonsaidb_core::connection::{HasSession, Page, Pages, Selection, Session};
+use bonsaidb_core::connection::{HasSession, Session};
 use bonsaidb_core::document::DocumentId;
+#[cfg(feature = "async")]
+use bonsaidb_core::internal::request::page::AsyncPages;
+use bonsaidb_core::internal::request::page::{Page, Pages, Selection};
+#[cfg(feature = "async")]
+use bonsaidb_core::internal::request::{AsyncService, Effect};
+use bonsaidb_core::internal::request::{DataUse, Needs, Request, Response, Service};
 use bonsaidb_core::permissions::bonsai::{DocumentAction, SCAN_BUDGET, database_resource_name};
-use bonsaidb_core::request::{DataUse, Needs, Request, Response, Service};
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::{Error, Result};
-#[cfg(feature = "async")]
-use bonsaidb_core::{connection::AsyncPages, request::AsyncService, request::Effect};
 use bonsaidb_macros::twin;
 
 use super::validate::validate;

@@ -2,8 +2,8 @@
 //! directly, in the caller's thread.
 
 use bonsaidb_core::Result;
-use bonsaidb_core::connection::{Pages, Selection};
-use bonsaidb_core::request::{Request, Response, Service};
+use bonsaidb_core::internal::request::page::{Pages, Selection};
+use bonsaidb_core::internal::request::{Request, Response, Service};
 use bonsaidb_core::transaction::OperationResult;
 
 use bonsaidb_engine::write::PendingWrite;

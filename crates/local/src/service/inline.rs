@@ -5,8 +5,8 @@ use std::sync::OnceLock;
 
 use bonsaidb_core::Result;
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
-use bonsaidb_core::connection::{Pages, Selection};
-use bonsaidb_core::request::{Request, Response, Service};
+use bonsaidb_core::internal::request::page::{Pages, Selection};
+use bonsaidb_core::internal::request::{Request, Response, Service};
 use bonsaidb_engine::sync::WaitPolicy;
 use bonsaidb_engine::write::PendingWrite;
 use bonsaidb_store::Error::WouldBlock;

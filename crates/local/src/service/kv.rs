@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use bonsaidb_core as core;
-use bonsaidb_core::request::{Request, Response};
+use bonsaidb_core::internal::request::{Request, Response};
 use bonsaidb_engine::sync::WaitPolicy;
 use bonsaidb_engine::write::PendingWrite;
 use tokio::runtime::{Handle, RuntimeFlavor};

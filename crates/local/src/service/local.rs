@@ -10,8 +10,9 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bonsaidb_core as core;
-use bonsaidb_core::connection::{AsyncPages, Page, Selection, ViewQuery};
-use bonsaidb_core::request::{AsyncService, Request, Response, Service};
+use bonsaidb_core::internal::request::page::{AsyncPages, Page, Selection};
+use bonsaidb_core::internal::request::query::ViewQuery;
+use bonsaidb_core::internal::request::{AsyncService, Request, Response, Service};
 use bonsaidb_core::transaction::{Command, Operation, Transaction};
 use bonsaidb_engine::limits::PageCapacity;
 use bonsaidb_engine::sync::WaitPolicy;

@@ -27,9 +27,10 @@ mod validate;
 mod watch;
 
 use bonsaidb_core::Result;
-use bonsaidb_core::connection::{HasSession, Pages, Selection};
-use bonsaidb_core::handle::DatabaseHandle;
-use bonsaidb_core::request::{Request, Response, Service};
+use bonsaidb_core::connection::HasSession;
+use bonsaidb_core::internal::request::page::{Pages, Selection};
+use bonsaidb_core::internal::request::{Request, Response, Service};
+use bonsaidb_core::internal::typed::handle::DatabaseHandle;
 
 use self::authorize::Authorize;
 use self::direct::Direct;
@@ -80,7 +81,7 @@ impl Database {
         enter_operation!(request.name(), self);
         #[cfg(feature = "shards")]
         if self.is_distributed() {
-            return bonsaidb_core::request::Blocking(&Stack(&self.into())).call(request);
+            return bonsaidb_core::internal::request::Blocking(&Stack(&self.into())).call(request);
         }
         let operator = self.as_operator();
         let database = operator.as_ref().unwrap_or(self);
@@ -91,7 +92,7 @@ impl Database {
         enter_operation!("scan", self);
         #[cfg(feature = "shards")]
         if self.is_distributed() {
-            return bonsaidb_core::request::Blocking(&Stack(&self.into()))
+            return bonsaidb_core::internal::request::Blocking(&Stack(&self.into()))
                 .scan(selection, page_bytes);
         }
         let operator = self.as_operator();

@@ -6,8 +6,8 @@ use std::sync::mpsc::{Receiver, sync_channel};
 use std::thread::{self, JoinHandle};
 
 use bonsaidb_core as core;
-use bonsaidb_core::connection::{Page, Pages};
-use bonsaidb_core::request::PAGE_BYTES;
+use bonsaidb_core::internal::request::PAGE_BYTES;
+use bonsaidb_core::internal::request::page::{Page, Pages};
 use bonsaidb_engine::Cursor;
 use bonsaidb_engine::limits::PageCapacity;
 

@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bonsaidb_core::Result;
-use bonsaidb_core::connection::{AsyncPages, Page, ReadLevel, Selection};
-use bonsaidb_core::request::{AsyncService, Effect, Request, Response};
+use bonsaidb_core::connection::ReadLevel;
+use bonsaidb_core::internal::request::page::{AsyncPages, Page, Selection};
+use bonsaidb_core::internal::request::{AsyncService, Effect, Request, Response};
 use bonsaidb_engine::rules::Actor;
 use bonsaidb_shard::Sharded;
 

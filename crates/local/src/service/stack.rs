@@ -2,8 +2,10 @@
 
 use async_trait::async_trait;
 use bonsaidb_core::Result;
-use bonsaidb_core::connection::{AsyncPages, HasSession, ReadLevel, Selection};
-use bonsaidb_core::request::{AsyncService, Request, Response, Scope, WatchRequest};
+use bonsaidb_core::connection::{HasSession, ReadLevel};
+use bonsaidb_core::internal::request::change::WatchRequest;
+use bonsaidb_core::internal::request::page::{AsyncPages, Selection};
+use bonsaidb_core::internal::request::{AsyncService, Request, Response, Scope};
 
 use super::authorize::AsyncAuthorize;
 use super::{LocalService, watch};
@@ -145,7 +147,7 @@ impl bonsaidb_shard::Shards for LocalService {
         &self.state.schematic
     }
 
-    fn token(&self) -> Option<bonsaidb_core::transaction::WriteToken> {
+    fn token(&self) -> Option<bonsaidb_core::internal::request::write::WriteToken> {
         self.context().token
     }
 

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bonsaidb_core::circulate::flume;
-use bonsaidb_core::opaque::Opaque;
-use bonsaidb_core::request::{Request, Response};
+use bonsaidb_core::internal::request::{Request, Response};
+use bonsaidb_core::internal::support::opaque::Opaque;
 use bonsaidb_core::{Error, Result};
 
 use crate::Database;

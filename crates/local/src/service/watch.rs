@@ -7,8 +7,9 @@ use bonsaidb_core::Result;
 use bonsaidb_core::circulate::flume::{self, Sender};
 use bonsaidb_core::connection::HasSession;
 #[cfg(feature = "async")]
-use bonsaidb_core::request::AsyncService;
-use bonsaidb_core::request::{Request, Response, Service, WatchRequest};
+use bonsaidb_core::internal::request::AsyncService;
+use bonsaidb_core::internal::request::change::WatchRequest;
+use bonsaidb_core::internal::request::{Request, Response, Service};
 use bonsaidb_engine::live::{FilterHash, Registration};
 use bonsaidb_macros::twin;
 

@@ -21,8 +21,9 @@ pub(crate) fn check_schema(database: &str, schematic: &Schematic, shards: u16) -
     }
     if let Some(key) = schematic.foreign_keys().first().filter(|_| shards > 1) {
         return Err(Error::unsupported(format!(
-            "sharded database `{database}` cannot enforce the references in field `{}` of `{}`, because a transaction has one shard: \
-             write `#[references(unchecked)]`, or keep the collections in a database without shards",
+            "sharded database `{database}` cannot enforce the references in field `{}` of `{}`, \
+             because a transaction has one shard: write `#[references(unchecked)]`, or keep the \
+             collections in a database without shards",
             key.field, key.index.collection
         )));
     }
@@ -31,8 +32,9 @@ pub(crate) fn check_schema(database: &str, schematic: &Schematic, shards: u16) -
         .find(|view| shards > 1 && view.update_policy() == ViewUpdatePolicy::Unique);
     unique.map_or(Ok(()), |view| {
         Err(Error::unsupported(format!(
-            "sharded database `{database}` cannot have the unique view `{}`, because no shard sees the keys of the others: \
-             make the key the primary key, or keep the collection in a database without shards",
+            "sharded database `{database}` cannot have the unique view `{}`, because no shard \
+             sees the keys of the others: make the key the primary key, or keep the collection in \
+             a database without shards",
             view.view_name()
         )))
     })
@@ -56,12 +58,15 @@ pub(crate) fn count_mismatch(database: &str, stored: u16, wanted: u16) -> Error 
 #[doc(hidden)]
 pub fn no_history(database: &str) -> Error {
     Error::unsupported(format!(
-        "database `{database}` has no state after one transaction, because each shard numbers its own: restore a whole backup"
+        "database `{database}` has no state after one transaction, because each shard numbers its \
+         own: restore a whole backup"
     ))
 }
 
 pub(crate) fn incomplete_backup(database: &str, missing: &str) -> Error {
     Error::unsupported(format!(
-        "the backup lacks part `{missing}` of database `{database}`: restore it together with those of other nodes (`backups restore --with`), or name what to restore (`RestoreOptions::only`)"
+        "the backup lacks part `{missing}` of database `{database}`: restore it together with \
+         those of other nodes (`backups restore --with`), or name what to restore \
+         (`RestoreOptions::only`)"
     ))
 }

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use bonsaidb_core as core;
 use bonsaidb_core::connection::{HasSession, Session};
-use bonsaidb_core::opaque::Opaque;
+use bonsaidb_core::internal::support::opaque::Opaque;
 use bonsaidb_core::schema::Schema;
 use bonsaidb_store::Store;
 use state::StorageState;

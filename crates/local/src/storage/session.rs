@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use bonsaidb_core::connection::{Session, SessionAuthentication};
-use bonsaidb_core::opaque::Opaque;
+use bonsaidb_core::internal::support::opaque::Opaque;
 use bonsaidb_core::permissions::Permissions;
 
 use crate::Storage;

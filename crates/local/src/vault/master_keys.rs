@@ -67,7 +67,8 @@ fn failed(path: &Path, error: &io::Error) -> Error {
 fn damaged(path: &Path) -> Error {
     let path = path.display();
     Error::Initializing(format!(
-        "{path} is damaged, or of a later version: restore it from a copy of the file, or restore a backup into a new folder"
+        "{path} is damaged, or of a later version: restore it from a copy of the file, or restore \
+         a backup into a new folder"
     ))
 }
 

@@ -71,7 +71,8 @@ pub(crate) fn find_storage_id(folder: &dyn Folder) -> Option<StorageId> {
 
 fn missing_master_keys(files: &dyn Folder, encrypted: &Path) -> Error {
     Error::Initializing(format!(
-        "{} is missing, which has the keys for {}: restore it from a copy of the file, or restore a backup into a new folder",
+        "{} is missing, which has the keys for {}: restore it from a copy of the file, or restore \
+         a backup into a new folder",
         files.locate(master_keys::NAME).display(),
         encrypted.display()
     ))

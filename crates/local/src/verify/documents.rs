@@ -126,8 +126,8 @@ impl Verifier<'_> {
             let [id, counter] =
                 [&id[..], &counter].map(|id| format_ids(self.snapshot, name, id, 1));
             let detail = format!(
-                "document {id} is there, and the next new one would be given the id after {counter}: \
-                 insert one with a greater id, and delete it"
+                "document {id} is there, and the next new one would be given the id after \
+                 {counter}: insert one with a greater id, and delete it"
             );
             self.add(Some(name), None, detail);
         }

@@ -12,8 +12,8 @@ use std::fmt::{self, Display};
 
 use bonsaidb_core::connection::HasSession;
 use bonsaidb_core::connection::StorageConnection;
+use bonsaidb_core::internal::request::{Needs, Resource};
 use bonsaidb_core::permissions::bonsai::DatabaseAction;
-use bonsaidb_core::request::{Needs, Resource};
 use bonsaidb_core::schema::{CollectionName, Schematic, ViewName};
 use bonsaidb_engine::index::StoredIndex;
 use bonsaidb_engine::stored_indexes;

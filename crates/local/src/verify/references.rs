@@ -1,7 +1,7 @@
 //! The search for dangling references. Writes leave none, but data that predates its foreign key may have some.
 
 use bonsaidb_core::document::{BorrowedDocument, OwnedDocument};
-use bonsaidb_core::schema::reference_field::ForeignKey;
+use bonsaidb_core::internal::catalog::reference_field::ForeignKey;
 use bonsaidb_core::schema::{CollectionName, Schematic};
 use bonsaidb_engine::tables::{has_row, table_name};
 use bonsaidb_engine::views::map;
@@ -66,7 +66,10 @@ impl<'a> ReferenceCheck<'a> {
                 if *count <= NAMED_MAX {
                     let id = format_ids(self.snapshot, &index.collection, &document.header.id, 1);
                     let target_id = format_ids(self.snapshot, target, target_id, 1);
-                    self.problems.push(format!("field `{field}` of document {id} refers to document {target_id} of `{target}`, which does not exist"));
+                    self.problems.push(format!(
+                        "field `{field}` of document {id} refers to document {target_id} of \
+                         `{target}`, which does not exist"
+                    ));
                 }
             }
         }

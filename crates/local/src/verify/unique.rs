@@ -34,7 +34,8 @@ impl Verifier<'_> {
             {
                 let [one, other] = ids.map(|id| format_ids(snapshot, &name.collection, &id, 1));
                 let detail = format!(
-                    "documents {one} and {other} have the same unique key, so inserts fail: change or delete one, and verify again"
+                    "documents {one} and {other} have the same unique key, so inserts fail: \
+                     change or delete one, and verify again"
                 );
                 self.add(Some(&name.collection), Some(&name), detail);
             }

@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use bonsaidb_core::connection::Connection;
-use bonsaidb_core::filter::Filter;
 use bonsaidb_core::find::{FilterWatch, Findable};
+use bonsaidb_core::internal::expr::syntax::Filter;
 use bonsaidb_core::permissions::bonsai::{BonsaiAction, ServerAction};
 use bonsaidb_core::permissions::{Permissions, Statement};
 use bonsaidb_core::schema::{Collection, Ref, SerializedCollection};
-use bonsaidb_core::transact::Transact;
+use bonsaidb_core::transaction::Transact;
 
 use super::fixture::{
     ANN, BOB, EVE, Issue, Member, Role, Star, fails, issue, member, open, remove, session,

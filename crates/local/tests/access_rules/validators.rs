@@ -4,10 +4,11 @@ use std::time::Duration;
 
 use bonsaidb_core::connection::Connection;
 use bonsaidb_core::find::{Findable, UpdateFields};
+use bonsaidb_core::internal::request::write::WriteToken;
 use bonsaidb_core::permissions::Permissions;
 use bonsaidb_core::schema::{Collection, Ref, Schema, SerializedCollection};
-use bonsaidb_core::transact::Transact;
-use bonsaidb_core::transaction::{Operation, Transaction, WriteToken};
+use bonsaidb_core::transaction::Transact;
+use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_local::Database;
 
 use super::fixture::{

@@ -4,7 +4,7 @@ use bonsaidb_core::Error;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::find::{Findable, UpdateFields};
 use bonsaidb_core::schema::{Collection, Ref, SerializedCollection};
-use bonsaidb_core::transact::Transact;
+use bonsaidb_core::transaction::Transact;
 use bonsaidb_core::transaction::Transaction;
 
 use super::fixture::{

@@ -11,9 +11,12 @@ use bonsaidb_testkit::seeds::{effort, with_seeds};
 use super::*;
 
 /// Texts that some file system folds, refuses or interprets, separated by commas.
-const HOSTILE: &str = ",bob,Bob,BOB,inc,inc.,inc ,.,..,/,\\,../../../../out,..\\..\\..\\..\\out,c:,c:\\out,:,bob:x,\
-    ::$DATA,nul,NUL,aux.txt,com1,com\u{b9},conin$,con .x,why?,*,\0,\n,\u{7f},\u{e9},e\u{301},k,\u{212a},ss,\u{df},\
-    \u{200d},longfilename,longfi~1,$,$$,$$426f62,$$new,$$long-,-name,._,._bob,._key._,.ds_store,.DS_Store";
+const HOSTILE: &str = ",bob,Bob,BOB,inc,inc.,inc \
+                       ,.,..,/,\\,../../../../out,..\\..\\..\\..\\out,c:,c:\\out,:,bob:x,::$DATA,\
+                       nul,NUL,aux.txt,com1,com\u{b9},conin$,con \
+                       .x,why?,*,\0,\n,\u{7f},\u{e9},e\u{301},k,\u{212a},ss,\u{df},\u{200d},\
+                       longfilename,longfi~1,$,$$,$$426f62,$$new,$$long-,-name,._,._bob,._key._,.\
+                       ds_store,.DS_Store";
 
 fn hostile_name(random: &mut Random) -> String {
     let texts = HOSTILE.split(',').collect::<Vec<_>>();

@@ -7,7 +7,7 @@ use bonsaidb_core::access::{self, Audience};
 use bonsaidb_core::connection::{IdentityReference, StorageConnection};
 use bonsaidb_core::find::Findable;
 use bonsaidb_core::schema::{Collection, Schema, SerializedCollection};
-use bonsaidb_core::transact::Transact;
+use bonsaidb_core::transaction::Transact;
 use bonsaidb_core::{Error, Result};
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_local::{Database, Storage};

@@ -4,7 +4,7 @@ use std::time::SystemTime;
 
 use bonsaidb_core::Error;
 use bonsaidb_core::schema::{Collection, SerializedCollection};
-use bonsaidb_core::transact::Transact;
+use bonsaidb_core::transaction::Transact;
 use bonsaidb_local::Database;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use serde::{Deserialize, Serialize};

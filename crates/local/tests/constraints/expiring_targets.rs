@@ -171,6 +171,7 @@ fn a_restriction_below_an_expiry_is_refused() {
 
     refused(
         Database::open::<Locked>(in_memory()),
-        "`private.locks` refers to `private.files`, and would forbid the expiry of `private.trials`",
+        "`private.locks` refers to `private.files`, and would forbid the expiry of \
+         `private.trials`",
     );
 }

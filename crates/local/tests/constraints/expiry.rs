@@ -4,7 +4,7 @@ use bonsaidb_core::connection::{Connection, StorageConnection};
 use bonsaidb_core::key::time::{TimestampAsSeconds, TimestampAsWeeks};
 use bonsaidb_core::keyvalue::Timestamp;
 use bonsaidb_core::schema::ExpiryTime;
-use bonsaidb_core::transact::Transact;
+use bonsaidb_core::transaction::Transact;
 use bonsaidb_local::{RestoreOptions, Storage};
 use serde::{Deserialize, Serialize};
 

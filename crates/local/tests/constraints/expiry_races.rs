@@ -4,7 +4,7 @@ use std::cell::Cell;
 
 use bonsaidb_core::find::{Findable, UpdateFields};
 use bonsaidb_core::schema::Ref;
-use bonsaidb_core::transact::Transact;
+use bonsaidb_core::transaction::Transact;
 use serde::{Deserialize, Serialize};
 
 use super::*;

@@ -314,7 +314,8 @@ fn existing_dangling_references_are_reported_editable_and_restored() {
         assert_eq!(
             problems,
             [
-                "field `team` of document 2 refers to document 9 of `private.teams`, which does not exist"
+                "field `team` of document 2 refers to document 9 of `private.teams`, which does \
+                 not exist"
             ]
         );
         apply(&db, [delete::<Team>(1, &db)]).unwrap();

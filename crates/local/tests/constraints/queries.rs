@@ -4,10 +4,11 @@ use std::sync::Arc;
 
 use bonsaidb_core::connection::{LowLevelConnection, StorageConnection};
 use bonsaidb_core::field::root;
-use bonsaidb_core::find::{Include, Query};
-use bonsaidb_core::request::Request;
+use bonsaidb_core::internal::request::Request;
+use bonsaidb_core::internal::request::query::Query;
+use bonsaidb_core::internal::request::query::include::Include;
 use bonsaidb_core::schema::Ref;
-use bonsaidb_core::transact::Transact;
+use bonsaidb_core::transaction::Transact;
 use bonsaidb_local::Storage;
 use serde::{Deserialize, Serialize};
 

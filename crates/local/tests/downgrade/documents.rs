@@ -2,12 +2,12 @@
 
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::Connection;
-use bonsaidb_core::filter::{Change, Update};
 use bonsaidb_core::find::{Findable, UpdateFields};
+use bonsaidb_core::internal::expr::syntax::{Change, Update};
 use bonsaidb_core::permissions::bonsai::{BonsaiAction, DatabaseAction, DocumentAction};
 use bonsaidb_core::permissions::{Permissions, Statement};
 use bonsaidb_core::schema::{Collection, SerializedCollection};
-use bonsaidb_core::transact::Transact;
+use bonsaidb_core::transaction::Transact;
 use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_local::config::{Builder, Compression, StorageConfiguration};
 use bonsaidb_local::{Database, Storage};

@@ -7,7 +7,7 @@ use bonsaidb_core::connection::Connection;
 use bonsaidb_core::find::UpdateFields;
 use bonsaidb_core::schema::{Collection, Ref, Schema, SerializedCollection, unknown_fields};
 use bonsaidb_core::serialization::DefaultFormat;
-use bonsaidb_core::transact::Transact;
+use bonsaidb_core::transaction::Transact;
 use bonsaidb_local::Database;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use serde::{Deserialize, Serialize};

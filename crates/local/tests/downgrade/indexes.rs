@@ -7,7 +7,7 @@ use bonsaidb_core::connection::Connection;
 use bonsaidb_core::find::Findable;
 use bonsaidb_core::schema::Ref;
 use bonsaidb_core::schema::{Collection, Schema, SerializedCollection};
-use bonsaidb_core::transact::Transact;
+use bonsaidb_core::transaction::Transact;
 use bonsaidb_local::Database;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use serde::{Deserialize, Serialize};

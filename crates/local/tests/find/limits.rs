@@ -1,14 +1,15 @@
 //! Scan budgets, the memory of groups, and permissions.
 
 use bonsaidb_core::Error;
-use bonsaidb_core::connection::Page;
 use bonsaidb_core::document::CollectionHeader;
 use bonsaidb_core::field::Condition;
-use bonsaidb_core::filter::Order;
-use bonsaidb_core::find::{Aggregation, Findable, Projection};
+use bonsaidb_core::find::Findable;
+use bonsaidb_core::internal::expr::syntax::Order;
+use bonsaidb_core::internal::request::page::Page;
+use bonsaidb_core::internal::request::query::{Aggregation, Projection};
+use bonsaidb_core::internal::request::{Request, Service};
 use bonsaidb_core::permissions::bonsai::{BonsaiAction, DatabaseAction, DocumentAction};
 use bonsaidb_core::permissions::{Permissions, Statement};
-use bonsaidb_core::request::{Request, Service};
 use bonsaidb_core::schema::{Collection, SerializedCollection};
 use bonsaidb_core::serialization::{from_slice, to_vec};
 use bonsaidb_local::Database;

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use std::thread;
 
 use bonsaidb_core::Error;
-use bonsaidb_core::filter::Order;
 use bonsaidb_core::find::Findable;
+use bonsaidb_core::internal::expr::syntax::Order;
 use bonsaidb_core::schema::SerializedCollection;
 use bonsaidb_local::Database;
 

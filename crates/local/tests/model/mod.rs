@@ -16,10 +16,11 @@ use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::connection::{
     self, AccessPolicy, Connection, LowLevelConnection, Range, SerializedQueryKey, Sort,
 };
-use bonsaidb_core::connection::{Selection, ViewQuery};
 use bonsaidb_core::document::{
     BorrowedDocument, CollectionDocument, DocumentId, Emit, Header, OwnedDocument, Revision,
 };
+use bonsaidb_core::internal::request::page::Selection;
+use bonsaidb_core::internal::request::query::ViewQuery;
 use bonsaidb_core::key::NextValueError;
 use bonsaidb_core::schema::view::map;
 use bonsaidb_core::schema::{

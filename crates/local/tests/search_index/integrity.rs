@@ -3,7 +3,7 @@
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::Connection;
 use bonsaidb_core::document::KeyId;
-use bonsaidb_core::find::Projection;
+use bonsaidb_core::internal::request::query::Projection;
 use bonsaidb_core::schema::SerializedCollection;
 use bonsaidb_core::search::Searchable;
 use bonsaidb_local::Database;

@@ -3,11 +3,13 @@
 use std::time::SystemTime;
 
 use bonsaidb_core::Result;
-use bonsaidb_core::connection::{Page, StorageConnection};
-use bonsaidb_core::find::{Projection, Query};
-use bonsaidb_core::request::{Request, Service};
+use bonsaidb_core::connection::StorageConnection;
+use bonsaidb_core::internal::request::page::Page;
+use bonsaidb_core::internal::request::query::SearchQuery;
+use bonsaidb_core::internal::request::query::{Projection, Query};
+use bonsaidb_core::internal::request::{Request, Service};
 use bonsaidb_core::schema::{Collection, SerializedCollection};
-use bonsaidb_core::search::{Hit, SearchQuery};
+use bonsaidb_core::search::Hit;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_local::{Database, Storage};
 use serde::{Deserialize, Serialize};

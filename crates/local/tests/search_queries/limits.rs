@@ -2,14 +2,15 @@
 
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::Connection;
-use bonsaidb_core::filter::Filter;
-use bonsaidb_core::find::{Projection, SortMethod, modify_in_batches};
+use bonsaidb_core::find::{SortMethod, modify_in_batches};
+use bonsaidb_core::internal::expr::syntax::Filter;
+use bonsaidb_core::internal::request::query::Projection;
+use bonsaidb_core::internal::request::write::{Modification, Mutation, Target};
+use bonsaidb_core::internal::request::{Request, Service};
 use bonsaidb_core::permissions::Permissions;
-use bonsaidb_core::request::{Request, Service};
 use bonsaidb_core::schema::{Collection, SerializedCollection};
 use bonsaidb_core::search::Searchable;
-use bonsaidb_core::transact::Transact;
-use bonsaidb_core::transaction::{Modification, Mutation, Target};
+use bonsaidb_core::transaction::Transact;
 use bonsaidb_local::Database;
 use bonsaidb_local::config::Builder;
 use serde::{Deserialize, Serialize};

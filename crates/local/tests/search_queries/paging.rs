@@ -1,7 +1,7 @@
 //! The pages of a search under writes, with and without their pinned snapshot, and its tokens.
 
 use bonsaidb_core::connection::Connection;
-use bonsaidb_core::find::Projection;
+use bonsaidb_core::internal::request::query::Projection;
 use bonsaidb_core::schema::SerializedCollection;
 use bonsaidb_core::search::Searchable;
 use bonsaidb_local::Database;

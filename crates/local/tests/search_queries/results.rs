@@ -3,9 +3,12 @@
 use std::cmp::Reverse;
 use std::time::{Duration, SystemTime};
 
-use bonsaidb_core::connection::{Page, StorageConnection};
-use bonsaidb_core::find::{Include, Included, Projection, SortMethod, count, sum, values};
-use bonsaidb_core::request::{Request, Service};
+use bonsaidb_core::connection::StorageConnection;
+use bonsaidb_core::find::{SortMethod, count, sum};
+use bonsaidb_core::internal::request::page::Page;
+use bonsaidb_core::internal::request::query::include::{Include, Included};
+use bonsaidb_core::internal::request::query::{Projection, values};
+use bonsaidb_core::internal::request::{Request, Service};
 use bonsaidb_core::schema::{Collection, SerializedCollection};
 use bonsaidb_core::search::Searchable;
 use bonsaidb_local::Storage;
@@ -32,7 +35,8 @@ fn every_window_is_a_part_of_the_ranking_of_one_database() {
             search = search.order_by(|p| p.votes.desc());
             expected.sort_by_key(|(id, _)| Reverse((post(*id).votes, *id)));
         } else if variant % 3 == 2 {
-            search = search.ordered(bonsaidb_core::filter::Order::parse_list("-$id").unwrap());
+            search = search
+                .ordered(bonsaidb_core::internal::expr::syntax::Order::parse_list("-$id").unwrap());
             expected.sort_by_key(|(id, _)| Reverse(*id));
         }
         assert_eq!(

@@ -1,14 +1,15 @@
 //! Tests that a sharded database returns the same results as an unsharded one.
 
-use bonsaidb_core::request::Service;
+use bonsaidb_core::internal::request::Service;
 use std::ops::Bound;
 
-use bonsaidb_core::connection::ViewQuery;
 use bonsaidb_core::connection::{
-    AccessPolicy, Connection, LowLevelConnection, Position, Range, Selection, SerializedQueryKey,
-    Sort, StorageConnection,
+    AccessPolicy, Connection, LowLevelConnection, Position, Range, SerializedQueryKey, Sort,
+    StorageConnection,
 };
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
+use bonsaidb_core::internal::request::page::Selection;
+use bonsaidb_core::internal::request::query::ViewQuery;
 use bonsaidb_core::permissions::bonsai::{
     BonsaiAction, DatabaseAction, ViewAction, database_resource_name,
 };

@@ -5,9 +5,10 @@ use std::collections::BTreeSet;
 
 use bonsaidb_core::connection::Connection;
 use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::internal::request::write::WriteToken;
 use bonsaidb_core::keyvalue::{KeyTransaction, KeyValue};
 use bonsaidb_core::schema::SerializedCollection;
-use bonsaidb_core::transaction::{Operation, Transaction, WriteToken};
+use bonsaidb_core::transaction::{Operation, Transaction};
 
 use super::fixtures::{COUNT, Item, Sum, expect_filled, filled, in_memory, insertions, refused};
 

@@ -119,7 +119,7 @@ fn futures_are_send_and_need_no_time_driver() -> Result<()> {
         .unwrap();
     let handle = db.to_async_with_runtime(runtime.handle().clone());
     let task = runtime.spawn(async move {
-        use bonsaidb_core::transact::AsyncTransact;
+        use bonsaidb_core::transaction::AsyncTransact;
         let (db, note) = (&handle, String::from("borrowed"));
         db.transact(async |tx| {
             tx.get_mut::<Account>(&1).await?.note.push_str(&note);

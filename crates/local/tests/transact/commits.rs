@@ -5,8 +5,9 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use bonsaidb_core::document::DocumentId;
-use bonsaidb_core::transaction::reads::{Read, ReadSet};
-use bonsaidb_core::transaction::{Command, Operation, OperationResult, Transaction, WriteToken};
+use bonsaidb_core::internal::request::write::WriteToken;
+use bonsaidb_core::internal::request::write::reads::{Read, ReadSet};
+use bonsaidb_core::transaction::{Command, Operation, OperationResult, Transaction};
 use bonsaidb_testkit::disk::Faults;
 
 use super::*;

@@ -83,7 +83,7 @@ fn only_a_write_that_changes_the_result_of_a_query_is_a_conflict() -> Result<()>
 #[test]
 fn a_closure_never_sees_read_skew() -> Result<()> {
     let Fixture { db, .. } = &bank(&[50, 50]);
-    let read = |tx: &mut bonsaidb_core::transact::Tx<'_>, id: u64, by_query| -> Result<i64> {
+    let read = |tx: &mut bonsaidb_core::transaction::Tx<'_>, id: u64, by_query| -> Result<i64> {
         let found = if by_query {
             Account::find(tx).skip(id - 1).first()?
         } else {

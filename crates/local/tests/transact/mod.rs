@@ -13,7 +13,7 @@ use std::sync::Arc;
 use bonsaidb_core::connection::{Connection, StorageConnection};
 use bonsaidb_core::find::{Findable, UpdateFields};
 use bonsaidb_core::schema::{Collection, Ref, Schema, SerializedCollection};
-use bonsaidb_core::transact::Transact;
+use bonsaidb_core::transaction::Transact;
 use bonsaidb_core::{Error, Result};
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_local::{Database, Storage};

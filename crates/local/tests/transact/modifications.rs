@@ -2,8 +2,9 @@
 
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
-use bonsaidb_core::find::Query;
-use bonsaidb_core::transaction::{Modification, Mutation, Operation, Target, Transaction};
+use bonsaidb_core::internal::request::query::Query;
+use bonsaidb_core::internal::request::write::{Modification, Mutation, Target};
+use bonsaidb_core::transaction::{Operation, Transaction};
 
 use super::*;
 

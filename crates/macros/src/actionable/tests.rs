@@ -103,15 +103,18 @@ fn subactions_are_delegated() {
     contains(
         expand,
         "#[actionable(actionable = x)] enum A { #[actionable(subaction)] B(C) }",
-        "{ x::Dispatcher::dispatch(<Self as BHandler>::dispatcher(self), permissions, value).await }",
+        "{ x::Dispatcher::dispatch(<Self as BHandler>::dispatcher(self), permissions, \
+         value).await }",
     );
     contains(
         expand,
         r#"#[actionable(actionable = x)] enum A { #[actionable(subaction, protection = "custom")] B(C) }"#,
-        "async fn handle_protected(&self, permissions: &x::Permissions, value: C) -> ::core::result::Result<
+        "async fn handle_protected(&self, permissions: &x::Permissions, value: C) -> \
+         ::core::result::Result<
             <Self as ADispatcher>::Output,
             <Self as ADispatcher>::Error,
-        > { x::Dispatcher::dispatch(<Self as BHandler>::dispatcher(self), permissions, value).await }",
+        > { x::Dispatcher::dispatch(<Self as BHandler>::dispatcher(self), permissions, \
+         value).await }",
     );
 }
 

@@ -26,7 +26,8 @@ arguments! {
     delete: Once<Expr>,
 }
 
-const GRANTS: &str = "expected `anyone`, `users`, `member`, `owner`, `user(field)`, `nobody` or a role such as `Role::Owner`, joined by `|`";
+const GRANTS: &str = "expected `anyone`, `users`, `member`, `owner`, `user(field)`, `nobody` or a \
+                      role such as `Role::Owner`, joined by `|`";
 
 /// Returns the statements for `define_views`, which follow those of foreign keys, and the items.
 pub fn expand(
@@ -121,7 +122,8 @@ impl Derive<'_> {
         if let (Some(members), None) = (members.get(), scope.get()) {
             return Err(Error::new_spanned(
                 members,
-                "`members` needs the field that holds the scope: add `scope = team`, or `scope = id`",
+                "`members` needs the field that holds the scope: add `scope = team`, or `scope = \
+                 id`",
             ));
         }
         let writes = [create, update, delete].map(Once::get);
@@ -146,7 +148,7 @@ impl Derive<'_> {
         let [create, update, delete] = writes.map(|grants| list(grants.or(write.get()), false));
         let (read, create, update, delete) = (list(read.get(), true)?, create?, update?, delete?);
         Ok(quote! {
-            let __rules = #core::access::Rules { scope: #scope, members: #members, read: #read, create: #create, update: #update, delete: #delete };
+            let __rules = #core::internal::catalog::rules::Rules { scope: #scope, members: #members, read: #read, create: #create, update: #update, delete: #delete };
             __declaration.rules(__rules);
         })
     }
@@ -154,7 +156,7 @@ impl Derive<'_> {
     /// Returns the expressions of grants, each with a comma.
     fn grants(&self, grants: &Expr, arguments: &Arguments, is_read: bool) -> Result<TokenStream> {
         let (core, members) = (self.core, arguments.members.get());
-        let grant = quote!(#core::access::Grant);
+        let grant = quote!(#core::internal::catalog::rules::Grant);
         let problem = match (grants, word(grants).map(Ident::to_string).as_deref()) {
             (Expr::Group(group), _) => return self.grants(&group.expr, arguments, is_read),
             (Expr::Binary(either), _) if matches!(either.op, BinOp::BitOr(_)) => {
@@ -172,7 +174,8 @@ impl Derive<'_> {
                 {
                     None => "expected one field, as in `user(author)`",
                     Some(_) if is_read => {
-                        "only the scope decides who reads: make this field the `scope`, with `read = owner`"
+                        "only the scope decides who reads: make this field the `scope`, with `read \
+                         = owner`"
                     }
                     Some(name) => {
                         return self
@@ -185,7 +188,8 @@ impl Derive<'_> {
             (_, Some("anyone")) => return Ok(quote!(#grant::Anyone,)),
             (_, Some("users")) => return Ok(quote!(#grant::Users,)),
             (_, Some("member")) if members.is_none() => {
-                "`member` needs `scope = ..` and `members = ..`; if the scope is a user, write `owner`"
+                "`member` needs `scope = ..` and `members = ..`; if the scope is a user, write \
+                 `owner`"
             }
             (_, Some("owner")) if members.is_some() => {
                 "a scope with `members` has no `owner`: name a role, or `user(field)`"
@@ -232,7 +236,8 @@ impl Derive<'_> {
         {
             return Err(Error::new_spanned(
                 &mark.meta,
-                "expected the fields of the user, the scope, and optionally the role: `#[membership(user, team, role)]`",
+                "expected the fields of the user, the scope, and optionally the role: \
+                 `#[membership(user, team, role)]`",
             ));
         }
         let traits = [
@@ -270,7 +275,8 @@ impl Derive<'_> {
         if self.field(name).is_ok_and(|field| !is_natural(field)) {
             return Err(Error::new(
                 name.span(),
-                "`id` is both the document's id and a field: mark the field `#[natural_id]`, or rename it",
+                "`id` is both the document's id and a field: mark the field `#[natural_id]`, or \
+                 rename it",
             ));
         }
         Ok(quote!(__declaration.id_scope()?))

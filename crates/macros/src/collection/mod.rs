@@ -226,7 +226,7 @@ fn feature_methods(arguments: &Arguments, core: &Path) -> TokenStream {
         methods.extend(quote! {
             fn contents_schema() -> ::core::option::Option<#core::api::Describe> {
                 #[allow(unused_imports)]
-                use #core::json_schema::{OfContents as _, Unknown as _};
+                use #core::internal::typed::json_schema::{OfContents as _, Unknown as _};
                 (&#core::schema::json::Probe::<Self>::new()).schema()
             }
         });
@@ -245,7 +245,8 @@ fn access(input: &DeriveInput, arguments: &Arguments, _: &Path) -> (Vec<TokenStr
         .map(|mark| mark.path())
         .or(arguments.validate.get())
         .or(arguments.validate_delete.get());
-    let message = "rules, memberships and validators need the feature `access`: run `cargo add bonsaidb --features access`";
+    let message = "rules, memberships and validators need the feature `access`: run `cargo add \
+                   bonsaidb --features access`";
     let error = used.map(|used| Error::new_spanned(used, message).into_compile_error());
     (Vec::new(), error.unwrap_or_default())
 }
@@ -287,10 +288,10 @@ fn view_markers(
     views.extend(indexes.iter().map(|index| index.view.to_token_stream()));
     Some(quote! {
         #[automatically_derived]
-        impl #generics #core::__derive_lints::Lists for #ident #type_generics #bounds {}
+        impl #generics #core::internal::typed::derive_lints::Lists for #ident #type_generics #bounds {}
         #(
             #[automatically_derived]
-            impl #generics #core::__derive_lints::ListsView<#views> for #ident #type_generics #bounds {}
+            impl #generics #core::internal::typed::derive_lints::ListsView<#views> for #ident #type_generics #bounds {}
         )*
     })
 }
@@ -316,8 +317,8 @@ fn encryption_key(arguments: &Arguments, core: &Path) -> Result<Option<TokenStre
         if required {
             return Err(Error::new(
                 Span::call_site(),
-                "`encryption_required` needs a key: supply it with `encryption_key`\n\
-                 help: #[collection(encryption_key = Some(KeyId::Master))]",
+                "`encryption_required` needs a key: supply it with `encryption_key`\nhelp: \
+                 #[collection(encryption_key = Some(KeyId::Master))]",
             ));
         }
         return Ok(None);
@@ -368,8 +369,8 @@ fn serialization(
             return match natural_id {
                 None => Ok(None),
                 Some(id) => Err(id.error(
-                    "with `serialization = None`, `natural_id` has to be written by hand, \
-                     in the implementation of `SerializedCollection`",
+                    "with `serialization = None`, `natural_id` has to be written by hand, in the \
+                     implementation of `SerializedCollection`",
                 )),
             };
         }

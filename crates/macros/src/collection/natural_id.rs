@@ -24,7 +24,8 @@ impl<'a> NaturalId<'a> {
         let marked = marked_field(input)?;
         match (marked, expression) {
             (Some(Self::Field { mark, .. }), Some(expression)) => {
-                let message = "the natural id is given by a field and by an expression; remove one of the two";
+                let message = "the natural id is given by a field and by an expression; remove \
+                               one of the two";
                 let mut error = Error::new_spanned(mark, message);
                 error.combine(Error::new_spanned(expression, message));
                 Err(error)
@@ -149,8 +150,8 @@ fn marked_field(input: &DeriveInput) -> Result<Option<NaturalId<'_>>> {
     for (member, field, mark) in marks(input)? {
         mark.meta.require_path_only()?;
         if let Some(first) = &found {
-            let message = "only one field may be marked; \
-                 for an id made of several, use `#[collection(natural_id = ..)]` on the type";
+            let message = "only one field may be marked; for an id made of several, use \
+                           `#[collection(natural_id = ..)]` on the type";
             let mut error = Error::new_spanned(mark, message);
             error.combine(first.error(message));
             return Err(error);
@@ -182,8 +183,8 @@ fn marks(input: &DeriveInput) -> Result<Vec<(Member, &Field, &Attribute)>> {
             mark.map_or(Ok(Vec::new()), |mark| {
                 Err(Error::new_spanned(
                     mark,
-                    "only the field of a struct may be marked; \
-                     use `#[collection(natural_id = ..)]` on the type",
+                    "only the field of a struct may be marked; use `#[collection(natural_id = \
+                     ..)]` on the type",
                 ))
             })
         }

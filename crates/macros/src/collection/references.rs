@@ -10,7 +10,8 @@ use syn::{DeriveInput, Error, Ident, Meta, Path, Result, Token};
 use super::marked_field::MarkedField;
 use crate::reference_lint::{self, find_ref};
 
-const USAGE: &str = "`#[references(..)]` accepts a collection, then `on_delete = restrict`, `cascade` or `clear`; or only `unchecked`";
+const USAGE: &str = "`#[references(..)]` accepts a collection, then `on_delete = restrict`, \
+                     `cascade` or `clear`; or only `unchecked`";
 
 #[derive(Default)]
 struct Arguments {
@@ -75,7 +76,7 @@ fn define(marked: &MarkedField<'_>, core: &Path) -> Result<TokenStream> {
         marked.version(),
         marked.decode(core),
     );
-    let module = quote!(#core::schema::reference_field);
+    let module = quote!(#core::internal::catalog::reference_field);
     let constructor = match &arguments.target {
         None => quote_spanned!(ty.span()=> define::<#ty>),
         Some(target) if find_ref(ty).is_none() => {

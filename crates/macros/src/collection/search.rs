@@ -16,9 +16,11 @@ const EXAMPLE: &str = "`#[search(title ^ 3, body, language = english)]`";
 const FIELDS_MAX: usize = 16;
 
 /// Those of `bonsaidb-search`, which a client does not depend on.
-const LANGUAGES: &str = "arabic, armenian, azerbaijani, basque, catalan, czech, danish, dutch, english, esperanto, estonian, \
-    finnish, french, german, greek, hindi, hungarian, indonesian, irish, italian, lithuanian, nepali, norwegian, persian, polish, \
-    portuguese, romanian, russian, serbian, sesotho, spanish, swedish, tamil, turkish, ukrainian, yiddish";
+const LANGUAGES: &str = "arabic, armenian, azerbaijani, basque, catalan, czech, danish, dutch, \
+                         english, esperanto, estonian, finnish, french, german, greek, hindi, \
+                         hungarian, indonesian, irish, italian, lithuanian, nepali, norwegian, \
+                         persian, polish, portuguese, romanian, russian, serbian, sesotho, \
+                         spanish, swedish, tamil, turkish, ukrainian, yiddish";
 
 /// Returns the statement for `define_views`, and the implementation of `HasSearchIndex`. An invalid attribute also gets the
 /// latter, so that its searches cause no further errors.
@@ -85,7 +87,8 @@ impl Arguments {
                 .is_some(),
             _ => {
                 let message = format!(
-                    "the options are `language`, `within` and `version`; a field with a weight is `{name} ^ 3`"
+                    "the options are `language`, `within` and `version`; a field with a weight is \
+                     `{name} ^ 3`"
                 );
                 return Err(Error::new(name.span(), message));
             }
@@ -162,7 +165,10 @@ fn language(input: ParseStream) -> Result<String> {
     let name = input.parse::<Ident>().ok().map(|name| name.to_string());
     let known = name.filter(|name| LANGUAGES.split(", ").any(|known| known == name));
     known.ok_or_else(|| {
-        let message = format!("expected, in lower case and without quotes, one of {LANGUAGES}\nhelp: without `language`, words of any language are found, but not their other forms");
+        let message = format!(
+            "expected, in lower case and without quotes, one of {LANGUAGES}\nhelp: without \
+             `language`, words of any language are found, but not their other forms"
+        );
         Error::new(span, message)
     })
 }
@@ -219,7 +225,8 @@ fn typed_path(input: &DeriveInput, path: &FieldPath) -> Result<TokenStream> {
             format!("serde skips `{first}`, so stored documents do not have it")
         }
         Some((_, field)) if !nested.is_empty() && is_list(&field.ty) => format!(
-            "a path cannot enter the elements of `{first}`: keep their texts in a `Vec<String>`, or in a collection of their own"
+            "a path cannot enter the elements of `{first}`: keep their texts in a `Vec<String>`, \
+             or in a collection of their own"
         ),
         Some((name, _)) => {
             let mut name = name.clone();

@@ -132,7 +132,8 @@ fn a_marked_field_is_the_natural_id() {
             &input,
             &format!(
                 "impl x::schema::DefaultSerialization for A {{
-                    fn natural_id(&self) -> ::core::option::Option<<Self as x::schema::Collection>::PrimaryKey> {{
+                    fn natural_id(&self) -> ::core::option::Option<<Self as \
+                 x::schema::Collection>::PrimaryKey> {{
                         ::core::option::Option::Some(::core::clone::Clone::clone(&self.{member}))
                     }}
                 }}"
@@ -164,9 +165,12 @@ fn closures_and_paths_are_called() {
         for (serialization, value) in [("", "self"), (", serialization = F", "contents")] {
             contains(
                 expand,
-                &format!(r#"#[collection(name = "a", natural_id = {function}{serialization}, core = x)] struct A;"#),
                 &format!(
-                    "let natural_id: fn(&Self) -> ::core::option::Option<<Self as x::schema::Collection>::PrimaryKey> = {function};
+                    r#"#[collection(name = "a", natural_id = {function}{serialization}, core = x)] struct A;"#
+                ),
+                &format!(
+                    "let natural_id: fn(&Self) -> ::core::option::Option<<Self as \
+                     x::schema::Collection>::PrimaryKey> = {function};
                     natural_id({value})"
                 ),
             );
@@ -179,17 +183,21 @@ fn expressions_use_self() {
     contains(
         expand,
         r#"#[collection(name = "a", natural_id = self.b, core = x)] struct A;"#,
-        "fn natural_id(&self) -> ::core::option::Option<<Self as x::schema::Collection>::PrimaryKey> { self.b }",
+        "fn natural_id(&self) -> ::core::option::Option<<Self as \
+         x::schema::Collection>::PrimaryKey> { self.b }",
     );
     contains(
         expand,
         r#"#[collection(name = "a", natural_id = Some(self.b()), serialization = F, core = x)] struct A<T>(T);"#,
-        "fn natural_id(contents: &Self) -> ::core::option::Option<<Self as x::schema::Collection>::PrimaryKey> {
+        "fn natural_id(contents: &Self) -> ::core::option::Option<<Self as \
+         x::schema::Collection>::PrimaryKey> {
             trait __NaturalId: x::schema::Collection {
-                fn __natural_id(&self) -> ::core::option::Option<<Self as x::schema::Collection>::PrimaryKey>;
+                fn __natural_id(&self) -> ::core::option::Option<<Self as \
+         x::schema::Collection>::PrimaryKey>;
             }
             impl<T> __NaturalId for A<T> {
-                fn __natural_id(&self) -> ::core::option::Option<<Self as x::schema::Collection>::PrimaryKey> {
+                fn __natural_id(&self) -> ::core::option::Option<<Self as \
+         x::schema::Collection>::PrimaryKey> {
                     Some(self.b())
                 }
             }
@@ -215,14 +223,16 @@ fn required_encryption_needs_a_key() {
         expand,
         r#"#[collection(name = "a", encryption_required)] struct A;"#,
         &[
-            "`encryption_required` needs a key: supply it with `encryption_key`\nhelp: #[collection(encryption_key = Some(KeyId::Master))]",
+            "`encryption_required` needs a key: supply it with `encryption_key`\nhelp: \
+             #[collection(encryption_key = Some(KeyId::Master))]",
         ],
     );
 }
 
 #[test]
 fn there_is_one_natural_id() {
-    let message = "only one field may be marked; for an id made of several, use `#[collection(natural_id = ..)]` on the type";
+    let message = "only one field may be marked; for an id made of several, use \
+                   `#[collection(natural_id = ..)]` on the type";
     errors(
         expand,
         r#"#[collection(name = "a")] struct A(#[natural_id] u8, #[natural_id] u8);"#,
@@ -238,14 +248,16 @@ fn there_is_one_natural_id() {
         expand,
         r#"#[collection(name = "a")] enum A { B(u8), C(#[natural_id] u8) }"#,
         &[
-            "only the field of a struct may be marked; use `#[collection(natural_id = ..)]` on the type",
+            "only the field of a struct may be marked; use `#[collection(natural_id = ..)]` on \
+             the type",
         ],
     );
 }
 
 #[test]
 fn no_serialization_means_no_natural_id() {
-    let message = "with `serialization = None`, `natural_id` has to be written by hand, in the implementation of `SerializedCollection`";
+    let message = "with `serialization = None`, `natural_id` has to be written by hand, in the \
+                   implementation of `SerializedCollection`";
     for input in [
         r#"#[collection(name = "a", serialization = None)] struct A(#[natural_id] u8);"#,
         r#"#[collection(name = "a", serialization = None, natural_id = self.0)] struct A(u8);"#,

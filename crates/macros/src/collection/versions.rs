@@ -30,12 +30,12 @@ impl<'a> Versions<'a> {
             .and_then(|format| format.path.get_ident());
         let message = match word.map(ToString::to_string).as_deref() {
             Some("None") => {
-                "with `serialization = None`, the program reads previous versions itself: \
-                 remove `previous`, or name a format"
+                "with `serialization = None`, the program reads previous versions itself: remove \
+                 `previous`, or name a format"
             }
             Some("Key") => {
-                "contents that are `serialization = Key` have no version: \
-                 remove `previous`, or name another format"
+                "contents that are `serialization = Key` have no version: remove `previous`, or \
+                 name another format"
             }
             _ => return Self::of(previous).map(Some),
         };

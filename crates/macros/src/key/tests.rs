@@ -11,24 +11,28 @@ fn one_field_is_transparent() {
         "#[automatically_derived]
         impl<'a, T: B> x::key::KeyEncoding<Self> for A<'a, T> where T: D {
             type Error = <C<'a, T> as x::key::KeyEncoding<C<'a, T>>>::Error;
-            const LENGTH: ::core::option::Option<::core::primitive::usize> = <C<'a, T> as x::key::KeyEncoding<C<'a, T>>>::LENGTH;
+            const LENGTH: ::core::option::Option<::core::primitive::usize> = <C<'a, T> as \
+         x::key::KeyEncoding<C<'a, T>>>::LENGTH;
             fn describe<__Visitor>(visitor: &mut __Visitor) where __Visitor: x::key::KeyVisitor {
                 <C<'a, T> as x::key::KeyEncoding<C<'a, T>>>::describe(visitor);
             }
             fn layout() -> x::key::KeyLayout {
                 <C<'a, T> as x::key::KeyEncoding<C<'a, T>>>::layout()
             }
-            fn as_ord_bytes(&self) -> ::core::result::Result<::std::borrow::Cow<'_, [::core::primitive::u8]>, <Self as x::key::KeyEncoding<Self>>::Error> {
+            fn as_ord_bytes(&self) -> ::core::result::Result<::std::borrow::Cow<'_, \
+         [::core::primitive::u8]>, <Self as x::key::KeyEncoding<Self>>::Error> {
                 <C<'a, T> as x::key::KeyEncoding<C<'a, T>>>::as_ord_bytes(&self.0)
             }
         }
         #[automatically_derived]
         impl<'__key, 'a, T: B> x::key::Key<'__key> for A<'a, T> where T: D, '__key: 'a {
-            const CAN_OWN_BYTES: ::core::primitive::bool = <C<'__key, T> as x::key::Key<'__key>>::CAN_OWN_BYTES;
+            const CAN_OWN_BYTES: ::core::primitive::bool = <C<'__key, T> as \
+         x::key::Key<'__key>>::CAN_OWN_BYTES;
             #[allow(unreachable_patterns)]
             fn from_ord_bytes<'__ephemeral>(bytes: x::key::ByteSource<'__key, '__ephemeral>)
             -> ::core::result::Result<Self, <Self as x::key::KeyEncoding<Self>>::Error> {
-                <C<'__key, T> as x::key::Key<'__key>>::from_ord_bytes(bytes).map(|field| Self { 0: field })
+                <C<'__key, T> as x::key::Key<'__key>>::from_ord_bytes(bytes).map(|field| Self { 0: \
+         field })
             }
         }",
     );
@@ -67,7 +71,8 @@ fn several_fields_are_a_composite() {
     contains(
         expand,
         input,
-        "let mut encoder = <x::key::CompositeKeyEncoder<x::key::EscapeNullBytes> as ::core::default::Default>::default();
+        "let mut encoder = <x::key::CompositeKeyEncoder<x::key::EscapeNullBytes> as \
+         ::core::default::Default>::default();
         encoder.encode::<Cow<'_, str>, Cow<'_, str>>(&self.b)?;
         encoder.encode::<u8, u8>(&self.c)?;
         ::core::result::Result::Ok(::std::borrow::Cow::Owned(encoder.finish()))",
@@ -212,14 +217,17 @@ fn enums_with_fields_are_composites() {
         expand,
         input,
         "match self {
-            A::B {} => { encoder.encode::<::core::primitive::isize, ::core::primitive::isize>(&__DISCRIMINANT_0)?; }
+            A::B {} => { encoder.encode::<::core::primitive::isize, \
+         ::core::primitive::isize>(&__DISCRIMINANT_0)?; }
             A::C { 0: field_0, 1: field_1 } => {
-                encoder.encode::<::core::primitive::isize, ::core::primitive::isize>(&__DISCRIMINANT_1)?;
+                encoder.encode::<::core::primitive::isize, \
+         ::core::primitive::isize>(&__DISCRIMINANT_1)?;
                 encoder.encode::<u8, u8>(field_0)?;
                 encoder.encode::<D<'_>, D<'_>>(field_1)?;
             }
             A::E { f: field_f } => {
-                encoder.encode::<::core::primitive::isize, ::core::primitive::isize>(&__DISCRIMINANT_2)?;
+                encoder.encode::<::core::primitive::isize, \
+         ::core::primitive::isize>(&__DISCRIMINANT_2)?;
                 encoder.encode::<u8, u8>(field_f)?;
             }
         }",
@@ -229,9 +237,11 @@ fn enums_with_fields_are_composites() {
         input,
         "match decoder.decode::<::core::primitive::isize>()? {
             __DISCRIMINANT_0 => A::B {},
-            __DISCRIMINANT_1 => A::C { 0: decoder.decode::<u8>()?, 1: decoder.decode::<D<'__key>>()? },
+            __DISCRIMINANT_1 => A::C { 0: decoder.decode::<u8>()?, 1: \
+         decoder.decode::<D<'__key>>()? },
             __DISCRIMINANT_2 => A::E { f: decoder.decode::<u8>()? },
-            _ => return ::core::result::Result::Err(<x::key::CompositeKeyError as ::core::convert::From<_>>::from(::std::io::Error::new(
+            _ => return ::core::result::Result::Err(<x::key::CompositeKeyError as \
+         ::core::convert::From<_>>::from(::std::io::Error::new(
                 ::std::io::ErrorKind::InvalidData, x::key::UnknownEnumVariant
             )))
         }",

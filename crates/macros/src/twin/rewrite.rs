@@ -157,7 +157,8 @@ impl Rewriter {
                 {
                     self.error(
                         word.span(),
-                        "an `async` block or closure has no blocking form; use an `async fn`, or `#[only(async)]`",
+                        "an `async` block or closure has no blocking form; use an `async fn`, or \
+                         `#[only(async)]`",
                     );
                 }
             }

@@ -143,9 +143,11 @@ fn names_that_only_look_async_stay() {
 fn docs_are_renamed_word_by_word() {
     both(
         "",
-        "/// See [`AsyncA::b_async`], `c().await?`; an async function, unlike \"Asynchronous\".\nasync fn f() {}",
+        "/// See [`AsyncA::b_async`], `c().await?`; an async function, unlike \
+         \"Asynchronous\".\nasync fn f() {}",
         "/// See [`A::b`], `c()?`; an async function, unlike \"Asynchronous\".\nfn f() {}",
-        "/// See [`AsyncA::b_async`], `c().await?`; an async function, unlike \"Asynchronous\".\nasync fn f() {}",
+        "/// See [`AsyncA::b_async`], `c().await?`; an async function, unlike \
+         \"Asynchronous\".\nasync fn f() {}",
     );
     both(
         "",
@@ -171,7 +173,8 @@ fn escapes_in_docs_are_no_words() {
 fn marked_doc_lines_stay_verbatim_in_one_flavor() {
     both(
         "",
-        "/// A\n/// @async The twin is [`B`].\n/// @blocking The twin is [`AsyncB`].\nasync fn f() {}",
+        "/// A\n/// @async The twin is [`B`].\n/// @blocking The twin is [`AsyncB`].\nasync fn \
+         f() {}",
         "/// A\n/// The twin is [`AsyncB`].\nfn f() {}",
         "/// A\n/// The twin is [`B`].\nasync fn f() {}",
     );
@@ -187,8 +190,8 @@ fn marked_doc_lines_stay_verbatim_in_one_flavor() {
 fn only_keeps_an_item_in_one_flavor() {
     both(
         "",
-        "impl AsyncA { /// One.\n #[only(async)] #[inline] pub fn f<A, B>() -> C where A: B, B: C {} \
-         #[only(blocking)] fn f_async() {} fn g() {} }",
+        "impl AsyncA { /// One.\n #[only(async)] #[inline] pub fn f<A, B>() -> C where A: B, B: C \
+         {} #[only(blocking)] fn f_async() {} fn g() {} }",
         "impl A { fn f() {} fn g() {} }",
         "impl AsyncA { /// One.\n #[inline] pub fn f<A, B>() -> C where A: B, B: C {} fn g() {} }",
     );
@@ -343,9 +346,11 @@ fn an_optional_async_text_needs_the_feature() {
 fn methods_are_paired_and_the_rest_is_not() {
     both(
         "methods",
-        "#[async_trait] pub trait AsyncA: B { type C; /// D\n async fn e_async(&self) { f_async().await } fn g(); }",
+        "#[async_trait] pub trait AsyncA: B { type C; /// D\n async fn e_async(&self) { \
+         f_async().await } fn g(); }",
         "",
-        "#[async_trait] pub trait AsyncA: B { type C; /// D\n fn e(&self) { f() } /// D\n async fn e_async(&self) { f_async().await } fn g(); }",
+        "#[async_trait] pub trait AsyncA: B { type C; /// D\n fn e(&self) { f() } /// D\n async \
+         fn e_async(&self) { f_async().await } fn g(); }",
     );
 }
 

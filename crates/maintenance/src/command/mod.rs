@@ -237,11 +237,12 @@ fn restore(
         }
     };
     restored.map_err(|error| match error {
-  Error::Core(bonsaidb_core::Error::DocumentConflict(..)) => failed(
-   "some of these documents already exist: restore into a new folder, or choose a database with --only and a new name with --as",
-  ),
-  error => error,
- })
+        Error::Core(bonsaidb_core::Error::DocumentConflict(..)) => failed(
+            "some of these documents already exist: restore into a new folder, or choose a \
+             database with --only and a new name with --as",
+        ),
+        error => error,
+    })
 }
 
 /// Opens a location, but refuses a missing folder.

@@ -143,7 +143,8 @@ fn refuse_encrypted(source: &Source) -> Result<()> {
         return Ok(());
     }
     let text = format!(
-        "database `{name}` is encrypted, and this node has no key for backups: make the backup on a node with a `vault_key_storage`"
+        "database `{name}` is encrypted, and this node has no key for backups: make the backup on \
+         a node with a `vault_key_storage`"
     );
     Err(bonsaidb_core::Error::invalid_request(text).into())
 }

@@ -8,9 +8,10 @@ use std::fmt::{self, Debug, Display};
 use std::str::FromStr;
 use std::sync::LazyLock;
 
+use bonsaidb_core::AnyError;
 use bonsaidb_core::document::Revision;
+use bonsaidb_core::internal::support::hex;
 use bonsaidb_core::schema::{Qualified, SchemaName};
-use bonsaidb_core::{AnyError, hex};
 use bonsaidb_engine::compression;
 use bonsaidb_local::Error;
 use bonsaidb_local::config::Compression;
@@ -94,7 +95,8 @@ pub(super) enum Damage {
     #[error("another version has written it")]
     OtherFormat,
     #[error(
-        "it is encrypted, and its vault key was not found: use a new folder, with the `vault_key_storage` of the storage that was backed up"
+        "it is encrypted, and its vault key was not found: use a new folder, with the \
+         `vault_key_storage` of the storage that was backed up"
     )]
     NoKey,
     #[cfg(feature = "encryption")]

@@ -9,7 +9,7 @@
 
 use std::io;
 
-use bonsaidb_core::hex;
+use bonsaidb_core::internal::support::hex;
 use bonsaidb_local::Error;
 use bonsaidb_local::internal::Source;
 

@@ -24,7 +24,8 @@ impl Keyring {
         _: u32,
     ) -> Result<()> {
         if !is_plain && internal::encrypts_backups(storage)? {
-            let text = "backups of an encrypted storage need the feature `encryption` of `bonsaidb-maintenance`";
+            let text = "backups of an encrypted storage need the feature `encryption` of \
+                        `bonsaidb-maintenance`";
             return Err(bonsaidb_core::Error::unsupported(text).into());
         }
         Ok(())

@@ -4,8 +4,8 @@ use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use bonsaidb_core as core;
-use bonsaidb_core::display;
 use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::internal::error::display;
 use bonsaidb_core::schema::{Qualified, Schematic};
 use bonsaidb_engine::changeset::{KEYS, State, split_key};
 use bonsaidb_engine::kv::Entry;
@@ -132,7 +132,8 @@ fn add_missing_parts(parts: &BTreeSet<String>, omissions: &mut Omissions) {
     let names = databases.iter().copied().collect::<Vec<_>>().join("`, `");
     for _ in databases {
         omissions.add(&format_args!(
-            "no repository has `{names}`: restore another backup, or this one together with those of other nodes"
+            "no repository has `{names}`: restore another backup, or this one together with those \
+             of other nodes"
         ));
     }
 }

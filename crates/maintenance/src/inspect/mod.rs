@@ -42,11 +42,11 @@ use std::ops::Bound;
 
 use bonsaidb_core::connection::HasSession;
 use bonsaidb_core::document::{DocumentId, Header};
+use bonsaidb_core::internal::request::{Needs, Resource};
 use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::permissions::bonsai::{
     DatabaseAction, DocumentAction, ServerAction, ViewAction,
 };
-use bonsaidb_core::request::{Needs, Resource};
 use bonsaidb_core::schema::reductions::Shape;
 use bonsaidb_core::schema::view::ViewUpdatePolicy;
 use bonsaidb_core::schema::{CollectionName, SchemaName, ViewName, versions};

@@ -9,8 +9,8 @@ use std::fmt::{self, Display};
 use std::path::PathBuf;
 
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
-use bonsaidb_core::display;
 use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::internal::error::display;
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_engine::documents::packed;
 use bonsaidb_engine::recovery_marker::UNFINISHED_RECOVERY_KEY;

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use bonsaidb_core::document::Revision;
-use bonsaidb_core::hex;
+use bonsaidb_core::internal::support::hex;
 use bonsaidb_local::config::Builder;
 use bonsaidb_local::{Error, Storage};
 use bonsaidb_maintenance::{IncrementalBackups, recover_database};

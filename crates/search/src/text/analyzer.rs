@@ -58,7 +58,8 @@ impl Analyzer {
         };
         // The application's compiler and lock file choose these tables.
         format!(
-            "rules {RULES_VERSION}; {stemmer}; Unicode letters {:?}, segmentation {:?}, normalization {:?}",
+            "rules {RULES_VERSION}; {stemmer}; Unicode letters {:?}, segmentation {:?}, \
+             normalization {:?}",
             char::UNICODE_VERSION,
             unicode_segmentation::UNICODE_VERSION,
             unicode_normalization::UNICODE_VERSION,

@@ -1,7 +1,7 @@
 //! The ACME flow that obtains one TLS certificate: account creation, domain validation and issuance.
 
-use bonsaidb_core::boxed;
 use bonsaidb_core::connection::AsyncConnection;
+use bonsaidb_core::internal::boxed;
 use bonsaidb_core::schema::{Collection, SerializedCollection};
 use bonsaidb_local::AsyncDatabase;
 use bonsaidb_wire::tls::{KeyPair, PrivateKey};

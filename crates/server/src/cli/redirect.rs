@@ -33,7 +33,8 @@ impl Redirect {
         let path = path(head).unwrap_or("/");
         let host = &self.host;
         format!(
-            "HTTP/1.1 308 Permanent Redirect\r\nLocation: https://{host}{path}\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"
+            "HTTP/1.1 308 Permanent Redirect\r\nLocation: https://{host}{path}\r\nContent-Length: \
+             0\r\nConnection: close\r\n\r\n"
         )
     }
 }

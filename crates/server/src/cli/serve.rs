@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use bonsaidb_core::boxed;
+use bonsaidb_core::internal::boxed;
 use bonsaidb_core::permissions::{Statement, bonsai::SCAN_BUDGET};
 use bonsaidb_local::StorageNonBlocking;
 use bonsaidb_wire::socket::bind_tcp;

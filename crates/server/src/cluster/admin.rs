@@ -128,7 +128,8 @@ async fn execute(
     let admits_nodes = matches!(request, AdminRequest::Init(_) | AdminRequest::Invite);
     if admits_nodes && !cluster.allows_invitations.load(Ordering::Relaxed) {
         return refuse(
-            "a new node would get all data without the vault key: restart this server with `serve --allow-invitations`",
+            "a new node would get all data without the vault key: restart this server with `serve \
+             --allow-invitations`",
         );
     }
     let node = || {
@@ -145,7 +146,8 @@ async fn execute(
             let own = node()?.address();
             if addresses::port(&address).is_some_and(|port| Some(port) != addresses::port(&own)) {
                 return refuse(&format!(
-                    "this server is a node at {own} already, and its port cannot change: name only a host, or add a node with the other port and remove this one"
+                    "this server is a node at {own} already, and its port cannot change: name \
+                     only a host, or add a node with the other port and remove this one"
                 ));
             }
             node()?.set_host(addresses::host(&address)).await?;

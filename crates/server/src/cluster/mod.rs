@@ -23,8 +23,8 @@ pub use bonsaidb_cluster::{
     SelectNodes, Settings, Status, is_node,
 };
 use bonsaidb_core as core;
-use bonsaidb_core::boxed;
 use bonsaidb_core::connection::{AsyncConnection, AsyncStorageConnection};
+use bonsaidb_core::internal::boxed;
 use bonsaidb_local::AsyncStorage;
 use tokio::sync::{Mutex, SetOnce};
 use tokio::time::sleep;
@@ -149,7 +149,8 @@ pub(crate) fn add_recovery_advice(folder: Option<&Path>, error: bonsaidb_local::
         return error.into();
     }
     let text = format!(
-        "{error}\nBut this is a node of a cluster: put no older files back. `cluster remove` it on another node, and join with a new folder"
+        "{error}\nBut this is a node of a cluster: put no older files back. `cluster remove` it \
+         on another node, and join with a new folder"
     );
     NodeError::Refused(text).into()
 }

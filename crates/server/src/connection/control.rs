@@ -8,9 +8,9 @@ use std::sync::Arc;
 use bonsaidb_core::api::ApiName;
 use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::connection::{Authentication, HasSession};
-use bonsaidb_core::handle::AsyncStorageHandle;
+use bonsaidb_core::internal::request::{Needs, Response, StorageRequest};
+use bonsaidb_core::internal::typed::handle::AsyncStorageHandle;
 use bonsaidb_core::pubsub::{AsyncPubSub, Receiver, Subscriber};
-use bonsaidb_core::request::{Needs, Response, StorageRequest};
 use bonsaidb_core::{Error, Result};
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_wire::{Control, Envelope, Fault, Login, NewSession, Secret, encode};
@@ -181,7 +181,8 @@ impl Connection {
             return Ok(());
         }
         Err(Error::invalid_request(
-            "passwords need an encrypted connection: use `wss://` or `bonsaidb://`, or serve with `--behind-proxy` and the address of a proxy that terminates TLS",
+            "passwords need an encrypted connection: use `wss://` or `bonsaidb://`, or serve with \
+             `--behind-proxy` and the address of a proxy that terminates TLS",
         ))
     }
 

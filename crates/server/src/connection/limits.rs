@@ -3,11 +3,11 @@
 
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::{HasSession, Session};
+use bonsaidb_core::internal::request::Needs;
 use bonsaidb_core::permissions::bonsai::{
     BonsaiAction, DatabaseAction, DocumentAction, KeyValueAction, PubSubAction,
     database_resource_name,
 };
-use bonsaidb_core::request::Needs;
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_wire::decode_prefix;
 
@@ -62,7 +62,7 @@ pub(super) fn is_permitted_write(storage: &AsyncStorage, database: &str, prefix:
     }
 }
 
-/// The first variants of [`Request`](bonsaidb_core::request::Request), which alone may be long, without their fields.
+/// The first variants of [`Request`](bonsaidb_core::internal::request::Request), which alone may be long, without their fields.
 #[derive(Debug, serde::Deserialize)]
 enum LargeRequest {
     Transaction,
@@ -135,7 +135,7 @@ mod tests {
 
     #[test]
     fn long_requests_have_the_numbers_of_their_variants() {
-        use bonsaidb_core::request::Request;
+        use bonsaidb_core::internal::request::Request;
         // Zeros decode as empty fields.
         let encoded = |number| [&[number][..], &[0; 16]].concat();
         for number in 0..5 {

@@ -18,7 +18,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::task::{Context, Waker};
 use std::time::Duration;
 
-use bonsaidb_core::boxed;
+use bonsaidb_core::internal::boxed;
 use bonsaidb_engine::sync::lock;
 use bonsaidb_local::Subscriber;
 use bonsaidb_wire::{Connection as WireConnection, Driver, Event, Identity, Limits, Side};

@@ -10,9 +10,11 @@ use std::time::SystemTime;
 use bonsaidb_core::Error;
 use bonsaidb_core::arc_bytes::ArcBytes;
 use bonsaidb_core::arc_bytes::serde::Bytes;
-use bonsaidb_core::connection::{AsyncPages, HasSession, Page, Selection, Session};
-use bonsaidb_core::request::{
-    AsyncService, PAGE_BYTES, Request, RequestContext, Response, WatchRequest,
+use bonsaidb_core::connection::{HasSession, Session};
+use bonsaidb_core::internal::request::change::WatchRequest;
+use bonsaidb_core::internal::request::page::{AsyncPages, Page, Selection};
+use bonsaidb_core::internal::request::{
+    AsyncService, PAGE_BYTES, Request, RequestContext, Response,
 };
 use bonsaidb_engine::sync::lock;
 use bonsaidb_local::{AsyncDatabase, AsyncStorage};

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aws_lc_rs::hmac;
-use bonsaidb_core::boxed;
+use bonsaidb_core::internal::boxed;
 use bonsaidb_core::networking::CURRENT_PROTOCOL_VERSION;
 use bonsaidb_wire::quic::{QuicStream, transport};
 use bonsaidb_wire::socket::{bind_udp, quic_endpoint};

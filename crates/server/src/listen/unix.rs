@@ -4,7 +4,7 @@ use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 
-use bonsaidb_core::boxed;
+use bonsaidb_core::internal::boxed;
 
 use crate::handle::ServerHandle;
 use crate::platform::UnixListener;

@@ -10,7 +10,8 @@ use tokio::signal::windows::{ctrl_break, ctrl_close, ctrl_shutdown};
 
 /// The advice for a port that may not be bound.
 #[cfg(feature = "cli")]
-pub const FORBIDDEN_PORT_ADVICE: &str = "another program has the port, or Windows reserves it: see `netsh interface ipv4 show excludedportrange tcp`";
+pub const FORBIDDEN_PORT_ADVICE: &str = "another program has the port, or Windows reserves it: \
+                                         see `netsh interface ipv4 show excludedportrange tcp`";
 
 /// Waits for Ctrl+Break, the closing of the console, or the shutdown of the system. After the last two, Windows ends the
 /// process within about five seconds. The logoff event is not among them: a service gets it for every user.

@@ -4,8 +4,8 @@
 use async_trait::async_trait;
 use bonsaidb_core::Result;
 use bonsaidb_core::connection::{Authentication, IdentityReference};
-use bonsaidb_core::handle::AsyncStorageHandle;
-use bonsaidb_core::request::{Response, StorageRequest};
+use bonsaidb_core::internal::request::{Response, StorageRequest};
+use bonsaidb_core::internal::typed::handle::AsyncStorageHandle;
 use bonsaidb_core::schema::Schema;
 
 use crate::{Backend, CustomServer, ServerDatabase};

@@ -21,8 +21,9 @@ use bonsaidb_core::admin::{AuthenticationToken, User};
 use bonsaidb_core::connection::{
     AsyncStorageConnection, HasSession, Identity, IdentityReference, ReadLevel,
 };
+use bonsaidb_core::internal::boxed;
 use bonsaidb_core::schema::{NamedCollection, NamedReference, SerializedCollection};
-use bonsaidb_core::{Error, Result, boxed};
+use bonsaidb_core::{Error, Result};
 use bonsaidb_engine::sync::lock;
 use bonsaidb_local::{AsyncDatabase, AsyncStorage};
 use bonsaidb_wire::Secret;

@@ -68,9 +68,9 @@ pub(crate) fn renew_keys(store: &Registry) -> Result<()> {
     }
     Err(Error::Encrypted {
         path: store.folder.locate(WAL_FOLDER),
-        detail:
-            "it has records that need a former master key, of databases that could not be opened"
-                .to_owned(),
+        detail: "it has records that need a former master key, of databases that could not be \
+                 opened"
+            .to_owned(),
     })
 }
 

@@ -13,12 +13,15 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
-use bonsaidb_core::json::{self, Json};
+use bonsaidb_core::internal::catalog::unknown_fields::FindUnknownFields;
+use bonsaidb_core::internal::support::hex;
+use bonsaidb_core::internal::value::json;
+use bonsaidb_core::internal::value::json::Json;
 use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::schema::json::{FromJson, JsonDocuments};
-use bonsaidb_core::schema::{CollectionName, FindUnknownFields, Schematic, versions};
+use bonsaidb_core::schema::{CollectionName, Schematic, versions};
 use bonsaidb_core::serialization::{self, Value};
-use bonsaidb_core::{Error, Result, hex};
+use bonsaidb_core::{Error, Result};
 
 use crate::report::record_ignored;
 
@@ -78,7 +81,8 @@ impl<'a> Envelope<'a> {
             .ok_or(Error::CollectionNotFound)?;
         if self.version.is_none() && self.rev.is_some() && current > 1 {
             return Err(Error::invalid_json(format!(
-                "the line has no `version`: add that of the program that listed it, from 1 to {current}"
+                "the line has no `version`: add that of the program that listed it, from 1 to \
+                 {current}"
             )));
         }
         let version = self.version.map_or(Ok(current), |version| {
@@ -96,7 +100,8 @@ impl<'a> Envelope<'a> {
         let contents = match (stored, self.doc, schematic.json_documents(collection)) {
             _ if version > current => {
                 return Err(Error::invalid_json(format!(
-                    "a newer program wrote it, as version {version}; this program reads versions up to {current}"
+                    "a newer program wrote it, as version {version}; this program reads versions \
+                     up to {current}"
                 )));
             }
             (Some(stored), ..) => stored,
@@ -111,7 +116,8 @@ impl<'a> Envelope<'a> {
             }
             (None, Some(_), _) => {
                 return Err(Error::invalid_json(format!(
-                    "this program cannot write version {version} of the collection's format from JSON"
+                    "this program cannot write version {version} of the collection's format from \
+                     JSON"
                 )));
             }
         };

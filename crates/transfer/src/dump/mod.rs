@@ -16,9 +16,10 @@ pub(crate) mod reader;
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
-use bonsaidb_core::connection::{HasSchema, Page, Pages, Range, Selection, Sort};
+use bonsaidb_core::connection::{HasSchema, Range, Sort};
 use bonsaidb_core::document::DocumentId;
-use bonsaidb_core::request::{Request, Response, Service};
+use bonsaidb_core::internal::request::page::{Page, Pages, Selection};
+use bonsaidb_core::internal::request::{Request, Response, Service};
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::{Error, Result, StorageErrorKind};
 
@@ -159,7 +160,8 @@ fn all_collections(database: &impl HasSchema) -> Result<Vec<CollectionName>> {
         return Ok(database.schematic().collections().cloned().collect());
     }
     Err(Error::invalid_request(format_args!(
-        "this program does not know the collections `{}`: name those to export, or export all with the plain `bonsaidb` binary",
+        "this program does not know the collections `{}`: name those to export, or export all \
+         with the plain `bonsaidb` binary",
         unknown.join("`, `")
     )))
 }

@@ -3,8 +3,8 @@
 
 use std::io::{self, Write};
 
-use bonsaidb_core::hex;
-use bonsaidb_core::json::Json;
+use bonsaidb_core::internal::support::hex;
+use bonsaidb_core::internal::value::json::Json;
 
 use crate::relational::column_type::{ColumnType, Datum};
 use crate::relational::table::{Column, Role, Table};

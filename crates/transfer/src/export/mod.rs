@@ -14,7 +14,7 @@ use std::ops::ControlFlow;
 use std::path::Path;
 
 use bonsaidb_core::connection::HasSchema;
-use bonsaidb_core::request::Service;
+use bonsaidb_core::internal::request::Service;
 use bonsaidb_core::schema::CollectionName;
 
 pub use self::error::ExportError;

@@ -43,7 +43,8 @@ impl Export<'_> {
         let failed = |error: rusqlite::Error| writing(path)(io::Error::other(error));
         let sqlite = Connection::open(temporary).map_err(failed)?;
         let create = format!(
-            "CREATE TABLE {DEFINITIONS} (name TEXT PRIMARY KEY, format INTEGER, definition JSON TEXT)"
+            "CREATE TABLE {DEFINITIONS} (name TEXT PRIMARY KEY, format INTEGER, definition JSON \
+             TEXT)"
         );
         sqlite
             .execute_batch(&format!("{BEGIN}; {create}"))

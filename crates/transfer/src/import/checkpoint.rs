@@ -5,8 +5,8 @@
 //! 3. A finished import keeps its checkpoint, so resuming it stores nothing.
 
 use bonsaidb_core as core;
+use bonsaidb_core::internal::request::{Request, Service};
 use bonsaidb_core::keyvalue::{AppliedWithKeys, KeyTransaction, Output, Value};
-use bonsaidb_core::request::{Request, Service};
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::transaction::Transaction;
 use serde::de::DeserializeOwned;
@@ -116,11 +116,13 @@ impl Checkpoints {
         match (start, &self.unfinished) {
             (Start::Resume, _) if generation > 0 => Ok(current),
             (Start::Resume, Some(other)) => Err(Error::Checkpoint(format!(
-                "`{name}` has no checkpoint, but the import of `{other}` is unfinished: to continue that one, pass its `name`"
+                "`{name}` has no checkpoint, but the import of `{other}` is unfinished: to \
+                 continue that one, pass its `name`"
             ))),
             (Start::New, _) if generation > 0 && current.iter().any(|one| !one.is_finished) => {
                 Err(Error::Checkpoint(format!(
-                    "an import of `{name}` is unfinished after {} rows: continue it with `resume`, or import all rows again with `restart`",
+                    "an import of `{name}` is unfinished after {} rows: continue it with \
+                     `resume`, or import all rows again with `restart`",
                     current[0].rows
                 )))
             }

@@ -4,10 +4,11 @@ use std::collections::{BTreeSet, HashSet};
 use std::mem::discriminant;
 
 use bonsaidb_core::document::OwnedDocument;
+use bonsaidb_core::internal::request::write::shard_of_push;
+use bonsaidb_core::internal::request::{Request, Service};
 use bonsaidb_core::keyvalue::{AppliedWithKeys, KeyTransaction};
-use bonsaidb_core::request::{Request, Service};
 use bonsaidb_core::schema::CollectionName;
-use bonsaidb_core::transaction::{Operation, Transaction, shard_of_push};
+use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_core::{Error, Result};
 use serde::{Deserialize, Serialize};
 

@@ -1,10 +1,11 @@
 //! [`Destination`]: the collection that an import writes to, and its implementation for a program that has the types.
 
 use bonsaidb_core as core;
-use bonsaidb_core::connection::{AccessPolicy, Sort, ViewQuery};
+use bonsaidb_core::connection::{AccessPolicy, Sort};
 use bonsaidb_core::document::DocumentId;
-use bonsaidb_core::json::Json;
-use bonsaidb_core::request::{Request, Service};
+use bonsaidb_core::internal::request::query::ViewQuery;
+use bonsaidb_core::internal::request::{Request, Service};
+use bonsaidb_core::internal::value::json::Json;
 use bonsaidb_core::schema::{CollectionName, Qualified, Schematic};
 use bonsaidb_core::transaction::{Command, Operation};
 

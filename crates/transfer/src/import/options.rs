@@ -3,7 +3,7 @@
 use std::ops::ControlFlow;
 
 use bonsaidb_core::connection::HasSchema;
-use bonsaidb_core::request::Service;
+use bonsaidb_core::internal::request::Service;
 
 use super::checkpoint::Start;
 use super::commit::Existing;
@@ -18,7 +18,8 @@ use crate::{Error, Result};
 /// An import into one collection.
 ///
 /// ```no_run
-/// # use bonsaidb_core::{connection::HasSchema, request::Service};
+/// # use bonsaidb_core::connection::HasSchema;
+/// # use bonsaidb_core::internal::request::Service;
 /// use std::fs::File;
 ///
 /// use bonsaidb_transfer::import::{Csv, Import};
@@ -152,7 +153,9 @@ impl Import {
         let find = |name: &String| {
             if original.is_empty() {
                 return Err(Error::Input(format!(
-                    "the input has no column `{name}`, but whole documents. Options for columns do not apply to their fields: use `#[serde(alias = ..)]` in the type, or change the input"
+                    "the input has no column `{name}`, but whole documents. Options for columns \
+                     do not apply to their fields: use `#[serde(alias = ..)]` in the type, or \
+                     change the input"
                 )));
             }
             original

@@ -55,7 +55,11 @@ pub(super) fn run<D: Destination>(
     let positions = match &checkpoints {
         Some(checkpoints) => checkpoints.positions(settings.start)?,
         None if settings.start == Start::Resume => {
-            return Err(Error::Checkpoint("`resume` needs the permission to use the key-value store, which holds the checkpoints".to_owned()));
+            return Err(Error::Checkpoint(
+                "`resume` needs the permission to use the key-value store, which holds the \
+                 checkpoints"
+                    .to_owned(),
+            ));
         }
         None => vec![Checkpoint::default()],
     };
@@ -185,7 +189,8 @@ impl<D: Destination> Reader<'_, D> {
         };
         if let Some(stored) = self.positions.iter().find(differs) {
             return Err(Error::Checkpoint(format!(
-                "the input has changed within the {} rows that are imported: restore them, or import all rows again with `restart`",
+                "the input has changed within the {} rows that are imported: restore them, or \
+                 import all rows again with `restart`",
                 stored.rows
             )));
         }
@@ -284,7 +289,8 @@ impl Writer {
             Refusal::Row(number, mut cause) => {
                 if self.has_numbered && matches!(cause, core::Error::DocumentConflict(..)) {
                     cause = invalid(format_args!(
-                        "{cause}. An earlier row without an id may have been given this one, so nothing is skipped or replaced: put the rows with ids first"
+                        "{cause}. An earlier row without an id may have been given this one, so \
+                         nothing is skipped or replaced: put the rows with ids first"
                     ));
                 }
                 Error::Row {

@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use bonsaidb_core::connection::{Bound, Range, Selection, Sort};
+use bonsaidb_core::connection::{Bound, Range, Sort};
 use bonsaidb_core::document::{BorrowedDocument, DocumentId};
-use bonsaidb_core::request::{PAGE_BYTES, Request, Service};
-use bonsaidb_core::schema::reference_field::ForeignKey;
+use bonsaidb_core::internal::catalog::reference_field::ForeignKey;
+use bonsaidb_core::internal::request::page::Selection;
+use bonsaidb_core::internal::request::{PAGE_BYTES, Request, Service};
 use bonsaidb_core::schema::{CollectionName, Schematic};
 use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_core::{BrokenReference, Error, Result};

@@ -5,7 +5,7 @@ use bonsaidb_core as core;
 use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::connection::HasSchema;
 use bonsaidb_core::document::DocumentId;
-use bonsaidb_core::request::Service;
+use bonsaidb_core::internal::request::Service;
 use bonsaidb_core::serialization::{from_slice, to_vec};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use bonsaidb_core::json::Json;
+use bonsaidb_core::internal::value::json::Json;
 use bonsaidb_core::key::{KeyEncoding, KeyLayout};
 use serde::{Deserialize, Serialize};
 

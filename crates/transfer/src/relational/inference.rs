@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use bonsaidb_core::json::Json;
+use bonsaidb_core::internal::value::json::Json;
 
 use super::column_type::ColumnType;
 use super::names::Names;

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::collections::HashMap;
 
-use bonsaidb_core::json::Json;
+use bonsaidb_core::internal::value::json::Json;
 use bonsaidb_core::{Error, Result};
 use serde::{Deserialize, Serialize};
 

@@ -5,8 +5,9 @@ use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicU8, Ordering};
 
 use bonsaidb_core::Result;
-use bonsaidb_core::connection::{Connection, HasSchema, Pages, Selection, StorageConnection};
-use bonsaidb_core::request::{Request, Response, Service};
+use bonsaidb_core::connection::{Connection, HasSchema, StorageConnection};
+use bonsaidb_core::internal::request::page::{Pages, Selection};
+use bonsaidb_core::internal::request::{Request, Response, Service};
 use bonsaidb_core::schema::{Collection, Schema, Schematic, SerializedCollection};
 use bonsaidb_local::Database;
 use bonsaidb_local::config::{Builder, StorageConfiguration};

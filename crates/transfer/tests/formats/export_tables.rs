@@ -82,7 +82,8 @@ fn library() -> Database {
 #[test]
 fn fields_are_typed_columns() {
     let [typed, untyped] = File::both_exports(&library());
-    let columns = "id INTEGER KEY, title TEXT, writer TEXT, in_print BOOLEAN, rating REAL, added DATETIME, cover BLOB, tags JSON TEXT";
+    let columns = "id INTEGER KEY, title TEXT, writer TEXT, in_print BOOLEAN, rating REAL, added \
+                   DATETIME, cover BLOB, tags JSON TEXT";
     assert_eq!(typed.columns("books"), columns);
     assert_eq!(
         File::export(&database::<Library>()).columns("books"),
@@ -102,7 +103,8 @@ fn fields_are_typed_columns() {
             file.columns("stock_levels"),
             "id_0 TEXT KEY, id_1 INTEGER KEY, copies INTEGER"
         );
-        let query = "SELECT writer, rating, date(added), tags ->> 0, copies FROM books JOIN stock_levels ON id = id_1 WHERE in_print";
+        let query = "SELECT writer, rating, date(added), tags ->> 0, copies FROM books JOIN \
+                     stock_levels ON id = id_1 WHERE in_print";
         assert_eq!(file.query(query), ["'Čapek',4.5,'2023-11-14','robots',3"]);
         assert_eq!(file.query("PRAGMA integrity_check"), ["'ok'"]);
         assert_eq!(file.query("PRAGMA foreign_key_check"), [""; 0]);
@@ -114,7 +116,8 @@ fn edits_come_back() {
     let file = File::export(&library());
     file.execute(
         "DELETE FROM books WHERE id = 1;
-         UPDATE books SET title = 1984, in_print = TRUE, rating = 0.1, added = datetime(added, '+1 day'), tags = json_insert(tags, '$[#]', 'new');
+         UPDATE books SET title = 1984, in_print = TRUE, rating = 0.1, added = datetime(added, '+1 \
+         day'), tags = json_insert(tags, '$[#]', 'new');
          INSERT INTO writers VALUES ('Homer');
          INSERT INTO books VALUES (NULL, '', 'Homer', 0, 2, 60, x'01', '[\n]');
          ALTER TABLE stock_levels DROP copies;

@@ -147,7 +147,10 @@ fn an_import_continues_after_a_bad_row_is_mended() {
 #[test]
 fn a_file_in_use_is_read_from_one_snapshot() {
     let (file, visits) = (File::new(), database::<Visit>());
-    file.execute("PRAGMA journal_mode = WAL; CREATE TABLE visits (rowid, id); INSERT INTO visits VALUES ('early', 4)");
+    file.execute(
+        "PRAGMA journal_mode = WAL; CREATE TABLE visits (rowid, id); INSERT INTO visits VALUES \
+         ('early', 4)",
+    );
     let opened = SqliteFile::open(&file.path).unwrap();
     file.execute("INSERT INTO visits VALUES ('late', 6)");
     drop(opened.import(&Import::new(), &visits).unwrap());
@@ -223,7 +226,8 @@ fn the_database_of_proj_goes_in_and_out_unchanged() {
     );
     let extents = |key| {
         format!(
-            "SELECT {key}, name, description, south_lat, north_lat, west_lon, east_lon, deprecated FROM extent ORDER BY 1, 2"
+            "SELECT {key}, name, description, south_lat, north_lat, west_lon, east_lon, \
+             deprecated FROM extent ORDER BY 1, 2"
         )
     };
     let aliases = |code| {

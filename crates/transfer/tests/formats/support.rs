@@ -3,9 +3,11 @@
 use std::path::{Path, PathBuf};
 
 use bonsaidb_core::Result;
-use bonsaidb_core::connection::{HasSchema, Pages, Selection};
-use bonsaidb_core::request::{Request, Response, Service};
-use bonsaidb_core::schema::{DescribedCollection, Schema, Schematic, SerializedCollection};
+use bonsaidb_core::connection::HasSchema;
+use bonsaidb_core::internal::catalog::DescribedCollection;
+use bonsaidb_core::internal::request::page::{Pages, Selection};
+use bonsaidb_core::internal::request::{Request, Response, Service};
+use bonsaidb_core::schema::{Schema, Schematic, SerializedCollection};
 use bonsaidb_local::Database;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_transfer::export::Export;
@@ -126,7 +128,12 @@ impl File {
     }
 
     pub fn columns(&self, table: &str) -> String {
-        self.query(&format!("SELECT trim(name || ' ' || type || iif(pk, ' KEY', '')) FROM pragma_table_info('{table}')")).join(", ").replace('\'', "")
+        self.query(&format!(
+            "SELECT trim(name || ' ' || type || iif(pk, ' KEY', '')) FROM \
+             pragma_table_info('{table}')"
+        ))
+        .join(", ")
+        .replace('\'', "")
     }
 
     pub fn import<S: Schema>(&self) -> Database {

@@ -3,10 +3,11 @@
 use std::ops::{ControlFlow, Range};
 
 use bonsaidb_core as core;
-use bonsaidb_core::connection::{HasSchema, Pages, Selection, StorageConnection};
+use bonsaidb_core::connection::{HasSchema, StorageConnection};
+use bonsaidb_core::internal::request::page::{Pages, Selection};
+use bonsaidb_core::internal::request::{Request, Response, Service};
 use bonsaidb_core::permissions::Statement;
 use bonsaidb_core::permissions::bonsai::{BonsaiAction, DatabaseAction, DocumentAction};
-use bonsaidb_core::request::{Request, Response, Service};
 use bonsaidb_core::schema::Schematic;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_local::{Database, Storage};

@@ -54,7 +54,11 @@ impl Certificate {
 fn check(certificate: &[u8]) -> Result<(), String> {
     match Fields::read_valid(certificate)?.domains {
         Some(_) => Ok(()),
-        None => Err("it names no host (subject alternative name): the certificate of the host is needed, not that of its authority".to_owned()),
+        None => Err(
+            "it names no host (subject alternative name): the certificate of the host is needed, \
+             not that of its authority"
+                .to_owned(),
+        ),
     }
 }
 

@@ -82,7 +82,8 @@ impl Bench {
         };
         let others = tokens.len();
         println!(
-            "| request | A against B | wall A, µs | B | B / A | processor A, µs | B | B / A |\n|---|---|--:|--:|--:|--:|--:|--:|"
+            "| request | A against B | wall A, µs | B | B / A | processor A, µs | B | B / A \
+             |\n|---|---|--:|--:|--:|--:|--:|--:|"
         );
         for (name, request) in [
             ("read", get as Request),

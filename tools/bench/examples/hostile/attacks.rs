@@ -7,8 +7,9 @@ use std::time::Duration;
 
 use bonsaidb::core::connection::Authentication;
 use bonsaidb::core::document::DocumentId;
+use bonsaidb::core::internal::request::Request as Operation;
+use bonsaidb::core::internal::request::Request::{Get, GetMultiple};
 use bonsaidb::core::keyvalue::{Command, KeyOperation, KeyTransaction};
-use bonsaidb::core::request::Request::{self as Operation, Get, GetMultiple};
 use bonsaidb::core::schema::Collection;
 use bonsaidb::core::transaction::Transaction;
 use bonsaidb_http::gateway::{Method, Request};

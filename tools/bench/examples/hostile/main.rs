@@ -78,7 +78,8 @@ fn main() -> Result<()> {
         .filter(|attack| !attack.leaves_responses_unread())
         .collect::<Vec<_>>();
     println!(
-        "| misbehaving | gets by HTTP | gets by WebSocket | inserts by HTTP | peak memory |\n|---|--:|--:|--:|--:|"
+        "| misbehaving | gets by HTTP | gets by WebSocket | inserts by HTTP | peak memory \
+         |\n|---|--:|--:|--:|--:|"
     );
     let rows = [
         ("200 anonymous clients of one address", 200, 1, &[][..]),

@@ -46,8 +46,8 @@ fn environment(summary: &Summary) -> String {
         format!(" Load average before workloads: {least:.1} to {greatest:.1}.")
     });
     format!(
-        "{}. {}, {} threads, {memory} of memory; {}, {}. {}, {} build, commit {}. {} documents of {} bytes; {} rounds, {} s \
-         for each time-bound measurement.{load}\n\n",
+        "{}. {}, {} threads, {memory} of memory; {}, {}. {}, {} build, commit {}. {} documents of \
+         {} bytes; {} rounds, {} s for each time-bound measurement.{load}\n\n",
         machine.date,
         machine.processor,
         machine.threads,
@@ -68,7 +68,8 @@ fn gibibytes(bytes: u64) -> String {
 }
 
 fn targets(targets: &[Target]) -> String {
-    const HEAD: &str = "## Targets\n\n| workload | | wanted | measured | by median latencies | |\n|---|---|---:|---:|---:|---|\n";
+    const HEAD: &str = "## Targets\n\n| workload | | wanted | measured | by median latencies | \
+                        |\n|---|---|---:|---:|---:|---|\n";
     let mut text = HEAD.to_owned();
     for target in targets {
         let kind = if target.required {
@@ -191,7 +192,9 @@ fn facts(summary: &Summary, workload: Workload) -> Option<String> {
 }
 
 fn databases(summary: &Summary) -> String {
-    let mut text = "## The databases\n\n| database | version | stores for a document | settings | view |\n|---|---|---|---|---|\n".to_owned();
+    let mut text = "## The databases\n\n| database | version | stores for a document | settings | \
+                    view |\n|---|---|---|---|---|\n"
+        .to_owned();
     for facts in &summary.engines {
         let view = facts.view.as_deref().unwrap_or("none");
         line(

@@ -53,7 +53,8 @@ pub(crate) fn plot(summary: &Summary) -> String {
         }
     }
     format!(
-        "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{WIDTH:.0}\" height=\"{top:.0}\" viewBox=\"0 0 {WIDTH:.0} {top:.0}\" \
+        "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{WIDTH:.0}\" height=\"{top:.0}\" \
+         viewBox=\"0 0 {WIDTH:.0} {top:.0}\" \
          role=\"img\">\n<title>Benchmarks</title>\n<style>\n{STYLE}</style>\n{body}</svg>\n"
     )
 }

@@ -23,7 +23,7 @@ macro_rules! closure { ($($closure:tt)*) => { $($closure)* }; }
 #[twin]
 mod behaviours_async {
     use bonsaidb_core::connection::AsyncConnection;
-    use bonsaidb_core::transact::AsyncTransact;
+    use bonsaidb_core::transaction::AsyncTransact;
 
     use super::*;
     use crate::suite::{AsyncFixture, basic_async, concurrently_async, tagged_notes_async};

@@ -294,7 +294,8 @@ fn print_warnings(report: &Report) {
             .collect::<Vec<_>>()
             .join(", ");
         eprintln!(
-            "warning: these fields were left out, since the type of the collection does not have them: {names}"
+            "warning: these fields were left out, since the type of the collection does not have \
+             them: {names}"
         );
     }
     if report.has_deferred_checks {

@@ -32,7 +32,8 @@ impl Import {
             return Err(failure(
                 USAGE,
                 format!(
-                    "no table has a column `{name}` that takes options. Those of an export take none: change them with SQL"
+                    "no table has a column `{name}` that takes options. Those of an export take \
+                     none: change them with SQL"
                 ),
             ));
         }
@@ -41,7 +42,8 @@ impl Import {
         }
         if !left_out.is_empty() {
             eprintln!(
-                "warning: these tables have no collection, and are left out: {}. `--table TABLE=COLLECTION` chooses one",
+                "warning: these tables have no collection, and are left out: {}. `--table \
+                 TABLE=COLLECTION` chooses one",
                 left_out.join(", ")
             );
         }

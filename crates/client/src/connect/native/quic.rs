@@ -94,7 +94,8 @@ impl From<ConnectionError> for Error {
             // Only the check of a pinned certificate fails like this.
             ConnectionError::TransportError(error) if error.code == alert(ACCESS_DENIED) => {
                 Error::quic(
-                    "the certificate of the server is not the pinned one: give the client its current `pinned-certificate.der`",
+                    "the certificate of the server is not the pinned one: give the client its \
+                     current `pinned-certificate.der`",
                 )
             }
             _ => Error::quic(error),

@@ -55,7 +55,8 @@ fn roots() -> Result<Arc<RootCertStore>> {
         let why = found.errors.first().map(ToString::to_string);
         let why = why.map_or(String::new(), |why| format!(" ({why})"));
         let text = format!(
-            "this system has no list of certificate authorities{why}: install it (`ca-certificates`), or give the client the certificate of the server"
+            "this system has no list of certificate authorities{why}: install it \
+             (`ca-certificates`), or give the client the certificate of the server"
         );
         return Err(Error::transport("tls", text));
     }

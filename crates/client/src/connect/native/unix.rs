@@ -20,7 +20,8 @@ impl Unix {
         let path = percent_decode_str(url.path()).decode_utf8_lossy();
         if url.host_str().is_some_and(|host| !host.is_empty()) || path.len() < 2 {
             let text = format!(
-                "{url} is not a socket path: use three slashes, as in bonsaidb+unix:///run/db.socket"
+                "{url} is not a socket path: use three slashes, as in \
+                 bonsaidb+unix:///run/db.socket"
             );
             return Err(Error::InvalidUrl(text));
         }

@@ -62,7 +62,7 @@ impl ClusterView {
 }
 
 /// Moves the groups of this node towards their goals.
-#[derive(bonsaidb_core::Inject)]
+#[derive(bonsaidb_core::internal::Inject)]
 pub(crate) struct Reconciler {
     node: Arc<LocalNode>,
     peers: Arc<PeerTable>,

@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use bonsaidb_core::request::RequestContext;
-use bonsaidb_core::transaction::WriteToken;
+use bonsaidb_core::internal::request::RequestContext;
+use bonsaidb_core::internal::request::write::WriteToken;
 use tokio::task::JoinHandle;
 
 use super::history::History;

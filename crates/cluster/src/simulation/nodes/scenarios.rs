@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use bonsaidb_core::admin::{ADMIN_DATABASE_NAME, User};
 use bonsaidb_core::connection::AsyncStorageConnection;
-use bonsaidb_core::request::RequestContext;
+use bonsaidb_core::internal::request::RequestContext;
+use bonsaidb_core::internal::request::write::WriteToken;
 use bonsaidb_core::schema::SerializedCollection;
-use bonsaidb_core::transaction::WriteToken;
 use bonsaidb_local::node_support::LocalService;
 
 use super::workload::{Action, EVERYWHERE, Outcome, PLACED, Request, USERS};

@@ -8,8 +8,8 @@ use bonsaidb_core::connection::{
     AsyncStorageConnection, IdentityReference, ReadLevel, StorageConnection,
 };
 use bonsaidb_core::document::Header;
+use bonsaidb_core::internal::request::RequestContext;
 use bonsaidb_core::permissions::Statement;
-use bonsaidb_core::request::RequestContext;
 use bonsaidb_core::schema::{Collection, Schema, SerializedCollection};
 use bonsaidb_core::transaction::{Operation, OperationResult, Transaction};
 use bonsaidb_core::{Error, Result};

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use bonsaidb_core::connection::AsyncStorageConnection;
-use bonsaidb_core::request::RequestContext;
+use bonsaidb_core::internal::request::RequestContext;
 use bonsaidb_local::AsyncStorage;
 use tokio::task::JoinHandle;
 

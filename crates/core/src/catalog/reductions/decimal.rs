@@ -8,7 +8,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 #[cfg(feature = "rust_decimal")]
 use super::{Number, Summand};
-use crate::key::decimal;
+use crate::value::key::decimal;
 
 const PLACES: u32 = 28;
 const ONE: i128 = 10_i128.pow(PLACES);

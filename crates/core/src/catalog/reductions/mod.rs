@@ -242,9 +242,9 @@ mod tests {
     fn a_none_value_is_preserved() {
         let last = Last::reduce([Some(1), None].map(Last::of).iter());
         assert_eq!(last.get(), Some(&None));
-        let stored = crate::serialization::to_vec(&last).unwrap();
+        let stored = crate::value::serialization::to_vec(&last).unwrap();
         assert_eq!(
-            crate::serialization::from_slice::<Last<Option<i32>>>(&stored).unwrap(),
+            crate::value::serialization::from_slice::<Last<Option<i32>>>(&stored).unwrap(),
             last
         );
     }
@@ -264,7 +264,7 @@ mod tests {
     #[test]
     fn stored_values_are_short() {
         fn length(value: &impl Serialize) -> usize {
-            crate::serialization::to_vec(value).unwrap().len()
+            crate::value::serialization::to_vec(value).unwrap().len()
         }
         assert!(length(&Count::ONE) <= 6, "{}", length(&Count::ONE));
         assert!(length(&Sum::of(7_u32)) <= 6, "{}", length(&Sum::of(7_u32)));

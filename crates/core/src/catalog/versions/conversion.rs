@@ -59,7 +59,8 @@ impl<'a, F> Stored<'a, F> {
     pub fn retired(&self) -> VersionError {
         let version = self.version;
         VersionError::new(format_args!(
-            "it is of version {version}, whose type this program does not have any more: put it back into `previous = [..]`"
+            "it is of version {version}, whose type this program does not have any more: put it \
+             back into `previous = [..]`"
         ))
     }
 

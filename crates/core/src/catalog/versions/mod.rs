@@ -149,7 +149,8 @@ impl VersionError {
     #[cold]
     pub(crate) fn newer(version: u16, known: u16) -> Self {
         Self(format!(
-            "a newer program wrote it, as version {version}; this program reads versions up to {known} and leaves it as it is"
+            "a newer program wrote it, as version {version}; this program reads versions up to \
+             {known} and leaves it as it is"
         ))
     }
 }

@@ -201,9 +201,11 @@ fn in_parts(
 fn violation(reducer: Reducer<'_>, results: Results) -> Error {
     let [at_once, in_parts] = results.map(|bytes| format_value(&bytes));
     Error::Core(core::Error::user_code(format!(
-        "view `{}` reduces the same mappings to {at_once} at once, and to {in_parts} in parts: `reduce` is called with parts, \
-             so its result must not depend on them. Reduce to a value that can be merged, such as a sum and a count instead of an average, \
-             and when `rereduce` is true, use the values alone. The documentation of `MapReduce` has the law, and an example",
+        "view `{}` reduces the same mappings to {at_once} at once, and to {in_parts} in parts: \
+         `reduce` is called with parts, so its result must not depend on them. Reduce to a value \
+         that can be merged, such as a sum and a count instead of an average, and when `rereduce` \
+         is true, use the values alone. The documentation of `MapReduce` has the law, and an \
+         example",
         reducer.name
     )))
 }

@@ -4,9 +4,10 @@ use std::collections::BTreeSet;
 use std::fmt::Display;
 
 use bonsaidb_core as core;
-use bonsaidb_core::access::{Grant, Write};
+use bonsaidb_core::access::Write;
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
-use bonsaidb_core::filter::DisplayPath;
+use bonsaidb_core::internal::catalog::rules::Grant;
+use bonsaidb_core::internal::expr::syntax::DisplayPath;
 use bonsaidb_core::permissions::bonsai::DocumentAction;
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::transaction::Operation;

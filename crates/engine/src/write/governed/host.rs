@@ -22,7 +22,8 @@ impl Host<'_, '_, '_> {
         match self.checks.writer.context.options.id_filter {
             None => Ok(()),
             Some(_) => Err(Error::unsupported(
-                "a validator in a sharded database cannot read or write other documents, which may be on other shards",
+                "a validator in a sharded database cannot read or write other documents, which \
+                 may be on other shards",
             )),
         }
     }

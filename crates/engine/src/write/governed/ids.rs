@@ -1,8 +1,8 @@
 //! The ids that a restricted session may give to new documents.
 
 use bonsaidb_core as core;
-use bonsaidb_core::access::Rules;
 use bonsaidb_core::document::{DocumentId, Header};
+use bonsaidb_core::internal::catalog::rules::Rules;
 use bonsaidb_core::key::KeyEncoding;
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_store::Plan;

@@ -12,9 +12,9 @@ mod ids;
 
 use std::sync::Arc;
 
-use bonsaidb_core::request::Request;
+use bonsaidb_core::internal::request::Request;
+use bonsaidb_core::internal::request::write::reads::ReadVersion;
 use bonsaidb_core::schema::CollectionName;
-use bonsaidb_core::transaction::reads::ReadVersion;
 use bonsaidb_core::transaction::{Command, Operation, Transaction};
 pub(super) use checks::Checks;
 

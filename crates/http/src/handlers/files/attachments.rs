@@ -6,8 +6,9 @@
 use async_trait::async_trait;
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::AsyncLowLevelConnection;
-use bonsaidb_core::filter::Update;
-use bonsaidb_core::transaction::{Modification, Mutation, Operation, Target};
+use bonsaidb_core::internal::expr::syntax::Update;
+use bonsaidb_core::internal::request::write::{Modification, Mutation, Target};
+use bonsaidb_core::transaction::Operation;
 use bonsaidb_files::{Attached, Attachment};
 use bonsaidb_local::AsyncDatabase;
 

@@ -77,7 +77,8 @@ pub async fn put(context: RequestContext<'_>, _: &mut Query) -> Result<Response>
         || path.contains(char::is_control)
     {
         return Err(Problem::invalid(format!(
-            "a path has at most {PATH_BYTES_MAX} bytes, no control characters, no empty name, `.` or `..`, and is not in `{STAGING}`"
+            "a path has at most {PATH_BYTES_MAX} bytes, no control characters, no empty name, `.` \
+             or `..`, and is not in `{STAGING}`"
         )));
     }
     let mut parts = Parts::of(&context, u64::MAX)?;

@@ -28,7 +28,8 @@ impl<'a> Parts<'a> {
                 .is_some()
         {
             return Err(Problem::invalid(
-                "the body must be the whole file: no form, no `Content-Range` and no `Content-Encoding`",
+                "the body must be the whole file: no form, no `Content-Range` and no \
+                 `Content-Encoding`",
             ));
         }
         let parts = Self {

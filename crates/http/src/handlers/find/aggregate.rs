@@ -1,9 +1,11 @@
 //! The parameters `count`, `reduce` and `group` of a query, and their results.
 
+use bonsaidb_core::Error;
 use bonsaidb_core::connection::AsyncLowLevelConnection;
-use bonsaidb_core::filter::{Path, parse_paths};
-use bonsaidb_core::find::{self, Aggregate, Aggregation, Group, Partial, values};
-use bonsaidb_core::{Error, request};
+use bonsaidb_core::internal::expr::syntax::{Path, parse_paths};
+use bonsaidb_core::internal::request;
+use bonsaidb_core::internal::request::query;
+use bonsaidb_core::internal::request::query::{Aggregate, Aggregation, Group, Partial, values};
 
 use super::CollectionQuery;
 use super::field::{Field, limited, untyped_json, write_object};
@@ -66,7 +68,8 @@ impl Aggregates {
         if !self.group_by.is_empty() && (query.query.is_partial() || !query.query.order.is_empty())
         {
             return Err(Problem::invalid(
-                "`group` returns all groups by ascending key, and takes no `order`, `desc`, `limit` or `skip`",
+                "`group` returns all groups by ascending key, and takes no `order`, `desc`, \
+                 `limit` or `skip`",
             ));
         }
         let reduced = self
@@ -167,7 +170,7 @@ impl CollectionQuery {
         self.count_of(self.query.clone()).await
     }
 
-    pub(super) async fn count_of(&self, query: find::Query) -> Result<u64, Error> {
+    pub(super) async fn count_of(&self, query: query::Query) -> Result<u64, Error> {
         let groups = self.aggregate(query, Aggregate::Count.into()).await?;
         match groups.first().and_then(|group| group.results.first()) {
             Some(Partial::Count(count)) => Ok(*count),
@@ -177,7 +180,7 @@ impl CollectionQuery {
 
     async fn aggregate(
         &self,
-        query: find::Query,
+        query: query::Query,
         aggregation: Aggregation,
     ) -> Result<Vec<Group>, Error> {
         let request = request::Request::Aggregate(Box::new(query), aggregation);
@@ -203,7 +206,12 @@ fn parse_functions(text: &str) -> Result<Vec<Aggregate>> {
         quote.is_none() && character == ','
     };
     let parse = |text: &str| {
-        parse_function(text.trim()).ok_or_else(|| Problem::invalid(format!("expected `count`, `sum(field)`, `min(field)`, `max(field)` or `average(field)`, not `{text}`")))
+        parse_function(text.trim()).ok_or_else(|| {
+            Problem::invalid(format!(
+                "expected `count`, `sum(field)`, `min(field)`, `max(field)` or `average(field)`, \
+                 not `{text}`"
+            ))
+        })
     };
     text.split(is_separator).map(parse).collect()
 }

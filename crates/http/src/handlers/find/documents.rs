@@ -2,11 +2,12 @@
 
 use async_trait::async_trait;
 use bonsaidb_core::Error;
-use bonsaidb_core::connection::Page;
 use bonsaidb_core::document::OwnedDocument;
-use bonsaidb_core::evaluate::Contents;
-use bonsaidb_core::find::{self, Projection};
-use bonsaidb_core::json::Json;
+use bonsaidb_core::internal::expr::evaluate::Contents;
+use bonsaidb_core::internal::request::page::Page;
+use bonsaidb_core::internal::request::query;
+use bonsaidb_core::internal::request::query::Projection;
+use bonsaidb_core::internal::value::json::Json;
 use bonsaidb_local::AsyncDatabase;
 
 use super::field::{Field, write_object};
@@ -81,7 +82,7 @@ pub async fn respond(
 /// Returns the first document of a query.
 pub async fn first(
     database: &AsyncDatabase,
-    mut query: find::Query,
+    mut query: query::Query,
 ) -> Result<Option<OwnedDocument>, Error> {
     query.limit = Some(query.limit.map_or(1, |limit| limit.min(1)));
     let mut pages = Pages::start(database, query.select(Projection::Documents)).await?;

@@ -3,9 +3,9 @@
 use std::fmt::Display;
 
 use bonsaidb_core::Error;
-use bonsaidb_core::evaluate::Column;
-use bonsaidb_core::filter::{DisplayPath, Path, Segment, parse_paths};
-use bonsaidb_core::json::Json;
+use bonsaidb_core::internal::expr::evaluate::Column;
+use bonsaidb_core::internal::expr::syntax::{DisplayPath, Path, Segment, parse_paths};
+use bonsaidb_core::internal::value::json::Json;
 use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::limits::QUERY_COLUMNS_MAX;
 use bonsaidb_core::serialization::{Value, to_vec};

@@ -1,9 +1,11 @@
 //! The parameter `include`: the documents that the reference fields of a page refer to, read in the same request.
 
-use bonsaidb_core::connection::{AsyncLowLevelConnection, HasSchema, Page};
+use bonsaidb_core::Error;
+use bonsaidb_core::connection::{AsyncLowLevelConnection, HasSchema};
 use bonsaidb_core::document::DocumentId;
-use bonsaidb_core::find::{Include, Included, IncludedField};
-use bonsaidb_core::{Error, request};
+use bonsaidb_core::internal::request;
+use bonsaidb_core::internal::request::page::Page;
+use bonsaidb_core::internal::request::query::include::{Include, Included, IncludedField};
 
 use super::CollectionQuery;
 use super::field::{Field, write_object};
@@ -31,7 +33,8 @@ impl Includes {
             });
             let Some(key) = key else {
                 let detail = format!(
-                    "`{}` is not known as a foreign key: it needs `#[references]` without `unchecked`",
+                    "`{}` is not known as a foreign key: it needs `#[references]` without \
+                     `unchecked`",
                     field.name
                 );
                 return Err(Problem::of_parameter("include", Problem::invalid(detail)));

@@ -8,9 +8,11 @@ mod parameters;
 mod search;
 mod untyped;
 
+use bonsaidb_core::Error;
 use bonsaidb_core::connection::AsyncLowLevelConnection;
-use bonsaidb_core::find::{Aggregation, SortMethod};
-use bonsaidb_core::{Error, request};
+use bonsaidb_core::find::SortMethod;
+use bonsaidb_core::internal::request;
+use bonsaidb_core::internal::request::query::Aggregation;
 use serde_json::json;
 
 pub(super) use self::documents::first;

@@ -1,9 +1,9 @@
 //! The parameters that reads and writes by filter share: `where`, a range of ids, `order`, and the limits on the plan.
 
 use bonsaidb_core::connection::{Bound, HasSchema};
-use bonsaidb_core::evaluate::Evaluator;
-use bonsaidb_core::filter::{Comparison, Filter, Literal, Order, Segment, Test};
-use bonsaidb_core::find;
+use bonsaidb_core::internal::expr::evaluate::Evaluator;
+use bonsaidb_core::internal::expr::syntax::{Comparison, Filter, Literal, Order, Segment, Test};
+use bonsaidb_core::internal::request::query;
 use bonsaidb_local::AsyncDatabase;
 
 use super::field::limited;
@@ -16,7 +16,7 @@ use crate::lookup::Collection;
 pub struct CollectionQuery {
     pub database: AsyncDatabase,
     pub collection: Collection,
-    pub query: find::Query,
+    pub query: query::Query,
     pub(super) evaluator: Evaluator,
 }
 
@@ -33,7 +33,7 @@ impl CollectionQuery {
             run_cpu_bound(text.len() * 64, || evaluator.predicate(&filter))?;
             Ok(filter)
         })?;
-        let mut query = find::Query::new(collection.name.clone()).and(filter.unwrap_or_default());
+        let mut query = query::Query::new(collection.name.clone()).and(filter.unwrap_or_default());
         let ids = take_range(parameters, &collection.layout)?;
         for (bound, inclusive, exclusive) in [
             (ids.start, Comparison::GreaterOrEqual, Comparison::Greater),

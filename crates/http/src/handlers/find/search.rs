@@ -1,9 +1,11 @@
 //! The parameters of a full-text search, and the scores and snippets of its hits.
 
 use bonsaidb_core::Error;
-use bonsaidb_core::connection::{HasSchema, Page};
-use bonsaidb_core::find::Projection;
-use bonsaidb_core::search::{SearchQuery, Snippet};
+use bonsaidb_core::connection::HasSchema;
+use bonsaidb_core::internal::request::page::Page;
+use bonsaidb_core::internal::request::query::Projection;
+use bonsaidb_core::internal::request::query::SearchQuery;
+use bonsaidb_core::search::Snippet;
 use serde_json::{Value, json};
 
 use super::CollectionQuery;

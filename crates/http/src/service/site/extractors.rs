@@ -46,7 +46,7 @@ impl Handles {
         Ok(parts.extensions.get().ok_or_else(missing)?)
     }
 
-    #[bonsaidb_core::boxed]
+    #[bonsaidb_core::internal::boxed]
     async fn open(&self, storage: &AsyncStorage) -> Result<AsyncDatabase> {
         Ok(storage.database_by_name(&self.database).await?)
     }

@@ -53,7 +53,7 @@ impl Http {
         (!is_builtin).then_some(site)
     }
 
-    #[bonsaidb_core::boxed]
+    #[bonsaidb_core::internal::boxed]
     pub(super) async fn serve_site(
         &self,
         site: &Site,

@@ -44,8 +44,9 @@ async fn a_mail_server_receives_the_link() {
     // The trusted roots come from the environment.
     if !process::is_child() {
         let folder = tempdir().unwrap();
-        let request = "req -x509 -newkey rsa:2048 -nodes -keyout key.pem -out certificate.pem -subj /CN=localhost \
-            -addext subjectAltName=DNS:localhost -addext basicConstraints=CA:FALSE";
+        let request = "req -x509 -newkey rsa:2048 -nodes -keyout key.pem -out certificate.pem \
+                       -subj /CN=localhost -addext subjectAltName=DNS:localhost -addext \
+                       basicConstraints=CA:FALSE";
         let made = Command::new("openssl")
             .args(request.split(' '))
             .current_dir(&folder)

@@ -236,7 +236,8 @@ impl World {
         });
         let (token, body) = (&self.tokens[user], contents(length));
         let text = format!(
-            "PUT /api/db/t/{path} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {token}\r\nTransfer-Encoding: chunked\r\n\r\n{length:x}\r\n{body}\r\n"
+            "PUT /api/db/t/{path} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer \
+             {token}\r\nTransfer-Encoding: chunked\r\n\r\n{length:x}\r\n{body}\r\n"
         );
         ours.write_all(text.as_bytes()).await.unwrap();
         ours

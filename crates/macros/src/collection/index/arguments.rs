@@ -87,7 +87,9 @@ impl Arguments {
                 "reduce" => set(&mut self.values, &word, Value::parse_all(input)?),
                 _ => Err(Error::new(
                     word.span(),
-                    "`#[index(..)]` accepts fields, `each(field)`, `lower(field)`, `desc(field)`, `unique`, `eager`, `where = ..`, `name = ..`, `reduce = ..` and `version = ..`",
+                    "`#[index(..)]` accepts fields, `each(field)`, `lower(field)`, `desc(field)`, \
+                     `unique`, `eager`, `where = ..`, `name = ..`, `reduce = ..` and `version = \
+                     ..`",
                 )),
             };
         }
@@ -186,7 +188,8 @@ impl Key {
     pub fn optional_and_unique(&self) -> String {
         let name = &self.field;
         format!(
-            "`{name}` is optional, so only one document could lack it: `each({name})` indexes only the documents that have it"
+            "`{name}` is optional, so only one document could lack it: `each({name})` indexes \
+             only the documents that have it"
         )
     }
 
@@ -198,7 +201,8 @@ impl Key {
         let message = match Cardinality::of(ty) {
             Cardinality::Other if is_nested => return Ok(()),
             _ if is_nested => format!(
-                "`{name}` is not a struct, and has no fields; a view can index those of a list's elements"
+                "`{name}` is not a struct, and has no fields; a view can index those of a list's \
+                 elements"
             ),
             _ if option_content(ty).is_some() && is_unique && !self.is_each => {
                 self.optional_and_unique()
@@ -264,8 +268,8 @@ impl Parse for Value {
         else {
             return Err(Error::new(
                 reduction.span(),
-                "expected `count`, `sum(field)`, `min(field)`, `max(field)`, `average(field)`, `first(field)` \
-                 or `last(field)`",
+                "expected `count`, `sum(field)`, `min(field)`, `max(field)`, `average(field)`, \
+                 `first(field)` or `last(field)`",
             ));
         };
         if !is_of_field {

@@ -35,9 +35,10 @@ fn text_is_split_at_punctuation_and_into_pairs() {
 
 #[test]
 fn spellings_of_a_word_find_each_other_in_every_language() {
-    let pairs = "Straße=STRASSE ẞ=ss ΟΔΟΣ=οδός İstanbul=istanbul ILIK=ılık ﬁle=ＦＩＬＥ 𝐁old=bold créées=creees \
-        información=informacion Häuser=hauser Łódź=lodz Ærø=aero cœur=coeur Đường=duong ёлка=елка за\u{301}мок=замок \
-        كِتَاب=كتـاب أحمد=احمد کی=كي ٤۲=42 שָׁלוֹם=שלום ⼈=人";
+    let pairs = "Straße=STRASSE ẞ=ss ΟΔΟΣ=οδός İstanbul=istanbul ILIK=ılık ﬁle=ＦＩＬＥ 𝐁old=bold \
+                 créées=creees información=informacion Häuser=hauser Łódź=lodz Ærø=aero \
+                 cœur=coeur Đường=duong ёлка=елка за\u{301}мок=замок كِتَاب=كتـاب أحمد=احمد کی=كي \
+                 ٤۲=42 שָׁלוֹם=שלום ⼈=人";
     for language in LANGUAGES.into_iter().chain([""]) {
         for (one, other) in pairs.split(' ').map(|pair| pair.split_once('=').unwrap()) {
             assert!(

@@ -1,7 +1,7 @@
 //! The conversion of a row of an exported table back to its envelope: the inverse of [`Table::row`]. The table's definition
 //! gives each cell one meaning, so nothing is guessed.
 
-use bonsaidb_core::json::Json;
+use bonsaidb_core::internal::value::json::Json;
 
 use super::form::Form;
 use super::time::TimeForm;

@@ -2,8 +2,8 @@
 
 use std::fmt::{Display, Write};
 
-use bonsaidb_core::hex;
-use bonsaidb_core::json::Json;
+use bonsaidb_core::internal::support::hex;
+use bonsaidb_core::internal::value::json::Json;
 
 use super::time::{AMBIGUOUS, TimeForm, is_ambiguous};
 use crate::Cell;

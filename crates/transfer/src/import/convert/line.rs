@@ -6,7 +6,7 @@
 use std::borrow::Cow;
 
 use bonsaidb_core::Result;
-use bonsaidb_core::json::Json;
+use bonsaidb_core::internal::value::json::Json;
 use bonsaidb_core::schema::json::FromJson;
 
 use super::types::Types;

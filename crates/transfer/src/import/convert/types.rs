@@ -3,7 +3,7 @@
 use std::cell::Cell;
 
 use bonsaidb_core::document::DocumentId;
-use bonsaidb_core::json::{Json, Parsed};
+use bonsaidb_core::internal::value::json::{Json, Parsed};
 use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::schema::json::{FromJson, JsonDocuments};
 use bonsaidb_core::schema::{CollectionName, Schematic};
@@ -42,7 +42,13 @@ impl<'a> Types<'a> {
 
     /// Returns the codec. Without one, only the envelopes of an export can be imported.
     fn documents(self) -> Result<JsonDocuments> {
-        self.documents.ok_or_else(|| Error::unsupported(format_args!("documents of `{}` can be written only by a program that has their type, with serde's traits", self.name)))
+        self.documents.ok_or_else(|| {
+            Error::unsupported(format_args!(
+                "documents of `{}` can be written only by a program that has their type, with \
+                 serde's traits",
+                self.name
+            ))
+        })
     }
 
     /// Encodes an id from JSON.
@@ -72,7 +78,8 @@ impl<'a> Types<'a> {
             }
         };
         Err(invalid(format_args!(
-            "`{name}` cannot be kept as the id: {why}. With `renumber`, documents get new ids, and references to the old ones break"
+            "`{name}` cannot be kept as the id: {why}. With `renumber`, documents get new ids, \
+             and references to the old ones break"
         )))
     }
 }
@@ -116,7 +123,8 @@ impl<'a> Codec<'a> {
     pub fn check_budget(&self) -> Result<()> {
         match self.budget_bytes.get() {
             0 if !self.types.is_trusted => Err(Error::limit_exceeded(
-                "too many values of the batch need a conversion: import into the folder while no server runs",
+                "too many values of the batch need a conversion: import into the folder while no \
+                 server runs",
             )),
             _ => Ok(()),
         }

@@ -10,7 +10,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use bonsaidb_core::connection::HasSchema;
-use bonsaidb_core::request::Service;
+use bonsaidb_core::internal::request::Service;
 
 use self::connection::Snapshot;
 pub use self::plan::SqlitePlan;
@@ -50,7 +50,8 @@ impl SqliteFile {
     /// [`Error::Input`] if it is missing, locked, no SQLite database, or an export of a newer BonsaiDb.
     pub fn open(path: impl AsRef<Path>) -> Result<Self> {
         let snapshot = Snapshot::open(path.as_ref())?;
-        let listing = "SELECT name FROM pragma_table_list WHERE type IN ('table', 'virtual') AND name NOT GLOB 'sqlite_*'";
+        let listing = "SELECT name FROM pragma_table_list WHERE type IN ('table', 'virtual') AND \
+                       name NOT GLOB 'sqlite_*'";
         let mut tables = snapshot
             .query::<(String,)>(listing, [])?
             .into_iter()

@@ -52,9 +52,13 @@ pub(super) fn with_json_roles(
         }
         let (table, name) = (quoted(table), quoted(&column.name));
         // The numeric affinity of the declared type `JSON` stores numbers as such.
-        let is_json = format!("SELECT CASE
-                WHEN EXISTS (SELECT 1 FROM {table} WHERE typeof({name}) = 'text' AND NOT json_valid({name})) THEN 0
-                ELSE EXISTS (SELECT 1 FROM {table} WHERE typeof({name}) = 'text' AND ltrim({name}) NOT GLOB '[-0-9]*') END");
+        let is_json = format!(
+            "SELECT CASE
+                WHEN EXISTS (SELECT 1 FROM {table} WHERE typeof({name}) = 'text' AND NOT \
+             json_valid({name})) THEN 0
+                ELSE EXISTS (SELECT 1 FROM {table} WHERE typeof({name}) = 'text' AND ltrim({name}) \
+             NOT GLOB '[-0-9]*') END"
+        );
         if snapshot.query::<(bool,)>(&is_json, [])? == [(true,)] {
             column.role = Role::JsonField;
         }

@@ -49,7 +49,11 @@ impl SqliteTable {
             .pop();
         let (name, has_rowid) =
             found.ok_or_else(|| snapshot.error(format_args!("there is no table `{name}`")))?;
-        let declared = snapshot.query::<Declared>("SELECT name, type, pk FROM pragma_table_xinfo(?) WHERE hidden != 1 ORDER BY pk = 0, pk, cid", [&name])?;
+        let declared = snapshot.query::<Declared>(
+            "SELECT name, type, pk FROM pragma_table_xinfo(?) WHERE hidden != 1 ORDER BY pk = 0, \
+             pk, cid",
+            [&name],
+        )?;
         // A column can hide each name of the rowid.
         let rowid = ["rowid", "_rowid_", "oid"]
             .into_iter()

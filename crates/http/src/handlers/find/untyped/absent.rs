@@ -1,7 +1,7 @@
 //! The check for documents that lack a field. Their type may give it a default, which is not stored.
 
 use bonsaidb_core::Error;
-use bonsaidb_core::filter::{Comparison, Filter, Literal, Segment, Test};
+use bonsaidb_core::internal::expr::syntax::{Comparison, Filter, Literal, Segment, Test};
 
 use super::CollectionQuery;
 use super::operand::Operand;
@@ -36,7 +36,8 @@ impl CollectionQuery {
             Err(error) => return Err(error.into()),
         };
         let doubt = format!(
-            "{operand} {finding}, and counts as `null` there, although their type may have a default"
+            "{operand} {finding}, and counts as `null` there, although their type may have a \
+             default"
         );
         if is_write
             && self

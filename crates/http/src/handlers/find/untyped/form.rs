@@ -3,7 +3,7 @@
 use std::net::{IpAddr, SocketAddr};
 use std::str::FromStr;
 
-use bonsaidb_core::evaluate::Column;
+use bonsaidb_core::internal::expr::evaluate::Column;
 use bonsaidb_core::key::time::text::parse_time;
 use bonsaidb_core::serialization::Value;
 

@@ -12,8 +12,9 @@ use std::collections::HashSet;
 
 use bonsaidb_core::Error;
 use bonsaidb_core::document::OwnedDocument;
-use bonsaidb_core::filter::Filter;
-use bonsaidb_core::find::{self, Group};
+use bonsaidb_core::internal::expr::syntax::Filter;
+use bonsaidb_core::internal::request::query;
+use bonsaidb_core::internal::request::query::Group;
 use bonsaidb_core::serialization::Value;
 
 use self::operand::Operands;
@@ -47,7 +48,7 @@ impl CollectionQuery {
         }
         let mut seen = HashSet::new();
         for group in groups {
-            let values = find::values(&group.values)?;
+            let values = query::values(&group.values)?;
             let key = fields
                 .iter()
                 .zip(&values)
@@ -55,7 +56,9 @@ impl CollectionQuery {
             if !seen.insert(key.collect::<Vec<_>>()) {
                 let values = Value::List(values).to_string();
                 return Err(Problem::invalid(format!(
-                    "the group {values:.200} has another spelling, and only the program with the documents' type knows whether they are equal: use that, or group by `lower(field)` for the text"
+                    "the group {values:.200} has another spelling, and only the program with the \
+                     documents' type knows whether they are equal: use that, or group by \
+                     `lower(field)` for the text"
                 )));
             }
         }
@@ -82,8 +85,8 @@ impl CollectionQuery {
     }
 
     /// Returns a query with the same budget and another filter.
-    fn probe_query(&self, filter: Filter) -> find::Query {
-        let mut probe = find::Query::new(self.collection.name.clone()).and(filter);
+    fn probe_query(&self, filter: Filter) -> query::Query {
+        let mut probe = query::Query::new(self.collection.name.clone()).and(filter);
         (probe.skip_unreadable, probe.scan_budget) = (true, self.query.scan_budget);
         probe
     }
@@ -97,7 +100,8 @@ impl CollectionQuery {
 fn limit_probes(count: usize) -> Result<()> {
     if count > PROBES_MAX {
         return Err(Problem::invalid(
-            "the query has too many fields and constants to check them without the documents' type: split it, or use the program that has the type",
+            "the query has too many fields and constants to check them without the documents' \
+             type: split it, or use the program that has the type",
         ));
     }
     Ok(())

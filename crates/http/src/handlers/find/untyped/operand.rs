@@ -2,8 +2,10 @@
 
 use std::fmt::{self, Display};
 
-use bonsaidb_core::filter::{Comparison, DisplayPath, Filter, Literal, Path, Segment, Test};
-use bonsaidb_core::find::Query;
+use bonsaidb_core::internal::expr::syntax::{
+    Comparison, DisplayPath, Filter, Literal, Path, Segment, Test,
+};
+use bonsaidb_core::internal::request::query::Query;
 
 use super::Field;
 

@@ -5,7 +5,9 @@
 use std::collections::HashSet;
 
 use bonsaidb_core::Error;
-use bonsaidb_core::filter::{Comparison, DisplayPath, Filter, Literal, Path, Segment, Test};
+use bonsaidb_core::internal::expr::syntax::{
+    Comparison, DisplayPath, Filter, Literal, Path, Segment, Test,
+};
 
 use super::{CollectionQuery, Field, limit_probes};
 use crate::handlers::{Problem, Result};
@@ -67,7 +69,8 @@ impl CollectionQuery {
                     ""
                 };
                 return Err(Problem::invalid(format!(
-                    "no document has {lacking}. This program lacks their type, and compares stored values, such as {example:.400}{rest}"
+                    "no document has {lacking}. This program lacks their type, and compares \
+                     stored values, such as {example:.400}{rest}"
                 )));
             }
         }

@@ -5,9 +5,9 @@
 use std::collections::HashSet;
 
 use bonsaidb_core::Error;
-use bonsaidb_core::evaluate::Contents;
-use bonsaidb_core::filter::{Comparison, Literal, Number, Segment, Test};
-use bonsaidb_core::find::Projection;
+use bonsaidb_core::internal::expr::evaluate::Contents;
+use bonsaidb_core::internal::expr::syntax::{Comparison, Literal, Number, Segment, Test};
+use bonsaidb_core::internal::request::query::Projection;
 use bonsaidb_core::schema::versions;
 use bonsaidb_core::serialization::Value;
 
@@ -93,10 +93,12 @@ impl CollectionQuery {
             }
             return match form {
                 Form::Other => Ok(Some(format!(
-                    "{operand} is an enum, and `{text:.60}` was not found in it: that may be misspelt, or an alias"
+                    "{operand} is an enum, and `{text:.60}` was not found in it: that may be \
+                     misspelt, or an alias"
                 ))),
                 _ => Err(Problem::invalid(format!(
-                    "{holds}, and `{text:.60}` is invalid or spelt differently: write it as it is stored, {REMEDY}"
+                    "{holds}, and `{text:.60}` is invalid or spelt differently: write it as it is \
+                     stored, {REMEDY}"
                 ))),
             };
         }
@@ -152,7 +154,8 @@ impl CollectionQuery {
                 .collect::<Vec<_>>()
                 .join(", ");
             return Err(Problem::invalid(format!(
-                "{operand} may be an `f{}`, which would round the constant: write {rounded:.200}, or use the program that has the type",
+                "{operand} may be an `f{}`, which would round the constant: write {rounded:.200}, \
+                 or use the program that has the type",
                 if is_wide { 64 } else { 32 }
             )));
         }

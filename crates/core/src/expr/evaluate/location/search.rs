@@ -1,0 +1,140 @@
+//! The search for a name among tags and inline members: flattened fields, and the variants of untagged or internally tagged enums.
+
+use super::Location;
+use crate::expr::evaluate::errors::{uncheckable, unknown_field};
+use crate::expr::evaluate::step::Step;
+use crate::expr::evaluate::trace::{Fuel, Traces};
+use crate::expr::reflect::{Role, Shape, Structure};
+use crate::expr::syntax::Segment;
+use crate::{Error, Result};
+
+/// The deepest nesting of inline members that is searched for a name. An untagged enum can contain itself.
+const INLINE_DEPTH_MAX: usize = 4;
+
+impl Location {
+    /// Moves to a field that is no direct member of a struct or variant.
+    pub(super) fn search(
+        &mut self,
+        structure: &'static Structure,
+        variant: Option<usize>,
+        segment: &Segment,
+        fuel: &Fuel,
+        depth: usize,
+    ) -> Result<()> {
+        let tags = if variant.is_none() {
+            structure.tags
+        } else {
+            &[]
+        };
+        if matches!(segment, Segment::Name(name) if tags.contains(&&**name))
+            || depth == INLINE_DEPTH_MAX
+        {
+            return self.enter_dynamic(segment, fuel);
+        }
+        let (mut found, mut hidden) = (Vec::new(), None);
+        for (number, _) in structure
+            .children(variant)
+            .filter(|(_, member)| member.is_inline())
+        {
+            let mut inner = self.clone();
+            inner.enter_member(structure, number);
+            match inner.enter_at(segment, fuel, depth + 1) {
+                Ok(()) => found.push(inner),
+                Err(error @ Error::Unsupported(_)) => hidden = Some(error),
+                Err(_) => {}
+            }
+            fuel.spend(1 + self.steps.len())?;
+        }
+        // A member that hides its fields may have this one, unless every document has it elsewhere.
+        if let Some(error) = hidden
+            && !found
+                .iter()
+                .any(|inner| inner.is_total_from(self.steps.len()))
+        {
+            return Err(error);
+        }
+        if found.is_empty() {
+            let mut known = Vec::new();
+            list_names(structure, variant, 0, &mut known);
+            return Err(unknown_field(segment, &known));
+        }
+        self.choose(found, segment, fuel)
+    }
+
+    /// Returns whether the steps after the first `shared` always lead to a value.
+    fn is_total_from(&self, shared: usize) -> bool {
+        !self.steps.iter().skip(shared).any(Step::is_partial)
+    }
+
+    fn own_traces(&self) -> Result<Traces> {
+        match (&self.tail, self.ty.codec()) {
+            (Some(_), _) => Ok(self.traces.clone()),
+            (None, None) => Err(uncheckable(&self.path)),
+            (None, codec) => Ok(Traces::of(codec)),
+        }
+    }
+
+    /// Moves to a field that was found in inline members.
+    fn choose(&mut self, mut found: Vec<Self>, segment: &Segment, fuel: &Fuel) -> Result<()> {
+        let shared = self.steps.len();
+        // A field of a flattened struct takes its name before a flattened map does.
+        let is_certain =
+            |location: &Self| location.tail.is_none() && location.is_total_from(shared);
+        if let Some(only) = found
+            .iter()
+            .position(is_certain)
+            .or((found.len() == 1).then_some(0))
+        {
+            *self = found.swap_remove(only);
+            return Ok(());
+        }
+        let ty = found[0].ty;
+        if ty.id().is_none()
+            || found
+                .iter()
+                .any(|location| location.tail.is_some() || location.ty.id() != ty.id())
+        {
+            self.make_dynamic(fuel)?;
+            // The members know the field better than their parent's trace does.
+            self.traces = Traces::default();
+            self.enter(segment, fuel)?;
+            self.traces = found[0].own_traces()?;
+            for other in &found[1..] {
+                self.traces.append(other.own_traces()?);
+            }
+            return Ok(());
+        }
+        self.push(
+            Step::Either(
+                found
+                    .iter_mut()
+                    .map(|location| location.steps.split_off(shared))
+                    .collect(),
+            ),
+            ty,
+        );
+        self.path.push(segment.clone());
+        Ok(())
+    }
+}
+
+/// Collects the names that the serialized form of a struct, enum or variant has.
+fn list_names(
+    structure: &Structure,
+    variant: Option<usize>,
+    depth: usize,
+    names: &mut Vec<&'static str>,
+) {
+    names.extend(structure.tags.iter().filter(|_| variant.is_none()));
+    for (number, member) in structure.children(variant) {
+        match (member.role(), structure.type_of(number).shape()) {
+            (Role::InlineVariant, _) => list_names(structure, Some(number), depth, names),
+            (_, Shape::Structure(inner)) if member.is_inline() && depth < 2 => {
+                list_names(inner(), None, depth + 1, names);
+            }
+            (Role::Skipped | Role::Flattened | Role::Content, _) => {}
+            _ if names.contains(&member.name()) => {}
+            _ => names.push(member.name()),
+        }
+    }
+}

@@ -1,0 +1,63 @@
+//! The evaluation of [filters](crate::expr::syntax), sort keys and updates on documents.
+//!
+//! An [`Evaluator`] first *binds* an expression to a collection: it resolves names, and converts constants to the types of their
+//! fields. Then it evaluates the result on one [`Row`] at a time.
+//!
+//! Invariants:
+//! 1. An expression means what it would on the decoded Rust value. Stored bytes are read directly only where that is the same.
+//! 2. A comparison with constants is a test of key bytes against ranges, so a scan and an index cannot disagree.
+//! 3. Logic has two values. No order comparison matches `None`, and `!=` does.
+//!
+//! ```
+//! use bonsaidb_core::internal::expr::evaluate::{Contents, Evaluator};
+//! use bonsaidb_core::field::root;
+//! use bonsaidb_core::schema::{Collection, SerializedCollection};
+//!
+//! #[derive(serde::Serialize, serde::Deserialize, Collection)]
+//! #[collection(name = "bugs")]
+//! struct Bug {
+//!     priority: u8,
+//! }
+//!
+//! let mut evaluator = Evaluator::of::<Bug>();
+//! let urgent = evaluator.predicate(&root::<Bug>().priority.le(2).into_filter())?;
+//! let contents = Bug::serialize(&Bug { priority: 1 })?;
+//! assert!(evaluator.row(&1_u64.to_be_bytes(), Contents::Plain(&contents)).matches(&urgent)?);
+//! # Ok::<(), bonsaidb_core::Error>(())
+//! ```
+
+mod affinity;
+mod bind;
+mod coerce;
+mod column;
+#[cfg(feature = "json")]
+mod dropped;
+mod dynamic;
+mod equality;
+mod errors;
+mod evaluator;
+mod field_key;
+mod field_sets;
+mod fingerprint;
+mod location;
+#[cfg(feature = "json")]
+mod named_fields;
+mod predicate;
+mod ranges;
+mod row;
+mod step;
+mod stored;
+mod trace;
+mod updater;
+
+pub use self::column::Column;
+pub use self::evaluator::Evaluator;
+pub(crate) use self::evaluator::Source;
+pub use self::field_sets::{ChangedFields, FieldBits, ReadFields};
+pub(crate) use self::location::path_of;
+#[cfg(feature = "json")]
+pub use self::named_fields::NamedField;
+pub use self::predicate::{OtherTest, Predicate, RangeTest};
+pub use self::ranges::{KeyRange, contains as ranges_contain};
+pub use self::row::{Contents, Row};
+pub use self::updater::Updater;

@@ -1,0 +1,143 @@
+//! Filters, sort keys and updates as serializable expression trees.
+//!
+//! [Typed paths](crate::field) build them, and an [evaluator](crate::expr::evaluate) binds them to a collection. With the feature `json`,
+//! they are also parsed from text, such as `status == "Open" && labels.contains("ui")`. The guide `docs/guide/filters.md` in the
+//! repository has the syntax and the meaning.
+//!
+//! ```
+//! use bonsaidb_core::internal::expr::syntax::{Comparison, Filter, Literal, Test};
+//!
+//! let urgent = Filter::Field(vec!["priority".into()], Test::Compare(Comparison::Less, Literal::of(&3)));
+//! let unlabeled = !Filter::Field(vec!["labels".into()], Test::Contains(Literal::of("ui")));
+//! assert_eq!((urgent & unlabeled).to_string(), r#"priority < 3 && !(labels.contains("ui"))"#);
+//! ```
+
+mod display;
+#[cfg(feature = "json")]
+mod lexer;
+pub(crate) mod limits;
+mod literal;
+mod number;
+#[cfg(feature = "json")]
+mod parse;
+mod update;
+
+use std::ops::{BitAnd, BitOr, Not};
+
+use serde::{Deserialize, Serialize};
+
+pub use self::limits::{CHANGES_MAX, DEPTH_MAX, PARTS_MAX, SEGMENTS_MAX};
+pub use self::literal::Literal;
+pub use self::number::Number;
+#[cfg(feature = "json")]
+pub use self::parse::{ParseError, parse_paths};
+pub use self::update::{Change, Edit, Update};
+pub use crate::expr::path::{DisplayPath, Path, Segment};
+
+/// A condition on a document. `&`, `|` and `!` combine filters, and keep the tree within [`DEPTH_MAX`].
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Filter {
+    /// A conjunction. True if empty.
+    And(#[serde(deserialize_with = "limits::list")] Vec<Self>),
+    /// A disjunction. False if empty.
+    Or(#[serde(deserialize_with = "limits::list")] Vec<Self>),
+    /// A negation.
+    Not(#[serde(deserialize_with = "limits::nested")] Box<Self>),
+    /// The value at a path passes a test. The empty path is the document itself.
+    Field(#[serde(deserialize_with = "limits::list")] Path, Test),
+    /// The remains of a filter that exceeded a limit while it was built, with the reason. Binding refuses it.
+    Invalid(String),
+}
+
+/// A condition on one value.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Test {
+    /// A comparison with a constant.
+    Compare(Comparison, Literal),
+    /// A comparison with the value at another path.
+    CompareField(Comparison, #[serde(deserialize_with = "limits::list")] Path),
+    /// It equals one of these.
+    In(#[serde(deserialize_with = "limits::list")] Vec<Literal>),
+    /// It is text that begins with this.
+    StartsWith(String),
+    /// It is text that ends with this.
+    EndsWith(String),
+    /// It is text with this part, or a list with this element.
+    Contains(Literal),
+    /// It is a list with an element that matches. Paths in the filter begin at the element.
+    Any(#[serde(deserialize_with = "limits::nested")] Box<Filter>),
+    /// The value is missing.
+    IsMissing,
+}
+
+/// A comparison operator.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs)] // the variants are named after their operators
+pub enum Comparison {
+    Equal,
+    NotEqual,
+    Less,
+    LessOrEqual,
+    Greater,
+    GreaterOrEqual,
+}
+
+/// A sort key.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Order {
+    /// The value to sort by.
+    #[serde(deserialize_with = "limits::list")]
+    pub path: Path,
+    /// Whether the greatest value comes first.
+    pub descending: bool,
+}
+
+impl Filter {
+    /// The filter that matches every document.
+    pub const TRUE: Self = Self::And(Vec::new());
+    /// The filter that matches no document.
+    pub const FALSE: Self = Self::Or(Vec::new());
+}
+
+impl Default for Filter {
+    fn default() -> Self {
+        Self::TRUE
+    }
+}
+
+macro_rules! junction {
+    ($trait:ident, $method:ident, $variant:ident) => {
+        impl $trait for Filter {
+            type Output = Self;
+
+            fn $method(self, other: Self) -> Self {
+                let mut all = match self {
+                    Self::$variant(all) if all.is_empty() => return other,
+                    Self::$variant(all) => all,
+                    one => vec![one.nestable()],
+                };
+                match other {
+                    Self::$variant(mut more) => all.append(&mut more),
+                    one => all.push(one.nestable()),
+                }
+                Self::$variant(all)
+            }
+        }
+    };
+}
+
+junction!(BitAnd, bitand, And);
+junction!(BitOr, bitor, Or);
+
+impl Not for Filter {
+    type Output = Self;
+
+    fn not(self) -> Self {
+        match self {
+            Self::Not(inner) => *inner,
+            other => Self::Not(Box::new(other.nestable())),
+        }
+    }
+}

@@ -1,0 +1,25 @@
+//! The untyped form of queries, and of their results. [`find`](crate::find) and the builder of views make them.
+
+mod aggregation;
+mod explanation;
+mod group;
+pub mod include;
+mod options;
+#[allow(clippy::module_inception)] // named after its main type
+mod query;
+mod query_key;
+mod search;
+mod snippet;
+mod sort_keys;
+mod view_query;
+
+pub use aggregation::{Aggregate, Aggregation};
+pub use explanation::{Explanation, SortMethod};
+pub use group::{Group, Partial};
+pub use options::{AccessPolicy, Sort};
+pub use query::{Projection, Query, Scopes, values};
+pub use query_key::{QueryKey, SerializedQueryKey};
+pub use search::{HitDetails, SearchContext, SearchQuery, SearchResults, SearchStatistics};
+pub use snippet::Snippet;
+pub use sort_keys::SortKeys;
+pub use view_query::ViewQuery;

@@ -1,0 +1,138 @@
+//! `Query`: the serializable form of a query by filter, with all its options.
+
+use serde::{Deserialize, Serialize};
+
+use crate::expr::syntax::{Filter, Literal, Order, Path, Test, limits};
+use crate::value::names::CollectionName;
+use crate::value::serialization::Value;
+use crate::{Error, Result};
+
+/// The documents of a collection that match a filter, in a total order.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Query {
+    /// The collection.
+    pub collection: CollectionName,
+    /// The condition on its documents.
+    pub filter: Filter,
+    /// The sort keys. The id breaks ties, in the direction of the last key, and ascending without one.
+    #[serde(deserialize_with = "limits::list")]
+    pub order: Vec<Order>,
+    /// The page token after which the result begins; empty for the beginning.
+    pub after: String,
+    /// The number of documents to omit at the beginning, after the token.
+    pub skip: u64,
+    /// The greatest number of documents.
+    pub limit: Option<u64>,
+    /// Whether to fail instead of scanning the whole collection.
+    pub require_index: bool,
+    /// Whether to omit damaged and undecodable documents, instead of failing.
+    pub skip_unreadable: bool,
+    /// The most documents, and the most index entries, that the query may read on each shard.
+    pub scan_budget: Option<u64>,
+    /// Whether a read in result order [pauses](crate::request::page::Page::paused_at) at the budget, instead of failing.
+    pub pauses_at_budget: bool,
+    /// The [full-text search](crate::search) that the documents must match. Without sort keys, the best score comes first.
+    pub search: Option<Box<super::SearchQuery>>,
+    /// The scopes that access rules confine the query to. The engine that runs it sets them.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub scopes: Option<Box<Scopes>>,
+}
+
+/// The values that the scope of a visible document can have.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Scopes {
+    pub path: Path,
+    /// Sorted and distinct.
+    pub keys: Vec<Vec<u8>>,
+}
+
+impl Scopes {
+    /// Returns the condition that a document is in one of the scopes.
+    #[inline] // The default build does not use it.
+    pub fn filter(&self) -> Filter {
+        let keys = self.keys.iter().map(|key| Literal::Key(key.clone().into()));
+        Filter::Field(self.path.clone(), Test::In(keys.collect()))
+    }
+}
+
+impl Query {
+    /// Returns the query for all documents of a collection, by ascending id.
+    pub const fn new(collection: CollectionName) -> Self {
+        Self {
+            collection,
+            filter: Filter::TRUE,
+            order: Vec::new(),
+            after: String::new(),
+            skip: 0,
+            limit: None,
+            require_index: false,
+            skip_unreadable: false,
+            scan_budget: None,
+            pauses_at_budget: false,
+            search: None,
+            scopes: None,
+        }
+    }
+
+    /// Adds a condition to the filter.
+    #[must_use]
+    pub fn and(mut self, filter: Filter) -> Self {
+        self.filter = match self.filter {
+            Filter::And(all) if all.is_empty() => filter,
+            before => before & filter,
+        };
+        self
+    }
+
+    /// Lowers the scan budget to `rows`, unless it is lower.
+    pub fn restrict_budget(&mut self, rows: u64) {
+        self.scan_budget = Some(self.scan_budget.map_or(rows, |own| own.min(rows)));
+    }
+
+    /// Fails if the query is a search, which a write cannot validate.
+    #[doc(hidden)]
+    #[inline]
+    pub fn refuse_search(&self) -> Result<()> {
+        match self.search {
+            None => Ok(()),
+            Some(_) => Err(Error::unsupported(format_args!(
+                "a search of `{}` cannot be part of a transaction, an update or a deletion: \
+                 search first, and then use the ids of the hits",
+                self.collection
+            ))),
+        }
+    }
+
+    /// Whether a token, `skip` or `limit` leaves out documents that match the filter.
+    pub const fn is_partial(&self) -> bool {
+        self.limit.is_some() || self.skip > 0 || !self.after.is_empty()
+    }
+}
+
+/// The contents of the documents that a query returns. Each has its header.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum Projection {
+    /// The stored contents.
+    Documents,
+    /// No contents.
+    Headers,
+    /// The [`values`] at these paths.
+    Fields(#[serde(deserialize_with = "limits::paths")] Vec<Path>),
+    /// The [`Group`](super::Group) of this document alone, in Pot. A merge of shards adds up those of the rows that it keeps.
+    Group(Box<super::Aggregation>),
+}
+
+/// Decodes the contents of a [`Projection::Fields`]: a list with one value for each path.
+///
+/// # Errors
+///
+/// [`Error::Protocol`] for other contents.
+pub fn values(contents: &[u8]) -> Result<Vec<Value>> {
+    match Value::from_slice(contents) {
+        Ok(Value::List(values)) => Ok(values),
+        _ => Err(Error::protocol("a row is not a list of values")),
+    }
+}

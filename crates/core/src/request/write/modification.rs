@@ -1,0 +1,92 @@
+//! `Modification`: a deletion or field update that the database evaluates, so that the caller reads nothing first.
+
+use std::slice;
+
+use serde::{Deserialize, Serialize};
+
+use super::{Command, Operation};
+use crate::expr::syntax::{Filter, Update};
+use crate::request::query::Query;
+use crate::value::names::CollectionName;
+use crate::value::record::{DocumentId, OwnedDocument};
+
+/// A deletion or field update of the documents that a [`Target`] selects at the moment of the commit.
+///
+/// It sees the earlier operations of its transaction, and never conflicts with another writer.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Modification {
+    /// The documents.
+    pub target: Target,
+    /// The change to each of them.
+    pub mutation: Mutation,
+    /// Whether the result has the [documents](Modified::documents).
+    pub returning: bool,
+    /// Whether to check all constraints and return the result, but commit nothing. It must be the only operation of its transaction.
+    pub dry_run: bool,
+}
+
+/// The documents of a [`Modification`].
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum Target {
+    /// One document, which must exist.
+    Id(DocumentId),
+    /// Those of these documents that exist and match the filter.
+    Ids(Vec<DocumentId>, Filter),
+    /// The result of a query on the operation's collection. A sharded database refuses it.
+    Query(Query),
+}
+
+/// The change that a [`Modification`] makes to each document.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum Mutation {
+    /// Deletes it.
+    Delete,
+    /// Updates its fields.
+    Update(Update),
+}
+
+/// The result of a [`Modification`].
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Modified {
+    /// The number of selected documents, including those that an update left as they were.
+    pub count: u64,
+    /// With `returning`, the documents in the target's order: after an update, or before a deletion.
+    pub documents: Vec<OwnedDocument>,
+}
+
+impl Modification {
+    /// Returns a modification that commits, and returns no documents.
+    pub const fn new(target: Target, mutation: Mutation) -> Self {
+        Self {
+            target,
+            mutation,
+            returning: false,
+            dry_run: false,
+        }
+    }
+}
+
+impl Target {
+    /// Returns the ids that it lists. A query lists none.
+    pub fn ids(&self) -> &[DocumentId] {
+        match self {
+            Self::Id(id) => slice::from_ref(id),
+            Self::Ids(ids, _) => ids,
+            Self::Query(_) => &[],
+        }
+    }
+}
+
+impl Operation {
+    /// Deletes documents or updates their fields.
+    ///
+    /// The result is [`Modified`](super::OperationResult::Modified). For a [`Target::Id`] without `returning`, it is that of a plain
+    /// update or deletion.
+    pub fn modify(collection: CollectionName, modification: Modification) -> Self {
+        Self {
+            collection,
+            command: Command::Modify(Box::new(modification)),
+        }
+    }
+}

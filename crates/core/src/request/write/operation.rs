@@ -1,0 +1,179 @@
+//! One operation of a transaction (the insert, update, overwrite, deletion or revision check of a document), and its
+//! result.
+
+use std::sync::Arc;
+
+use arc_bytes::serde::Bytes;
+use serde::{Deserialize, Serialize};
+
+use super::reads::{Read, ReadResult, ReadSet};
+use super::{Modification, Modified};
+use crate::Result;
+use crate::catalog::Collection;
+use crate::value::names::CollectionName;
+use crate::value::record::{DocumentId, HasHeader, Header, Revision};
+
+/// One operation on one collection.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[must_use]
+pub struct Operation {
+    /// The collection of the document.
+    pub collection: CollectionName,
+    /// The command.
+    pub command: Command,
+}
+
+/// A command on one document, or on those that a filter selects.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum Command {
+    /// Inserts a document.
+    Insert {
+        /// The id; without one, the next free id is assigned.
+        id: Option<DocumentId>,
+        /// The serialized contents.
+        contents: Bytes,
+    },
+    /// Replaces the contents, if the stored revision matches.
+    Update {
+        /// The document's id, and the revision that must be stored.
+        header: Header,
+        /// The serialized contents.
+        contents: Bytes,
+    },
+    /// Inserts or replaces a document, without a revision check.
+    Overwrite {
+        /// The document's id.
+        id: DocumentId,
+        /// The serialized contents.
+        contents: Bytes,
+    },
+    /// Deletes the document, if the stored revision matches.
+    Delete {
+        /// The document's id, and the revision that must be stored.
+        header: Header,
+    },
+    /// Changes nothing, but fails the transaction unless the document exists in the expected revision.
+    Check {
+        /// The document's id.
+        id: DocumentId,
+        /// The revision that must be stored; without one, any will do.
+        revision: Option<Revision>,
+    },
+    /// Deletes documents or updates their fields, without a revision check.
+    Modify(Box<Modification>),
+    /// Fails the transaction unless these reads of a closure still hold.
+    #[doc(hidden)]
+    Validate(Arc<ReadSet>),
+    /// Reads for a closure.
+    #[doc(hidden)]
+    Read(Read),
+    /// See [`Operation::skip_reference_checks`].
+    SkipReferenceChecks,
+    /// Raises the id counter as if this id had been inserted, for an import. As the only operation, it applies to every shard.
+    #[doc(hidden)]
+    RaiseIdCounter(DocumentId),
+}
+
+/// The result of one operation.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum OperationResult {
+    /// A check held.
+    Success,
+    /// A document was inserted, updated or overwritten.
+    DocumentUpdated {
+        /// The collection of the document.
+        collection: CollectionName,
+        /// The header as it is stored now.
+        header: Header,
+    },
+    /// A document was deleted.
+    DocumentDeleted {
+        /// The collection of the document.
+        collection: CollectionName,
+        /// The id it had.
+        id: DocumentId,
+    },
+    /// The documents of a [`Modification`] were deleted or updated.
+    Modified(Box<Modified>),
+    /// A closure has read.
+    #[doc(hidden)]
+    Read(Box<ReadResult>),
+}
+
+impl Operation {
+    const fn new(collection: CollectionName, command: Command) -> Self {
+        Self {
+            collection,
+            command,
+        }
+    }
+
+    /// Inserts a document; without an id, the next free one is assigned.
+    pub fn insert(
+        collection: CollectionName,
+        id: Option<DocumentId>,
+        contents: impl Into<Bytes>,
+    ) -> Self {
+        let contents = contents.into();
+        Self::new(collection, Command::Insert { id, contents })
+    }
+
+    /// Replaces the contents of the document of `header`, if it still has that revision.
+    pub fn update(collection: CollectionName, header: Header, contents: impl Into<Bytes>) -> Self {
+        let contents = contents.into();
+        Self::new(collection, Command::Update { header, contents })
+    }
+
+    /// Stores `contents` under `id`, and replaces any existing document.
+    pub fn overwrite(
+        collection: CollectionName,
+        id: DocumentId,
+        contents: impl Into<Bytes>,
+    ) -> Self {
+        let contents = contents.into();
+        Self::new(collection, Command::Overwrite { id, contents })
+    }
+
+    /// Lets the transaction store documents of `collection` whose `#[references]` have no target yet, for an import in any order.
+    /// Deletions still cascade, clear and restrict. It needs the permission to compact the database, as `verify` does, which lists
+    /// the references that remain dangling.
+    pub const fn skip_reference_checks(collection: CollectionName) -> Self {
+        Self::new(collection, Command::SkipReferenceChecks)
+    }
+
+    /// Deletes the document of `header`, if it still has that revision.
+    pub const fn delete(collection: CollectionName, header: Header) -> Self {
+        Self::new(collection, Command::Delete { header })
+    }
+
+    /// Fails the transaction unless there is a document of this id.
+    pub const fn check_document_id_exists(collection: CollectionName, id: DocumentId) -> Self {
+        Self::new(collection, Command::Check { id, revision: None })
+    }
+
+    /// Fails the transaction unless there is a document of this id.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Other`](crate::Error::Other) of origin `key serialization`, [`Error::DocumentIdTooLong`](crate::Error::DocumentIdTooLong).
+    pub fn check_document_exists<C: Collection>(id: &C::PrimaryKey) -> Result<Self> {
+        Ok(Self::check_document_id_exists(
+            C::collection_name(),
+            DocumentId::new::<C::PrimaryKey, C::PrimaryKey>(id)?,
+        ))
+    }
+
+    /// Fails the transaction unless the document is stored in exactly this revision.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Other`](crate::Error::Other) of origin `key serialization`, [`Error::DocumentIdTooLong`](crate::Error::DocumentIdTooLong).
+    pub fn check_document_is_current<C: Collection, H: HasHeader>(
+        doc_or_header: &H,
+    ) -> Result<Self> {
+        let Header { id, revision } = doc_or_header.header()?;
+        let revision = Some(revision);
+        let check = Command::Check { id, revision };
+        Ok(Self::new(C::collection_name(), check))
+    }
+}

@@ -1,0 +1,237 @@
+//! The run-time side of `#[access(..)]` and `#[membership(..)]`: the types that they accept, and the binding of their
+//! fields to columns and indexes.
+
+use crate::catalog::implicit_index::ImplicitIndex;
+use crate::catalog::index::{Entries, IndexColumn, IndexDefinition, IndexReduction, ReductionKind};
+use crate::catalog::reference_field::encode;
+use crate::catalog::rules::{Grant, MembershipDefinition, Rules, ScopeField};
+use crate::expr::evaluate::Column;
+use crate::expr::syntax::Segment;
+use crate::typed::schema::{
+    Collection, CollectionName, Name, Ref, Schematic, SerializedCollection, ViewName,
+};
+use crate::value::key::{Key, KeyDescription};
+use crate::value::record::Revision;
+use crate::{Error, Result};
+
+/// A collection whose documents make users members of scopes. `#[membership(..)]` implements it.
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` is not a collection of memberships",
+    label = "no memberships",
+    note = "name its fields, below `#[derive(Collection)]`: `#[membership(user, team, role)]`"
+)]
+pub trait Membership: SerializedCollection {
+    /// The type of the scope's field.
+    type Scope: for<'k> Key<'k>;
+}
+
+#[diagnostic::on_unimplemented(
+    message = "the memberships `{Self}` have no roles",
+    label = "no roles",
+    note = "name the role's field last: `#[membership(user, team, role)]`"
+)]
+pub trait HasRoles {
+    type Role: for<'k> Key<'k>;
+}
+
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` is not the id of a user",
+    label = "expected `u64`, or a `Ref` to a collection with such ids"
+)]
+pub trait UserId<const MAY_BE_OPTIONAL: bool> {}
+
+#[diagnostic::do_not_recommend]
+impl<const MAY_BE_OPTIONAL: bool> UserId<MAY_BE_OPTIONAL> for u64 {}
+#[diagnostic::do_not_recommend]
+impl<C: Collection<PrimaryKey = u64>, const MAY_BE_OPTIONAL: bool> UserId<MAY_BE_OPTIONAL>
+    for Ref<C>
+{
+}
+#[diagnostic::do_not_recommend]
+impl<T: UserId<false>> UserId<true> for Option<T> {}
+
+pub fn members<M: Membership>() -> CollectionName {
+    M::collection_name()
+}
+
+#[allow(clippy::needless_pass_by_value)] // a type error then names the role's type
+pub fn role<M: HasRoles>(role: M::Role) -> Result<Grant> {
+    encode(&role).map(Grant::Role)
+}
+
+/// A collection that is being defined. Fields are given by their Rust names.
+#[derive(Debug)]
+pub struct Declaration<'a> {
+    pub schema: &'a mut Schematic,
+    pub collection: CollectionName,
+}
+
+/// Decodes contents, and returns their index key.
+type ReadKey<K> = fn(&[u8]) -> Result<K>;
+
+impl Declaration<'_> {
+    pub fn rules(&mut self, rules: Rules) {
+        self.schema
+            .policies
+            .entry(self.collection.clone())
+            .or_default()
+            .rules = Some(rules);
+    }
+
+    pub fn membership<K: for<'k> Key<'k> + 'static>(
+        &mut self,
+        user: Column,
+        scope: ScopeField,
+        fields: &[&str],
+        read: ReadKey<K>,
+    ) -> Result<()> {
+        let index = self.add_index("_members", fields, read)?;
+        let policy = self
+            .schema
+            .policies
+            .entry(self.collection.clone())
+            .or_default();
+        policy.membership = Some(MembershipDefinition { index, user, scope });
+        Ok(())
+    }
+
+    pub fn user<T: UserId<MAY_BE_OPTIONAL>, const MAY_BE_OPTIONAL: bool>(
+        &self,
+        field: &str,
+    ) -> Result<Column> {
+        self.column(field)
+    }
+
+    pub fn id_scope(&self) -> Result<ScopeField> {
+        let column = self
+            .schema
+            .evaluator(&self.collection)?
+            .column(&[Segment::Id])?;
+        Ok(ScopeField {
+            column: self.required("id", column)?,
+            index: None,
+        })
+    }
+
+    /// Binds a scope, and adds an index unless the field has an implicit one.
+    pub fn scope<K: for<'k> Key<'k> + 'static>(
+        &mut self,
+        field: &str,
+        read: ReadKey<K>,
+    ) -> Result<ScopeField> {
+        let column = self.required(field, self.column(field)?)?;
+        if self
+            .schema
+            .evaluator(&self.collection)?
+            .natural_id()
+            .as_deref()
+            == Some(column.path())
+        {
+            return self.id_scope();
+        }
+        let mut foreign_keys = self.schema.foreign_keys().iter();
+        let foreign_key = foreign_keys.find(|key| {
+            key.index.collection == self.collection
+                && key.field == field
+                && key.id_layout == K::layout()
+        });
+        let of_rules = self
+            .schema
+            .rules(&self.collection)
+            .and_then(|rules| rules.scope.as_ref());
+        let index = match (foreign_key, of_rules) {
+            (Some(key), _) => key.index.clone(),
+            (_, Some(scope)) if scope.column.path() == column.path() => return Ok(scope.clone()),
+            (_, Some(_)) => self.add_index("_members-scope", &[field], read)?,
+            (_, None) => self.add_index("_scope", &[field], read)?,
+        };
+        Ok(ScopeField {
+            column,
+            index: Some(index),
+        })
+    }
+
+    fn column(&self, field: &str) -> Result<Column> {
+        let evaluator = self.schema.evaluator(&self.collection)?;
+        let column = evaluator
+            .path_of(&[field])
+            .map(|path| evaluator.column(&path))
+            .transpose()?;
+        column.filter(Column::is_key).ok_or_else(|| {
+            self.invalid(
+                field,
+                "cannot be read as a key: give it a concrete type, in a collection whose \
+                 serialization is derived",
+            )
+        })
+    }
+
+    fn required(&self, field: &str, column: Column) -> Result<Column> {
+        if column.is_optional() {
+            return Err(self.invalid(
+                field,
+                "is optional, and each document needs a scope: remove the `Option`",
+            ));
+        }
+        Ok(column)
+    }
+
+    fn add_index<K: for<'k> Key<'k> + 'static>(
+        &mut self,
+        name: &'static str,
+        fields: &[&str],
+        read: ReadKey<K>,
+    ) -> Result<ViewName> {
+        let name = ViewName {
+            collection: self.collection.clone(),
+            name: Name::new(name),
+        };
+        let (definition, version) = self.index_definition(fields)?;
+        self.schema.add_untyped_view(Box::new(ImplicitIndex {
+            name: name.clone(),
+            version,
+            key: KeyDescription::for_key::<K>(),
+            layout: K::layout(),
+            keys: Box::new(move |contents| Ok(vec![encode(&read(contents)?)?])),
+            definition: Some(definition),
+        }))?;
+        Ok(name)
+    }
+
+    /// Also returns the hash of the fields' declarations. A change rebuilds the index.
+    fn index_definition(&self, fields: &[&str]) -> Result<(IndexDefinition, u64)> {
+        let (mut columns, mut inputs) = (Vec::new(), fields.join(",").into_bytes());
+        for field in fields {
+            let column = self.column(field)?;
+            column.append_fingerprint(&mut inputs)?;
+            columns.push(IndexColumn {
+                path: column.path().to_vec(),
+                entries: Entries::One,
+                lower: false,
+                descending: false,
+                length: column.key_length(),
+            });
+        }
+        let count = IndexReduction {
+            kind: ReductionKind::Count,
+            path: Vec::new(),
+        };
+        let definition = IndexDefinition {
+            columns,
+            condition: None,
+            reductions: vec![count],
+        };
+        let hash = Revision::new(&inputs).sha256;
+        Ok((
+            definition,
+            u64::from_le_bytes(std::array::from_fn(|at| hash[at])),
+        ))
+    }
+
+    fn invalid(&self, field: &str, problem: &str) -> Error {
+        Error::invalid_request(format!(
+            "field `{field}` of `{}` controls access, but {problem}",
+            self.collection
+        ))
+    }
+}

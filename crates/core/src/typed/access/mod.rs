@@ -1,0 +1,44 @@
+//! Access rules and validators: which documents a user may read and write, and with what contents.
+//!
+//! `#[access(..)]` declares the rules of a collection, and `#[membership(..)]` the documents that make users members of
+//! a scope. Rules narrow [permissions](crate::permissions): a session needs the permission, and the rule must hold, unless
+//! the session is an [operator](is_operator). The guide `docs/guide/access.md` in the repository has the details.
+//!
+//! ```
+//! use bonsaidb_core::Error;
+//! use bonsaidb_core::access::Write;
+//! use bonsaidb_core::schema::Collection;
+//! use serde::{Deserialize, Serialize};
+//!
+//! #[derive(Serialize, Deserialize, Collection)]
+//! #[collection(name = "notes", validate = Self::validate)]
+//! #[access(scope = user, read = owner, write = owner)]
+//! struct Note {
+//!     user: u64,
+//!     text: String,
+//! }
+//!
+//! impl Note {
+//!     fn validate(&mut self, _old: Option<&Self>, _: &mut Write<'_>) -> Result<(), Error> {
+//!         if self.text.is_empty() {
+//!             return Err(Error::refused("text", "must not be empty"));
+//!         }
+//!         Ok(())
+//!     }
+//! }
+//! ```
+
+#[doc(hidden)]
+pub mod declaration;
+mod permissions;
+mod validators;
+mod write;
+
+pub use self::declaration::Membership;
+pub(crate) use self::permissions::remove_bypassed;
+pub use self::permissions::{AccessAction, Audience, is_operator, statements};
+#[doc(hidden)]
+pub use self::validators::Validators;
+pub use self::write::Write;
+#[doc(hidden)]
+pub use self::write::WriteHost;

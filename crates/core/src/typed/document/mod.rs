@@ -1,0 +1,14 @@
+//! The public document types, serialized and deserialized. A document consists of an id, a revision and contents.
+
+mod collection;
+#[cfg(feature = "access")]
+pub(crate) mod read_back;
+mod traits;
+
+pub use crate::value::mapping::Emit;
+pub use crate::value::record::{
+    AnyHeader, BorrowedDocument, CollectionHeader, DocumentId, HasHeader, Header,
+    InvalidHexadecimal, KeyId, OwnedDocument, Revision,
+};
+pub use collection::CollectionDocument;
+pub use traits::{Document, OwnedDocuments};

@@ -1,0 +1,100 @@
+//! The values that a typed field can be compared with or set to.
+
+use std::any::TypeId;
+use std::borrow::Cow;
+
+use serde::Serialize;
+
+use super::Field;
+use crate::expr::syntax::{Comparison, Literal, Segment, Test};
+use crate::typed::document::CollectionDocument;
+use crate::typed::schema::{Ref, SerializedCollection};
+use crate::value::serialization::to_vec;
+
+/// A value for a field of the type `T`: a `T` or a reference to one, `&str` for text, a document for a [`Ref`], and a plain value for an option.
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` is no value for a field of the type `{T}`",
+    label = "expected `{T}`",
+    note = "pass a value of the field's type, or a reference to one; that type needs `Serialize`"
+)]
+pub trait Constant<T> {
+    /// Returns the untyped constant.
+    fn to_literal(&self) -> Literal;
+}
+
+/// The right side of a comparison with a field of the type `T`: a [`Constant`], or another field of the document `C`.
+#[diagnostic::on_unimplemented(
+    message = "a field of the type `{T}` cannot be compared with `{Self}`",
+    label = "expected `{T}`",
+    note = "pass a value of the field's type, a reference to one, or another field of that type; \
+            the type needs `Serialize`"
+)]
+pub trait Operand<C, T> {
+    /// Returns the untyped test.
+    fn to_test(&self, comparison: Comparison) -> Test;
+}
+
+fn literal<T: Serialize + 'static>(value: &T) -> Literal {
+    Literal::serialized(to_vec(value), is_text(TypeId::of::<T>()))
+}
+
+fn is_text(id: TypeId) -> bool {
+    id == TypeId::of::<String>() || id == TypeId::of::<Option<String>>()
+}
+
+/// Implements both traits. A blanket implementation would overlap with those for fields.
+macro_rules! constants {
+    ($([$($generics:tt)*] $given:ty => $field:ty, |$this:ident| $literal:expr;)*) => {$(
+        #[diagnostic::do_not_recommend]
+        impl<$($generics)*> Constant<$field> for $given {
+            fn to_literal(&self) -> Literal {
+                let $this = self;
+                $literal
+            }
+        }
+
+        #[diagnostic::do_not_recommend]
+        impl<C, $($generics)*> Operand<C, $field> for $given {
+            fn to_test(&self, comparison: Comparison) -> Test {
+                Test::Compare(comparison, Constant::<$field>::to_literal(self))
+            }
+        }
+    )*};
+}
+
+constants! {
+    [T: Serialize + 'static] T => T, |this| literal(this);
+    [T: Serialize + 'static] &T => T, |this| literal(*this);
+    [T: Serialize + 'static] T => Option<T>, |this| some(this);
+    [T: Serialize + 'static] &T => Option<T>, |this| some(*this);
+    [D: SerializedCollection<PrimaryKey: Serialize> + 'static] &CollectionDocument<D> => Ref<D>, |this| literal(&this.header.id);
+    [D: SerializedCollection<PrimaryKey: Serialize> + 'static] &CollectionDocument<D> => Option<Ref<D>>, |this| some(&this.header.id);
+    [] &str => String, |this| Literal::Text((*this).to_owned());
+    [] &&str => String, |this| Literal::Text((**this).to_owned());
+    [] &str => Option<String>, |this| Literal::Text((*this).to_owned());
+    [] &str => Box<str>, |this| Literal::Text((*this).to_owned());
+    [] &str => std::sync::Arc<str>, |this| Literal::Text((*this).to_owned());
+    [] &str => Cow<'static, str>, |this| Literal::Text((*this).to_owned());
+}
+
+fn some<T: Serialize + 'static>(value: &T) -> Literal {
+    Literal::serialized(to_vec(&Some(value)), is_text(TypeId::of::<T>()))
+}
+
+macro_rules! fields {
+    ($($given:ty => $field:ty,)*) => {$(
+        #[diagnostic::do_not_recommend]
+        impl<C, T, P: AsRef<[Segment]>> Operand<C, $field> for $given {
+            fn to_test(&self, comparison: Comparison) -> Test {
+                Test::CompareField(comparison, self.path())
+            }
+        }
+    )*};
+}
+
+fields! {
+    Field<C, T, P> => T,
+    &Field<C, T, P> => T,
+    Field<C, T, P> => Option<T>,
+    Field<C, Option<T>, P> => T,
+}

@@ -1,0 +1,214 @@
+//! The typed builder of a query by filter, and its methods that return documents.
+
+use std::marker::PhantomData;
+
+use bonsaidb_macros::twin;
+
+#[cfg(feature = "async")]
+use super::AsyncSelect;
+use super::{Explanation, PageToken, ResultPage, Select};
+use crate::Result;
+use crate::expr::syntax::{Filter, Order};
+use crate::request::Request;
+use crate::request::page::Page;
+use crate::request::query::{Projection, Query, values};
+#[cfg(feature = "async")]
+use crate::typed::connection::{AsyncLowLevelConnection, AsyncStream};
+use crate::typed::connection::{LowLevelConnection, Stream, collection_document};
+use crate::typed::document::{CollectionDocument, CollectionHeader};
+use crate::typed::field::{Columns, Condition, Orders, Root, root};
+use crate::typed::schema::{Collection, SerializedCollection};
+
+/// The start of a [query by filter](super). Every collection implements it.
+#[twin(optional, methods)]
+pub trait Findable: Collection + Sized + 'static {
+    /// Returns the query for all documents of this collection, by ascending id.
+    fn find_async<Cn: AsyncLowLevelConnection>(connection: &Cn) -> AsyncFind<'_, Cn, Self> {
+        AsyncFind {
+            connection,
+            query: Ok(Query::new(Self::collection_name())),
+            collection: PhantomData,
+        }
+    }
+}
+
+impl<C: Collection + 'static> Findable for C {}
+
+/// A query of the collection `C`, from [`Findable::find_async`]. Nothing happens until a method such as
+/// [`documents`](Self::documents) runs it, as one request on one snapshot.
+///
+/// # Errors
+///
+/// Every method that runs the query can fail with:
+///
+/// - [`Error::InvalidRequest`](crate::Error::InvalidRequest) for an unknown field, a constant of another type, the token of another
+///   query, or a scan despite [`require_index`](Self::require_index);
+/// - [`Error::Expired`](crate::Error::Expired) for a token from a state that the database has lost;
+/// - [`Error::LimitExceeded`](crate::Error::LimitExceeded) beyond the [scan budget](Self::scan_budget), or for too many groups;
+/// - [`Error::PermissionDenied`](crate::Error::PermissionDenied) unless the session may list the collection;
+/// - an error that names a damaged or undecodable document, unless the query [skips these](Self::skip_unreadable).
+#[must_use]
+#[twin(optional)]
+pub struct AsyncFind<'a, Cn, C> {
+    pub(crate) connection: &'a Cn,
+    /// An error is deferred until the query runs.
+    pub(crate) query: Result<Query>,
+    collection: PhantomData<fn() -> C>,
+}
+
+#[twin(optional)]
+impl<Cn, C: 'static> AsyncFind<'_, Cn, C> {
+    /// Adds a condition. Those of several calls must all hold.
+    pub fn filter(self, condition: impl FnOnce(&'static Root<C>) -> Condition<C>) -> Self {
+        self.matching(condition(root::<C>()).into_filter())
+    }
+
+    /// Adds a condition that the compiler has not checked, such as a parsed one.
+    pub fn matching(mut self, filter: Filter) -> Self {
+        self.query = self.query.map(|query| query.and(filter));
+        self
+    }
+
+    /// Adds sort keys: a field, its `desc()`, or a tuple of these. `None` sorts first. The id breaks ties, in the direction of the last key.
+    pub fn order_by<O: Orders<C>>(self, keys: impl FnOnce(&'static Root<C>) -> O) -> Self {
+        self.ordered(keys(root::<C>()).into_orders())
+    }
+
+    /// Adds sort keys that the compiler has not checked, such as parsed ones.
+    pub fn ordered(self, keys: impl IntoIterator<Item = Order>) -> Self {
+        self.with(|query| query.order.extend(keys))
+    }
+
+    /// Selects at most `count` documents.
+    pub fn limit(self, count: u64) -> Self {
+        self.with(|query| query.limit = Some(count))
+    }
+
+    /// Omits the first `count` documents, in O(`count`) time. A [token](Self::after) is faster, and stable under writes.
+    pub fn skip(self, count: u64) -> Self {
+        self.with(|query| query.skip = count)
+    }
+
+    /// Begins after the token of a page or stream with the same filter and order. An empty token is the beginning.
+    pub fn after(self, token: impl PageToken) -> Self {
+        self.with(|query| query.after = token.into_token())
+    }
+
+    /// Fails instead of scanning the whole collection. The error has the `#[index(..)]` line to add.
+    pub fn require_index(self) -> Self {
+        self.with(|query| query.require_index = true)
+    }
+
+    /// Omits damaged and undecodable documents, instead of failing.
+    pub fn skip_unreadable(self) -> Self {
+        self.with(|query| query.skip_unreadable = true)
+    }
+
+    /// Fails instead of reading more than `rows` documents, or index entries, on one shard. It cannot raise the budget of a session.
+    pub fn scan_budget(self, rows: u64) -> Self {
+        self.with(|query| query.scan_budget = Some(rows))
+    }
+
+    /// Returns the untyped form.
+    ///
+    /// # Errors
+    ///
+    /// An error that an earlier method has deferred.
+    pub fn into_query(self) -> Result<Query> {
+        self.query
+    }
+
+    fn with(mut self, change: impl FnOnce(&mut Query)) -> Self {
+        if let Ok(query) = &mut self.query {
+            change(query);
+        }
+        self
+    }
+}
+
+#[twin(optional)]
+#[allow(clippy::missing_errors_doc)] // listed at the type
+impl<'a, Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncFind<'a, Cn, C> {
+    /// Returns all documents.
+    pub async fn documents(self) -> Result<Vec<CollectionDocument<C>>> {
+        self.whole().rows().await
+    }
+
+    /// Streams the documents from one snapshot, in bounded memory.
+    pub async fn stream(self) -> Result<AsyncStream<CollectionDocument<C>>> {
+        self.whole().stream().await
+    }
+
+    /// Returns the first document.
+    pub async fn first(self) -> Result<Option<CollectionDocument<C>>> {
+        self.whole().first().await
+    }
+
+    /// Returns up to `size` documents after a token, and the token of the next page. The query must have no limit, and
+    /// [`skip`](Self::skip) applies only to the first page.
+    ///
+    /// Each page has its own snapshot. A document that does not change meanwhile appears exactly once.
+    pub async fn page(
+        self,
+        size: u32,
+        after: impl PageToken,
+    ) -> Result<ResultPage<CollectionDocument<C>>> {
+        self.whole().page(size, after).await
+    }
+
+    /// Returns the ids and revisions of the documents.
+    pub async fn headers(self) -> Result<Vec<CollectionHeader<C::PrimaryKey>>> {
+        let request = Request::Select(self.query?.select(Projection::Headers));
+        let page = Page::try_from(self.connection.execute_request(request).await?)?;
+        page.documents
+            .into_iter()
+            .map(|document| document.header.try_into())
+            .collect()
+    }
+
+    /// Chooses a field, or a tuple of fields, to return instead of whole documents.
+    pub fn select<S: Columns<C>>(
+        self,
+        fields: impl FnOnce(&'static Root<C>) -> S,
+    ) -> AsyncSelect<'a, Cn, S::Output> {
+        AsyncSelect {
+            connection: self.connection,
+            query: self.query,
+            projection: Projection::Fields(fields(root::<C>()).paths()),
+            decode: |_, contents| S::decode(&values(contents)?),
+            take: |page| page.document(|_, contents| S::decode(&values(&contents)?)),
+        }
+    }
+
+    /// Runs the query for its documents, and returns its plan and its counters instead.
+    pub async fn explain(self) -> Result<Explanation> {
+        super::aggregate::explain_async(self.connection, self.query?, None).await
+    }
+
+    fn whole(self) -> AsyncSelect<'a, Cn, CollectionDocument<C>> {
+        AsyncSelect {
+            connection: self.connection,
+            query: self.query,
+            projection: Projection::Documents,
+            decode: CollectionDocument::decode,
+            take: collection_document,
+        }
+    }
+}
+
+#[twin(optional)]
+impl<Cn, C> Clone for AsyncFind<'_, Cn, C> {
+    fn clone(&self) -> Self {
+        Self {
+            query: self.query.clone(),
+            ..*self
+        }
+    }
+}
+
+#[twin(optional)]
+impl<Cn, C> std::fmt::Debug for AsyncFind<'_, Cn, C> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.query.fmt(f)
+    }
+}

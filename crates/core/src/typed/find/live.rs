@@ -1,0 +1,141 @@
+//! Live queries: the result of a query now, and again after each change that may affect it.
+
+#[cfg(feature = "async")]
+mod asynchronous;
+
+use std::time::Duration;
+
+use bonsaidb_macros::twin;
+
+#[cfg(feature = "async")]
+pub use self::asynchronous::AsyncLiveQuery;
+use super::{FilterWatch, Find};
+use crate::request::query::Query;
+#[cfg(feature = "async")]
+use crate::typed::connection::AsyncLowLevelConnection;
+use crate::typed::connection::LowLevelConnection;
+use crate::typed::document::CollectionDocument;
+use crate::typed::schema::SerializedCollection;
+use crate::{Error, Result};
+
+impl<'a, Cn: LowLevelConnection + Sync, C: SerializedCollection + 'static> Find<'a, Cn, C> {
+    /// Yields the [documents](Self::documents) now, and after each change that may affect them.
+    pub fn watch(self) -> LiveQuery<'a, Vec<CollectionDocument<C>>> {
+        self.watch_with(Self::documents)
+    }
+
+    /// Like [`watch`](Self::watch), for any result of the query: `watch_with(|q| q.count())`. Only the documents that
+    /// match the filter are watched, whatever else `run` reads.
+    pub fn watch_with<T>(
+        self,
+        mut run: impl FnMut(Self) -> Result<T> + Send + 'a,
+    ) -> LiveQuery<'a, T> {
+        let connection = self.connection;
+        LiveQuery {
+            state: State::new(self.query.clone()),
+            wait: Box::new(move |state, timeout| state.wait(connection, timeout)),
+            run: Box::new(move || run(self.clone())),
+        }
+    }
+}
+
+/// The results of a query, from [`Find::watch`]. The iterator yields the current one at once, and then blocks until a
+/// document changes that matches the filter, or that matched it.
+///
+/// The query runs when a result is requested, so several changes give one result. It may equal the previous one.
+///
+/// The iterator continues after an error of the query, or of the network. It ends after an error that prevents watching:
+/// an invalid filter, a missing permission, an exceeded limit, or a deleted or closed database.
+#[must_use]
+pub struct LiveQuery<'a, T> {
+    state: State,
+    wait: Box<Wait<'a>>,
+    run: Box<dyn FnMut() -> Result<T> + Send + 'a>,
+}
+
+/// [`State::wait`] on the connection.
+type Wait<'a> = dyn Fn(&mut State, Duration) -> Result<bool> + Send + 'a;
+
+impl<T> LiveQuery<'_, T> {
+    /// Returns the next result, or `None` if nothing has changed within `timeout`. Zero only checks for a change.
+    ///
+    /// # Errors
+    ///
+    /// The errors of the query, and of [`FilterWatch::changed`]. One that ends the iterator is returned at each call.
+    pub fn next_timeout(&mut self, timeout: Duration) -> Result<Option<T>> {
+        if !(self.wait)(&mut self.state, timeout)? {
+            return Ok(None);
+        }
+        self.state.record((self.run)()).map(Some)
+    }
+}
+
+impl<T> Iterator for LiveQuery<'_, T> {
+    type Item = Result<T>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        if self.state.has_ended {
+            return None;
+        }
+        self.next_timeout(Duration::MAX).transpose()
+    }
+}
+
+impl<T> std::fmt::Debug for LiveQuery<'_, T> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_tuple("LiveQuery").field(&self.state.watch).finish()
+    }
+}
+
+/// The subscription of a live query.
+struct State {
+    /// The watch, or the error that ends it.
+    watch: Result<FilterWatch>,
+    /// Whether that error was returned.
+    has_ended: bool,
+}
+
+#[twin(methods, optional)]
+impl State {
+    fn new(query: Result<Query>) -> Self {
+        let watch = query.map(|query| FilterWatch::new(query.collection, query.filter));
+        Self {
+            watch,
+            has_ended: false,
+        }
+    }
+
+    /// Returns true when the query must run.
+    async fn wait_async<Cn: AsyncLowLevelConnection>(
+        &mut self,
+        connection: &Cn,
+        timeout: Duration,
+    ) -> Result<bool> {
+        let changed = match &mut self.watch {
+            Ok(watch) => watch.changed_async(connection, timeout).await,
+            Err(error) => Err(error.clone()),
+        };
+        if let Err(error) = &changed
+            && !is_transient(error)
+        {
+            (self.watch, self.has_ended) = (Err(error.clone()), true);
+        }
+        changed
+    }
+
+    /// Makes a query that did not reach the data run again, without a further change.
+    fn record<T>(&mut self, result: Result<T>) -> Result<T> {
+        if let (Ok(watch), Err(error)) = (&mut self.watch, &result)
+            && is_transient(error)
+        {
+            watch.forget_version();
+        }
+        result
+    }
+}
+
+fn is_transient(error: &Error) -> bool {
+    // A client reports a WebSocket that does not open as BonsaiDb 0.5 did.
+    let is_of_client = matches!(error, Error::Other { origin, .. } if origin == "bonsaidb-client");
+    is_of_client || matches!(error, Error::Networking(_) | Error::Unavailable(_))
+}

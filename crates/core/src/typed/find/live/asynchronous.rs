@@ -1,0 +1,89 @@
+//! Live queries as async streams.
+
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+
+use futures_core::Stream;
+
+use super::State;
+use crate::Result;
+use crate::typed::connection::AsyncLowLevelConnection;
+use crate::typed::document::CollectionDocument;
+use crate::typed::find::AsyncFind;
+use crate::typed::schema::SerializedCollection;
+
+impl<'a, Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncFind<'a, Cn, C> {
+    /// Yields the [documents](Self::documents) now, and after each change that may affect them.
+    pub fn watch(self) -> AsyncLiveQuery<'a, Vec<CollectionDocument<C>>> {
+        self.watch_with(Self::documents)
+    }
+
+    /// Like [`watch`](Self::watch), for any result of the query: `watch_with(|q| q.count())`. Only the documents that
+    /// match the filter are watched, whatever else `run` reads.
+    pub fn watch_with<T, Running>(
+        self,
+        run: impl FnMut(Self) -> Running + Send + 'a,
+    ) -> AsyncLiveQuery<'a, T>
+    where
+        Running: Future<Output = Result<T>> + Send,
+    {
+        let state = State::new(self.query.clone());
+        self.results(state, run)
+    }
+
+    fn results<T, Running>(
+        self,
+        mut state: State,
+        mut run: impl FnMut(Self) -> Running + Send + 'a,
+    ) -> AsyncLiveQuery<'a, T>
+    where
+        Running: Future<Output = Result<T>> + Send,
+    {
+        if state.has_ended {
+            return AsyncLiveQuery(None);
+        }
+        AsyncLiveQuery(Some(Box::pin(async move {
+            let result = match state.wait_async(self.connection, Duration::MAX).await {
+                Ok(_) => state.record(run(self.clone()).await),
+                Err(error) => Err(error),
+            };
+            (result, self.results(state, run))
+        })))
+    }
+}
+
+/// The results of a query as a [`Stream`], from [`AsyncFind::watch`]. It behaves like [`LiveQuery`](super::LiveQuery), and holds
+/// no thread while it waits.
+#[must_use]
+pub struct AsyncLiveQuery<'a, T>(Option<Pin<Box<Step<'a, T>>>>);
+
+/// The future of the next result, and of the rest of the stream.
+type Step<'a, T> = dyn Future<Output = (Result<T>, AsyncLiveQuery<'a, T>)> + Send + 'a;
+
+impl<T> AsyncLiveQuery<'_, T> {
+    /// Waits for the next result. This method is cancel safe, so it can be given a timeout.
+    pub async fn next(&mut self) -> Option<Result<T>> {
+        poll_fn(|context| Pin::new(&mut *self).poll_next(context)).await
+    }
+}
+
+impl<T> Stream for AsyncLiveQuery<'_, T> {
+    type Item = Result<T>;
+
+    fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        let Some(step) = &mut self.0 else {
+            return Poll::Ready(None);
+        };
+        let (result, rest) = ready!(step.as_mut().poll(context));
+        *self = rest;
+        Poll::Ready(Some(result))
+    }
+}
+
+impl<T> std::fmt::Debug for AsyncLiveQuery<'_, T> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("AsyncLiveQuery").finish_non_exhaustive()
+    }
+}

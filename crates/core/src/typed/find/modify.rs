@@ -1,0 +1,160 @@
+//! Atomic deletions and field updates: by filter, and by id.
+
+use bonsaidb_macros::twin;
+
+#[cfg(feature = "async")]
+use super::AsyncFind;
+use super::Find;
+use crate::request::write::{Modification, Modified, Mutation, Operation, OperationResult, Target};
+#[cfg(feature = "async")]
+use crate::typed::connection::{AsyncConnection, AsyncLowLevelConnection};
+use crate::typed::connection::{Connection, LowLevelConnection};
+use crate::typed::document::{CollectionDocument, DocumentId};
+use crate::typed::field::{Changes, Root, root};
+use crate::typed::schema::{CollectionName, SerializedCollection};
+use crate::value::key::KeyEncoding;
+use crate::{Error, Result};
+
+#[twin(optional)]
+impl<Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncFind<'_, Cn, C> {
+    /// Deletes the documents that the query selects at the moment of the commit, and returns their number.
+    ///
+    /// It is one request and one transaction, and obeys the order and the limit.
+    ///
+    /// # Errors
+    ///
+    /// Those of the query and of a commit. [`Error::LimitExceeded`] if the transaction would not fit into memory, and
+    /// [`Error::Unsupported`] in a sharded database: [`non_atomic`](Self::non_atomic) works in both cases.
+    pub async fn delete(self) -> Result<u64> {
+        Ok(self.modify(Mutation::Delete, false).await?.count)
+    }
+
+    /// Like [`delete`](Self::delete), and returns the deleted documents in the query's order.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`delete`](Self::delete).
+    pub async fn delete_returning(self) -> Result<Vec<CollectionDocument<C>>> {
+        decode(&self.modify(Mutation::Delete, true).await?)
+    }
+
+    /// Updates fields of the documents that the query selects at the moment of the commit, and returns their number.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`delete`](Self::delete), and the failure of an update, such as an overflow. Then no document changes.
+    pub async fn update(self, changes: impl FnOnce(&Root<C>) -> Changes<C>) -> Result<u64> {
+        Ok(self.modify(mutation(changes), false).await?.count)
+    }
+
+    /// Like [`update`](Self::update), and returns the new documents, in the order that the query gave them before.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`update`](Self::update).
+    pub async fn update_returning(
+        self,
+        changes: impl FnOnce(&Root<C>) -> Changes<C>,
+    ) -> Result<Vec<CollectionDocument<C>>> {
+        decode(&self.modify(mutation(changes), true).await?)
+    }
+
+    async fn modify(self, mutation: Mutation, returning: bool) -> Result<Modified> {
+        let mut modification = Modification::new(Target::Query(self.query?), mutation);
+        modification.returning = returning;
+        modification
+            .apply_async(C::collection_name(), self.connection)
+            .await
+    }
+}
+
+/// Field updates of one document, for every collection.
+#[twin(methods, optional)]
+#[allow(async_fn_in_trait)] // There is one implementation, so callers see whether its future is `Send`.
+pub trait UpdateFields: SerializedCollection + Sized + 'static {
+    /// Updates fields of a document where the data is, and returns the new document.
+    ///
+    /// It is one request, and never conflicts. Concurrent updates of one document share their syncs.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::DocumentNotFound`], the failure of the update, such as an overflow, and the errors of a commit.
+    async fn update_fields_async(
+        id: &(impl KeyEncoding<Self::PrimaryKey> + ?Sized),
+        connection: &impl AsyncConnection,
+        changes: impl FnOnce(&Root<Self>) -> Changes<Self>,
+    ) -> Result<CollectionDocument<Self>> {
+        let mut modification =
+            Modification::new(Target::Id(DocumentId::new(id)?), mutation(changes));
+        modification.returning = true;
+        let modified = modification
+            .apply_async(Self::collection_name(), connection)
+            .await?;
+        modified
+            .documents
+            .first()
+            .ok_or_else(unexpected_result)?
+            .try_into()
+    }
+}
+
+impl<C: SerializedCollection + 'static> UpdateFields for C {}
+
+impl Operation {
+    /// Updates fields of a document of `C`, whatever its revision is. The transaction fails if it does not exist.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Other`] of origin `key serialization`, [`Error::DocumentIdTooLong`].
+    pub fn update_fields<C: SerializedCollection + 'static>(
+        id: &(impl KeyEncoding<C::PrimaryKey> + ?Sized),
+        changes: impl FnOnce(&Root<C>) -> Changes<C>,
+    ) -> Result<Self> {
+        let modification = Modification::new(Target::Id(DocumentId::new(id)?), mutation(changes));
+        Ok(Self::modify(C::collection_name(), modification))
+    }
+}
+
+#[twin(methods, optional)]
+impl Modification {
+    /// Executes the modification as a transaction of its own.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Find::update`].
+    pub async fn apply_async(
+        self,
+        collection: CollectionName,
+        connection: &impl AsyncLowLevelConnection,
+    ) -> Result<Modified> {
+        let transaction = Operation::modify(collection, self).into();
+        match connection
+            .apply_transaction(transaction)
+            .await?
+            .pop()
+            .ok_or_else(unexpected_result)?
+        {
+            OperationResult::Modified(modified) => Ok(*modified),
+            _ => Ok(Modified {
+                count: 1,
+                documents: Vec::new(),
+            }),
+        }
+    }
+}
+
+pub(super) fn mutation<C: 'static>(changes: impl FnOnce(&Root<C>) -> Changes<C>) -> Mutation {
+    Mutation::Update(changes(root::<C>()).into_update())
+}
+
+fn decode<C: SerializedCollection>(modified: &Modified) -> Result<Vec<CollectionDocument<C>>> {
+    modified
+        .documents
+        .iter()
+        .map(CollectionDocument::try_from)
+        .collect()
+}
+
+fn unexpected_result() -> Error {
+    Error::protocol("the response is not that of a modification")
+}

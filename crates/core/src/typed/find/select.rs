@@ -1,0 +1,185 @@
+//! The rows of a query by filter: all of them, the first, a page or a stream.
+
+use bonsaidb_macros::twin;
+
+use crate::request::Request;
+use crate::request::page::Page;
+use crate::request::page::{NextItem, Source};
+use crate::request::query::{Projection, Query};
+#[cfg(feature = "async")]
+use crate::typed::connection::{AsyncLowLevelConnection, AsyncStream};
+use crate::typed::connection::{LowLevelConnection, Stream, stream};
+use crate::typed::document::{Header, OwnedDocument};
+use crate::{Error, Result};
+
+/// One page of a result.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ResultPage<T> {
+    /// The rows.
+    pub items: Vec<T>,
+    /// The token of the next page, or `None` on the last one. It is safe in a URL, and reveals the sort keys and the id of the last row.
+    pub next: Option<String>,
+}
+
+/// A page token, or its absence: text, `None`, an `Option<&str>` or an `&Option<String>`.
+#[diagnostic::on_unimplemented(note = "pass an `Option<String>` by reference")]
+pub trait PageToken {
+    /// Returns the token; empty for the first page.
+    fn into_token(self) -> String;
+}
+
+macro_rules! impl_page_token {
+    ($(|$token:ident: $type:ty| $text:expr;)*) => {$(
+        impl PageToken for $type {
+            fn into_token(self) -> String {
+                let $token = self;
+                $text
+            }
+        }
+    )*};
+}
+
+impl_page_token! {
+    |token: String| token;
+    |token: &String| token.clone();
+    |token: &str| token.to_owned();
+    |token: Option<&str>| token.unwrap_or_default().to_owned();
+    |token: &Option<String>| token.clone().unwrap_or_default();
+}
+
+type Decode<T> = fn(&Header, &[u8]) -> Result<T>;
+
+/// A query whose rows are chosen fields, from [`AsyncFind::select`](super::AsyncFind::select). It has the errors of that type.
+#[must_use]
+#[twin(optional)]
+pub struct AsyncSelect<'a, Cn, T> {
+    pub(super) connection: &'a Cn,
+    pub(super) query: Result<Query>,
+    pub(super) projection: Projection,
+    pub(super) decode: Decode<T>,
+    pub(super) take: NextItem<T>,
+}
+
+#[twin(optional)]
+#[allow(clippy::missing_errors_doc)] // see the type
+impl<Cn: AsyncLowLevelConnection, T> AsyncSelect<'_, Cn, T> {
+    /// Returns all rows.
+    pub async fn rows(self) -> Result<Vec<T>> {
+        let query = self.query?;
+        let skips = query.skip_unreadable;
+        decode_all(
+            &read_async(self.connection, query, self.projection)
+                .await?
+                .documents,
+            self.decode,
+            skips,
+        )
+    }
+
+    /// Returns the first row.
+    pub async fn first(mut self) -> Result<Option<T>> {
+        self.query = self.query.map(only_first);
+        Ok(self.rows().await?.pop())
+    }
+
+    /// Returns up to `size` rows after a token, as [`AsyncFind::page`](super::AsyncFind::page) does.
+    pub async fn page(self, size: u32, after: impl PageToken) -> Result<ResultPage<T>> {
+        let mut query = self.query?;
+        let (pager, skips) = (
+            Pager::new(&mut query, size, after.into_token())?,
+            query.skip_unreadable,
+        );
+        let mut page = read_async(self.connection, query, self.projection).await?;
+        let next = pager.finish(&mut page);
+        Ok(ResultPage {
+            items: decode_all(&page.documents, self.decode, skips)?,
+            next,
+        })
+    }
+
+    /// Streams the rows from one snapshot, in bounded memory.
+    pub async fn stream(self) -> Result<AsyncStream<T>> {
+        let query = self.query?;
+        let token = query.after.clone();
+        stream::open_async(
+            self.connection,
+            query.select(self.projection),
+            token,
+            self.take,
+        )
+        .await
+    }
+}
+
+/// The reading of one page. It asks for one more row, to learn whether another page follows.
+pub(crate) struct Pager {
+    size: usize,
+    source: Source,
+}
+
+impl Pager {
+    pub fn new(query: &mut Query, size: u32, after: String) -> Result<Self> {
+        if size == 0 || query.limit.is_some() {
+            return Err(Error::invalid_request(
+                "`page` needs a size of at least 1, and a query without `limit`",
+            ));
+        }
+        if !after.is_empty() {
+            query.after = after;
+        }
+        if !query.after.is_empty() {
+            query.skip = 0;
+        }
+        query.limit = Some(u64::from(size) + 1);
+        Ok(Self {
+            size: size as usize,
+            source: query.source(),
+        })
+    }
+
+    /// Removes the extra row, and returns the next token.
+    pub fn finish(self, page: &mut Page) -> Option<String> {
+        page.documents.get(self.size)?;
+        page.documents.truncate(self.size);
+        if let Some(search) = &mut page.search {
+            search.hits.truncate(self.size);
+        }
+        let key = page.sort_keys.get(self.size - 1)?;
+        Some(
+            self.source
+                .write_row(key, page.search_context(), &page.snapshot),
+        )
+    }
+}
+
+pub(crate) fn only_first(mut query: Query) -> Query {
+    query.limit = Some(query.limit.unwrap_or(1).min(1));
+    query
+}
+
+#[twin(optional)]
+pub(crate) async fn read_async(
+    connection: &impl AsyncLowLevelConnection,
+    query: Query,
+    projection: Projection,
+) -> Result<Page> {
+    connection
+        .execute_request(Request::Select(query.select(projection)))
+        .await?
+        .try_into()
+}
+
+fn decode_all<T>(
+    documents: &[OwnedDocument],
+    decode: Decode<T>,
+    skips_unreadable: bool,
+) -> Result<Vec<T>> {
+    let mut rows = Vec::with_capacity(documents.len());
+    for document in documents {
+        match decode(&document.header, &document.contents) {
+            Err(_) if skips_unreadable => {}
+            row => rows.push(row?),
+        }
+    }
+    Ok(rows)
+}

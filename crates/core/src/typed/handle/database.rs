@@ -1,0 +1,316 @@
+//! The one implementation of the public database API (documents, views, key-value store and pub/sub) that embedded and
+//! remote connections share. It turns each method call into a `Request` value for the connection to execute.
+
+use arc_bytes::serde::Bytes;
+#[cfg(feature = "async")]
+use async_trait::async_trait;
+use bonsaidb_macros::twin;
+
+use crate::Result;
+#[cfg(feature = "async")]
+use crate::request::AsyncService;
+use crate::request::change::Executed;
+use crate::request::change::TransactionsAfter;
+use crate::request::keyvalue::{AppliedWithKeys, KeyOperation, KeyRange, KeyTransaction, Output};
+#[cfg(feature = "async")]
+use crate::request::page::AsyncPages;
+use crate::request::page::{Page, Pages, Selection};
+use crate::request::query::ViewQuery;
+use crate::request::write::{OperationResult, Transaction};
+use crate::request::{CompactionTarget, PAGE_BYTES, Request, Response, Service};
+use crate::typed::connection::{
+    AccessPolicy, Connection, HasSchema, HasSession, LowLevelConnection, Range, SerializedQueryKey,
+    Sort, StorageConnection,
+};
+#[cfg(feature = "async")]
+use crate::typed::connection::{AsyncConnection, AsyncLowLevelConnection, AsyncStorageConnection};
+use crate::typed::document::{DocumentId, Header, OwnedDocument};
+#[cfg(feature = "async")]
+use crate::typed::keyvalue::AsyncKeyValue;
+use crate::typed::keyvalue::KeyValue;
+#[cfg(feature = "async")]
+use crate::typed::pubsub::{AsyncPubSub, AsyncSubscriber};
+use crate::typed::pubsub::{PubSub, Subscriber};
+use crate::typed::schema::view::map::{
+    MappedSerializedDocuments, MappedSerializedValue, Serialized,
+};
+use crate::typed::schema::{CollectionName, ViewName};
+
+/// A service that belongs to a storage. It is an [`AsyncConnection`].
+#[twin(optional)]
+pub trait AsyncDatabaseHandle: AsyncService + HasSchema + HasSession + Sized {
+    /// The handle of the storage.
+    type Parent: AsyncStorageConnection<Database = Self>;
+
+    /// Returns the storage, with the same session.
+    fn parent(&self) -> Self::Parent;
+
+    /// Waits without blocking a thread.
+    #[only(async)]
+    fn sleep(&self, time: std::time::Duration) -> impl Future<Output = ()> + Send;
+}
+
+/// A service that has subscribers. It is an [`AsyncPubSub`].
+#[twin(optional)]
+#[async_trait]
+pub trait AsyncPubSubHandle: AsyncService {
+    /// The type of its subscribers.
+    type Subscription: AsyncSubscriber;
+
+    /// Returns a subscriber without topics.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::PermissionDenied`](crate::Error::PermissionDenied).
+    async fn subscription(&self) -> Result<Self::Subscription>;
+}
+
+#[twin(optional)]
+#[async_trait]
+#[diagnostic::do_not_recommend]
+impl<S: AsyncService + HasSchema + HasSession> AsyncLowLevelConnection for S {
+    async fn apply_transaction(&self, transaction: Transaction) -> Result<Vec<OperationResult>> {
+        self.call(Request::Transaction(transaction))
+            .await?
+            .try_into()
+    }
+
+    async fn get_from_collection(
+        &self,
+        id: DocumentId,
+        collection: &CollectionName,
+    ) -> Result<Option<OwnedDocument>> {
+        let request = Request::Get(collection.clone(), id);
+        self.call(request).await?.try_into()
+    }
+
+    async fn get_multiple_from_collection(
+        &self,
+        ids: &[DocumentId],
+        collection: &CollectionName,
+    ) -> Result<Vec<OwnedDocument>> {
+        let request = Request::GetMultiple(collection.clone(), ids.to_vec());
+        self.call(request).await?.try_into()
+    }
+
+    async fn list_from_collection(
+        &self,
+        ids: Range<DocumentId>,
+        order: Sort,
+        limit: Option<u32>,
+        collection: &CollectionName,
+    ) -> Result<Vec<OwnedDocument>> {
+        let selection = Selection::documents(collection, ids, order, limit, true);
+        Page::try_from(self.call(Request::Select(selection)).await?)?.into_documents()
+    }
+
+    async fn list_headers_from_collection(
+        &self,
+        ids: Range<DocumentId>,
+        order: Sort,
+        limit: Option<u32>,
+        collection: &CollectionName,
+    ) -> Result<Vec<Header>> {
+        let selection = Selection::documents(collection, ids, order, limit, false);
+        Ok(Page::try_from(self.call(Request::Select(selection)).await?)?.headers)
+    }
+
+    async fn query_by_name(
+        &self,
+        view: &ViewName,
+        key: Option<SerializedQueryKey>,
+        order: Sort,
+        limit: Option<u32>,
+        policy: AccessPolicy,
+    ) -> Result<Vec<Serialized>> {
+        let selection = ViewQuery::new(view, key, policy).select(order, limit, false);
+        Ok(Page::try_from(self.call(Request::Select(selection)).await?)?.mappings)
+    }
+
+    async fn query_by_name_with_docs(
+        &self,
+        view: &ViewName,
+        key: Option<SerializedQueryKey>,
+        order: Sort,
+        limit: Option<u32>,
+        policy: AccessPolicy,
+    ) -> Result<MappedSerializedDocuments> {
+        let selection = ViewQuery::new(view, key, policy).select(order, limit, true);
+        Page::try_from(self.call(Request::Select(selection)).await?)?.try_into()
+    }
+
+    async fn reduce_by_name(
+        &self,
+        view: &ViewName,
+        key: Option<SerializedQueryKey>,
+        policy: AccessPolicy,
+    ) -> Result<Vec<u8>> {
+        self.reduce_selected(ViewQuery::new(view, key, policy))
+            .await
+    }
+
+    async fn reduce_grouped_by_name(
+        &self,
+        view: &ViewName,
+        key: Option<SerializedQueryKey>,
+        policy: AccessPolicy,
+    ) -> Result<Vec<MappedSerializedValue>> {
+        self.reduce_selected_grouped(ViewQuery::new(view, key, policy))
+            .await
+    }
+
+    async fn delete_docs_by_name(
+        &self,
+        view: &ViewName,
+        key: Option<SerializedQueryKey>,
+        policy: AccessPolicy,
+    ) -> Result<u64> {
+        self.delete_selected(ViewQuery::new(view, key, policy))
+            .await
+    }
+
+    async fn reduce_selected(&self, query: ViewQuery) -> Result<Vec<u8>> {
+        Bytes::try_from(self.call(Request::Reduce(query)).await?).map(Bytes::into_vec)
+    }
+
+    async fn reduce_selected_grouped(
+        &self,
+        query: ViewQuery,
+    ) -> Result<Vec<MappedSerializedValue>> {
+        self.call(Request::ReduceGrouped(query)).await?.try_into()
+    }
+
+    async fn delete_selected(&self, query: ViewQuery) -> Result<u64> {
+        self.call(Request::DeleteSelected(query)).await?.try_into()
+    }
+
+    async fn count_from_collection(
+        &self,
+        ids: Range<DocumentId>,
+        collection: &CollectionName,
+    ) -> Result<u64> {
+        let request = Request::Count(collection.clone(), ids);
+        self.call(request).await?.try_into()
+    }
+
+    async fn compact_collection_by_name(&self, collection: CollectionName) -> Result<()> {
+        let request = Request::Compact(CompactionTarget::Collection(collection));
+        self.call(request).await?.try_into()
+    }
+
+    async fn execute_request(&self, request: Request) -> Result<Response> {
+        self.call(request).await
+    }
+
+    async fn read_in_pages(&self, selection: Selection) -> Result<Box<dyn AsyncPages>> {
+        self.scan(selection, PAGE_BYTES).await
+    }
+}
+
+#[twin(optional)]
+#[async_trait]
+#[diagnostic::do_not_recommend]
+impl<S: AsyncDatabaseHandle> AsyncConnection for S {
+    type Storage = S::Parent;
+
+    fn storage(&self) -> Self::Storage {
+        self.parent()
+    }
+
+    async fn list_executed_transactions(
+        &self,
+        starting_id: Option<u64>,
+        result_limit: Option<u32>,
+    ) -> Result<Vec<Executed>> {
+        let request = Request::ListTransactions(starting_id, result_limit);
+        self.call(request).await?.try_into()
+    }
+
+    async fn last_transaction_id(&self) -> Result<Option<u64>> {
+        self.call(Request::LastTransactionId).await?.try_into()
+    }
+
+    async fn count_shards(&self) -> Result<u16> {
+        self.call(Request::CountShards).await?.try_into()
+    }
+
+    #[only(async)]
+    async fn pause_before_retry(&self, time: std::time::Duration) {
+        self.sleep(time).await;
+    }
+
+    async fn follow_transactions(
+        &self,
+        after: u64,
+        collection: Option<CollectionName>,
+        wait: bool,
+    ) -> Result<TransactionsAfter> {
+        let request = Request::FollowTransactions {
+            after,
+            collection,
+            wait,
+        };
+        self.call(request).await?.try_into()
+    }
+
+    async fn compact(&self) -> Result<()> {
+        let request = Request::Compact(CompactionTarget::Database);
+        self.call(request).await?.try_into()
+    }
+
+    async fn compact_key_value_store(&self) -> Result<()> {
+        let request = Request::Compact(CompactionTarget::KeyValue);
+        self.call(request).await?.try_into()
+    }
+}
+
+#[twin(optional)]
+#[async_trait]
+#[diagnostic::do_not_recommend]
+impl<S: AsyncService> AsyncKeyValue for S {
+    async fn execute_key_operation(&self, op: KeyOperation) -> Result<Output> {
+        self.call(Request::KeyOperation(op)).await?.try_into()
+    }
+
+    async fn execute_key_transaction(&self, keys: KeyTransaction) -> Result<Option<Vec<Output>>> {
+        self.call(Request::KeyTransaction(keys)).await?.try_into()
+    }
+
+    async fn apply_transaction_with_keys(
+        &self,
+        transaction: Transaction,
+        keys: KeyTransaction,
+    ) -> Result<Option<AppliedWithKeys>> {
+        let request = Request::TransactionWithKeys(transaction, keys);
+        self.call(request).await?.try_into()
+    }
+
+    async fn list_keys_in(&self, range: KeyRange) -> Result<Vec<String>> {
+        self.call(Request::ListKeys(range)).await?.try_into()
+    }
+}
+
+#[twin(optional)]
+#[async_trait]
+#[diagnostic::do_not_recommend]
+impl<S: AsyncPubSubHandle> AsyncPubSub for S {
+    type Subscriber = S::Subscription;
+
+    async fn create_subscriber(&self) -> Result<Self::Subscriber> {
+        self.subscription().await
+    }
+
+    async fn publish_bytes(&self, topic: Vec<u8>, payload: Vec<u8>) -> Result<()> {
+        let request = Request::Publish(vec![topic], payload.into());
+        self.call(request).await?.try_into()
+    }
+
+    async fn publish_bytes_to_all(
+        &self,
+        topics: impl IntoIterator<Item = Vec<u8>> + Send,
+        payload: Vec<u8>,
+    ) -> Result<()> {
+        let request = Request::Publish(topics.into_iter().collect(), payload.into());
+        self.call(request).await?.try_into()
+    }
+}

@@ -1,0 +1,65 @@
+//! The bulk insert into a sharded database: one transaction for each shard. The split is deterministic, so a retry under one
+//! idempotency token sends the same transaction to each shard.
+
+use std::collections::BTreeMap;
+
+use bonsaidb_macros::twin;
+
+use crate::request::Request;
+use crate::request::keyvalue::{AppliedWithKeys, KeyTransaction};
+use crate::request::write::{Operation, OperationResult, Transaction, shard_of_push};
+#[cfg(feature = "async")]
+use crate::typed::connection::AsyncConnection;
+use crate::typed::connection::Connection;
+use crate::{Error, Result};
+
+/// Applies inserts until a transaction fails. Sets the result of each stored one, at its position.
+#[twin(optional)]
+pub(super) async fn apply_async(
+    connection: &impl AsyncConnection,
+    inserts: Vec<Operation>,
+    results: &mut [Option<OperationResult>],
+) -> Result<()> {
+    let shards = connection.count_shards().await?;
+    let count = inserts
+        .iter()
+        .filter(|insert| insert.document_id().is_none())
+        .count();
+    let last = inserts
+        .iter()
+        .filter_map(|insert| Some(insert.document_id()?.shard(shards)))
+        .max();
+    let (mut parts, mut pushes) = (BTreeMap::<_, (Vec<_>, Transaction)>::new(), 0..count);
+    for (insert, result) in inserts.into_iter().zip(results) {
+        let shard = match insert.document_id() {
+            Some(id) => Some(id.shard(shards)),
+            None => pushes
+                .next()
+                .and_then(|index| shard_of_push(index, count, shards))
+                .or(last),
+        };
+        let (results, transaction) = parts.entry(shard.filter(|_| shards > 1)).or_default();
+        results.push(result);
+        transaction.push(insert);
+    }
+    for (shard, (results, transaction)) in parts {
+        let applied = if let Some(shard) = shard {
+            // The empty key-value transaction only names the shard.
+            let request = Request::TransactionWithKeys(
+                transaction,
+                KeyTransaction::new().in_checkpoints_of(shard),
+            );
+            let applied =
+                Option::<AppliedWithKeys>::try_from(connection.execute_request(request).await?)?;
+            applied
+                .ok_or_else(|| Error::internal("an insert has no conditions"))?
+                .documents
+        } else {
+            connection.apply_transaction(transaction).await?
+        };
+        for (result, applied) in results.into_iter().zip(applied) {
+            *result = Some(applied);
+        }
+    }
+    Ok(())
+}

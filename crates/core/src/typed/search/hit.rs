@@ -1,0 +1,145 @@
+//! The typed results of a search: hits, and pages of them.
+
+use std::fmt::{self, Debug};
+
+use super::Snippet;
+use crate::request::page::Page;
+use crate::request::page::{PageCursor, PositionedItem};
+use crate::request::query::HitDetails;
+use crate::typed::document::{CollectionDocument, Header};
+use crate::typed::schema::SerializedCollection;
+use crate::{Error, Result};
+
+/// A document that matches a search.
+#[non_exhaustive]
+pub struct Hit<C: SerializedCollection> {
+    /// The document.
+    pub document: CollectionDocument<C>,
+    /// The BM25 score. A greater one is a better match. Scores of different searches are not comparable.
+    pub score: f32,
+    /// One for each searched field, in the order of their declaration, if the search [asks for them](super::Search::snippets).
+    pub snippets: Vec<Snippet>,
+    /// Whether the end of the text was [ignored](SearchPage::is_truncated), so that the document may not match all of it.
+    pub is_truncated: bool,
+}
+
+/// One page of the hits of a search.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct SearchPage<T> {
+    /// The hits.
+    pub items: Vec<T>,
+    /// The token of the next page, or `None` on the last one. It is safe in a URL. It reveals the sort keys and the id of the last
+    /// hit, and how many of the searched documents have each word.
+    pub next: Option<String>,
+    /// Whether the end of the text was ignored: beyond 64 words, 8 prefixes or 4 KiB.
+    pub is_truncated: bool,
+    /// Whether the snapshot of the first page is gone. A document that has changed since then may be repeated or missed.
+    pub is_snapshot_lost: bool,
+}
+
+impl<C: SerializedCollection> Hit<C> {
+    /// Returns the snippet of a field, by its name in `#[search(..)]`.
+    pub fn snippet(&self, field: &str) -> Option<&Snippet> {
+        self.snippets.iter().find(|snippet| snippet.field == field)
+    }
+
+    /// Takes the next hit of a stream.
+    pub(super) fn take(page: &mut PageCursor) -> PositionedItem<Self> {
+        let mut hits = std::mem::take(&mut page.hits);
+        let is_truncated = page.is_truncated;
+        let hit = page.document(|header, contents| {
+            Self::decode(
+                header,
+                &contents,
+                hits.next().ok_or_else(no_score)?,
+                is_truncated,
+            )
+        });
+        page.hits = hits;
+        hit
+    }
+
+    fn decode(
+        header: &Header,
+        contents: &[u8],
+        details: HitDetails,
+        is_truncated: bool,
+    ) -> Result<Self> {
+        Ok(Self {
+            document: CollectionDocument::decode(header, contents)?,
+            score: details.score,
+            snippets: details.snippets,
+            is_truncated,
+        })
+    }
+}
+
+impl<C: SerializedCollection> SearchPage<Hit<C>> {
+    pub(super) fn decode(page: Page, next: Option<String>, skips_unreadable: bool) -> Result<Self> {
+        let results = page.search.unwrap_or_default();
+        if results.hits.len() < page.documents.len() {
+            return Err(no_score());
+        }
+        let hits = page.documents.iter().zip(results.hits);
+        let hits = hits
+            .map(|(document, details)| {
+                Hit::decode(
+                    &document.header,
+                    &document.contents,
+                    details,
+                    results.is_truncated,
+                )
+            })
+            .filter(|hit| hit.is_ok() || !skips_unreadable);
+        Ok(Self {
+            items: hits.collect::<Result<_>>()?,
+            next,
+            is_truncated: results.is_truncated,
+            is_snapshot_lost: results.is_snapshot_lost,
+        })
+    }
+}
+
+fn no_score() -> Error {
+    Error::protocol("a hit has no score")
+}
+
+impl<C: SerializedCollection> Clone for Hit<C>
+where
+    CollectionDocument<C>: Clone,
+{
+    fn clone(&self) -> Self {
+        Self {
+            document: self.document.clone(),
+            score: self.score,
+            snippets: self.snippets.clone(),
+            is_truncated: self.is_truncated,
+        }
+    }
+}
+
+impl<C: SerializedCollection> PartialEq for Hit<C>
+where
+    CollectionDocument<C>: PartialEq,
+{
+    fn eq(&self, other: &Self) -> bool {
+        self.document == other.document
+            && self.score == other.score
+            && self.snippets == other.snippets
+    }
+}
+
+impl<C: SerializedCollection> Debug for Hit<C>
+where
+    CollectionDocument<C>: Debug,
+{
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Hit")
+            .field("document", &self.document)
+            .field("score", &self.score)
+            .field("snippets", &self.snippets)
+            .field("is_truncated", &self.is_truncated)
+            .finish()
+    }
+}

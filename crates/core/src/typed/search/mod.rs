@@ -1,0 +1,59 @@
+//! Full-text search: the documents that have some words, best first, with snippets.
+//!
+//! With the feature `search`, the attribute `#[search(..)]` gives a collection an inverted index, and `Searchable::search` returns
+//! the builder of a query. The guide `docs/guide/search.md` in the repository has the details.
+//!
+//! ```
+//! # use bonsaidb_core::{connection::Connection, schema::Collection};
+//! # use serde::{Deserialize, Serialize};
+//! use bonsaidb_core::search::Searchable;
+//!
+//! #[derive(Serialize, Deserialize, Collection)]
+//! #[collection(name = "issues")]
+//! #[search(title ^ 3, body, language = english)]
+//! struct Issue {
+//!     title: String,
+//!     body: String,
+//!     is_open: bool,
+//! }
+//!
+//! # fn show(db: impl Connection) -> bonsaidb_core::Result<()> {
+//! let open = Issue::search(&db, "saving crash*").filter(|i| i.is_open.eq(true));
+//! for hit in open.limit(10).hits()? {
+//!     println!("{:.1} {}", hit.score, hit.document.contents.title);
+//! }
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! A tool without the program's types sets [`Query::search`](crate::request::query::Query::search), which needs no feature in a client.
+//!
+//! # Syntax
+//!
+//! | text | finds documents with |
+//! |---|---|
+//! | `save report` | both words, in any fields |
+//! | `"save a report"` | these words in a row |
+//! | `rep*`, `"save a rep"*` | a word that begins so |
+//! | `save report OR chart` | the first word, and one of the others |
+//! | `save -report`, `save -"a report"` | the first word, and without the rest |
+//! | `title:save`, `title:"a report"` | the word or phrase in that field |
+//!
+//! Everything else is punctuation, so every text is valid. A text without a word to find has no hits.
+
+#[cfg(feature = "search")]
+mod builder;
+#[cfg(feature = "search")]
+mod declaration;
+#[cfg(feature = "search")]
+mod hit;
+
+#[cfg(all(feature = "search", feature = "async"))]
+pub use self::builder::AsyncSearch;
+#[cfg(feature = "search")]
+pub use self::{
+    builder::{Search, Searchable},
+    declaration::{HasSearchIndex, PartitionKey, SearchDeclaration, SearchText},
+    hit::{Hit, SearchPage},
+};
+pub use crate::request::query::Snippet;

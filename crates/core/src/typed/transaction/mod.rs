@@ -1,0 +1,20 @@
+//! Transactions: closures that read and write ([`Transact`]), batches of operations ([`Transaction`]), and the records of
+//! committed ones ([`Executed`]).
+//!
+//! Closures are serializable, by optimistic concurrency control: their writes are buffered, and the commit validates their reads.
+
+mod backoff;
+mod documents;
+mod queries;
+mod retry;
+mod tx;
+mod workspace;
+
+#[cfg(feature = "async")]
+pub use self::{retry::AsyncTransact, tx::AsyncTx};
+pub use self::{retry::Transact, tx::Tx};
+pub use crate::request::change::{
+    ChangedDocument, ChangedKey, Changes, DocumentChanges, DocumentChangesIntoIter,
+    DocumentChangesIter, Executed,
+};
+pub use crate::request::write::{Command, Operation, OperationResult, Transaction};

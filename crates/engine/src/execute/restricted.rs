@@ -1,0 +1,336 @@
+//! The reads of a session that access rules bind. Each request is confined to the user's scopes, or refused.
+
+// A new request must be classified here.
+#![deny(clippy::wildcard_enum_match_arm)]
+
+use std::collections::BTreeSet;
+
+use bonsaidb_core as core;
+use bonsaidb_core::connection::{Bound, Range, Sort};
+use bonsaidb_core::document::{DocumentId, OwnedDocument};
+use bonsaidb_core::internal::expr::syntax::{Comparison, Filter, Literal, Order, Segment, Test};
+use bonsaidb_core::internal::request::change::WatchRequest;
+use bonsaidb_core::internal::request::page::{Page, Selection};
+use bonsaidb_core::internal::request::query::ViewQuery;
+use bonsaidb_core::internal::request::query::{Aggregate, Partial, Projection, Query, Scopes};
+use bonsaidb_core::internal::request::{Request, Response};
+use bonsaidb_core::permissions::bonsai::DocumentAction;
+use bonsaidb_core::schema::CollectionName;
+use bonsaidb_store::Snapshot;
+
+use super::{Access, Policy};
+use crate::limits::{Budget, PageCapacity};
+use crate::rules::{Actor, Rights, confine_view_query};
+use crate::scope::unknown_scope;
+use crate::{Cursor, Error, Result, redact_changes};
+
+pub(super) struct Restricted<'a> {
+    access: &'a Access<'a>,
+    rights: Rights<'a>,
+}
+
+impl<'a> Restricted<'a> {
+    pub fn new(access: &'a Access<'a>, actor: &'a Actor) -> Result<Self> {
+        Ok(Self {
+            access,
+            rights: access.engine.writer.rights(actor)?,
+        })
+    }
+
+    pub fn execute(&self, request: Request) -> Result<Response> {
+        let inner = self.inner();
+        let view = |query, request: &dyn Fn(ViewQuery) -> Request| {
+            self.view(query, &|query| inner.dispatch(request(query)))
+        };
+        let find = |query, request: &dyn Fn(Box<Query>) -> Request| {
+            self.find(query, &|query| inner.dispatch(request(Box::new(query))))
+        };
+        match &request {
+            Request::Reduce(query) => return view(query, &Request::Reduce),
+            Request::ReduceGrouped(query) => return view(query, &Request::ReduceGrouped),
+            Request::ReduceByFirstFields(query, level) => return view(query, &|query| Request::ReduceByFirstFields(query, *level)),
+            Request::Aggregate(query, aggregation) => return find(query, &|query| Request::Aggregate(query, aggregation.clone())),
+            Request::Include(query, fields) => return find(query, &|query| Request::Include(query, fields.clone())),
+            Request::PinSearch(query, pin) => return find(query, &|query| Request::PinSearch(query, *pin)),
+            Request::Count(collection, ids) if self.rights.read_rules(collection).is_some() => return Ok(self.count(collection, ids)?.into()),
+            Request::Watch(watch) => return Ok(self.watch(watch)?.into()),
+            Request::GetMultiple(collection, _) => {
+                self.rights.check_read(collection, DocumentAction::Get)?;
+                return inner.dispatch(request);
+            }
+            // Its counters depend on the segments, which all scopes share.
+            Request::Explain(query, _) if query.search.is_some() => self.require_whole(&query.collection, "explain a search of")?,
+            Request::Explain(query, aggregation) => return find(query, &|query| Request::Explain(query, aggregation.clone())),
+            Request::IdCounter(collection) => self.require_whole(collection, "read the id counter of")?,
+            Request::FollowTransactions { collection: Some(collection), .. } => {
+                self.require_whole(collection, "follow the changes of")?;
+                let mut feed = self.access.dispatch(request)?;
+                redact_changes(&mut feed, &|name| self.rights.read_rules(name).is_none());
+                return Ok(feed);
+            }
+            Request::FollowTransactions { .. } | Request::ListTransactions(..) => {
+                let mut all = self.access.engine.schematic.collections();
+                all.try_for_each(|collection| self.require_whole(collection, "follow the changes of"))?;
+            }
+            // Their own entry points apply the rules.
+            Request::Get(..) | Request::Select(_) | Request::Transaction(_) | Request::TransactionWithKeys(..) | Request::DeleteSelected(_)
+            // These read no hidden document.
+            | Request::Count(..) | Request::KeyOperation(_) | Request::KeyTransaction(_) | Request::ListKeys(_) | Request::KeyExpiration(..)
+            | Request::Publish(..) | Request::LastTransactionId | Request::CountShards | Request::Compact(_) => {}
+        }
+        self.access.dispatch(request)
+    }
+
+    pub fn get(
+        &self,
+        collection: &CollectionName,
+        id: &DocumentId,
+    ) -> Result<Option<OwnedDocument>> {
+        let ruled = self.rights.check_read(collection, DocumentAction::Get)?;
+        let snapshot = self.access.engine.store.snapshot()?;
+        let found = self.access.get_at(&snapshot, collection, id)?;
+        if let (Some((rules, _)), Some(document)) = (ruled, &found)
+            && !self.rights.allows(
+                &snapshot,
+                (collection, rules),
+                &rules.read,
+                (id, &document.contents),
+            )?
+        {
+            return Ok(None);
+        }
+        Ok(found)
+    }
+
+    pub fn select(&self, selection: Selection) -> Result<Page> {
+        Ok(self
+            .scan(selection)?
+            .next(self.access.engine, PageCapacity::unlimited())?
+            .unwrap_or_default())
+    }
+
+    pub fn scan(&self, selection: Selection) -> Result<Cursor> {
+        let open = |selection| Cursor::open(self.access.engine, selection);
+        match selection {
+            Selection::Find { query, projection } => {
+                self.find(&query, &|query| open(query.select(projection.clone())))
+            }
+            Selection::Mappings {
+                query,
+                with_documents,
+                ..
+            } => self.view(&query, &|query| {
+                open(Selection::Mappings {
+                    query,
+                    with_documents,
+                    continues: None,
+                })
+            }),
+            Selection::Documents { ref collection, .. }
+                if self.rights.read_rules(collection).is_none() =>
+            {
+                open(selection)
+            }
+            Selection::Documents {
+                collection,
+                ids,
+                order,
+                limit,
+                with_contents,
+                ..
+            } => {
+                let mut query = by_ids(collection, &ids);
+                query.order.push(Order {
+                    path: vec![Segment::Id],
+                    descending: matches!(order, Sort::Descending),
+                });
+                query.limit = limit.map(u64::from);
+                let projection = if with_contents {
+                    Projection::Documents
+                } else {
+                    Projection::Headers
+                };
+                Ok(self
+                    .find(&query, &|query| open(query.select(projection.clone())))?
+                    .into_list(with_contents))
+            }
+        }
+    }
+
+    /// Fails unless the actor may read all documents of a collection.
+    pub fn require_whole(&self, collection: &CollectionName, operation: &str) -> Result<()> {
+        self.rights.read_rules(collection).map_or(Ok(()), |_| {
+            Err(core::Error::unsupported(format!(
+                "only an operator can {operation} `{collection}`, because its access rules hide \
+                 documents: use `find` or a live query"
+            ))
+            .into())
+        })
+    }
+
+    /// Returns the access for requests that are confined already.
+    fn inner(&self) -> Access<'_> {
+        Access {
+            policy: self,
+            ..*self.access
+        }
+    }
+
+    fn count(&self, collection: &CollectionName, ids: &Range<DocumentId>) -> Result<u64> {
+        let engine = self.access.engine;
+        let groups = self.find(&by_ids(collection.clone(), ids), &|query| {
+            engine
+                .prepare(query, Some(Aggregate::Count.into()))?
+                .current_groups(engine)
+        })?;
+        let Some(Partial::Count(count)) = groups.first().and_then(|group| group.results.first())
+        else {
+            return Err(Error::InternalCommunication);
+        };
+        Ok(*count)
+    }
+
+    /// Subscribes to the matching documents in the user's scopes, and to the user's memberships.
+    fn watch(&self, request: &WatchRequest) -> Result<u64> {
+        let engine = self.access.engine;
+        let waiter = self.access.watch_key(request)?;
+        let poll = |collection: &CollectionName, scope: Filter, filter| {
+            let part = WatchRequest {
+                collection: collection.clone(),
+                filter: scope.clone() & filter,
+                ..*request
+            };
+            engine.live.poll(&engine.newest(), &part, waiter, &scope)
+        };
+        let mut version = 0;
+        if let Some((rules, user)) = self
+            .rights
+            .check_read(&request.collection, DocumentAction::List)?
+            && let Some(members) = &rules.members
+            && let Some(definition) = engine.schematic.membership(members)
+        {
+            version = poll(
+                members,
+                compare(
+                    definition.user.path(),
+                    Comparison::Equal,
+                    &user.to_be_bytes(),
+                ),
+                Filter::TRUE,
+            )?;
+        }
+        let scopes = self
+            .rights
+            .scopes(&engine.store.snapshot()?, &request.collection)?;
+        let scope = scopes.map_or(Filter::TRUE, |scopes| scopes.filter());
+        Ok(version.wrapping_add(poll(&request.collection, scope, request.filter.clone())?))
+    }
+
+    fn find<T>(&self, query: &Query, read: &dyn Fn(Query) -> Result<T>) -> Result<T> {
+        self.within_scopes(&query.collection, &|scopes| {
+            let mut query = query.clone();
+            query.scopes = scopes.cloned().map(Box::new);
+            read(query)
+        })
+    }
+
+    fn view<T>(&self, query: &ViewQuery, read: &dyn Fn(ViewQuery) -> Result<T>) -> Result<T> {
+        let (engine, collection) = (self.access.engine, &query.view.collection);
+        self.within_scopes(collection, &|scopes| {
+            let mut query = query.clone();
+            let Some(scopes) = scopes else {
+                return read(query);
+            };
+            let view = engine.view(&query.view)?;
+            let index = engine
+                .schematic
+                .view_by_name(&view.name)?
+                .index_definition();
+            confine_view_query(&mut query, index, scopes)?;
+            let result = read(query.clone());
+            // The unreadable documents of other scopes do not matter.
+            if let Err(Error::Core(core::Error::IncompleteView(_))) = &result {
+                let (snapshot, mut ids) = (view.caught_up(engine)?, BTreeSet::new());
+                let is_visible = |id: &[u8]| match self.rights.is_hidden(
+                    &snapshot.documents,
+                    collection,
+                    &id.try_into()?,
+                ) {
+                    Err(error) if error.is_damaged_data() => Err(unknown_scope(collection)),
+                    is_hidden => Ok(!is_hidden?),
+                };
+                view.list_unindexed(engine, &snapshot, &is_visible, &mut ids)?;
+                if ids.is_empty() {
+                    query.skip_unreadable = true;
+                    return read(query);
+                }
+            }
+            result
+        })
+    }
+
+    /// Runs a read with the scopes that the user has both before and after it takes its snapshot.
+    fn within_scopes<T>(
+        &self,
+        collection: &CollectionName,
+        read: &dyn Fn(Option<&Scopes>) -> Result<T>,
+    ) -> Result<T> {
+        let store = &self.access.engine.store;
+        for _ in 0..Actor::READ_ATTEMPTS_MAX {
+            let before = store.snapshot()?;
+            let (scopes, sequence) = (self.rights.scopes(&before, collection)?, before.sequence());
+            drop(before);
+            let result = read(scopes.as_deref());
+            let after = store.snapshot()?;
+            if after.sequence() == sequence || self.rights.scopes(&after, collection)? == scopes {
+                return result.map_err(|error| self.rights.redact(&after, error));
+            }
+            self.rights.reset();
+        }
+        Err(Actor::unstable_memberships().into())
+    }
+}
+
+impl Policy for Restricted<'_> {
+    fn response_budget(&self) -> Budget {
+        self.access.policy.response_budget()
+    }
+
+    fn retain_visible(
+        &self,
+        snapshot: &Snapshot,
+        collection: &CollectionName,
+        ids: &mut Vec<DocumentId>,
+    ) -> Result<()> {
+        for id in crate::cursor::distinct(std::mem::take(ids)) {
+            if !self.rights.is_hidden(snapshot, collection, &id)? {
+                ids.push(id);
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Returns the query for a range of ids.
+fn by_ids(collection: CollectionName, ids: &Range<DocumentId>) -> Query {
+    use Comparison::{Greater, GreaterOrEqual, Less, LessOrEqual};
+    let bounds = [
+        (&ids.start, GreaterOrEqual, Greater),
+        (&ids.end, LessOrEqual, Less),
+    ];
+    bounds.into_iter().fold(
+        Query::new(collection),
+        |query, (bound, inclusive, exclusive)| match bound {
+            Bound::Unbounded => query,
+            Bound::Included(id) => query.and(compare(&[Segment::Id], inclusive, id)),
+            Bound::Excluded(id) => query.and(compare(&[Segment::Id], exclusive, id)),
+        },
+    )
+}
+
+fn compare(path: &[Segment], comparison: Comparison, key: &[u8]) -> Filter {
+    Filter::Field(
+        path.to_vec(),
+        Test::Compare(comparison, Literal::Key(key.into())),
+    )
+}

@@ -1,0 +1,199 @@
+//! Binding: the check of a query's fields, constants and page token against its collection, before any row is read.
+
+use std::slice;
+
+use bonsaidb_core::internal::expr::evaluate::{Column, Evaluator, Predicate};
+use bonsaidb_core::internal::expr::syntax::{DisplayPath, Filter, Path, Segment};
+use bonsaidb_core::internal::request::query::{Aggregate, Aggregation, Query};
+use bonsaidb_core::limits::QUERY_COLUMNS_MAX;
+use bonsaidb_core::{Error, Result};
+
+use super::order::{SortField, SortOrder, SortPosition};
+
+/// A query whose paths and constants are resolved.
+pub(super) struct BoundQuery {
+    pub query: Query,
+    pub evaluator: Evaluator,
+    pub predicate: Predicate,
+    pub order: SortOrder,
+    pub after: Option<SortPosition>,
+    pub aggregation: Option<BoundAggregation>,
+    natural_id: Option<Path>,
+}
+
+pub(super) struct BoundAggregation {
+    pub group_by: Vec<Column>,
+    /// Each function with its field; a count has none.
+    pub aggregates: Vec<(Aggregate, Option<Column>)>,
+}
+
+impl BoundQuery {
+    /// Runs user code.
+    pub fn new(
+        evaluator: Evaluator,
+        query: Query,
+        aggregation: Option<Aggregation>,
+        natural_ids_match: &dyn Fn() -> bool,
+    ) -> Result<Self> {
+        let predicate = match &query.scopes {
+            None => evaluator.predicate(&query.filter)?,
+            Some(scopes) => {
+                query.filter.check()?;
+                evaluator.predicate(&Filter::And(vec![scopes.filter(), query.filter.clone()]))?
+            }
+        };
+        let mut bound = Self {
+            predicate,
+            aggregation: aggregation
+                .map(|one| BoundAggregation::new(&evaluator, one))
+                .transpose()?,
+            natural_id: None,
+            order: SortOrder::default(),
+            after: None,
+            evaluator,
+            query,
+        };
+        bound.natural_id = bound.evaluator.natural_id().filter(|field| {
+            let sorts = bound.query.order.iter().any(|key| key.path == *field);
+            (sorts || has_range_on(&bound.predicate, field)) && natural_ids_match()
+        });
+        let order = bound.bind_order()?;
+        if let Some(key) = bound.query.position()? {
+            bound.after = Some(order.parse(key).ok_or_else(malformed_token)?);
+        }
+        if bound.needs_order() {
+            bound.order = order;
+        }
+        Ok(bound)
+    }
+
+    fn bind_order(&self) -> Result<SortOrder> {
+        check_columns(self.query.order.len())?;
+        let (mut order, mut has_id) = (SortOrder::default(), false);
+        for key in &self.query.order {
+            let (column, descending) = (self.evaluator.ordered_column(&key.path)?, key.descending);
+            // The id leaves no ties for further keys.
+            if has_id {
+                continue;
+            }
+            (order.is_id_descending, has_id) = (descending, self.is_id(column.path()));
+            if !has_id {
+                order.fields.push(SortField { column, descending });
+            }
+        }
+        Ok(order)
+    }
+
+    /// Whether the order of the rows affects the result.
+    pub fn needs_order(&self) -> bool {
+        match &self.aggregation {
+            None => true,
+            Some(aggregation) if aggregation.is_count() => self.after.is_some(),
+            Some(_) => self.query.is_partial(),
+        }
+    }
+
+    /// Whether the rows are sorted by their scores in a search.
+    pub fn is_ranked(&self) -> bool {
+        self.query.search.is_some() && self.query.order.is_empty() && self.needs_order()
+    }
+
+    /// Whether the result is only the number of rows.
+    pub fn is_count(&self) -> bool {
+        self.aggregation
+            .as_ref()
+            .is_some_and(BoundAggregation::is_count)
+    }
+
+    pub fn is_id(&self, path: &[Segment]) -> bool {
+        path == [Segment::Id] || self.natural_id.as_deref() == Some(path)
+    }
+
+    pub const fn is_scoped(&self) -> bool {
+        self.query.scopes.is_some()
+    }
+
+    /// Returns the condition on the scope, which is the first conjunct. Binding has intersected it with the filter's own.
+    pub fn scope(&self) -> Option<&Predicate> {
+        self.conjuncts().first().filter(|_| self.is_scoped())
+    }
+
+    /// Returns the conditions that must all hold.
+    pub fn conjuncts(&self) -> &[Predicate] {
+        conjuncts(&self.predicate)
+    }
+
+    /// Returns the number of matching rows after which the query ends, including the skipped ones.
+    pub fn rows_needed(&self) -> Option<u64> {
+        Some(self.query.limit?.saturating_add(self.query.skip))
+    }
+}
+
+impl BoundAggregation {
+    pub fn new(evaluator: &Evaluator, aggregation: Aggregation) -> Result<Self> {
+        check_columns(aggregation.aggregates.len())?;
+        let mut aggregates = Vec::new();
+        for aggregate in aggregation.aggregates {
+            let column = match &aggregate {
+                Aggregate::Count => None,
+                Aggregate::Min(path) | Aggregate::Max(path) => {
+                    Some(evaluator.ordered_column(path)?)
+                }
+                Aggregate::Sum(path) | Aggregate::Average(path) => {
+                    let column = evaluator.column(path)?;
+                    if !column.is_number() {
+                        let (path, name) = (DisplayPath(path), aggregate.name());
+                        return Err(Error::invalid_request(format!(
+                            "`{path}` is not a number, and has no {name}"
+                        )));
+                    }
+                    Some(column)
+                }
+            };
+            aggregates.push((aggregate, column));
+        }
+        let group_by = columns(evaluator, &aggregation.group_by)?;
+        Ok(Self {
+            group_by,
+            aggregates,
+        })
+    }
+
+    fn is_count(&self) -> bool {
+        self.group_by.is_empty() && self.aggregates.iter().all(|(_, column)| column.is_none())
+    }
+}
+
+pub(super) fn malformed_token() -> Error {
+    Error::invalid_request("the page token is malformed: begin with the first page")
+}
+
+pub(super) fn columns(evaluator: &Evaluator, paths: &[Path]) -> Result<Vec<Column>> {
+    check_columns(paths.len())?;
+    paths.iter().map(|path| evaluator.column(path)).collect()
+}
+
+pub(super) fn conjuncts(predicate: &Predicate) -> &[Predicate] {
+    match predicate {
+        Predicate::And(all) => all,
+        one => slice::from_ref(one),
+    }
+}
+
+fn has_range_on(predicate: &Predicate, field: &[Segment]) -> bool {
+    match predicate {
+        Predicate::And(all) | Predicate::Or(all) => all.iter().any(|one| has_range_on(one, field)),
+        Predicate::Ranges(test) => test.path() == field,
+        _ => false,
+    }
+}
+
+fn check_columns(count: usize) -> Result<()> {
+    if count > QUERY_COLUMNS_MAX {
+        return Err(Error::limit_exceeded(format!(
+            "a query can sort by, group by, aggregate or select at most {QUERY_COLUMNS_MAX} \
+             fields, not {count}"
+        )));
+    }
+    Ok(())
+}

@@ -1,0 +1,234 @@
+//! [`Prepared`]: a query with its plan and its snapshot.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bonsaidb_core::document::{DocumentId, OwnedDocument};
+use bonsaidb_core::internal::request::page::{Page, SnapshotId};
+use bonsaidb_core::internal::request::query::HitDetails;
+use bonsaidb_core::internal::request::query::{Aggregation, Group, Projection, Query};
+use bonsaidb_store::Snapshot;
+
+use super::aggregate::aggregate;
+use super::bind::{BoundAggregation, BoundQuery};
+use super::choose::{Sources, Views, choose};
+use super::plan::Plan;
+use super::rows::Stored;
+use super::scanner::Scanner;
+use super::scope::ScopeTest;
+use crate::context::Context;
+use crate::documents::{Collection, natural_ids};
+use crate::limits::Budget;
+use crate::views::Expired;
+use crate::{Error, Result, user_code};
+
+/// Uncommitted documents, which replace those of the snapshot. `None` hides one.
+pub type Overlay = BTreeMap<DocumentId, Option<OwnedDocument>>;
+
+pub(super) static NO_OVERLAY: Overlay = Overlay::new();
+
+type Planner<'a> = dyn Fn(&BoundQuery) -> Result<(Plan, Sources)> + 'a;
+
+/// A query that is ready to run, any number of times.
+pub struct Prepared {
+    pub(super) bound: BoundQuery,
+    pub(super) plan: Plan,
+    pub(super) sources: Sources,
+    expired: Option<Expired>,
+    rows_read: u64,
+}
+
+/// The constant inputs of one execution.
+pub(super) struct Execution<'a> {
+    pub context: &'a Context,
+    pub collection: &'a Collection,
+    pub bound: &'a BoundQuery,
+    pub plan: &'a Plan,
+    pub sources: &'a Sources,
+    pub overlay: &'a Overlay,
+    pub expired: Option<&'a Expired>,
+}
+
+impl Prepared {
+    /// Binds and plans a query, waits until its indexes are current, and takes the snapshot. It refuses a search.
+    pub fn new(
+        context: &Arc<Context>,
+        views: &Views,
+        query: Query,
+        aggregation: Option<Aggregation>,
+    ) -> Result<Self> {
+        query.refuse_search()?;
+        Self::planned(context, query, aggregation, &|bound| {
+            choose(context, views, bound)
+        })
+    }
+
+    pub(super) fn planned(
+        context: &Context,
+        query: Query,
+        aggregation: Option<Aggregation>,
+        planner: &Planner<'_>,
+    ) -> Result<Self> {
+        let collection = context.collection(&query.collection)?;
+        let all_match =
+            || natural_ids::all_match(&context.store.snapshot()?, &context.schematic, collection);
+        let bound = user_code::call("the query", || {
+            let evaluator = context.schematic.evaluator(&query.collection)?;
+            BoundQuery::new(evaluator, query, aggregation, &|| {
+                all_match().unwrap_or(false)
+            })
+        })?;
+        if let Some(earlier) = SnapshotId::of_token(&bound.query.after) {
+            context
+                .transaction_log
+                .check_ancestor(&context.store.snapshot()?, &earlier)?;
+        }
+        let (plan, sources) = planner(&bound)?;
+        let expired = find_expired(&bound, collection, &sources.documents)?;
+        Ok(Self {
+            bound,
+            plan,
+            sources,
+            expired,
+            rows_read: 0,
+        })
+    }
+
+    /// Reads the clock again, and returns whether documents of the snapshot may have expired.
+    pub fn refresh_expiry(&mut self, collection: &Collection) -> Result<bool> {
+        self.expired = find_expired(&self.bound, collection, &self.sources.documents)?;
+        Ok(self.expired.is_some())
+    }
+
+    /// Whether a document is within the scopes of the query.
+    pub fn admits(&self, collection: &Collection, document: &OwnedDocument) -> Result<bool> {
+        let scope = ScopeTest {
+            bound: &self.bound,
+            collection,
+            snapshot: self.snapshot(),
+        };
+        scope.admits(&document.header.id, Stored::Overlay(document))
+    }
+
+    /// Returns the snapshot of the documents.
+    pub const fn snapshot(&self) -> &Snapshot {
+        &self.sources.documents
+    }
+
+    /// Returns the part of the scan budget that the last call of [`rows`](Self::rows) or [`groups`](Self::groups) has spent.
+    pub const fn rows_read(&self) -> u64 {
+        self.rows_read
+    }
+
+    /// Returns all rows, and fails if they exceed `budget`. It only reads. The overlay is not checked for expiry.
+    pub fn rows(
+        &mut self,
+        context: &Context,
+        projection: &Projection,
+        overlay: &Overlay,
+        mut budget: Budget,
+    ) -> Result<Page> {
+        let (execution, mut pages) = (self.execution(context, overlay)?, Vec::new());
+        let counters = Scanner::run(&execution, projection, &mut |page| {
+            let sizes = page
+                .documents
+                .iter()
+                .zip(page.sort_keys.iter())
+                .map(|(row, key)| size_of_val(row) + row.contents.len() + key.len());
+            budget.spend(sizes.sum())?;
+            budget.spend(page.hits().iter().map(HitDetails::bytes).sum())?;
+            pages.push(page);
+            Ok(())
+        })?;
+        self.rows_read = counters.spent();
+        Ok(Page::concat(pages))
+    }
+
+    /// Returns the groups of the aggregation. It only reads, so it uses no reduce tree.
+    pub fn groups(&mut self, context: &Context, overlay: &Overlay) -> Result<Vec<Group>> {
+        let (groups, counters) = aggregate(&self.execution(context, overlay)?)?;
+        self.rows_read = counters.spent();
+        Ok(groups)
+    }
+
+    /// Returns the groups of the aggregation in this snapshot or a later one. It may update a reduce tree.
+    pub fn current_groups(&mut self, context: &Arc<Context>) -> Result<Vec<Group>> {
+        match self.reduce(context)? {
+            Some((groups, _)) => Ok(groups),
+            None => self.groups(context, &NO_OVERLAY),
+        }
+    }
+
+    pub(super) fn execution<'a>(
+        &'a self,
+        context: &'a Context,
+        overlay: &'a Overlay,
+    ) -> Result<Execution<'a>> {
+        let Self {
+            bound,
+            plan,
+            sources,
+            ..
+        } = self;
+        let collection = context.collection(&bound.query.collection)?;
+        Ok(Execution {
+            context,
+            collection,
+            bound,
+            plan,
+            sources,
+            overlay,
+            expired: self.expired.as_ref(),
+        })
+    }
+}
+
+/// A query with scopes always tests for expiry. Otherwise the expired documents of others would change its counters.
+#[inline]
+fn find_expired(
+    bound: &BoundQuery,
+    collection: &Collection,
+    snapshot: &Snapshot,
+) -> Result<Option<Expired>> {
+    if bound.is_scoped() {
+        Expired::now(collection, snapshot)
+    } else {
+        Expired::find(collection, snapshot)
+    }
+}
+
+impl<'a> Execution<'a> {
+    pub fn aggregation(&self) -> Result<&'a BoundAggregation> {
+        self.bound
+            .aggregation
+            .as_ref()
+            .ok_or(Error::InternalCommunication)
+    }
+
+    /// Whether the index entries of some documents do not apply.
+    pub fn has_unindexed(&self) -> bool {
+        !self.overlay.is_empty() || !self.sources.unindexed.is_empty()
+    }
+
+    #[inline]
+    pub fn is_unindexed(&self, id: &[u8]) -> bool {
+        self.has_unindexed()
+            && DocumentId::try_from(id).is_ok_and(|id| {
+                self.overlay.contains_key(&id) || self.sources.unindexed.contains(&id)
+            })
+    }
+
+    /// Whether index entries give the whole sort key.
+    pub fn has_entry_keys(&self) -> bool {
+        self.plan.entry_fields == self.bound.order.fields.len()
+    }
+
+    /// Whether a sort key lies after the page token.
+    #[inline]
+    pub fn is_after_token(&self, key: &[u8]) -> bool {
+        self.bound
+            .after
+            .as_ref()
+            .is_none_or(|after| *key > *after.key)
+    }
+}
