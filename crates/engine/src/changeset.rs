@@ -1,5 +1,5 @@
 //! The changeset format: a prefix-compressed binary encoding of a list of puts and deletes of documents and key-value
-//! entries. Backups, the [undo log](crate::transactions::history) and the key-value journal use it.
+//! entries. Backups, the [undo log](crate::changes::history) and the key-value journal use it.
 //!
 //! A *key* is an encoded collection name, `00` and a document id; or [`KEYS`], `00` and a key-value row key. Each
 //! change has:

@@ -9,11 +9,11 @@ use bonsaidb_core as core;
 use bonsaidb_core::schema::{CollectionName, Schematic};
 use bonsaidb_store::{self as store, TableId};
 
+use crate::changes::TransactionLog;
 use crate::documents::{Collection, IdShare};
 use crate::options::EngineOptions;
 use crate::replica::ReplicaState;
 use crate::sync::lock;
-use crate::transactions::TransactionLog;
 use crate::{Error, Result, encryption};
 
 /// The number of written or indexed documents between two calls of [`ChangeObserver::on_change_count`].

@@ -11,12 +11,13 @@
 #![allow(rustdoc::private_intra_doc_links)]
 
 mod alarm;
+pub mod catalog;
+pub mod changes;
 pub mod changeset;
 pub mod compression;
 mod context;
 mod cursor;
 mod database;
-pub mod description;
 pub mod documents;
 pub mod encryption;
 mod error;
@@ -30,7 +31,6 @@ pub mod jobs;
 pub mod json;
 pub mod kv;
 pub mod limits;
-pub mod live;
 mod options;
 pub mod progress;
 pub mod query;
@@ -38,32 +38,31 @@ mod redact;
 mod replica;
 #[cfg(feature = "access")]
 pub mod rules;
-mod scope;
 #[cfg(feature = "search")]
 pub mod search;
 #[cfg(not(feature = "search"))]
 #[path = "search/disabled.rs"]
 mod search;
 pub mod sort;
-mod sorter;
 pub mod statistics;
 pub mod sync;
 pub mod tables;
 #[cfg(test)]
 mod testing;
-pub mod transactions;
 pub mod user_code;
 mod varint;
 pub mod views;
-mod watch;
 pub mod write;
 
+pub use catalog::index_kinds::{drop_indexes, is_packed_table, stored_indexes};
+pub use catalog::table_setup::update_tables;
+pub use catalog::unknown_schema::UnknownItem;
+pub use catalog::{described, stored_schema};
 pub use compression::Compression;
 pub use context::Context;
 #[cfg(feature = "replication")]
 pub use database::follower::apply_remote_entry;
-pub use database::kinds::{drop_indexes, is_packed_table, stored_indexes};
-pub use database::{Engine, UnknownItem, described, recovery_marker, stored_schema, update_tables};
+pub use database::{Engine, recovery_marker};
 pub use documents::IdShare;
 use error::Result;
 #[cfg(feature = "encryption")]
@@ -78,4 +77,4 @@ pub use cursor::Cursor;
 pub use fold::Fold;
 pub use redact::{redact, redact_changes};
 
-pub use watch::{Position, Watch};
+pub use progress::{ProgressPosition, ProgressTracker};

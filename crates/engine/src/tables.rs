@@ -35,7 +35,7 @@ pub fn overflow_table(collection: &CollectionName) -> String {
     format!("contents/{}", collection.encoded())
 }
 
-/// The name of the table with the [change log](crate::documents::changes).
+/// The name of the table with the [change log](crate::documents::change_log).
 pub fn change_log_table(collection: &CollectionName) -> String {
     format!("changed/{}", collection.encoded())
 }

@@ -12,10 +12,10 @@ use bonsaidb_core::schema::{Schema, SerializedCollection, SerializedView, View};
 use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_store::{MemoryFolder, Options, Store};
 
+use crate::changes::retention::Retention;
 use crate::jobs::Jobs;
 use crate::options::KeyValuePersistence;
 use crate::progress::ProgressListener;
-use crate::transactions::retention::Retention;
 use crate::{Access, Engine, EngineOptions, Error, update_tables};
 
 #[derive(Clone)]

@@ -14,7 +14,7 @@ use bonsaidb_core::Error;
 use bonsaidb_core::connection::{
     AsyncLowLevelConnection, AsyncStorageConnection, Connection, HasSchema, Range,
 };
-use bonsaidb_local::{self as local, AsyncStorage, Watch};
+use bonsaidb_local::{self as local, AsyncStorage, ProgressTracker};
 use bonsaidb_maintenance::BackupsCommand;
 use bonsaidb_server::internal::lock;
 use serde::{Deserialize, Serialize};
@@ -99,7 +99,7 @@ impl Tasks {
         if list.tasks[index].ended.get().is_some() {
             list.tasks.remove(index);
         } else {
-            list.tasks[index].watch.cancel();
+            list.tasks[index].tracker.cancel();
         }
         Ok(())
     }
@@ -123,7 +123,7 @@ impl Tasks {
             request,
             started: Instant::now(),
             total: OnceLock::new(),
-            watch: Watch::default(),
+            tracker: ProgressTracker::default(),
             ended: OnceLock::new(),
         });
         list.tasks.push_back(Arc::clone(&task));
@@ -134,7 +134,7 @@ impl Tasks {
 impl Drop for Tasks {
     fn drop(&mut self) {
         for task in &lock(&self.list).tasks {
-            task.watch.cancel();
+            task.tracker.cancel();
         }
     }
 }
@@ -167,7 +167,7 @@ struct Task {
     started: Instant,
     /// The number of documents to copy, once it is counted.
     total: OnceLock<u64>,
-    watch: Watch,
+    tracker: ProgressTracker,
     ended: OnceLock<TaskResult>,
 }
 
@@ -185,11 +185,11 @@ impl Task {
             kind => self.maintain_databases(kind, storage, runtime),
         };
         // It runs view functions, which may panic.
-        let outcome = catch_unwind(AssertUnwindSafe(|| self.watch.during(work)));
+        let outcome = catch_unwind(AssertUnwindSafe(|| self.tracker.during(work)));
         let outcome = outcome.unwrap_or_else(|_| Err(Error::internal("the task panicked").into()));
         let seconds = self.started.elapsed().as_secs();
         if let Err(error) = &outcome
-            && !self.watch.is_cancelled()
+            && !self.tracker.is_cancelled()
         {
             tracing::error!(task = ?self.request.name, %error, "a task has failed");
         }
@@ -230,7 +230,7 @@ impl Task {
         let (state, detail) = match ended.map(|ended| &ended.outcome) {
             None => ("running", self.position()),
             Some(Ok(_)) => ("done", None),
-            Some(Err(_)) if self.watch.is_cancelled() => ("cancelled", self.position()),
+            Some(Err(_)) if self.tracker.is_cancelled() => ("cancelled", self.position()),
             Some(Err(error)) => ("failed", Some(error.to_string())),
         };
         let progress = if state == "done" {
@@ -261,7 +261,7 @@ impl Task {
 
     /// Describes the current position.
     fn position(&self) -> Option<String> {
-        let position = self.watch.position();
+        let position = self.tracker.position();
         let what = match self.request.name {
             Kind::Backup => "documents and keys copied",
             Kind::Compact => "rows copied",
@@ -273,7 +273,7 @@ impl Task {
 
     /// Returns the completed fraction, if the total is known. The total excludes key-value entries.
     fn progress(&self) -> Option<f64> {
-        let position = self.watch.position();
+        let position = self.tracker.position();
         let total = *self.total.get().filter(|total| **total > 0)?;
         #[allow(clippy::cast_precision_loss)] // two digits of it are shown
         let part = (position.count_before + position.count) as f64 / total as f64;

@@ -83,20 +83,20 @@ pub use bonsaidb_core as core;
 /// # fn main() -> Result<(), bonsaidb_local::Error> {
 /// # let folder = tempfile::tempdir()?;
 /// use bonsaidb_local::config::{Builder, StorageConfiguration};
-/// use bonsaidb_local::{Storage, Watch};
+/// use bonsaidb_local::{Storage, ProgressTracker};
 ///
 /// let storage = Storage::open(StorageConfiguration::new(folder.path()).with_schema::<()>()?)?;
-/// let watch = Watch::default();
-/// assert!(watch.during(|| storage.verify())?.is_empty());
-/// assert_eq!(watch.position().database, "_admin");
+/// let tracker = ProgressTracker::default();
+/// assert!(tracker.during(|| storage.verify())?.is_empty());
+/// assert_eq!(tracker.position().database, "_admin");
 ///
-/// watch.cancel(); // as another thread may do meanwhile
-/// assert!(watch.during(|| storage.verify()).is_err());
+/// tracker.cancel(); // as another thread may do meanwhile
+/// assert!(tracker.during(|| storage.verify()).is_err());
 /// # Ok(())
 /// # }
 /// ```
-pub use bonsaidb_engine::Watch;
-pub use bonsaidb_engine::{Error, Position, UnknownItem};
+pub use bonsaidb_engine::ProgressTracker;
+pub use bonsaidb_engine::{Error, ProgressPosition, UnknownItem};
 /// The virtual file system, for the files of the server and the command line.
 #[doc(hidden)]
 pub mod vfs {
@@ -122,9 +122,8 @@ pub use storage_id::StorageId;
 pub use unreadable::UnreadableDocument;
 pub use verify::Problem;
 
-use bonsaidb_engine::{
-    changeset, description, documents, jobs, kv, sort, sync, transactions, user_code,
-};
+use bonsaidb_engine::catalog::description;
+use bonsaidb_engine::{changes, changeset, documents, jobs, kv, sort, sync, user_code};
 use bonsaidb_store::varint;
 
 /// A result whose error is an [`Error`] by default.

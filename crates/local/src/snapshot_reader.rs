@@ -10,8 +10,8 @@ use bonsaidb_core::internal::request::change::TransactionsAfter;
 use bonsaidb_core::internal::request::page::Page;
 use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::schema::{CollectionName, SchemaName};
+use bonsaidb_engine::changes::gaps::Gap;
 use bonsaidb_engine::kv::Entry;
-use bonsaidb_engine::transactions::gaps::Gap;
 use bonsaidb_engine::write::IdCounters;
 use serde::{Deserialize, Serialize};
 

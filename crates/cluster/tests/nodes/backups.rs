@@ -13,7 +13,7 @@ use bonsaidb_core::keyvalue::KeyValue;
 use bonsaidb_core::schema::{Collection, SchemaName, SerializedCollection};
 use bonsaidb_local::config::Builder;
 use bonsaidb_local::vault::LocalVaultKeyStorage;
-use bonsaidb_local::{BackupLocation, Database, Error, Watch};
+use bonsaidb_local::{BackupLocation, Database, Error, ProgressTracker};
 use bonsaidb_maintenance::IncrementalBackups;
 use serde::{Deserialize, Serialize};
 use tempfile::tempdir;
@@ -171,10 +171,10 @@ fn a_series_copies_the_changes_and_the_history_of_a_remote_database() {
     let before = notes.last_transaction_id().unwrap().unwrap();
     all.remove(0).delete(&notes).unwrap();
     notes.delete_key("0").unwrap();
-    let watch = Watch::default();
-    watch.during(|| a.series(&folder).add()).unwrap();
+    let tracker = ProgressTracker::default();
+    tracker.during(|| a.series(&folder).add()).unwrap();
     assert_eq!(
-        (&*watch.position().database, watch.position().count),
+        (&*tracker.position().database, tracker.position().count),
         ("notes", 3)
     );
     assert_eq!(a.series(&folder).verify().unwrap(), []);

@@ -13,29 +13,30 @@ use bonsaidb_core::internal::request::query::{Aggregation, Query};
 use bonsaidb_core::schema::{Schematic, ViewName};
 use bonsaidb_store::{self as store, Scope};
 
-use super::kinds::KINDS;
 use super::recovery_marker;
-use super::table_setup::{
+use crate::catalog::description;
+use crate::catalog::index_kinds::KINDS;
+use crate::catalog::table_setup::{
     drop_damaged_indexes, plan_replicated_tables, update_local_tables, update_tables,
 };
-use super::unknown_schema::{self, UnknownItem};
+use crate::catalog::unknown_schema::{self, UnknownItem};
+use crate::changes::live::Dispatcher;
+use crate::changes::{TransactionLog, history};
 use crate::context::Context;
 use crate::documents::{self, Collection};
 use crate::housekeeping::Housekeeper;
 use crate::idempotency::IDEMPOTENCY_TABLE;
 use crate::index::Indexes;
 use crate::kv::KeyValueStore;
-use crate::live::Dispatcher;
 use crate::options::EngineOptions;
 use crate::query::Prepared;
 use crate::replica::ReplicaState;
 use crate::statistics::ViewStatistics;
 use crate::sync::lock;
 use crate::tables::{META_TABLE, replicated_table};
-use crate::transactions::{TransactionLog, history};
 use crate::views::ViewIndex;
 use crate::write::{PendingWrite, Writer};
-use crate::{Error, Result, description, encryption};
+use crate::{Error, Result, encryption};
 
 /// An open database. It dereferences to the [`Context`] that its parts share.
 pub struct Engine {
@@ -240,7 +241,7 @@ impl Engine {
         self.housekeeper.repairer.repair(); // The opening may have met some.
         self.live.attach(self);
         self.key_value.start()?;
-        super::sweeper::start(self);
+        super::expiry_sweeper::start(self);
         Ok(())
     }
 

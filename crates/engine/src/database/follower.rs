@@ -10,8 +10,8 @@ use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::internal::expr::evaluate::ChangedFields;
 use bonsaidb_store::{self as store, Entry, Plan, Read, Scope, TableId};
 
-use super::kinds::KINDS;
-use crate::documents::changes::{Before, Change, ChangeList};
+use crate::catalog::index_kinds::KINDS;
+use crate::documents::change_log::{Before, ChangeList, LoggedChange};
 use crate::documents::replaced;
 use crate::tables::{ABSENT, change_log_table, collection_of};
 
@@ -34,8 +34,8 @@ pub fn apply_remote_entry(plan: &mut Plan<'_>, entry: &Entry) -> Result<(), stor
         for id in ids {
             let stored = replaced.and_then(|_| plan.get(documents, id).ok());
             let change = match &stored {
-                Some(stored) => Change::new(id, stored.as_deref(), ChangedFields::ALL),
-                None => Change {
+                Some(stored) => LoggedChange::new(id, stored.as_deref(), ChangedFields::ALL),
+                None => LoggedChange {
                     id,
                     before: Before::Short, // Its row is unknown.
                     fields: ChangedFields::ALL,

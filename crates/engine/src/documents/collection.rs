@@ -20,7 +20,7 @@ use super::id_allocator::IdAllocator;
 use super::id_allocator::IdFilter;
 use crate::Result;
 use crate::compression::Compression;
-use crate::documents::changes::{self, ChangePosition};
+use crate::documents::change_log::{self, ChangePosition};
 use crate::documents::field_names::{FieldNames, field_names_table};
 use crate::documents::{Packing, packed, replaced};
 use crate::tables::{ABSENT, META_TABLE, change_log_table, id_keys, overflow_table, table_name};
@@ -71,7 +71,7 @@ pub struct Collection {
     pub packing: Packing,
     /// The size of an indexing batch, in bytes of documents.
     pub batch_bytes: usize,
-    /// The [change log](super::changes).
+    /// The [change log](super::change_log).
     pub changes: TableId,
     /// The [replaced rows](replaced).
     pub replaced: TableId,
@@ -208,7 +208,7 @@ impl Collection {
             return Ok(true);
         }
         let mut has_changed = false;
-        changes::visit(snapshot, self.changes, from, |_, _| {
+        change_log::visit(snapshot, self.changes, from, |_, _| {
             has_changed = true;
             Ok(ControlFlow::Break(()))
         })?;

@@ -10,7 +10,7 @@ use bonsaidb_core::{self as core, NewerDocument};
 use bonsaidb_store::{Plan, Snapshot};
 
 use super::{Packing, packed};
-use crate::description::Description;
+use crate::catalog::description::Description;
 use crate::{Error, Result, user_code};
 
 /// The guard of one collection.

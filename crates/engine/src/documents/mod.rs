@@ -1,6 +1,6 @@
 //! The documents of a collection: row format, reads, id assignment and the change log.
 
-pub mod changes;
+pub mod change_log;
 mod collection;
 mod downgrade;
 mod expiry_index;

@@ -1,7 +1,7 @@
 //! The rows that changes have replaced, from which an `#[index]` derives the former keys of a short document. That saves it a
 //! [reverse index](crate::views), which would be as large as its entries.
 //!
-//! The table has the keys of the [change log](super::changes), and is trimmed apart from it: a view that is never queried must not retain
+//! The table has the keys of the [change log](super::change_log), and is trimmed apart from it: a view that is never queried must not retain
 //! deleted documents. A row has, for some changes of its piece, their number (varint), a length (varint) and the replaced row. One that is
 //! missing costs a scan of the index.
 
@@ -9,7 +9,7 @@ use bonsaidb_core::schema::view::{self, ViewKind};
 use bonsaidb_core::schema::{CollectionName, Qualified, Schematic};
 use bonsaidb_store::{Read, Snapshot, TableId};
 
-use super::changes::ChangePosition;
+use super::change_log::ChangePosition;
 use crate::tables::ABSENT;
 use crate::{Error, Result, varint};
 

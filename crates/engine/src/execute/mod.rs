@@ -22,17 +22,17 @@ use bonsaidb_store::Snapshot;
 
 #[cfg(feature = "access")]
 use self::restricted::Restricted;
+use crate::changes::live::FilterHash;
 use crate::cursor::{distinct, documents};
 use crate::database::Engine;
 use crate::limits::{Budget, PageCapacity};
-use crate::live::FilterHash;
 #[cfg(feature = "access")]
 use crate::rules::Actor;
 use crate::sync::WaitPolicy;
 use crate::tables::{META_TABLE, greatest_id_key, read_row};
 use crate::views::{Expired, Reads};
 use crate::write::{PendingWrite, Submitted, Write};
-use crate::{Cursor, Error, Fold, Result, transactions};
+use crate::{Cursor, Error, Fold, Result, changes};
 
 /// The limits of a caller that can be applied only while a request runs.
 pub trait Policy {
@@ -182,7 +182,7 @@ impl<'a> Access<'a> {
             }
             Request::DeleteSelected(query) => self.delete_selected(&query)?.into(),
             Request::ListTransactions(first, limit) => {
-                transactions::list(&engine.store.snapshot()?, log.table, first, limit)?.into()
+                changes::list(&engine.store.snapshot()?, log.table, first, limit)?.into()
             }
             Request::FollowTransactions {
                 after,

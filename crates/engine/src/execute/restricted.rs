@@ -20,8 +20,8 @@ use bonsaidb_store::Snapshot;
 
 use super::{Access, Policy};
 use crate::limits::{Budget, PageCapacity};
+use crate::query::scope::unknown_scope;
 use crate::rules::{Actor, Rights, confine_view_query};
-use crate::scope::unknown_scope;
 use crate::{Cursor, Error, Result, redact_changes};
 
 pub(super) struct Restricted<'a> {

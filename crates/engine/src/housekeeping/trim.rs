@@ -6,14 +6,14 @@ use std::sync::{Arc, Mutex, TryLockError};
 
 use bonsaidb_store::{Plan, Scope, TableId};
 
+use crate::changes::gaps;
+use crate::changes::retention::{self, HISTORY_SEGMENTS, SEGMENTS, Segment};
 use crate::context::Context;
-use crate::documents::changes::ChangePosition;
+use crate::documents::change_log::ChangePosition;
 use crate::idempotency;
 use crate::index::Indexes;
 use crate::sync::lock;
 use crate::tables::{ABSENT, intact_keys};
-use crate::transactions::gaps;
-use crate::transactions::retention::{self, HISTORY_SEGMENTS, SEGMENTS, Segment};
 use crate::{Error, Result};
 
 /// The most rows that one transaction deletes. Small batches cause many checkpoints; large ones delay the syncs of

@@ -25,10 +25,10 @@ use bonsaidb_store::{Direction, Plan, Read, Snapshot, TableId};
 
 use super::checksum::checksum;
 use super::{Record, SlotKey, slot_key};
+use crate::changes::retention;
 use crate::documents::overflow;
 use crate::documents::packing::PLAIN;
 use crate::tables::{continue_if, scan};
-use crate::transactions::retention;
 use crate::{Error, Result, varint};
 
 /// The table of idempotency records.

@@ -7,11 +7,11 @@ use std::ops::ControlFlow;
 use bonsaidb_core::document::{DocumentId, Header, OwnedDocument};
 use bonsaidb_store::{Read, Snapshot, TableId};
 
-use crate::documents::changes::{self, Before, Change, ChangePosition};
+use crate::documents::change_log::{self, Before, ChangePosition, LoggedChange};
 use crate::documents::packed::UNKNOWN;
 use crate::documents::replaced::ReplacedRows;
 use crate::documents::{Collection, packed};
-use crate::index::{IndexProgress, multi_get};
+use crate::index::{IndexPosition, multi_get};
 use crate::{Error, Result};
 
 /// Returns the most documents in a batch. The byte limit is not enough: short and deleted documents take memory too.
@@ -38,7 +38,7 @@ pub enum Replaced {
 /// The part of the change log that an index reads.
 pub struct Interest<'a> {
     /// Returns whether a change can affect the index.
-    pub is_affected: &'a dyn Fn(Change<'_>) -> Result<bool>,
+    pub is_affected: &'a dyn Fn(LoggedChange<'_>) -> Result<bool>,
     /// The rows that it needs of these changes.
     pub replaced: Replaced,
 }
@@ -58,7 +58,7 @@ pub struct Batch<S> {
     pub is_last: bool,
 }
 
-impl<S: AsMut<IndexProgress>> Batch<S> {
+impl<S: AsMut<IndexPosition>> Batch<S> {
     /// Reads the next batch after the cursor of `state`.
     pub fn read(snapshot: &Snapshot, collection: &Collection, state: S) -> Result<Self> {
         let interest = Interest {
@@ -126,7 +126,7 @@ impl<S: AsMut<IndexProgress>> Batch<S> {
         let mut loader = DocumentLoader::default();
         let mut is_last = true;
         let from = next.as_mut().next_change;
-        changes::visit(snapshot, collection.changes, from, |at, change| {
+        change_log::visit(snapshot, collection.changes, from, |at, change| {
             if !(interest.is_affected)(change)? {
                 return Ok(ControlFlow::Continue(()));
             }

@@ -5,13 +5,13 @@
 //! snapshot shows it without the schema. The engine then builds, trims, replicates and verifies its indexes. Queries are specific to the
 //! kind, and find their index by [`Indexes::of_type`].
 //!
-//! A lazy index stores an [`IndexProgress`], its *cursor*. It catches up by reading a [`Batch`], and committing the
-//! batch's effects together with the next cursor. It rebuilds by [restarting](IndexProgress::restart) the cursor. Only
+//! A lazy index stores an [`IndexPosition`], its *cursor*. It catches up by reading a [`Batch`], and committing the
+//! batch's effects together with the next cursor. It rebuilds by [restarting](IndexPosition::restart) the cursor. Only
 //! views can be eager, that is, written by transactions.
 
 pub mod batch;
 pub mod multi_get;
-mod progress;
+mod position;
 pub(crate) mod single_flight;
 
 use std::any::Any;
@@ -21,11 +21,11 @@ pub use batch::{Batch, Changed, Interest, Replaced};
 use bonsaidb_core::document::Header;
 use bonsaidb_core::schema::{CollectionName, Schematic, ViewName};
 use bonsaidb_store::{DamagedPage, Plan, Scope, Snapshot, TableId};
-pub use progress::IndexProgress;
+pub use position::IndexPosition;
 
 use crate::Result;
 use crate::context::Context;
-use crate::documents::changes::ChangePosition;
+use crate::documents::change_log::ChangePosition;
 use crate::statistics::ViewStatistics;
 use crate::tables::has_at_most;
 

@@ -16,10 +16,10 @@ use super::command::{self, Change};
 use super::entry::{Entry, SHORT_KEY_BYTES, row_key, row_key_of, short_row_key};
 use super::snapshot::KvSnapshot;
 use super::tables::{EXPIRATIONS_TABLE, KEYS_TABLE, KvTables};
+use crate::changes::notifier::Notifier;
 use crate::context::Context;
 use crate::sync::{Latch, LatchGuard, WaitPolicy, lock};
 use crate::tables::{ABSENT, continue_if, has_rows, replicated_table, split_row_key};
-use crate::transactions::notifier::Notifier;
 use crate::{Error, Result};
 
 /// The key-value store of one database.

@@ -14,10 +14,10 @@ use super::cache::{Changes, Key};
 use super::entry::{Entry, decode_time, encode_time};
 use super::store::{damaged, now};
 use super::transaction::{evaluate, row_keys};
+use crate::changes::{KeyRecord, history};
 use crate::changeset::{Changeset, KEYS, key_of};
 use crate::context::Context;
 use crate::tables::{ABSENT, has_row, scan};
-use crate::transactions::{KeyRecord, history};
 use crate::{Error, Result};
 
 /// The table of entries.

@@ -9,13 +9,13 @@ use std::sync::{Arc, Mutex, Weak};
 pub use cluster_hooks::{ClusterHooks, DroppedFields};
 pub use persistence::{KeyValuePersistence, PersistenceThreshold};
 
+use crate::changes::retention::Retention;
 use crate::compression::Compression;
 use crate::documents::IdFilter;
 use crate::jobs::Jobs;
 use crate::progress::{
     CompactionProgress, IndexingProgress, ProgressListener, VerificationProgress,
 };
-use crate::transactions::retention::Retention;
 
 /// The options of an [`Engine`](crate::Engine).
 #[derive(Clone)]

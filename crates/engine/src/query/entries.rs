@@ -13,7 +13,7 @@ use super::order::{SortOrder, SortPosition};
 use super::plan::Strategy;
 use super::prepared::Execution;
 use super::rows::Counters;
-use crate::sorter::{Merge, Records};
+use crate::sort::{Merge, Records};
 use crate::tables::ABSENT;
 use crate::views::{EntryRange, key_part};
 use crate::{Error, Result};

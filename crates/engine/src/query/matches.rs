@@ -12,7 +12,7 @@ use super::plan::Strategy;
 use super::prepared::Execution;
 use super::rows::{Extracted, RowReader, SCORE_BYTES, Stored, Wanted};
 use super::scope::ScopeTest;
-use crate::sorter::{Records, Sorted, Sorter};
+use crate::sort::{Records, Sorted, Sorter};
 use crate::sync::lock;
 use crate::tables::{ABSENT, continue_if};
 use crate::views::EntryRange;

@@ -27,7 +27,7 @@ mod prepared;
 mod reduce;
 mod rows;
 mod scanner;
-mod scope;
+pub(crate) mod scope;
 #[cfg(feature = "search")]
 mod search;
 mod suggest;

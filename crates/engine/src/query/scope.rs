@@ -1,12 +1,13 @@
-//! The test of a document against the scopes of a query. It is needed only where no index entry tells the scope.
+//! The test of a document against the scopes that access rules allow. A query needs it only where no index entry tells the scope.
 
+use bonsaidb_core::internal::expr::evaluate::{Contents, Evaluator, Predicate};
+use bonsaidb_core::schema::CollectionName;
 use bonsaidb_store::{Read, Snapshot};
 
 use super::bind::BoundQuery;
 use super::rows::Stored;
 use crate::documents::{Collection, packed};
-use crate::scope::{is_in_scope, unknown_scope};
-use crate::{Error, Result};
+use crate::{Error, Result, user_code};
 
 /// The scopes of a query, in one snapshot. Its work is not charged to the query, since it depends on other scopes.
 pub(super) struct ScopeTest<'a> {
@@ -56,6 +57,34 @@ impl ScopeTest<'_> {
             .or_else(|| self.bound.query.skip_unreadable.then_some(false))
             .ok_or_else(|| unknown_scope(&self.collection.name))
     }
+}
+
+/// Tests the scope of a document, also of one that does not decode. Returns `None` if that field cannot be read either.
+pub(crate) fn is_in_scope(
+    evaluator: &mut Evaluator,
+    scope: &Predicate,
+    id: &[u8],
+    contents: &[u8],
+) -> Option<bool> {
+    const WHAT: &str = "the scope of a document";
+    let decoded = user_code::call(WHAT, || {
+        evaluator.row(id, Contents::Plain(contents)).matches(scope)
+    });
+    decoded.ok().or_else(|| {
+        user_code::call(WHAT, || {
+            Ok::<_, bonsaidb_core::Error>(evaluator.salvage_match(scope, contents))
+        })
+        .ok()?
+    })
+}
+
+/// Returns the error for a document that may belong to any scope, and so cannot be named.
+pub(crate) fn unknown_scope(collection: &CollectionName) -> Error {
+    bonsaidb_core::Error::serialization(format_args!(
+        "the scope of a document of `{collection}` cannot be read: an operator can find it with \
+         `verify`"
+    ))
+    .into()
 }
 
 #[cfg(test)]

@@ -19,8 +19,8 @@ use bonsaidb_store::Read;
 use super::{Actor, Membership, MembershipIndex, MembershipView};
 use crate::context::Context;
 use crate::documents::Documents;
+use crate::query::scope::unknown_scope;
 use crate::redact::redact;
-use crate::scope::unknown_scope;
 use crate::{Error, Result, user_code};
 
 /// The memberships of the actor, by their collection and scope.

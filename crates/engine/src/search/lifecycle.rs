@@ -8,8 +8,8 @@ use super::manifest::{Identity, Manifest, main_table, segment_number};
 use super::state::State;
 use super::update::Update;
 use crate::context::Context;
-use crate::documents::changes::{self, ChangePosition};
-use crate::index::{Index, IndexProgress, fits_round};
+use crate::documents::change_log::{self, ChangePosition};
+use crate::index::{Index, IndexPosition, fits_round};
 use crate::statistics::{BEHIND_MAX, ViewStatistics};
 use crate::tables::{drop_tables, has_at_most};
 use crate::{Result, user_code};
@@ -20,7 +20,7 @@ const LONG_BACKLOG: u64 = 1_024;
 const RETAINED_CHANGES_MIN: usize = 65_536;
 
 impl SearchIndex {
-    fn progress(&self, snapshot: &Snapshot) -> Result<IndexProgress> {
+    fn progress(&self, snapshot: &Snapshot) -> Result<IndexPosition> {
         Ok(match (self.state(), self.table) {
             (Some(state), _) => state.current.progress.clone(),
             (None, Some(table)) => Manifest::read_progress(snapshot, table)?,
@@ -71,7 +71,7 @@ impl Index for SearchIndex {
         };
         if flight.is_some() {
             let backlog =
-                changes::count_affecting(&snapshot, collection.changes, first, &self.fields)?;
+                change_log::count_affecting(&snapshot, collection.changes, first, &self.fields)?;
             if backlog >= RETAINED_CHANGES_MIN
                 && has_at_most(&snapshot, collection.documents, backlog / 2)?
             {

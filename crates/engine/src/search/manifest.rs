@@ -7,8 +7,8 @@ use bonsaidb_core::schema::{CollectionName, Qualified};
 use bonsaidb_search::{Analyzer, Deletions, Location, Segment, SegmentInfo};
 use bonsaidb_store::{LogIndex, Plan, Read, Snapshot, TableId};
 
-use crate::documents::changes::ChangePosition;
-use crate::index::IndexProgress;
+use crate::documents::change_log::ChangePosition;
+use crate::index::IndexPosition;
 use crate::tables::SEARCH_PREFIX;
 use crate::{Error, Result, varint};
 
@@ -81,7 +81,7 @@ impl Identity {
 /// A state of an index. In a stored one, all segments have tables.
 #[derive(Clone)]
 pub(super) struct Manifest {
-    pub progress: IndexProgress,
+    pub progress: IndexPosition,
     pub segments: Vec<Segment>,
 }
 
@@ -89,13 +89,13 @@ impl Manifest {
     /// Returns the state before a build.
     pub fn empty(index: LogIndex) -> Self {
         Self {
-            progress: IndexProgress::restart(index),
+            progress: IndexPosition::restart(index),
             segments: Vec::new(),
         }
     }
 
     /// Reads only the cursor.
-    pub fn read_progress(snapshot: &Snapshot, table: TableId) -> Result<IndexProgress> {
+    pub fn read_progress(snapshot: &Snapshot, table: TableId) -> Result<IndexPosition> {
         split_progress(&mut &*snapshot.get(table, MANIFEST_KEY)?.unwrap_or_default())
             .ok_or_else(damaged)
     }
@@ -176,9 +176,9 @@ impl Manifest {
     }
 }
 
-fn split_progress(row: &mut &[u8]) -> Option<IndexProgress> {
-    Some(IndexProgress {
-        scan_from: IndexProgress::split_scan_position(row)?,
+fn split_progress(row: &mut &[u8]) -> Option<IndexPosition> {
+    Some(IndexPosition {
+        scan_from: IndexPosition::split_scan_position(row)?,
         next_change: ChangePosition::decode(row.split_off(..16)?)?,
     })
 }

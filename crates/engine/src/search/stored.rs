@@ -12,7 +12,7 @@ use bonsaidb_store::{Read, Scope, Snapshot, TableId};
 
 use super::extract::{Extractor, weights};
 use super::manifest::{DEFINITION_KEY, Identity, Manifest, main_table, segment_number};
-use crate::documents::{Packing, changes, packed};
+use crate::documents::{Packing, change_log, packed};
 use crate::index::{Changed, StoredIndex};
 use crate::tables::{ABSENT, change_log_table, has_row, replicated_table, table_name};
 use crate::{Error, Result};
@@ -61,11 +61,11 @@ impl StoredSearch {
             snapshot.find_table(&change_log_table(&self.name.collection), Scope::Node),
             HashSet::new(),
         );
-        changes::visit(
+        change_log::visit(
             snapshot,
             log.unwrap_or(ABSENT),
             progress.next_change,
-            |_, changes::Change { id, .. }| {
+            |_, change_log::LoggedChange { id, .. }| {
                 changed.extend(progress.has_scanned(id).then(|| id.to_vec()));
                 Ok(ControlFlow::Continue(()))
             },

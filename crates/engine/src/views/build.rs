@@ -1,6 +1,6 @@
 //! The build of a view (a map/reduce index), which scans all documents in id order and bulk-loads their entries.
 //!
-//! A large build [sorts](crate::sorter) all its rows, and [bulk-loads](bonsaidb_store::Database::import) them in key order. That bypasses
+//! A large build [sorts](crate::sort) all its rows, and [bulk-loads](bonsaidb_store::Database::import) them in key order. That bypasses
 //! the WAL and memtables, and writes each page once.
 //!
 //! 1. The cursor never passes an unindexed document.
@@ -16,7 +16,7 @@ use bonsaidb_core::find::SortMethod;
 use bonsaidb_store::{Import, Plan, Snapshot, TableId, Usage};
 
 use crate::index::Batch;
-use crate::sorter::{Records, Sorted, Sorter};
+use crate::sort::{Records, Sorted, Sorter};
 use crate::tables::{has_rows, scan};
 use crate::views::entry::{Layout, key_part};
 use crate::views::index::Tables;

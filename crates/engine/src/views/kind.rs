@@ -8,8 +8,8 @@ use bonsaidb_core::schema::{CollectionName, Schematic};
 use bonsaidb_store::{Scope, Snapshot};
 
 use crate::Result;
+use crate::catalog::description::{Description, view_row};
 use crate::context::Context;
-use crate::description::{Description, view_row};
 use crate::index::{Index, IndexKind, StoredIndex, TableUpdate};
 use crate::tables::{ABSENT, has_rows};
 use crate::views::index::Tables;

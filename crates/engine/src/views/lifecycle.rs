@@ -9,7 +9,7 @@ use bonsaidb_core::schema::view::ViewKind;
 use bonsaidb_store::{DamagedPage, Snapshot, TableId};
 
 use crate::context::Context;
-use crate::documents::changes::ChangePosition;
+use crate::documents::change_log::ChangePosition;
 use crate::index::{Index, fits_round};
 use crate::statistics::{BEHIND_MAX, ViewStatistics};
 use crate::tables::{count_rows, has_at_most};

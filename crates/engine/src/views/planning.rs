@@ -12,7 +12,7 @@ use bonsaidb_store::{Snapshot, TableId};
 use super::reduce::Reduction;
 use super::{EntryRange, Reads, TreeReader, ViewIndex, ViewSnapshot};
 use crate::context::Context;
-use crate::documents::changes;
+use crate::documents::change_log;
 use crate::index::CHANGES_MAX;
 use crate::tables::{ABSENT, continue_if, scan};
 use crate::{Error, Result};
@@ -107,7 +107,7 @@ impl ViewIndex {
                 .filter(|state| state.cursor.scan_from.is_none())
                 .ok_or_else(outdated)?;
             let log = context.collection(&self.name.collection)?.changes;
-            changes::visit(index, log, state.cursor.next_change, |_, change| {
+            change_log::visit(index, log, state.cursor.next_change, |_, change| {
                 if self.fields.is_affected_by(change.fields) {
                     add(change.id)
                 } else {

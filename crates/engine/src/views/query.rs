@@ -16,7 +16,7 @@ use bonsaidb_store::{Read, Snapshot, TableId};
 use crate::context::Context;
 use crate::documents::packed::REVISION_BYTES;
 use crate::documents::packed::UNKNOWN;
-use crate::documents::{Documents, Hidden, changes, direction};
+use crate::documents::{Documents, Hidden, change_log, direction};
 use crate::limits::{Budget, PageCapacity};
 use crate::tables::continue_if;
 use crate::views::ViewIndex;
@@ -238,11 +238,11 @@ impl ViewIndex {
         };
         let (mut has_changed, mut searched) = (false, 0);
         let log = context.collection(&self.name.collection)?.changes;
-        changes::visit(
+        change_log::visit(
             snapshot,
             log,
             state.cursor.next_change,
-            |_, changes::Change { id, .. }| {
+            |_, change_log::LoggedChange { id, .. }| {
                 searched += 1;
                 if searched > SEARCHED_CHANGES_MAX && context.options.read_only {
                     return Err(outdated());

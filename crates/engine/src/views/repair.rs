@@ -7,9 +7,9 @@ use std::sync::atomic::Ordering;
 
 use bonsaidb_store::{DamagedPage, Read, Scope, Snapshot, TableId};
 
+use crate::catalog::description::{Description, view_row};
 use crate::context::Context;
-use crate::description::{Description, view_row};
-use crate::index::{Batch, IndexProgress};
+use crate::index::{Batch, IndexPosition};
 use crate::tables::drop_tables;
 use crate::views::index::Tables;
 use crate::views::mapping::map_all;
@@ -58,7 +58,7 @@ impl ViewIndex {
         self.current_before.store(UNCACHED, Ordering::SeqCst);
         let tables = context.store.derive(|plan| {
             plan.use_reserve();
-            let cursor = IndexProgress::restart(plan.index());
+            let cursor = IndexPosition::restart(plan.index());
             let state = State {
                 version,
                 policy: self.policy,
@@ -85,7 +85,7 @@ impl ViewIndex {
         {
             return Err(self.damaged_entry());
         }
-        let mut cursor = IndexProgress::restart(snapshot.index());
+        let mut cursor = IndexPosition::restart(snapshot.index());
         while cursor.scan_from.is_some() {
             let batch = Batch::read(snapshot, collection, cursor)?;
             for (id, emissions) in map_all(self, context, &batch.documents)? {

@@ -8,7 +8,7 @@ use bonsaidb_store::Snapshot;
 
 use crate::context::Context;
 use crate::documents::Collection;
-use crate::documents::changes::{self, ChangePosition};
+use crate::documents::change_log::{self, ChangePosition};
 use crate::index::{Index, ROUND_DOCUMENTS_MAX};
 use crate::tables::has_at_most;
 use crate::views::{State, ViewIndex};
@@ -97,7 +97,7 @@ fn backlog(
     state: &State,
 ) -> Result<usize> {
     let from = state.cursor.next_change;
-    changes::count_affecting(snapshot, collection.changes, from, &index.fields)
+    change_log::count_affecting(snapshot, collection.changes, from, &index.fields)
 }
 
 #[cfg(test)]
@@ -144,7 +144,7 @@ mod tests {
     fn changes_kept(db: &TestDatabase) -> usize {
         let snapshot = db.store.snapshot().unwrap();
         let collection = db.collection(&Note::collection_name()).unwrap();
-        changes::count(&snapshot, collection.changes, ChangePosition::default()).unwrap()
+        change_log::count(&snapshot, collection.changes, ChangePosition::default()).unwrap()
     }
 
     /// Regression: an unqueried lazy view retained the change log forever.

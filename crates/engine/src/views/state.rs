@@ -2,14 +2,14 @@
 //! indexing progress.
 //!
 //! Format `08`, or `09` if keys are derived ‖ version, 8 ‖ policy, 1 ‖ generation, 4 ‖ last log index read, 8 ‖
-//! [cursor](IndexProgress::push). Numbers are little-endian.
+//! [cursor](IndexPosition::push). Numbers are little-endian.
 
 use bonsaidb_core::schema::ViewName;
 use bonsaidb_core::schema::view::ViewUpdatePolicy;
 use bonsaidb_store::{self as store, LogIndex, Read, Snapshot, TableId};
 
-use crate::documents::changes::ChangePosition;
-use crate::index::IndexProgress;
+use crate::documents::change_log::ChangePosition;
+use crate::index::IndexPosition;
 use crate::{Error, Result};
 
 /// The node-local table with the states of lazy views.
@@ -28,15 +28,15 @@ pub struct State {
     pub policy: ViewUpdatePolicy,
     /// The number of the current set of tables.
     pub generation: u32,
-    pub cursor: IndexProgress,
+    pub cursor: IndexPosition,
     /// Whether the former keys of short documents are [derived](crate::documents::replaced).
     pub derives_keys: bool,
     /// The last transaction whose documents may be indexed. Beyond the cursor, it is unknown which of them are.
     pub read_until: LogIndex,
 }
 
-impl AsMut<IndexProgress> for State {
-    fn as_mut(&mut self) -> &mut IndexProgress {
+impl AsMut<IndexPosition> for State {
+    fn as_mut(&mut self) -> &mut IndexPosition {
         &mut self.cursor
     }
 }
@@ -45,7 +45,7 @@ impl State {
     /// Restarts the cursor, so that all documents are indexed again.
     pub(super) fn rescan(self, snapshot: &Snapshot) -> Self {
         Self {
-            cursor: IndexProgress::restart(snapshot.index()),
+            cursor: IndexPosition::restart(snapshot.index()),
             ..self
         }
     }
@@ -102,7 +102,7 @@ impl State {
         let (policy, rest) = rest.split_first()?;
         let (generation, rest) = rest.split_first_chunk()?;
         let (read_until, mut rest) = rest.split_first_chunk()?;
-        let scan_from = IndexProgress::split_scan_position(&mut rest)?;
+        let scan_from = IndexPosition::split_scan_position(&mut rest)?;
         let policy = match policy {
             0 => ViewUpdatePolicy::Lazy,
             1 => ViewUpdatePolicy::Eager,
@@ -114,7 +114,7 @@ impl State {
             version: u64::from_le_bytes(*version),
             policy,
             generation: u32::from_le_bytes(*generation),
-            cursor: IndexProgress {
+            cursor: IndexPosition {
                 scan_from,
                 next_change,
             },
@@ -140,7 +140,7 @@ mod tests {
                 version: 7,
                 policy: ViewUpdatePolicy::Unique,
                 generation: 3,
-                cursor: IndexProgress {
+                cursor: IndexPosition {
                     scan_from,
                     next_change: ChangePosition::of(9),
                 },

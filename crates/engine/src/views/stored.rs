@@ -10,7 +10,7 @@ use bonsaidb_core::schema::{Schematic, ViewName};
 use bonsaidb_store::{Direction, Read, Scope, Snapshot};
 
 use crate::Result;
-use crate::description::{Description, format_ids, view_row};
+use crate::catalog::description::{Description, format_ids, view_row};
 use crate::documents::Packing;
 use crate::index::StoredIndex;
 use crate::tables::{scan, table_name};

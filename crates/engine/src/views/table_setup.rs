@@ -14,10 +14,10 @@ use bonsaidb_core::schema::{Schematic, ViewName};
 use bonsaidb_store::{Plan, Scope, TableId};
 
 use crate::Result;
-use crate::description::{Description, view_row};
-use crate::documents::changes::ChangePosition;
+use crate::catalog::description::{Description, view_row};
+use crate::documents::change_log::ChangePosition;
 use crate::documents::replaced;
-use crate::index::IndexProgress;
+use crate::index::IndexPosition;
 use crate::tables::{drop_tables, has_rows, scan, table_name};
 use crate::views::{EAGER_VIEWS_TABLE, LAZY_VIEWS_TABLE, State};
 
@@ -136,7 +136,7 @@ impl ViewDefinition {
             version: self.version,
             policy: self.policy,
             generation,
-            cursor: IndexProgress {
+            cursor: IndexPosition {
                 scan_from: has_documents.then(Vec::new),
                 next_change: ChangePosition::after(plan.index()),
             },

@@ -16,7 +16,7 @@ use bonsaidb_core::schema::{Schematic, view};
 use bonsaidb_store::{self as store, Read, Scope, Snapshot, TableId};
 
 use crate::documents::packed::UNKNOWN;
-use crate::documents::{Packing, changes, packed};
+use crate::documents::{Packing, change_log, packed};
 use crate::tables::{change_log_table, continue_if, scan, table_name};
 use crate::views::entry::Layout;
 use crate::views::index::Tables;
@@ -188,7 +188,7 @@ impl StoredView {
         let table = snapshot.find_table(&change_log_table(&self.name.collection), Scope::Node);
         let mut changed = BTreeSet::new();
         if let Some(table) = table.filter(|_| !self.state.policy.is_eager()) {
-            changes::visit(
+            change_log::visit(
                 snapshot,
                 table,
                 self.state.cursor.next_change,

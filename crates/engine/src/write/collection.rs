@@ -17,12 +17,12 @@ use bonsaidb_pot::Dictionary;
 use bonsaidb_store::{Plan, Read, Snapshot};
 
 use super::constraints::{Constraints, Deferred};
+use crate::changes::history;
 use crate::changeset::{Changeset, key_of};
 use crate::context::Context;
 use crate::documents::IdAssigner;
-use crate::documents::changes::{Change, ChangeList};
+use crate::documents::change_log::{ChangeList, LoggedChange};
 use crate::documents::{Collection, overflow, packed};
-use crate::transactions::history;
 use crate::views::{DocumentWrite, EagerUpdates, ViewIndex};
 use crate::{Error, Result};
 
@@ -408,7 +408,7 @@ impl<'a> CollectionPlanner<'a> {
             // On a full disk, a deletion must need little space.
             let is_kept =
                 self.collection.keeps_replaced_row(fields) && !self.context.store.is_disk_full();
-            let change = Change::new(id, stored, fields);
+            let change = LoggedChange::new(id, stored, fields);
             self.changes.push(change, stored.filter(|_| is_kept));
             self.logged += 1;
         }

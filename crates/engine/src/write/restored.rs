@@ -8,8 +8,8 @@ use bonsaidb_store::{Plan, Snapshot};
 use serde::{Deserialize, Serialize};
 
 use crate::Result;
+use crate::catalog::description::raise_version;
 use crate::context::Context;
-use crate::description::raise_version;
 use crate::tables::{META_TABLE, id_keys, read_row};
 
 /// The extra state in a restore's transaction.

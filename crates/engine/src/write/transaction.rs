@@ -17,9 +17,9 @@ use super::restored::record_versions;
 use super::rewrites::{self, RewriteGuard};
 use super::work::Work;
 use super::{Restored, Writer};
+use crate::changes::{COLLECTIONS_MAX, Record, history};
 use crate::documents::natural_ids;
 use crate::sync::WaitPolicy;
-use crate::transactions::{COLLECTIONS_MAX, Record, history};
 use crate::views::build_eager_views;
 use crate::{Error, Result};
 

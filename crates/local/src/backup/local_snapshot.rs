@@ -9,9 +9,9 @@ use bonsaidb_core::internal::request::change::TransactionsAfter;
 use bonsaidb_core::internal::request::page::Page;
 use bonsaidb_core::keyvalue::Timestamp;
 use bonsaidb_core::schema::CollectionName;
+use bonsaidb_engine::changes::history;
 use bonsaidb_engine::limits::PageCapacity;
 use bonsaidb_engine::tables::{has_rows, stored_collections};
-use bonsaidb_engine::transactions::history;
 use bonsaidb_engine::write::IdCounters;
 use bonsaidb_store::{Read, Scope, Snapshot};
 

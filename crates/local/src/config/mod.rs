@@ -18,12 +18,12 @@ use bonsaidb_core::permissions::Permissions;
 use bonsaidb_core::schema::{Schema, SchemaName, Schematic};
 pub use bonsaidb_engine::Compression;
 use bonsaidb_engine::EngineOptions;
+use bonsaidb_engine::changes::retention::Retention;
 use bonsaidb_engine::jobs::Jobs;
 pub use bonsaidb_engine::progress::{
     BackupProgress, CompactionProgress, IndexingProgress, VerificationProgress,
 };
 pub(crate) use bonsaidb_engine::progress::{ProgressListener, ProgressReporter};
-use bonsaidb_engine::transactions::retention::Retention;
 pub use bonsaidb_engine::{KeyValuePersistence, PersistenceThreshold};
 use bonsaidb_store::Folder;
 pub use builder::Builder;

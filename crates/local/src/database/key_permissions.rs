@@ -12,7 +12,7 @@ use bonsaidb_core::internal::request::DataUse;
 use bonsaidb_core::permissions::bonsai::EncryptionKeyAction::{self, Decrypt, Encrypt};
 use bonsaidb_core::permissions::bonsai::encryption_key_resource_name;
 use bonsaidb_core::schema::CollectionName;
-use bonsaidb_engine::description::Description;
+use bonsaidb_engine::catalog::description::Description;
 use bonsaidb_engine::stored_schema;
 use bonsaidb_store::Snapshot;
 

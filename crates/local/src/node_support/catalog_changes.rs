@@ -9,8 +9,8 @@ use bonsaidb_store::{Scope, Snapshot};
 
 use crate::Result;
 use crate::catalog::CatalogEntry;
+use crate::changes::{self, TRANSACTIONS_TABLE, gaps};
 use crate::documents::{Packing, packed};
-use crate::transactions::{self, TRANSACTIONS_TABLE, gaps};
 
 /// Returns the entries that have changed after transaction `id` of `_admin`, with `None` for a deleted one. Returns `None` if
 /// one page of the transaction log does not have all those transactions.
@@ -25,7 +25,7 @@ pub fn catalog_changes(
     let Some(log) = admin.find_table(TRANSACTIONS_TABLE, Scope::Replicated) else {
         return Ok(None);
     };
-    let executed = transactions::list(admin, log, Some(id + 1), None)?;
+    let executed = changes::list(admin, log, Some(id + 1), None)?;
     if id > admin.sequence().as_u64() || executed.len() as u64 != gaps::count_after(admin, id)? {
         return Ok(None);
     }

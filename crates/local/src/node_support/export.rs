@@ -13,10 +13,10 @@ use bonsaidb_engine::tables::{read_row, table_name};
 use bonsaidb_store::{Scope, Snapshot};
 use serde_json::{Value, json};
 
+use crate::changes::{self, TRANSACTIONS_TABLE, gaps};
 use crate::description::Description;
 use crate::documents::{Packing, packed};
 use crate::kv::{Entry, KEYS_TABLE, row_key_of};
-use crate::transactions::{self, TRANSACTIONS_TABLE, gaps};
 use crate::{Result, Storage};
 
 impl Storage {
@@ -36,7 +36,7 @@ impl Storage {
             return Ok(0);
         };
         loop {
-            let page = match transactions::list(&snapshot, table, Some(id + 1), None) {
+            let page = match changes::list(&snapshot, table, Some(id + 1), None) {
                 Err(error) if error.is_damaged_data() => {
                     writeln!(
                         to,

@@ -10,7 +10,7 @@ use bonsaidb_core::connection::HasSession;
 use bonsaidb_core::internal::request::AsyncService;
 use bonsaidb_core::internal::request::change::WatchRequest;
 use bonsaidb_core::internal::request::{Request, Response, Service};
-use bonsaidb_engine::live::{FilterHash, Registration};
+use bonsaidb_engine::changes::live::{FilterHash, Registration};
 use bonsaidb_macros::twin;
 
 use crate::Database;

@@ -4,9 +4,9 @@ use bonsaidb_engine::tables::{change_log_table, stored_collections};
 use bonsaidb_store::{Scope, Snapshot, TableId};
 
 use super::Verifier;
-use crate::documents::changes::{self, ChangePosition};
+use crate::changes::{self, TRANSACTIONS_TABLE};
+use crate::documents::change_log::{self, ChangePosition};
 use crate::kv::{self, EXPIRATIONS_TABLE, KEYS_TABLE};
-use crate::transactions::{self, TRANSACTIONS_TABLE};
 use crate::{Error, Result};
 use bonsaidb_engine::idempotency::{self, IDEMPOTENCY_TABLE};
 
@@ -25,7 +25,7 @@ impl Verifier<'_> {
         }
         for (name, verify) in [
             (IDEMPOTENCY_TABLE, idempotency::verify as Verify),
-            (TRANSACTIONS_TABLE, transactions::verify),
+            (TRANSACTIONS_TABLE, changes::verify),
         ] {
             if let Some(table) = table(name) {
                 self.record_damage(verify(snapshot, table))?;
@@ -35,7 +35,7 @@ impl Verifier<'_> {
             let changes = snapshot.find_table(&change_log_table(&collection), Scope::Node);
             if let Some(changes) = changes {
                 let from = ChangePosition::default();
-                self.record_damage(changes::count(snapshot, changes, from).map(drop))?;
+                self.record_damage(change_log::count(snapshot, changes, from).map(drop))?;
             }
         }
         Ok(())

@@ -7,7 +7,7 @@ use bonsaidb_core::connection::{Connection, StorageConnection};
 use bonsaidb_core::permissions::Statement;
 use bonsaidb_core::permissions::bonsai::{collection_resource_name, parse_action_name};
 use bonsaidb_core::schema::Ref;
-use bonsaidb_engine::transactions::history;
+use bonsaidb_engine::changes::history;
 use bonsaidb_local::{RestoreOptions, Storage};
 use serde::{Deserialize, Serialize};
 

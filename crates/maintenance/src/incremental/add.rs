@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::schema::Qualified;
+use bonsaidb_engine::changes::retention;
 use bonsaidb_engine::changeset::State;
 use bonsaidb_engine::progress::ProgressReporter;
-use bonsaidb_engine::transactions::retention;
 use bonsaidb_local::Storage;
 use bonsaidb_local::config::BackupProgress;
 use bonsaidb_local::internal::shard_name::catalog_name;

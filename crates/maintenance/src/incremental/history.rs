@@ -3,9 +3,9 @@
 //! The database's before-images are sorted by key in memory-sized batches, and each batch becomes a run. A value is the
 //! transaction id (8 bytes, little-endian) and a tag: 0 for absent, 1 followed by the before-image, or 2 for damaged.
 
+use bonsaidb_engine::changes::gaps::Gap;
+use bonsaidb_engine::changes::history;
 use bonsaidb_engine::changeset::{KEYS, State, key_of};
-use bonsaidb_engine::transactions::gaps::Gap;
-use bonsaidb_engine::transactions::history;
 use bonsaidb_local::internal::{Omissions, Source};
 use serde::{Deserialize, Serialize};
 

@@ -50,7 +50,7 @@ use bonsaidb_core::permissions::bonsai::{
 use bonsaidb_core::schema::reductions::Shape;
 use bonsaidb_core::schema::view::ViewUpdatePolicy;
 use bonsaidb_core::schema::{CollectionName, SchemaName, ViewName, versions};
-use bonsaidb_engine::description::Description;
+use bonsaidb_engine::catalog::description::Description;
 use bonsaidb_engine::documents::{Packing, packed};
 pub use bonsaidb_engine::json::{from_id as id_json, from_key as key_json};
 use bonsaidb_engine::tables::{stored_collections, table_name};

@@ -13,14 +13,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bonsaidb_core::document::{DocumentId, Revision};
 use bonsaidb_core::schema::CollectionName;
+use bonsaidb_engine::changes::history::HISTORY_TABLE;
+use bonsaidb_engine::changes::{KeyRecord, TRANSACTIONS_TABLE, gaps};
 use bonsaidb_engine::documents::{Packing, overflow, packed};
 use bonsaidb_engine::idempotency::IDEMPOTENCY_TABLE;
 use bonsaidb_engine::kv::{self, EXPIRATIONS_TABLE, KEYS_TABLE};
 use bonsaidb_engine::tables::{
     META_TABLE, change_log_table, greatest_id_key, overflow_table, stored_collections, table_name,
 };
-use bonsaidb_engine::transactions::history::HISTORY_TABLE;
-use bonsaidb_engine::transactions::{KeyRecord, TRANSACTIONS_TABLE, gaps};
 use bonsaidb_engine::views::stored_views;
 use bonsaidb_local::Error;
 use bonsaidb_local::internal::id_above_counter;

@@ -12,7 +12,7 @@ use crate::Result;
 use crate::query::matches::{FETCHED_MAX, fetch};
 use crate::query::prepared::Execution;
 use crate::query::rows::{RowReader, SCORE_BYTES, Wanted};
-use crate::sorter::{Records, Sorted, Sorter};
+use crate::sort::{Records, Sorted, Sorter};
 
 struct Collector<'a> {
     execution: &'a Execution<'a>,

@@ -13,8 +13,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::changeset::{key_of, split_key};
 use crate::context::Context;
-use crate::documents::changes::{self, ChangePosition};
-use crate::index::{Batch, Changed, IndexProgress};
+use crate::documents::change_log::{self, ChangePosition};
+use crate::index::{Batch, Changed, IndexPosition};
 use crate::index::{Index, IndexKind, StoredIndex, TableUpdate};
 use crate::statistics::{BEHIND_MAX, ViewCounters, ViewStatistics};
 use crate::sync::lock;
@@ -39,15 +39,15 @@ struct WordIndex {
     updating: Mutex<()>,
 }
 
-struct Progress(IndexProgress);
+struct Progress(IndexPosition);
 
-impl AsMut<IndexProgress> for Progress {
-    fn as_mut(&mut self) -> &mut IndexProgress {
+impl AsMut<IndexPosition> for Progress {
+    fn as_mut(&mut self) -> &mut IndexPosition {
         &mut self.0
     }
 }
 
-fn put_cursor(plan: &mut Plan<'_>, table: TableId, cursor: &IndexProgress) {
+fn put_cursor(plan: &mut Plan<'_>, table: TableId, cursor: &IndexPosition) {
     let mut row = Vec::new();
     cursor.push(&mut row);
     plan.put(table, CURSOR_KEY.to_vec(), row);
@@ -65,11 +65,11 @@ impl WordIndex {
         })
     }
 
-    fn cursor(&self, snapshot: &Snapshot) -> IndexProgress {
+    fn cursor(&self, snapshot: &Snapshot) -> IndexPosition {
         let row = snapshot.get(self.table, CURSOR_KEY).unwrap().unwrap();
         let mut rest = &row[..];
-        IndexProgress {
-            scan_from: IndexProgress::split_scan_position(&mut rest).unwrap(),
+        IndexPosition {
+            scan_from: IndexPosition::split_scan_position(&mut rest).unwrap(),
             next_change: ChangePosition::decode(rest).unwrap(),
         }
     }
@@ -125,7 +125,7 @@ impl IndexKind for Words {
                 Some(table) if !is_wanted => plan.drop_table(table)?,
                 None if is_wanted && scope == Scope::Node => {
                     let table = plan.table(TABLE, scope)?;
-                    put_cursor(plan, table, &IndexProgress::restart(plan.index()));
+                    put_cursor(plan, table, &IndexPosition::restart(plan.index()));
                 }
                 _ => {}
             }
@@ -269,7 +269,7 @@ fn the_change_log_is_retained_until_the_index_has_caught_up() {
     let retained = || {
         db.housekeeper.trimmer.trim().unwrap();
         let log = db.collection(&Article::collection_name()).unwrap().changes;
-        changes::count(
+        change_log::count(
             &db.store.snapshot().unwrap(),
             log,
             ChangePosition::default(),
@@ -309,7 +309,7 @@ fn a_dropped_index_is_rebuilt_in_the_background() {
 fn a_successor_engine_shares_the_index() {
     let db = two_articles();
     let successor =
-        super::Engine::open("test", &db.schematic, &db.store, &db.options, Some(&db)).unwrap();
+        crate::Engine::open("test", &db.schematic, &db.store, &db.options, Some(&db)).unwrap();
     let [old, new] =
         [&db.indexes, &successor.indexes].map(|indexes| indexes.iter().next().unwrap());
     assert!(Arc::ptr_eq(old, new));

@@ -11,7 +11,7 @@ use std::time::Duration;
 use bonsaidb_store::environment;
 use bonsaidb_store::{Direction, Read, TableId};
 
-use super::damaged;
+use super::record::damaged;
 use crate::{Error, Result};
 
 /// The key prefix of segments in the meta table. The last id follows, 8 bytes big-endian.

@@ -1,6 +1,9 @@
 //! The registry of index types, such as map/reduce views, and the listing, migration and dropping of indexes across all
 //! types.
 
+#[cfg(test)]
+mod tests;
+
 use bonsaidb_core::schema::Schematic;
 use bonsaidb_store::{Plan, Scope, Snapshot};
 
@@ -10,11 +13,11 @@ use crate::search::FullText;
 use crate::views::MapReduce;
 
 /// All kinds of index in this build. A new kind needs only a line here.
-pub(super) const KINDS: &[&dyn IndexKind] = &[
+pub(crate) const KINDS: &[&dyn IndexKind] = &[
     &MapReduce,
     &FullText,
     #[cfg(test)]
-    &super::tests::Words,
+    &tests::Words,
 ];
 
 /// Returns whether a table holds index entries that the store should prefix-compress.

@@ -1,7 +1,7 @@
 //! A handle with which another thread reads the progress of a running backup, restore, verification or compaction, and
 //! cancels it.
 //!
-//! [`Watch::during`] installs the watch in a thread-local, where progress reporters find it.
+//! [`ProgressTracker::during`] installs the tracker in a thread-local, where progress reporters find it.
 
 use std::cell::RefCell;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -10,23 +10,23 @@ use std::sync::{Arc, Mutex};
 use crate::sync::lock;
 
 thread_local! {
-    static CURRENT: RefCell<Option<Watch>> = const { RefCell::new(None) };
+    static CURRENT: RefCell<Option<ProgressTracker>> = const { RefCell::new(None) };
 }
 
 /// Clones share the progress and the cancellation flag.
 #[derive(Clone, Debug, Default)]
-pub struct Watch(Arc<State>);
+pub struct ProgressTracker(Arc<State>);
 
 #[derive(Debug, Default)]
 struct State {
     is_cancelled: AtomicBool,
-    position: Mutex<Position>,
+    position: Mutex<ProgressPosition>,
 }
 
-/// The progress of a watched call.
+/// The progress of a tracked call.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Position {
+pub struct ProgressPosition {
     /// The current database; empty at the start.
     pub database: String,
     /// The work done in this database: documents and keys copied, or rows read.
@@ -35,11 +35,11 @@ pub struct Position {
     pub count_before: u64,
 }
 
-impl Watch {
-    /// Runs `work` under this watch. Work that it delegates to other threads is not tracked.
+impl ProgressTracker {
+    /// Runs `work` under this tracker. Work that it delegates to other threads is not tracked.
     pub fn during<T>(&self, work: impl FnOnce() -> T) -> T {
-        /// Restores the previous watch, even after a panic.
-        struct RestoreOnDrop(Option<Watch>);
+        /// Restores the previous tracker, even after a panic.
+        struct RestoreOnDrop(Option<ProgressTracker>);
 
         impl Drop for RestoreOnDrop {
             fn drop(&mut self) {
@@ -63,7 +63,7 @@ impl Watch {
     }
 
     /// Returns the progress so far.
-    pub fn position(&self) -> Position {
+    pub fn position(&self) -> ProgressPosition {
         lock(&self.0.position).clone()
     }
 
@@ -77,7 +77,7 @@ impl Watch {
     }
 }
 
-/// Returns the watch of this thread.
-pub(crate) fn current() -> Option<Watch> {
+/// Returns the tracker of this thread.
+pub(crate) fn current() -> Option<ProgressTracker> {
     CURRENT.with_borrow(Clone::clone)
 }

@@ -7,9 +7,9 @@ use bonsaidb_core::schema::view::ViewUpdatePolicy::Unique;
 use bonsaidb_core::schema::{CollectionName, Schematic, ViewName};
 use bonsaidb_store::Snapshot;
 
-use super::kinds::stored_indexes;
+use super::description::Description;
+use super::index_kinds::stored_indexes;
 use crate::Result;
-use crate::description::Description;
 use crate::tables::{has_rows, stored_collections};
 use crate::views::stored_views;
 
@@ -49,7 +49,7 @@ impl Display for UnknownItem {
 }
 
 /// Lists and logs the unknown items, before the tables are migrated.
-pub(super) fn find(
+pub(crate) fn find(
     database: &str,
     snapshot: &Snapshot,
     schematic: &Schematic,

@@ -16,7 +16,7 @@ use super::predicate_index::{Entry, PredicateIndex};
 use super::{FilterHash, Waiters};
 use crate::context::Context;
 use crate::documents::Documents;
-use crate::scope::is_in_scope;
+use crate::query::scope::is_in_scope;
 use crate::{Result, user_code};
 
 /// The estimated memory that the subscriptions of one owner may take, and those of all owners.

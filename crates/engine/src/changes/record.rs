@@ -9,15 +9,6 @@
 //! A long record is split into pieces, because writes to neighbouring rows would copy it repeatedly. The first piece's
 //! key is the transaction id, 8 bytes big-endian; the others append their number, 4 bytes big-endian.
 
-pub mod epoch;
-pub mod gaps;
-pub mod history;
-mod log;
-pub mod notifier;
-pub mod retention;
-#[cfg(feature = "access")]
-mod snapshot_cipher;
-
 use std::collections::HashMap;
 use std::iter::Peekable;
 
@@ -25,8 +16,8 @@ use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::transaction::{ChangedDocument, ChangedKey, Changes, DocumentChanges};
 use bonsaidb_store::{Entries, Plan, Snapshot, TableId};
-pub use log::{TransactionLog, list};
 
+use super::gaps;
 use crate::tables::{scan, split_row_key, stored_collections};
 use crate::varint;
 use crate::{Error, Result};
@@ -40,13 +31,13 @@ const DOCUMENTS: u8 = 3;
 const RUN_MAX: u64 = 16_383;
 
 /// A record of changed keys.
-const KEYS: u8 = 2;
+pub(super) const KEYS: u8 = 2;
 
 /// The typical overhead of a changed document, beyond its id.
-const OVERHEAD_BYTES: usize = 2;
+pub(super) const OVERHEAD_BYTES: usize = 2;
 
 /// The length of a piece, with which a row takes eight pages of the file.
-const PIECE_BYTES: usize = 32_000;
+pub(super) const PIECE_BYTES: usize = 32_000;
 
 /// The greatest number of distinct collections in one transaction.
 pub const COLLECTIONS_MAX: usize = 1 << 16;
@@ -164,13 +155,16 @@ pub fn verify(snapshot: &Snapshot, transactions: TableId) -> Result<()> {
     Ok(())
 }
 
-fn collections(snapshot: &Snapshot) -> HashMap<TableId, CollectionName> {
+pub(super) fn collections(snapshot: &Snapshot) -> HashMap<TableId, CollectionName> {
     let collections = stored_collections(snapshot);
     collections.map(|(name, table)| (table, name)).collect()
 }
 
 /// Decodes a record.
-fn changes(record: &[u8], collections: &HashMap<TableId, CollectionName>) -> Result<Changes> {
+pub(super) fn changes(
+    record: &[u8],
+    collections: &HashMap<TableId, CollectionName>,
+) -> Result<Changes> {
     let changes = match record.split_first() {
         Some((&DOCUMENTS, _)) => decode(record, collections).map(Changes::Documents),
         Some((&KEYS, keys)) => decode_keys(keys).map(Changes::Keys),
@@ -180,7 +174,7 @@ fn changes(record: &[u8], collections: &HashMap<TableId, CollectionName>) -> Res
 }
 
 /// Reassembles the next record from its pieces.
-fn next_record(rows: &mut Peekable<Entries<'_>>) -> Result<Option<(u64, Vec<u8>)>> {
+pub(super) fn next_record(rows: &mut Peekable<Entries<'_>>) -> Result<Option<(u64, Vec<u8>)>> {
     while let Some(row) = rows.next() {
         let (key, mut record) = row?;
         let (sequence, number) = key.split_first_chunk().ok_or_else(damaged)?;
@@ -199,7 +193,7 @@ fn next_record(rows: &mut Peekable<Entries<'_>>) -> Result<Option<(u64, Vec<u8>)
     Ok(None)
 }
 
-fn damaged() -> Error {
+pub(super) fn damaged() -> Error {
     Error::damaged("the executed transactions")
 }
 
@@ -212,7 +206,7 @@ fn decode(bytes: &[u8], collections: &HashMap<TableId, CollectionName>) -> Optio
     })
 }
 
-fn decode_documents(bytes: &[u8]) -> Option<(Vec<TableId>, Vec<ChangedDocument>)> {
+pub(super) fn decode_documents(bytes: &[u8]) -> Option<(Vec<TableId>, Vec<ChangedDocument>)> {
     let mut rest = bytes.strip_prefix(&[DOCUMENTS])?;
     let count = varint::split(&mut rest)?;
     let mut tables = Vec::new();

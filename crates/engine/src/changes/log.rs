@@ -15,12 +15,13 @@ use bonsaidb_core::transaction::{Changes, Executed};
 use bonsaidb_store::{Plan, Read, Snapshot, TableId};
 
 use super::notifier::Notifier;
+use super::record::{
+    KEYS, OVERHEAD_BYTES, TRANSACTIONS_TABLE, changes, collections, damaged, decode_documents,
+    next_record,
+};
 #[cfg(feature = "access")]
 use super::snapshot_cipher::SnapshotCipher;
-use super::{
-    KEYS, OVERHEAD_BYTES, TRANSACTIONS_TABLE, changes, collections, damaged, decode_documents,
-    epoch, gaps, history, next_record,
-};
+use super::{epoch, gaps, history};
 use crate::Result;
 use crate::tables::{ABSENT, META_TABLE, replicated_table};
 

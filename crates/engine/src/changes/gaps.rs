@@ -10,7 +10,7 @@ use std::ops::{Bound, ControlFlow};
 use bonsaidb_store::{Direction, Plan, Read, Snapshot, TableId, continue_if};
 use serde::{Deserialize, Serialize};
 
-use super::damaged;
+use super::record::damaged;
 use crate::tables::{ABSENT, META_TABLE, replicated_table};
 use crate::{Error, Result};
 

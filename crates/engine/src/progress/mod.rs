@@ -1,5 +1,7 @@
 //! Progress events and listeners for index builds, verification, compaction and backups.
 
+mod tracker;
+
 use std::fmt::Debug;
 use std::ops::ControlFlow;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -10,8 +12,8 @@ use std::thread::JoinHandle;
 use bonsaidb_core::schema::ViewName;
 use bonsaidb_store as store;
 
+pub use self::tracker::{ProgressPosition, ProgressTracker};
 use crate::jobs::Job;
-use crate::watch::{self, Watch};
 use crate::{Result, jobs};
 
 /// The progress of building a new or changed view.
@@ -132,8 +134,8 @@ type Listener<P> = dyn Fn(&P) + Send + Sync;
 /// for the very view that is being built. Dropping it waits for all calls, so it must outlive the operation.
 pub struct ProgressReporter<P> {
     listener: ProgressListener<P>,
-    /// The watch of this operation.
-    watch: Option<Watch>,
+    /// The tracker of this operation.
+    tracker: Option<ProgressTracker>,
     thread: Option<(Sender<Job>, JoinHandle<()>)>,
 }
 
@@ -149,11 +151,11 @@ impl<P: Progress> ProgressListener<P> {
         Self(Some(Arc::new(listener)))
     }
 
-    /// Returns the reporter for one operation, bound to the watch of this thread.
+    /// Returns the reporter for one operation, bound to the tracker of this thread.
     pub fn reporter(&self) -> ProgressReporter<P> {
         ProgressReporter {
             listener: self.clone(),
-            watch: watch::current(),
+            tracker: tracker::current(),
             thread: None,
         }
     }
@@ -162,7 +164,12 @@ impl<P: Progress> ProgressListener<P> {
 impl<P: Progress> ProgressReporter<P> {
     /// Breaks if the operation is cancelled.
     pub fn flow(&self) -> ControlFlow<()> {
-        bonsaidb_store::continue_if(!self.watch.as_ref().is_some_and(Watch::is_cancelled))
+        bonsaidb_store::continue_if(
+            !self
+                .tracker
+                .as_ref()
+                .is_some_and(ProgressTracker::is_cancelled),
+        )
     }
 
     /// Fails if the operation is cancelled.
@@ -173,11 +180,11 @@ impl<P: Progress> ProgressReporter<P> {
         }
     }
 
-    /// Reports to the watch and the listener.
+    /// Reports to the tracker and the listener.
     pub fn report(&mut self, progress: P) {
-        if let Some(watch) = &self.watch {
+        if let Some(tracker) = &self.tracker {
             let (database, count) = progress.position();
-            watch.report(database, count);
+            tracker.report(database, count);
         }
         let Some(listener) = self.listener.0.clone() else {
             return;

@@ -4,22 +4,22 @@
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_store::{LogIndex, Read, Scope, Snapshot};
 
-use crate::documents::changes::{self, ChangePosition};
+use crate::documents::change_log::{self, ChangePosition};
 use crate::tables::{change_log_table, continue_if, table_name};
 use crate::{Error, Result, varint};
 
-/// The progress of an index.
+/// The position that an index has reached.
 ///
 /// Invariant: every [scanned](Self::has_scanned) document whose last change precedes `next_change` is indexed as of that change or a later one.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct IndexProgress {
+pub struct IndexPosition {
     /// During a build, the least id that is not scanned yet.
     pub scan_from: Option<Vec<u8>>,
     /// The first change that is not applied yet.
     pub next_change: ChangePosition,
 }
 
-impl IndexProgress {
+impl IndexPosition {
     /// Returns the cursor of a build that scans all documents, and so needs no change up to `index`.
     pub fn restart(index: LogIndex) -> Self {
         Self {
@@ -56,7 +56,7 @@ impl IndexProgress {
         if is_lazy
             && let Some(log) = snapshot.find_table(&change_log_table(collection), Scope::Node)
         {
-            changes::visit(snapshot, log, self.next_change, |_, change| {
+            change_log::visit(snapshot, log, self.next_change, |_, change| {
                 add(u64::from(self.has_scanned(change.id)))
             })?;
         }
@@ -81,7 +81,7 @@ impl IndexProgress {
     }
 }
 
-impl AsMut<Self> for IndexProgress {
+impl AsMut<Self> for IndexPosition {
     fn as_mut(&mut self) -> &mut Self {
         self
     }

@@ -2,14 +2,14 @@
 //! point-in-time restore.
 //!
 //! It is optional, and retained until a backup holds it. Each transaction has one [`changeset`], keyed
-//! and split like its [log record](super).
+//! and split like its [log record](super::record).
 
 use std::ops::ControlFlow;
 
 use bonsaidb_store::{ALL_KEYS, Direction, Plan, Read, Scope, Snapshot, TableId};
 
-use super::PIECE_BYTES;
 use super::gaps::{self, Gap};
+use super::record::PIECE_BYTES;
 use super::retention::{HISTORY_SEGMENTS, Segment};
 use crate::changeset::{self, Changeset, State, key_of, split_key};
 use crate::tables::{META_TABLE, intact_keys, replicated_table};

@@ -10,8 +10,8 @@ use bonsaidb_core::schema::view::{self, ViewUpdatePolicy, map};
 use bonsaidb_core::schema::{CollectionName, SchemaName, Schematic, ViewName};
 use bonsaidb_store::Snapshot;
 
+use super::description::Description;
 use crate::Result;
-use crate::description::Description;
 use crate::tables::stored_collections;
 use crate::views::stored_views;
 

@@ -4,12 +4,12 @@
 use bonsaidb_core::schema::Schematic;
 use bonsaidb_store::{self as store, Scope};
 
-use super::{kinds, schema};
+use super::{description, index_kinds, schema_name};
+use crate::changes::{TRANSACTIONS_TABLE, epoch};
 use crate::idempotency::IDEMPOTENCY_TABLE;
 use crate::kv::{EXPIRATIONS_TABLE, KEYS_TABLE};
 use crate::tables::{META_TABLE, drop_tables};
-use crate::transactions::{TRANSACTIONS_TABLE, epoch};
-use crate::{Result, description, documents};
+use crate::{Result, documents};
 
 /// Creates and drops tables to match a schema: first the replicated ones, then the node-local ones. Writes nothing if
 /// they match already.
@@ -18,7 +18,7 @@ pub fn update_tables(store: &store::Database, schematic: &Schematic) -> Result<(
     update_local_tables(store, schematic)
 }
 
-pub(super) fn plan_replicated_tables(
+pub(crate) fn plan_replicated_tables(
     plan: &mut store::Plan<'_>,
     schematic: &Schematic,
 ) -> Result<()> {
@@ -27,7 +27,7 @@ pub(super) fn plan_replicated_tables(
     if is_new {
         epoch::begin(plan, meta)?;
     }
-    schema::store(plan, meta, &schematic.name)?;
+    schema_name::store(plan, meta, &schematic.name)?;
     for name in [
         TRANSACTIONS_TABLE,
         KEYS_TABLE,
@@ -38,12 +38,12 @@ pub(super) fn plan_replicated_tables(
     }
     documents::update(plan, schematic, Scope::Replicated)?;
     description::update(plan, meta, schematic)?;
-    kinds::table_update(Some(schematic))(plan, Scope::Replicated)
+    index_kinds::table_update(Some(schematic))(plan, Scope::Replicated)
 }
 
 /// Migrates the node-local tables.
-pub(super) fn update_local_tables(store: &store::Database, schematic: &Schematic) -> Result<()> {
-    let indexes = kinds::table_update(Some(schematic));
+pub(crate) fn update_local_tables(store: &store::Database, schematic: &Schematic) -> Result<()> {
+    let indexes = index_kinds::table_update(Some(schematic));
     store.derive(|plan| {
         documents::update(plan, schematic, Scope::Node)?;
         indexes(plan, Scope::Node)
@@ -52,7 +52,7 @@ pub(super) fn update_local_tables(store: &store::Database, schematic: &Schematic
 
 /// Drops all indexes that a damaged page may belong to, since it keeps them from opening and repairing it. Returns
 /// whether there was such a page.
-pub(super) fn drop_damaged_indexes(store: &store::Database) -> Result<bool> {
+pub(crate) fn drop_damaged_indexes(store: &store::Database) -> Result<bool> {
     let pages = store.damaged_pages()?;
     let Some(mut page) = pages.into_iter().find(store::DamagedPage::is_derived) else {
         return Ok(false);
@@ -75,7 +75,7 @@ pub(super) fn drop_damaged_indexes(store: &store::Database) -> Result<bool> {
     if has_eager {
         store.transact(|plan| {
             plan.use_reserve();
-            kinds::drop_indexes(plan, Scope::Replicated)
+            index_kinds::drop_indexes(plan, Scope::Replicated)
         })?;
     }
     crate::kv::repair(store, &mut page)?;

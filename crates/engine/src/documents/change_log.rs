@@ -83,7 +83,7 @@ pub enum Before {
 
 /// One change of one document.
 #[derive(Clone, Copy, Debug)]
-pub struct Change<'a> {
+pub struct LoggedChange<'a> {
     /// The id of the document.
     pub id: &'a [u8],
     /// Its former revision.
@@ -92,7 +92,7 @@ pub struct Change<'a> {
     pub fields: ChangedFields,
 }
 
-impl<'a> Change<'a> {
+impl<'a> LoggedChange<'a> {
     /// Describes the change of a document that had the row `stored`.
     pub(crate) fn new(id: &'a [u8], stored: Option<&[u8]>, fields: ChangedFields) -> Self {
         let before = match stored.map(packed::is_short) {
@@ -131,7 +131,7 @@ struct Piece {
 
 impl ChangeList {
     /// Adds a change, and the row that it replaces if an index needs that.
-    pub(crate) fn push(&mut self, change: Change<'_>, replaced: Option<&[u8]>) {
+    pub(crate) fn push(&mut self, change: LoggedChange<'_>, replaced: Option<&[u8]>) {
         let has_room = |piece: &Piece| piece.changes.len().max(piece.replaced.len()) < PIECE_BYTES;
         if !self.pieces.last().is_some_and(has_room) {
             self.pieces.push(Piece::default());
@@ -171,7 +171,7 @@ pub fn visit(
     snapshot: &Snapshot,
     changes: TableId,
     from: ChangePosition,
-    mut visit: impl FnMut(ChangePosition, Change<'_>) -> Result<ControlFlow<()>>,
+    mut visit: impl FnMut(ChangePosition, LoggedChange<'_>) -> Result<ControlFlow<()>>,
 ) -> Result<()> {
     let first = from.row();
     let mut rows = snapshot.range_from(changes, &first)?;
@@ -184,7 +184,7 @@ pub fn visit(
             change: 0,
         };
         while !ids.is_empty() {
-            let change = Change::split(&mut ids).ok_or_else(damaged)?;
+            let change = LoggedChange::split(&mut ids).ok_or_else(damaged)?;
             if at >= from && visit(at, change)?.is_break() {
                 return Ok(ControlFlow::Break(()));
             }
@@ -239,7 +239,7 @@ mod tests {
             let mut list = ChangeList::default();
             for number in 0..transaction {
                 let id = DocumentId::try_from(&vec![7; number % 40][..]).unwrap();
-                list.push(Change::new(&id, None, ChangedFields::ALL), None);
+                list.push(LoggedChange::new(&id, None, ChangedFields::ALL), None);
                 expected.push(id);
             }
             database

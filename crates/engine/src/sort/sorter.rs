@@ -1,8 +1,6 @@
-//! The sort of [records]: top-k with a limit, and an external merge sort beyond the memory budget.
+//! The sort of [records](super::records): top-k with a limit, and an external merge sort beyond the memory budget.
 //!
 //! A query sorts only sort keys and ids, and reads the documents again afterwards, from the same snapshot. An index build sorts its rows.
-
-mod records;
 
 use std::mem;
 use std::ops::Range;
@@ -10,7 +8,7 @@ use std::ops::Range;
 use bonsaidb_core::find::SortMethod;
 use bonsaidb_store::{Reservation, SpillFile, Usage};
 
-pub(crate) use self::records::{Merge, Records};
+use super::records::{Merge, Records};
 use crate::context::Context;
 use crate::{Error, Result, varint};
 
