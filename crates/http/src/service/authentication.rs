@@ -118,7 +118,7 @@ impl<'a> Authenticator<'a> {
                     "the router does not provide client addresses, so password guessing can \
                      throttle the owner of an account: serve it with \
                      `into_make_service_with_connect_info::<SocketAddr>()`"
-                )
+                );
             });
         }
         let password = Authentication::password(username, password)?;
