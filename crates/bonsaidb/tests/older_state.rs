@@ -8,7 +8,7 @@ use std::path::PathBuf;
 
 use bonsaidb::core::Error;
 use bonsaidb::core::connection::ChangesError;
-use bonsaidb::core::internal::request::page::SnapshotId;
+use bonsaidb::core::internal::request::page::{SnapshotId, Token};
 use bonsaidb::core::keyvalue::KeyValue;
 use bonsaidb::local::RestoreOptions;
 use bonsaidb::local::config::KeyValuePersistence;
@@ -219,7 +219,7 @@ fn under_access_rules_tokens_do_not_reveal_commits() {
     let folder = Folder::<WithRules>::with_schema(1);
     let db = folder.open_and_add(0..8);
     let (first, second) = (tokens(&db), tokens(&db));
-    let id = |token: &str| SnapshotId::of_token(token).unwrap();
+    let id = |token: &str| Token::parse(token).unwrap().unwrap().snapshot;
     for (first, second) in first.iter().zip(&second) {
         // Without a commit in between, about half of all bits differ.
         assert!((id(first).part(0) ^ id(second).part(0)).count_ones() > 24);

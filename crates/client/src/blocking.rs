@@ -156,10 +156,8 @@ impl HasSchema for BlockingRemoteDatabase {
             .filter(|schema| schema.name == own.name)
             .flat_map(SchemaSummary::collections);
         let is_empty = |name: &CollectionName| {
-            matches!(
-                self.call(Request::Count(name.clone(), Range::default())),
-                Ok(Response::Number(0))
-            )
+            let count = self.call(Request::count(name, &Range::default()));
+            matches!(count.and_then(Response::into_count), Ok(0))
         };
         Ok(served
             .map(|collection| collection.name.clone())

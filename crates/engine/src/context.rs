@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 
 use bonsaidb_core as core;
+use bonsaidb_core::internal::request::page::{Binding, Token};
 use bonsaidb_core::schema::{CollectionName, Schematic};
 use bonsaidb_store::{self as store, TableId};
 
@@ -84,6 +85,16 @@ impl Context {
             .ok_or_else(|| Error::from(core::Error::CollectionNotFound))?;
         encryption::check_key(&collection.encryption_key)?;
         Ok(collection)
+    }
+
+    /// Parses the page token of a query, if it has one. Fails for the token of another query, or of another history of the database.
+    pub(crate) fn check_token(&self, text: &str, binding: Binding) -> Result<Option<Token>> {
+        let token = Token::parse_for(text, binding)?;
+        if let Some(token) = &token {
+            let now = self.store.snapshot()?;
+            self.transaction_log.check_ancestor(&now, &token.snapshot)?;
+        }
+        Ok(token)
     }
 
     /// Returns whether replication has changed the tables, so that the engine must be reopened.

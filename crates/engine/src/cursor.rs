@@ -8,63 +8,54 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bonsaidb_core::document::DocumentId;
-use bonsaidb_core::internal::request::page::{Page, Selection};
+use bonsaidb_core::internal::request::page::{Binding, Page, Selection};
+use bonsaidb_core::internal::request::query::Projection;
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::schema::view::map::Serialized;
 use bonsaidb_store::Snapshot;
 
 use crate::Result;
 use crate::database::Engine;
+use crate::documents::Documents;
 use crate::documents::packed::UNKNOWN;
-use crate::documents::{Documents, List};
 use crate::limits::PageCapacity;
-use crate::query::{Prepared, Scanner};
-use crate::views::{Expired, Query, Reads, ViewIndex, ViewSnapshot};
+use crate::query::{IdScan, Prepared, Scanner};
+use crate::views::{Query, Reads, ViewIndex, ViewSnapshot};
 
 /// The unread part of a selection.
 pub struct Cursor(Option<Source>);
 
 /// The scan behind a cursor. The flag says whether pages have the contents of the documents.
 enum Source {
-    Collection(CollectionName, Snapshot, List, bool),
-    View(Arc<ViewIndex>, ViewSnapshot, Query, bool),
+    List(IdScan, bool),
+    View(Arc<ViewIndex>, ViewSnapshot, Query, Binding, bool),
     Find(Box<(Prepared, Scanner)>),
-    /// A query that stands for a list of a collection, with or without contents.
-    #[cfg(feature = "access")]
-    List(Box<Self>, bool),
 }
 
 impl Cursor {
     /// Takes the snapshot. A view is first updated according to the access policy.
     pub(crate) fn open(engine: &Arc<Engine>, selection: Selection) -> Result<Self> {
+        if let (Some(ids), Selection::Find { projection, .. }) = (selection.as_list(), &selection) {
+            let with_contents = matches!(projection, Projection::Documents);
+            let scan = IdScan::open(engine, ids)?;
+            return Ok(Self(Some(Source::List(scan, with_contents))));
+        }
         Ok(Self(Some(match selection {
             Selection::Find { query, projection } => {
                 let prepared = engine.prepare(*query, None)?;
                 let scanner = Scanner::new(engine, &prepared, &projection)?;
                 Source::Find(Box::new((prepared, scanner)))
             }
-            Selection::Documents {
-                collection,
-                ids,
-                order,
-                limit,
-                with_contents,
-                ..
-            } => {
-                let (mut list, snapshot) = (List::new(ids, order, limit), engine.store.snapshot()?);
-                list.hidden = Expired::hidden(engine.collection(&collection)?, &snapshot)?;
-                Source::Collection(collection, snapshot, list, with_contents)
-            }
             Selection::Mappings {
                 query,
                 with_documents,
-                ..
             } => {
                 let reads = reads(with_documents);
                 let view = engine.view(&query.view)?;
                 let snapshot = view.with_snapshot(engine, &query, reads, |now| Ok(now.clone()))?;
+                let binding = Binding::of_view(&query, &engine.schematic);
                 let query = view.select_query(engine, &snapshot, &query)?;
-                Source::View(Arc::clone(view), snapshot, query, with_documents)
+                Source::View(Arc::clone(view), snapshot, query, binding, with_documents)
             }
         })))
     }
@@ -76,7 +67,6 @@ impl Cursor {
         let Selection::Mappings {
             ref query,
             with_documents,
-            ..
         } = selection
         else {
             return repairer.run_once(|| {
@@ -88,15 +78,9 @@ impl Cursor {
         let (view, mut page) = (engine.view(&query.view)?, Page::default());
         repairer.retry(|| {
             view.with_snapshot(engine, query, reads(with_documents), |snapshot| {
-                let mut capacity = PageCapacity::unlimited();
+                let capacity = &mut PageCapacity::unlimited();
                 let query = &mut view.select_query(engine, snapshot, query)?;
-                if with_documents {
-                    page = mappings_with_documents(engine, view, snapshot, query, &mut capacity)?;
-                } else {
-                    page.mappings =
-                        view.mappings_with_revisions(engine, snapshot, query, &mut capacity)?;
-                }
-                page.snapshot = engine.transaction_log.snapshot_id(&snapshot.documents);
+                page = mappings(engine, view, snapshot, query, with_documents, capacity)?;
                 Ok(())
             })
         })?;
@@ -112,72 +96,46 @@ impl Cursor {
         let Some(source) = &mut self.0 else {
             return Ok(None);
         };
-        let mut page = Page::default();
-        let filled = source.fill(engine, &mut page, &mut capacity);
-        page.snapshot = engine.transaction_log.snapshot_id(source.snapshot());
-        if filled.is_err() || !capacity.is_full {
+        let page = source.next_page(engine, &mut capacity);
+        if page.is_err() || !capacity.is_full {
             self.0 = None;
         }
-        page.has_more = capacity.is_full;
-        filled.map(|()| Some(page))
-    }
-
-    /// Gives the pages of a query the form of those of a list.
-    #[cfg(feature = "access")]
-    pub(crate) fn into_list(self, with_contents: bool) -> Self {
-        Self(
-            self.0
-                .map(|query| Source::List(Box::new(query), with_contents)),
-        )
+        let has_more = capacity.is_full;
+        Ok(Some(Page { has_more, ..page? }))
     }
 }
 
 impl Source {
-    fn snapshot(&self) -> &Snapshot {
+    fn next_page(&mut self, engine: &Arc<Engine>, capacity: &mut PageCapacity) -> Result<Page> {
         match self {
-            Self::Collection(_, snapshot, ..) => snapshot,
-            Self::View(_, snapshot, ..) => &snapshot.documents,
-            Self::Find(find) => find.0.snapshot(),
-            #[cfg(feature = "access")]
-            Self::List(query, _) => query.snapshot(),
+            Self::List(scan, with_contents) => scan.next_page(engine, *with_contents, capacity),
+            Self::Find(find) => find.1.next_page(engine, &find.0, capacity),
+            Self::View(view, snapshot, query, binding, with_documents) => Ok(Page {
+                binding: *binding,
+                ..mappings(engine, view, snapshot, query, *with_documents, capacity)?
+            }),
         }
     }
+}
 
-    fn fill(
-        &mut self,
-        engine: &Arc<Engine>,
-        page: &mut Page,
-        capacity: &mut PageCapacity,
-    ) -> Result<()> {
-        match self {
-            Self::Collection(name, snapshot, list, true) => {
-                *page = documents(engine, snapshot, name)?.list(list, capacity)?;
-            }
-            Self::Collection(name, snapshot, list, false) => {
-                page.headers = documents(engine, snapshot, name)?.headers(list, capacity)?;
-            }
-            #[cfg(feature = "access")]
-            Self::List(query, with_contents) => {
-                query.fill(engine, page, capacity)?;
-                drop(std::mem::take(&mut page.sort_keys));
-                if !*with_contents {
-                    page.headers = std::mem::take(page)
-                        .into_documents()?
-                        .into_iter()
-                        .map(|row| row.header)
-                        .collect();
-                }
-            }
-            Self::Find(find) => *page = find.1.next_page(engine, &find.0, capacity)?,
-            Self::View(view, snapshot, query, true) => {
-                *page = mappings_with_documents(engine, view, snapshot, query, capacity)?;
-            }
-            Self::View(view, snapshot, query, false) => {
-                page.mappings = view.mappings_with_revisions(engine, snapshot, query, capacity)?;
-            }
-        }
-        Ok(())
+/// Returns the next page of mappings.
+#[inline]
+fn mappings(
+    engine: &Arc<Engine>,
+    view: &ViewIndex,
+    snapshot: &ViewSnapshot,
+    query: &mut Query,
+    with_documents: bool,
+    capacity: &mut PageCapacity,
+) -> Result<Page> {
+    let mut page = Page::default();
+    if with_documents {
+        page = mappings_with_documents(engine, view, snapshot, query, capacity)?;
+    } else {
+        page.mappings = view.mappings_with_revisions(engine, snapshot, query, capacity)?;
     }
+    page.snapshot = engine.transaction_log.snapshot_id(&snapshot.documents);
+    Ok(page)
 }
 
 /// Returns the next page of mappings with their documents, including damaged ones.

@@ -142,7 +142,7 @@ impl TestDatabase {
     }
 
     pub fn reduce<V: SerializedView>(&self, query: ViewQuery) -> V::Value {
-        V::deserialize(&self.access().reduce(query).unwrap()).unwrap()
+        V::deserialize(&self.access().total(query).unwrap()).unwrap()
     }
 }
 

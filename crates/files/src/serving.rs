@@ -4,7 +4,7 @@
 
 #![allow(missing_docs, clippy::missing_errors_doc)] // internal
 
-use bonsaidb_core::connection::{AsyncConnection, Bound};
+use bonsaidb_core::connection::AsyncConnection;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::key::time::TimestampAsNanoseconds;
 use bonsaidb_core::schema::{Schematic, SerializedCollection, SerializedView};
@@ -30,37 +30,29 @@ pub fn has_files(schematic: &Schematic) -> bool {
     schematic.contains_collection::<Stored>()
 }
 
-/// Returns the files whose folder begins with `prefix`, after the path `after`.
+/// Returns the files whose folder begins with `prefix`, after a page token, and the token of the next page if there is one.
 pub async fn page<D: AsyncConnection + Clone>(
     prefix: &str,
-    after: Option<&str>,
+    after: &str,
     limit: u32,
     database: &D,
-) -> Result<Vec<File<D>>> {
-    let mut range = prefix_range(prefix);
-    match after.map(FilePath::new) {
-        Some(FilePath { folder, name }) if folder.starts_with(prefix) => {
-            range.start = Bound::Excluded((folder, name));
-        }
-        Some(_) => {
-            return Err(Error::invalid_request(
-                "`after` must be the field `after` of the previous page",
-            ));
-        }
-        None => {}
+) -> Result<(Vec<File<D>>, Option<String>)> {
+    let view = ByPath::<BonsaiFiles>::entries_async(database).with_key_range(prefix_range(prefix));
+    let view = view.after(after).limit(limit.saturating_add(1));
+    let (mut entries, mut files) = (view.stream_with_collection_docs().await?, Vec::new());
+    while files.len() < limit as usize
+        && let Some(entry) = entries.next().await
+    {
+        files.push(File::new(entry?.1, database));
     }
-    let view = ByPath::<BonsaiFiles>::entries_async(database).with_key_range(range);
-    let entries = view.limit(limit).documents().await?;
-    Ok(entries
-        .into_iter()
-        .map(|entry| File::new(entry, database))
-        .collect())
+    let token = entries.token();
+    Ok((files, entries.next().await.map(|_| token)))
 }
 
 /// Creates the file of an upload, and deletes those that a crash has left.
 pub async fn stage<D: AsyncConnection + Clone>(database: &D) -> Result<File<D>> {
     let now = TimestampAsNanoseconds::now();
-    for mut file in page(STAGING, None, SWEPT, database).await? {
+    for mut file in page(STAGING, "", SWEPT, database).await?.0 {
         let written_at = file.last_appended_at().await?.unwrap_or(file.created_at());
         if now.duration_since(&written_at)? > Some(UPLOAD_LEASE) {
             BonsaiFiles::delete_async(&file.path(), database).await?;

@@ -328,7 +328,7 @@ async fn every_route_rejects_unsupported_parameters_before_it_runs() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cursor_is_valid_for_one_epoch() {
+async fn a_token_is_valid_for_one_epoch() {
     let (fixture, other) = (Fixture::new().await, Fixture::new().await);
     for fixture in [&fixture, &other] {
         fixture.text(import("docs/things", "1\n2\n3")).await;
@@ -340,7 +340,7 @@ async fn a_cursor_is_valid_for_one_epoch() {
         fixture.json(get(&format!("{next}&from=3"))).await["items"][0]["id"],
         3
     );
-    other.refuses(get(&next), 410, "other-history").await;
+    other.refuses(get(&next), 410, "expired").await;
 }
 
 #[tokio::test]

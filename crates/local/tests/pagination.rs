@@ -4,12 +4,12 @@ use std::fmt::Debug;
 
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::{
-    AccessPolicy, Bound, Connection, HasSchema, HasSession, LowLevelConnection, Position, Range,
+    AccessPolicy, Bound, Connection, HasSchema, HasSession, LowLevelConnection, Range,
     SerializedQueryKey, Session, Sort,
 };
 use bonsaidb_core::document::{CollectionDocument, DocumentId, Emit, Header, OwnedDocument};
 use bonsaidb_core::internal::request::Service;
-use bonsaidb_core::internal::request::page::{Page, Pages, Selection};
+use bonsaidb_core::internal::request::page::{Page, Pages, Position, Selection};
 use bonsaidb_core::internal::request::query::ViewQuery;
 use bonsaidb_core::permissions::bonsai::{BonsaiAction, DatabaseAction, ViewAction};
 use bonsaidb_core::permissions::{Permissions, Statement};
@@ -333,23 +333,16 @@ impl Fixture {
             found.map(|found| before.swap_remove(found)).is_none()
         });
         expected.truncate(limit.map_or(usize::MAX, |limit| limit as usize));
-        let selection = Selection::Mappings {
-            query: ViewQuery {
-                view,
-                key,
-                after: Some(Position {
-                    taken: u32::try_from(taken).unwrap(),
-                    key: key_of_last,
-                    id,
-                }),
-                order,
-                limit,
-                access_policy,
-                skip_unreadable: false,
-            },
-            with_documents: self.random.chance(50),
-            continues: None,
+        let position = Position {
+            taken: u32::try_from(taken).unwrap(),
+            key: key_of_last,
+            id,
         };
+        let mut query = ViewQuery::new(&view, key, access_policy);
+        let first = self.db.scan(query.clone().select(order, Some(0), false), 0);
+        let first = next(&mut *first.unwrap());
+        query.after = first.token(&position.encode()).to_string();
+        let selection = query.select(order, limit, self.random.chance(50));
         let mut at_once = Wrapper(self.db.clone())
             .read_in_pages(selection.clone())
             .unwrap();
@@ -381,8 +374,8 @@ fn tagged(policy: AccessPolicy, with_documents: bool) -> Selection {
     ViewQuery::new(&ByTag.view_name(), None, policy).select(Sort::Ascending, None, with_documents)
 }
 
-/// Lower bounds of the lengths of a page's documents, headers and mappings. The first of each may exceed the page size.
-fn lengths(page: &Page) -> [Vec<usize>; 3] {
+/// Lower bounds of the lengths of a page's documents and mappings. The first of each may exceed the page size.
+fn lengths(page: &Page) -> [Vec<usize>; 2] {
     let mut documents = page.documents.iter().collect::<Vec<_>>();
     documents.sort_by_key(|document| {
         page.mappings
@@ -396,9 +389,8 @@ fn lengths(page: &Page) -> [Vec<usize>; 3] {
     [
         documents
             .iter()
-            .map(|document| document.contents.len())
+            .map(|document| document.contents.len().max(document.header.id.len()))
             .collect(),
-        page.headers.iter().map(|header| header.id.len()).collect(),
         entries
             .map(|entry| entry[0].key.len() + entry[0].value.len())
             .collect(),

@@ -36,14 +36,8 @@ fn many_notes(folder: &TempDir) -> Database {
 fn page_size_does_not_grow_with_the_result() {
     let folder = tempfile::tempdir().unwrap();
     let db = many_notes(&folder);
-    let selection = Selection::Documents {
-        collection: Note::collection_name(),
-        ids: Range::default(),
-        order: Sort::Ascending,
-        limit: None,
-        with_contents: true,
-        continues: None,
-    };
+    let notes = Note::collection_name();
+    let selection = Selection::documents(&notes, Range::default(), Sort::Ascending, None, true);
     let mut pages = db.read_in_pages(selection).unwrap();
     let mut count = 0;
     while let Some(page) = pages.next_page().unwrap() {

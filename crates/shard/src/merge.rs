@@ -7,9 +7,10 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use bonsaidb_core::Result;
 use bonsaidb_core::connection::Sort;
-use bonsaidb_core::document::{DocumentId, Header, OwnedDocument, Revision};
+use bonsaidb_core::document::{DocumentId, OwnedDocument, Revision};
 use bonsaidb_core::internal::request::PAGE_BYTES;
-use bonsaidb_core::internal::request::page::{AsyncPages, DamagedDocument, Page, Selection};
+use bonsaidb_core::internal::request::page::{AsyncPages, Binding, DamagedDocument, Page};
+use bonsaidb_core::internal::request::page::{Selection, Token};
 use bonsaidb_core::internal::request::query::Query;
 use bonsaidb_core::internal::request::query::{HitDetails, SearchResults};
 use bonsaidb_core::schema::view::map::Serialized;
@@ -33,6 +34,8 @@ pub(crate) struct Merge {
     page_bytes: usize,
     /// The snapshot of each shard, once its first page is read.
     snapshots: Vec<u128>,
+    /// The binding of the first shard, which is that of all.
+    binding: Option<Binding>,
 }
 
 struct Input {
@@ -45,7 +48,7 @@ type Document = Result<OwnedDocument, DamagedDocument>;
 
 /// An item of a page.
 enum Row {
-    Header(Header),
+    /// A document of a list.
     Document(Document),
     /// A mapping with its document and size. Only the first mapping of a document is charged for it.
     Mapping(Serialized, Option<(Arc<Document>, usize)>),
@@ -70,11 +73,16 @@ impl Merge {
                 Selection::Find { query, projection } => {
                     for_shard(query, number).select(projection.clone())
                 }
-                other => {
-                    let part = other
-                        .continues()
-                        .map(|all| all.part(usize::from(number) - 1));
-                    other.clone().continuing(part.map(Into::into))
+                Selection::Mappings {
+                    query,
+                    with_documents,
+                } => {
+                    let mut query = query.clone();
+                    narrow_token(&mut query.after, number);
+                    Selection::Mappings {
+                        query,
+                        with_documents: *with_documents,
+                    }
                 }
             };
             async move {
@@ -87,10 +95,12 @@ impl Merge {
             }
         });
         let inputs = shards.gather(scans.collect()).await?;
-        let (order, limit, skip) = match selection {
-            Selection::Documents { order, limit, .. } => (order, limit.map(u64::from), None),
-            Selection::Mappings { query, .. } => (query.order, query.limit.map(u64::from), None),
-            Selection::Find { query, .. } => (Sort::Ascending, query.limit, Some(query.skip)),
+        let (order, limit, skip) = match (selection.as_list(), &selection) {
+            (Some(ids), _) => (ids.order, ids.query.limit, None),
+            (_, Selection::Mappings { query, .. }) => {
+                (query.order, query.limit.map(u64::from), None)
+            }
+            (_, Selection::Find { query, .. }) => (Sort::Ascending, query.limit, Some(query.skip)),
         };
         Ok(Self {
             inputs,
@@ -101,6 +111,7 @@ impl Merge {
             search: None,
             page_bytes,
             snapshots: Vec::new(),
+            binding: None,
         })
     }
 
@@ -115,6 +126,7 @@ impl Merge {
                 if self.snapshots.len() == index {
                     self.snapshots.push(page.snapshot.part(0));
                 }
+                self.binding.get_or_insert(page.binding);
                 input.has_more = page.has_more;
                 input.rows = match &mut self.skipped {
                     Some(skipped) => found_rows_of(page, skipped, &mut self.search),
@@ -176,6 +188,7 @@ impl AsyncPages for Merge {
             .extend(self.skipped.iter_mut().flat_map(mem::take));
         Ok(Some(Page {
             snapshot: self.snapshots.iter().copied().collect(),
+            binding: self.binding.unwrap_or_default(),
             has_more: capacity.is_full,
             ..page
         }))
@@ -186,7 +199,6 @@ impl Row {
     /// The sort key: the key of a mapping, and the id of the document.
     fn position(&self) -> (&[u8], &[u8]) {
         match self {
-            Self::Header(header) => (&[], &header.id),
             Self::Found(key, ..) => (key, &[]),
             Self::Pause(key) => (key, &[0]),
             Self::Document(document) => (&[], id_of(document)),
@@ -197,7 +209,7 @@ impl Row {
     fn bytes(&self) -> usize {
         let (key, id) = self.position();
         let rest = match self {
-            Self::Header(_) | Self::Pause(_) => 0,
+            Self::Pause(_) => 0,
             Self::Found(_, document, hit) => {
                 document.contents.len() + hit.as_ref().map_or(0, HitDetails::bytes)
             }
@@ -216,8 +228,16 @@ pub(crate) fn for_shard(query: &Query, number: u16) -> Query {
     (part.skip, part.limit) = (0, query.limit.map(|limit| limit.saturating_add(query.skip)));
     // A token cannot tell how many rows remain to be skipped.
     part.pauses_at_budget &= query.skip == 0;
-    part.narrow_token(usize::from(number) - 1);
+    narrow_token(&mut part.after, number);
     part
+}
+
+/// Keeps only the snapshot of one shard in a page token. The shard refuses a malformed one.
+fn narrow_token(text: &mut String, number: u16) {
+    if let Ok(Some(mut token)) = Token::parse(text) {
+        token.snapshot = token.snapshot.part(usize::from(number) - 1).into();
+        *text = token.to_string();
+    }
 }
 
 fn found_rows_of(
@@ -247,8 +267,7 @@ fn rows_of(page: Page) -> VecDeque<Row> {
     }
     let documents = documents.into_iter();
     if page.mappings.is_empty() {
-        let headers = page.headers.into_iter().map(Row::Header);
-        return documents.map(Row::Document).chain(headers).collect();
+        return documents.map(Row::Document).collect();
     }
     let by_id = documents.map(|one| (id_of(&one).clone(), (bytes_of(&one), Arc::new(one))));
     let mut by_id = by_id.collect::<BTreeMap<_, _>>();
@@ -265,7 +284,6 @@ fn page_of(rows: Vec<Row>, search: Option<Box<SearchResults>>) -> Page {
     page.search = search;
     for row in rows {
         match row {
-            Row::Header(header) => page.headers.push(header),
             Row::Document(document) => documents.push(document),
             Row::Found(key, document, hit) => {
                 if let Some(search) = &mut page.search {

@@ -5,10 +5,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bonsaidb_core::Result;
-use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::connection::Sort;
 use bonsaidb_core::internal::request::page::{AsyncPages, Page};
-use bonsaidb_core::internal::request::query::ViewQuery;
+use bonsaidb_core::internal::request::query::{GroupLevel, ViewQuery};
 use bonsaidb_core::internal::request::{PAGE_BYTES, Request};
 use bonsaidb_core::key::KeyLayout;
 use bonsaidb_engine::Fold;
@@ -25,13 +24,21 @@ pub(crate) struct Reduction<'a> {
 }
 
 impl Reduction<'_> {
+    /// Reduces each group of the selected mappings.
+    pub async fn run(&self, level: GroupLevel) -> Result<Vec<Partial>> {
+        match level {
+            GroupLevel::None => self.total().await.map(Partial::ungrouped),
+            GroupLevel::Key | GroupLevel::FirstFields(_) => self.groups(level).await,
+        }
+    }
+
     /// Reduces all selected mappings to one value.
-    pub async fn total(&self) -> Result<Bytes> {
+    async fn total(&self) -> Result<Vec<u8>> {
         let query = &self.query;
         if !query.is_partial() {
             let partials = self.partials().await?;
             if let Some(total) = self.compute(|reducer| reducer.total(partials)).await? {
-                return Ok(total);
+                return Ok(total.into_vec());
             }
         }
         let mut pages = self.mappings(query.order, query.limit).await?;
@@ -40,13 +47,13 @@ impl Reduction<'_> {
             let next = |reducer: Reducer| Ok(fold.push(reducer.view()?, page.mappings)?);
             fold = self.compute(next).await?;
         }
-        self.compute(|reducer| Ok(fold.finish(reducer.view()?)?.into()))
+        self.compute(|reducer| Ok(fold.finish(reducer.view()?)?))
             .await
     }
 
-    /// Reduces the mappings of each key, or of each value of its first `level` fields.
+    /// Reduces the mappings of each key, or of each value of its first fields.
     /// The first groups of the query are among the first ones of their shards.
-    pub async fn groups(&self, level: Option<u8>) -> Result<Vec<Partial>> {
+    async fn groups(&self, level: GroupLevel) -> Result<Vec<Partial>> {
         let mut groups = match self.combined_groups(level).await? {
             Some(groups) => groups,
             None => self.scanned_groups(level).await?,
@@ -77,7 +84,7 @@ impl Reduction<'_> {
     async fn partial(&self, number: u16) -> Result<Option<Partial>> {
         let shard = self.shards.open(number).await?;
         let first = Request::Select(self.query.clone().select(Sort::Ascending, Some(1), false));
-        let reduce = || shard.call(Request::Reduce(self.query.clone()));
+        let reduce = || shard.call(Request::Reduce(self.query.clone(), GroupLevel::None));
         let (first, mut reduced) = join(shard.call(first), reduce()).await;
         let Some(first) = Page::try_from(first?)?.mappings.pop() else {
             return Ok(None);
@@ -88,17 +95,14 @@ impl Reduction<'_> {
         }
         Ok(Some(Partial {
             key: first.key,
-            value: reduced?.try_into()?,
+            value: Partial::total(reduced?.try_into()?)?.into(),
         }))
     }
 
-    async fn combined_groups(&self, level: Option<u8>) -> Result<Option<Vec<Partial>>> {
+    async fn combined_groups(&self, level: GroupLevel) -> Result<Option<Vec<Partial>>> {
         let mut totals = BTreeMap::new();
         for batch in self.shards.batches() {
-            let request = |_| match level {
-                Some(level) => Request::ReduceByFirstFields(self.query.clone(), level),
-                None => Request::ReduceGrouped(self.query.clone()),
-            };
+            let request = |_| Request::Reduce(self.query.clone(), level);
             let mut groups = Vec::<Partial>::new();
             for response in self.shards.scatter(batch, request).await? {
                 groups.append(&mut response.try_into()?);
@@ -121,7 +125,7 @@ impl Reduction<'_> {
         Ok(Some(totals.into_values().collect()))
     }
 
-    async fn scanned_groups(&self, level: Option<u8>) -> Result<Vec<Partial>> {
+    async fn scanned_groups(&self, level: GroupLevel) -> Result<Vec<Partial>> {
         let mut totals = Vec::<Partial>::new();
         let mut pages = self.mappings(Sort::Ascending, None).await?;
         while let Some(page) = pages.next_page().await? {
@@ -147,7 +151,7 @@ impl Reduction<'_> {
         Ok(totals)
     }
 
-    fn grouping(&self, level: Option<u8>) -> Result<impl Fn(&[u8]) -> &[u8] + use<>> {
+    fn grouping(&self, level: GroupLevel) -> Result<impl Fn(&[u8]) -> &[u8] + use<>> {
         let layout = self
             .shards
             .schematic()
@@ -174,10 +178,9 @@ impl Reduction<'_> {
 }
 
 /// Returns the function from a key to the part that its group shares. The shards refuse a level that keys lack.
-fn group_of(layout: KeyLayout, level: Option<u8>) -> impl Fn(&[u8]) -> &[u8] {
-    move |key| {
-        level
-            .and_then(|level| layout.first_fields(key, level).ok())
-            .unwrap_or(key)
+fn group_of(layout: KeyLayout, level: GroupLevel) -> impl Fn(&[u8]) -> &[u8] {
+    move |key| match level {
+        GroupLevel::FirstFields(count) => layout.first_fields(key, count).unwrap_or(key),
+        GroupLevel::None | GroupLevel::Key => key,
     }
 }

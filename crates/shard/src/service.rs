@@ -51,14 +51,16 @@ impl AsyncService for Sharded<'_> {
                 Ok(pages.next_page().await?.unwrap_or_default().into())
             }
             // The sum of the shards' random versions changes with each of them.
-            Request::Count(..) | Request::Watch(_) => {
+            Request::Watch(_) => {
                 let mut sum = 0_u64;
                 for response in shards.scatter(shards.all(), |_| request.clone()).await? {
                     sum = sum.wrapping_add(response.try_into()?);
                 }
                 Ok(Response::Number(sum))
             }
-            Request::Reduce(query) => Ok(Reduction { shards, query }.total().await?.into()),
+            Request::Reduce(query, level) => {
+                Ok(Reduction { shards, query }.run(level).await?.into())
+            }
             Request::Aggregate(query, aggregation) => {
                 Ok(find::aggregate(shards, &query, &aggregation).await?.into())
             }
@@ -70,13 +72,6 @@ impl AsyncService for Sharded<'_> {
             Request::PinSearch(query, pin) => {
                 Ok(search::pin_all(shards, &query, pin).await?.into())
             }
-            Request::ReduceGrouped(query) => {
-                Ok(Reduction { shards, query }.groups(None).await?.into())
-            }
-            Request::ReduceByFirstFields(query, level) => Ok(Reduction { shards, query }
-                .groups(Some(level))
-                .await?
-                .into()),
             Request::Include(query, includes) => self.include(*query, includes).await,
             Request::CountShards => Ok(shards.count().into()),
             Request::TransactionWithKeys(ref documents, ref keys) => {

@@ -15,7 +15,7 @@ use bonsaidb_core::document::{DocumentId, OwnedDocument};
 use bonsaidb_core::find::Explanation;
 use bonsaidb_core::internal::request::page::{AsyncPages, Page, Selection};
 use bonsaidb_core::internal::request::query::ViewQuery;
-use bonsaidb_core::internal::request::query::{Aggregate, Group, Projection, Query};
+use bonsaidb_core::internal::request::query::{Aggregate, Group, GroupLevel, Projection, Query};
 use bonsaidb_core::internal::request::query::{SearchQuery, SearchStatistics};
 use bonsaidb_core::internal::request::write::WriteToken;
 use bonsaidb_core::internal::request::{AsyncService, Request, Response, block_on};
@@ -87,7 +87,7 @@ impl AsyncService for Remote {
             Request::Select(_) => Page::default().into(),
             Request::Aggregate(..) => Vec::<Group>::new().into(),
             Request::Explain(..) => Explanation::default().into(),
-            Request::ReduceGrouped(_) => Vec::<Partial>::new().into(),
+            Request::Reduce(..) => Vec::<Partial>::new().into(),
             Request::IdCounter(_) => Response::Id(None),
             Request::PinSearch(..) => SearchStatistics::default().into(),
             _ => Response::Number(0),
@@ -140,7 +140,7 @@ fn a_read_takes_one_round_trip_within_the_limit_of_concurrency() {
     });
     for request in [
         Request::GetMultiple(name(), (0..1_000).map(DocumentId::from_u64).collect()),
-        Request::Count(name(), Range::default()),
+        Request::count(&name(), &Range::default()),
         Request::IdCounter(name()),
         Request::Select(view().select(Sort::Ascending, None, false)),
         Request::Select(query().select(Projection::Documents)),
@@ -150,9 +150,12 @@ fn a_read_takes_one_round_trip_within_the_limit_of_concurrency() {
         assert_eq!(round_trips(64, 64, request.clone()), [64], "{request:?}");
         assert_eq!(round_trips(10, 4, request), [4, 4, 2]);
     }
-    assert_eq!(round_trips(64, 64, Request::Reduce(view())), [128]);
     assert_eq!(
-        round_trips(33, 64, Request::ReduceGrouped(view())),
+        round_trips(64, 64, Request::Reduce(view(), GroupLevel::None)),
+        [128]
+    );
+    assert_eq!(
+        round_trips(33, 64, Request::Reduce(view(), GroupLevel::Key)),
         [16, 16, 1]
     );
 }
@@ -165,7 +168,7 @@ fn only_the_first_page_of_a_search_takes_two_round_trips() {
     assert_eq!(round_trips(8, 8, rows(&query)), [8, 8]);
     let count = Request::Aggregate(Box::new(query.clone()), Aggregate::Count.into());
     assert_eq!(round_trips(8, 8, count), [8]);
-    query.after = query.token(&[], &Page::default());
+    query.after = Page::default().token(&[]).to_string();
     assert_eq!(round_trips(8, 8, rows(&query)), [8]);
 }
 

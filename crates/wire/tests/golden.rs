@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use bonsaidb_core::arc_bytes::serde::Bytes;
-use bonsaidb_core::connection::{AccessPolicy, Position, Range, SerializedQueryKey, Sort};
+use bonsaidb_core::connection::{AccessPolicy, Range, SerializedQueryKey, Sort};
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::internal::request::page::{Page, Selection};
 use bonsaidb_core::internal::request::query::ViewQuery;
@@ -63,16 +63,14 @@ fn request_bytes_are_stable() {
 
 #[test]
 fn selection_bytes_are_stable() {
-    let documents = Selection::Documents {
-        collection: CollectionName::private("notes"),
-        ids: Range::default().after(DocumentId::from_u32(258)),
-        order: Sort::Descending,
-        limit: Some(300),
-        with_contents: true,
-        continues: None,
-    };
+    let (name, ids) = (CollectionName::private("notes"), Range::default());
+    let ids = ids.after(DocumentId::from_u32(258));
+    let documents = Selection::documents(&name, ids, Sort::Descending, Some(300), true);
     let notes = "07 70 72 69 76 61 74 65 05 6e 6f 74 65 73";
-    let expected = format!("07 00 {notes} 02 04 00 00 01 02 00 01 01 ac 02 01 00");
+    let expected = format!(
+        "07 01 {notes} 03 01 04 00 04 05 04 00 00 01 02 01 01 04 01 00 00 01 ac 02 00 00 00 00 01 \
+         00 00"
+    );
     let read = |selection| hex(&encode(&Request::Select(selection)).unwrap());
     assert_eq!(read(documents), expected);
     let mappings = Selection::Mappings {
@@ -82,23 +80,17 @@ fn selection_bytes_are_stable() {
                 name: Name::new("by-tag"),
             },
             key: Some(SerializedQueryKey::Matches(Bytes::from(&b"a"[..]))),
-            after: Some(Position {
-                taken: 1,
-                key: Bytes::from(&b"a"[..]),
-                id: DocumentId::from_u32(258),
-            }),
+            after: "2a".to_owned(),
             order: Sort::Ascending,
             limit: None,
             access_policy: AccessPolicy::UpdateBefore,
             skip_unreadable: false,
+            unconfined: None,
         },
         with_documents: true,
-        continues: None,
     };
-    let expected = format!(
-        "07 01 {notes} 06 62 79 2d 74 61 67 01 00 01 61 01 01 61 04 00 00 01 02 01 00 00 00 00 01 \
-         00"
-    );
+    let expected =
+        format!("07 00 {notes} 06 62 79 2d 74 61 67 01 00 01 61 02 32 61 00 00 00 00 01");
     assert_eq!(read(mappings), expected);
 }
 
@@ -108,12 +100,12 @@ fn search_bytes_are_stable() {
     (search.snippet_words, search.is_paged) = (12, true);
     let mut query = Query::new(CollectionName::private("notes"));
     query.search = Some(Box::new(search));
-    let bytes = "07 70 72 69 76 61 74 65 05 6e 6f 74 65 73 00 00 00 00 00 00 00 00 00 00 01 02 61 \
-                 62 00 0c 01 00";
+    let bytes = "07 70 72 69 76 61 74 65 05 6e 6f 74 65 73 00 00 00 00 00 00 00 00 00 00 00 01 02 \
+                 61 62 00 0c 01 00";
     let select = Request::Select(query.clone().select(Projection::Headers));
-    assert_eq!(hex(&encode(&select).unwrap()), format!("07 02 {bytes} 01"));
+    assert_eq!(hex(&encode(&select).unwrap()), format!("07 01 {bytes} 01"));
     let pin = Request::PinSearch(Box::new(query), 9);
-    assert_eq!(hex(&encode(&pin).unwrap()), format!("19 {bytes} 09"));
+    assert_eq!(hex(&encode(&pin).unwrap()), format!("16 {bytes} 09"));
 
     let statistics = SearchStatistics {
         documents: 5,
@@ -121,7 +113,7 @@ fn search_bytes_are_stable() {
         frequencies: vec![4],
     };
     let response = Response::from(statistics.clone());
-    assert_eq!(hex(&encode(&response).unwrap()), "17 05 06 01 04");
+    assert_eq!(hex(&encode(&response).unwrap()), "16 05 06 01 04");
     let snippet = Snippet {
         field: "t".to_owned(),
         text: "ab".to_owned(),

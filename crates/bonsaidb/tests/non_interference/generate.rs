@@ -3,10 +3,10 @@
 use std::sync::LazyLock;
 
 use bonsaidb::core::arc_bytes::serde::Bytes;
-use bonsaidb::core::connection::{AccessPolicy, Bound, Position, Range, SerializedQueryKey, Sort};
+use bonsaidb::core::connection::{AccessPolicy, Bound, Range, SerializedQueryKey, Sort};
 use bonsaidb::core::document::DocumentId;
 use bonsaidb::core::internal::expr::syntax::{Filter, Order, Path, parse_paths};
-use bonsaidb::core::internal::request::page::Selection;
+use bonsaidb::core::internal::request::page::{Position, Selection};
 use bonsaidb::core::internal::request::query::SearchQuery;
 use bonsaidb::core::internal::request::query::ViewQuery;
 use bonsaidb::core::internal::request::query::{Aggregate, Aggregation, Projection, Query};
@@ -258,11 +258,6 @@ impl Generator<'_> {
             }),
         });
         ViewQuery {
-            after: self.maybe(15, |g| Position {
-                key: key(g),
-                id: g.id(Kind::Issue),
-                taken: 1,
-            }),
             order: self.pick(&[Sort::Ascending, Sort::Descending]),
             limit: self.maybe(25, |g| g.pick(&[1, 3])),
             skip_unreadable: self.chance(30),
@@ -274,20 +269,28 @@ impl Generator<'_> {
         }
     }
 
+    pub fn position(&mut self) -> Position {
+        let mut key = [self.team(), self.below(9)].map(u64::to_be_bytes).concat();
+        key.truncate(self.pick(&[7, 8, 16, 16]));
+        Position {
+            key: key.into(),
+            id: self.id(Kind::Issue),
+            taken: 1,
+        }
+    }
+
     pub fn selection(&mut self, kind: Kind) -> Selection {
         match self.below(3) {
-            0 => Selection::Documents {
-                collection: kind.name(),
-                ids: self.range(|g| g.id(kind)),
-                order: self.pick(&[Sort::Ascending, Sort::Descending]),
-                limit: self.maybe(30, |g| g.pick(&[0, 1, 3])),
-                with_contents: self.chance(50),
-                continues: None,
-            },
+            0 => Selection::documents(
+                &kind.name(),
+                self.range(|g| g.id(kind)),
+                self.pick(&[Sort::Ascending, Sort::Descending]),
+                self.maybe(30, |g| g.pick(&[0, 1, 3])),
+                self.chance(50),
+            ),
             1 => Selection::Mappings {
                 query: self.view_query(),
                 with_documents: self.chance(50),
-                continues: None,
             },
             _ => self.query(kind).select(self.projection(kind)),
         }

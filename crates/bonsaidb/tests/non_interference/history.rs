@@ -6,7 +6,7 @@ use bonsaidb::core::Error;
 use bonsaidb::core::document::OwnedDocument;
 use bonsaidb::core::internal::expr::syntax::Filter;
 use bonsaidb::core::internal::request::page::Page;
-use bonsaidb::core::internal::request::query::{Aggregate, Projection, Query};
+use bonsaidb::core::internal::request::query::{Aggregate, GroupLevel, Projection, Query};
 use bonsaidb::core::internal::request::write::reads::{Output, QueryRead, Read, ReadSet};
 use bonsaidb::core::internal::request::{Request, Response, Service};
 use bonsaidb::core::serialization::from_slice;
@@ -51,6 +51,7 @@ impl World<'_> {
                 _ => drop(self.call(&transaction)),
             }
             self.follow_tokens(kind);
+            self.forge_view_token();
             self.measure_cost();
             self.compare_reads(kind);
         }
@@ -103,12 +104,27 @@ impl World<'_> {
             let Some(key) = paused_at.or(page.sort_keys.iter().last()) else {
                 return;
             };
-            query.after = query.token(key, &page);
+            query.after = page.token(key).to_string();
             match self.generate().below(10) {
                 0 => self.write_shared(Kind::Member),
                 1..=3 => self.make_noise(),
                 _ => {}
             }
+        }
+    }
+
+    /// A token may have any position, also one in the scope of another team.
+    fn forge_view_token(&mut self) {
+        let mut g = self.generate();
+        let (mut query, position) = (g.view_query(), g.position());
+        let (order, limit) = (query.order, query.limit);
+        let pages = self
+            .user
+            .scan(query.clone().select(order, Some(0), false), 0);
+        if let Ok(Some(page)) = pages.and_then(|mut pages| pages.next_page()) {
+            query.after = page.token(&position.encode()).to_string();
+            drop(self.call(&Request::Reduce(query.clone(), GroupLevel::None)));
+            drop(self.call(&Request::Select(query.select(order, limit, true))));
         }
     }
 
@@ -227,7 +243,9 @@ impl World<'_> {
         let listed = Page::try_from(call(list(kind))).unwrap().documents;
         assert_eq!(format!("{listed:?}"), format!("{visible:?}"));
         assert_eq!(
-            u64::try_from(call(Request::Count(kind.name(), (..).into()))).unwrap(),
+            call(Request::count(&kind.name(), &(..).into()))
+                .into_count()
+                .unwrap(),
             visible.len() as u64
         );
         let found =

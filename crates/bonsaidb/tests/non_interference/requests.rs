@@ -9,6 +9,7 @@ use bonsaidb::core::arc_bytes::serde::Bytes;
 use bonsaidb::core::document::{DocumentId, Header, OwnedDocument, Revision};
 use bonsaidb::core::internal::expr::syntax::{Change, Edit, Filter, Literal, Update};
 use bonsaidb::core::internal::request::change::WatchRequest;
+use bonsaidb::core::internal::request::query::GroupLevel;
 use bonsaidb::core::internal::request::query::include::Include;
 use bonsaidb::core::internal::request::write::reads::{Output, QueryRead, Read, ReadSet};
 use bonsaidb::core::internal::request::write::{Modification, Mutation, Target};
@@ -43,10 +44,13 @@ impl Generator<'_> {
             R::Publish(..) => R::Get(name, self.id(kind)),
             R::Get(..) => R::GetMultiple(name, self.ids(kind)),
             R::GetMultiple(..) => R::Select(self.selection(kind)),
-            R::Select(_) => R::Count(name, self.range(|g| g.id(kind))),
-            R::Count(..) => R::Reduce(self.view_query()),
-            R::Reduce(_) => R::ReduceGrouped(self.view_query()),
-            R::ReduceGrouped(_) => R::DeleteSelected(self.view_query()),
+            R::Select(_) => R::Reduce(self.view_query(), GroupLevel::None),
+            R::Reduce(_, GroupLevel::None) => R::Reduce(self.view_query(), GroupLevel::Key),
+            R::Reduce(_, GroupLevel::Key) => {
+                let level = GroupLevel::FirstFields(self.pick(&[0, 1, 2]));
+                R::Reduce(self.view_query(), level)
+            }
+            R::Reduce(_, GroupLevel::FirstFields(_)) => R::DeleteSelected(self.view_query()),
             R::DeleteSelected(_) => R::ListKeys(KeyRange::default()),
             R::ListKeys(_) => R::KeyExpiration(None, key.key),
             R::KeyExpiration(..) => R::ListTransactions(None, None),
@@ -59,9 +63,9 @@ impl Generator<'_> {
             R::LastTransactionId => R::CountShards,
             R::CountShards if self.chance(10) => R::Compact(CompactionTarget::Collection(name)),
             R::CountShards | R::Compact(_) => R::Aggregate(query, self.aggregation(kind)),
+            R::Aggregate(last, _) if !last.is_list => R::count(&name, &self.range(|g| g.id(kind))),
             R::Aggregate(..) => R::Explain(query, self.maybe(50, |g| g.aggregation(kind))),
-            R::Explain(..) => R::ReduceByFirstFields(self.view_query(), self.pick(&[0, 1, 2])),
-            R::ReduceByFirstFields(..) => watch(kind, query.filter),
+            R::Explain(..) => watch(kind, query.filter),
             R::Watch(_) => {
                 let (field, target) = self.pick(&[
                     ("issue", Kind::Issue),

@@ -18,7 +18,7 @@ use crate::request::keyvalue::{Command, KeyOperation, KeyRange, KeyTransaction};
 use crate::request::page::Selection;
 use crate::request::query::ViewQuery;
 use crate::request::query::include::Include;
-use crate::request::query::{Aggregation, Query};
+use crate::request::query::{Aggregate, Aggregation, GroupLevel, Projection, Query, Sort};
 use crate::request::write::{Operation, Transaction};
 use crate::value::key::range::Range;
 use crate::value::names::CollectionName;
@@ -43,14 +43,10 @@ pub enum Request {
     Get(CollectionName, DocumentId),
     /// Reads documents by id, and skips absent ones: `Documents`, by ascending id.
     GetMultiple(CollectionName, Vec<DocumentId>),
-    /// Reads a range of documents, headers or mappings: one `Page` with all of them.
+    /// Reads the rows of a query, or mappings: one `Page` with all of them.
     Select(Selection),
-    /// Counts the documents in a range of ids: `Number`.
-    Count(CollectionName, Range<DocumentId>),
-    /// Reduces the selected mappings to one value: `Reduced`.
-    Reduce(ViewQuery),
-    /// Reduces the mappings of each selected key: `Groups`.
-    ReduceGrouped(ViewQuery),
+    /// Reduces each group of the selected mappings: `Groups`.
+    Reduce(ViewQuery, GroupLevel),
     /// Deletes the documents of the selected mappings in one transaction: `Number`.
     DeleteSelected(ViewQuery),
     /// Lists the keys of key-value entries: `Keys`.
@@ -78,8 +74,6 @@ pub enum Request {
     Aggregate(Box<Query>, Aggregation),
     /// Executes a query by filter, for its documents or for aggregates, and describes the execution: `Explanation`.
     Explain(Box<Query>, Option<Aggregation>),
-    /// Reduces each group of selected keys that agree in this number of leading fields: `Groups`, each under one of its keys.
-    ReduceByFirstFields(ViewQuery, u8),
     /// Waits for a change of the documents that match a filter: `Number`, their version.
     Watch(Box<WatchRequest>),
     /// Reads the documents of a query, and those that they refer to: `Included`.
@@ -113,6 +107,12 @@ pub enum Scope {
 }
 
 impl Request {
+    /// Returns the request that counts the documents in a range of ids. See [`Response::into_count`](super::Response::into_count).
+    pub fn count(collection: &CollectionName, ids: &Range<DocumentId>) -> Self {
+        let query = Query::list(collection, ids, Sort::Ascending, None);
+        Self::Aggregate(Box::new(query), Aggregate::Count.into())
+    }
+
     /// Returns the permissions that the request needs before it runs. Documents that it finds through a view are checked later.
     pub fn needs(&self) -> Needs<'_> {
         let key_value =
@@ -135,17 +135,17 @@ impl Request {
                 Needs::Documents(DocumentAction::Get, collection, ids)
             }
             Self::Select(selection) => selection.needs(),
+            Self::Aggregate(query, _) if self.is_list() => Needs::action(
+                Document(DocumentAction::Count),
+                Resource::Collection(&query.collection),
+            ),
             Self::Aggregate(query, _) | Self::Explain(query, _) | Self::PinSearch(query, _) => {
                 query.needs()
             }
-            Self::Count(collection, _) => Needs::action(
-                Document(DocumentAction::Count),
-                Resource::Collection(collection),
-            ),
-            Self::Reduce(query) if query.is_partial() => Needs::QueryAndReduce(&query.view),
-            Self::Reduce(query)
-            | Self::ReduceGrouped(query)
-            | Self::ReduceByFirstFields(query, _) => {
+            Self::Reduce(query, GroupLevel::None) if query.is_partial() => {
+                Needs::QueryAndReduce(&query.view)
+            }
+            Self::Reduce(query, _) => {
                 Needs::action(View(ViewAction::Reduce), Resource::View(&query.view))
             }
             Self::DeleteSelected(query) => {
@@ -217,18 +217,16 @@ impl Request {
             Self::Publish(..) => ("publish", BufferedWrite, Node),
             Self::Get(..) => ("get", Read, Replica),
             Self::GetMultiple(..) => ("get_multiple", Read, Replica),
-            Self::Select(Selection::Documents { .. }) => ("list", Read, Replica),
             Self::Select(Selection::Mappings { .. }) => ("query", Read, Replica),
+            Self::Select(Selection::Find { query, .. }) if query.is_list => ("list", Read, Replica),
             Self::Select(Selection::Find { .. }) => ("find", Read, Replica),
+            Self::Aggregate(query, _) if query.is_list => ("count", Read, Replica),
             Self::Aggregate(..) => ("aggregate", Read, Replica),
             Self::Include(..) => ("include", Read, Replica),
             Self::Explain(..) => ("explain", Read, Replica),
             Self::PinSearch(..) => ("pin_search", Read, Replica),
-            Self::Count(..) => ("count", Read, Replica),
-            Self::Reduce(_) => ("reduce", Read, Replica),
-            Self::ReduceGrouped(_) | Self::ReduceByFirstFields(..) => {
-                ("reduce_grouped", Read, Replica)
-            }
+            Self::Reduce(_, GroupLevel::None) => ("reduce", Read, Replica),
+            Self::Reduce(..) => ("reduce_grouped", Read, Replica),
             Self::DeleteSelected(_) => ("delete_docs", Write, Leader),
             Self::ListKeys(_) => ("list_keys", Read, Replica),
             Self::KeyExpiration(..) => ("key_expiration", Read, Replica),
@@ -242,8 +240,17 @@ impl Request {
         }
     }
 
-    /// Returns the queries by filter in the request.
+    /// Whether the request reads or counts a [list](Query::as_list).
+    fn is_list(&self) -> bool {
+        matches!(self, Self::Select(selection) if selection.as_list().is_some())
+            || matches!(self, Self::Aggregate(query, of) if query.as_counted_list(of).is_some())
+    }
+
+    /// Returns the queries in the request that a scan budget applies to: all but a list.
     pub fn queries_mut(&mut self) -> Vec<&mut Query> {
+        if self.is_list() {
+            return Vec::new();
+        }
         if let Self::Select(Selection::Find { query, .. })
         | Self::Aggregate(query, _)
         | Self::Include(query, _)
@@ -274,18 +281,13 @@ impl Selection {
     /// Returns the permission to read the selection. The documents of mappings are checked when they are known.
     pub fn needs(&self) -> Needs<'_> {
         match self {
-            Self::Documents {
-                collection,
-                with_contents,
-                ..
-            } => {
-                let action = if *with_contents {
-                    DocumentAction::List
-                } else {
-                    DocumentAction::ListHeaders
-                };
-                Needs::action(Document(action), Resource::Collection(collection))
-            }
+            Self::Find {
+                query,
+                projection: Projection::Headers,
+            } if query.as_list().is_some() => Needs::action(
+                Document(DocumentAction::ListHeaders),
+                Resource::Collection(&query.collection),
+            ),
             Self::Find { query, .. } => query.needs(),
             Self::Mappings { query, .. } => {
                 Needs::action(View(ViewAction::Query), Resource::View(&query.view))

@@ -1,7 +1,6 @@
 //! [`Response`]: the enum of the results of all database requests, such as documents, index entries and counts, with
 //! conversions to and from each type.
 
-use arc_bytes::serde::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::catalog::{Database, SchemaSummary};
@@ -10,7 +9,7 @@ use crate::request::change::TransactionsAfter;
 use crate::request::keyvalue::{AppliedWithKeys, Output};
 use crate::request::page::Page;
 use crate::request::query::include::Included;
-use crate::request::query::{Explanation, Group, SearchStatistics};
+use crate::request::query::{Explanation, Group, Partial, SearchStatistics};
 use crate::request::write::OperationResult;
 use crate::value::key::timestamp::Timestamp;
 use crate::value::mapping::MappedSerializedValue;
@@ -63,13 +62,11 @@ responses! {
     Document(Option<OwnedDocument>),
     /// Documents by ascending id.
     Documents(Vec<OwnedDocument>),
-    /// Selected documents, headers or mappings.
+    /// Selected rows or mappings.
     Page(Page),
     /// A count or an id.
     Number(u64),
-    /// A reduced value, in the format of its view.
-    Reduced(Bytes),
-    /// The reduced value of each key.
+    /// The reduced value of each group of mappings, in the format of their view.
     Groups(Vec<MappedSerializedValue>),
     /// Keys of key-value entries, ascending.
     Keys(Vec<String>),
@@ -97,6 +94,21 @@ responses! {
     Id(Option<DocumentId>),
     /// The statistics of a search.
     SearchStatistics(SearchStatistics),
+}
+
+impl Response {
+    /// Returns the result of an aggregation that only counts.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Protocol`] for any other response.
+    pub fn into_count(self) -> Result<u64> {
+        let groups = Vec::<Group>::try_from(self)?;
+        match groups.first().and_then(|group| group.results.first()) {
+            Some(Partial::Count(count)) => Ok(*count),
+            _ => Err(Error::protocol("the response is no count")),
+        }
+    }
 }
 
 #[cold]

@@ -39,12 +39,12 @@ pub type Hidden = Box<dyn Fn(&[u8]) -> Result<bool> + Send + Sync>;
 
 impl List {
     /// Starts a scan of at most `limit` documents.
-    pub fn new(ids: Range<DocumentId>, order: Sort, limit: Option<u32>) -> Self {
-        let limit = limit.map_or(usize::MAX, |limit| limit as usize);
+    pub fn new(ids: Range<DocumentId>, order: Sort, limit: Option<u64>) -> Self {
+        let limit = limit.and_then(|limit| usize::try_from(limit).ok());
         Self {
             ids,
             order,
-            limit,
+            limit: limit.unwrap_or(usize::MAX),
             hidden: None,
         }
     }
@@ -98,25 +98,6 @@ impl<R: Read> Documents<'_, R> {
         decoded.transpose()
     }
 
-    /// Returns the existing documents in id order, once for each occurrence of their id.
-    pub fn get_multiple(
-        &self,
-        ids: &[DocumentId],
-        mut budget: Budget,
-    ) -> Result<Vec<OwnedDocument>> {
-        let mut ids = ids.to_vec();
-        ids.sort_unstable();
-        let (mut documents, mut repeated) = (Vec::new(), Budget::REPEATED);
-        for same in ids.chunk_by(DocumentId::eq) {
-            if let Some(document) = self.get(&same[0])? {
-                budget.spend(document.contents.len())?;
-                repeated.spend(document.contents.len().saturating_mul(same.len() - 1))?;
-                documents.extend(std::iter::repeat_n(document, same.len()));
-            }
-        }
-        Ok(documents)
-    }
-
     /// Returns the next page of a scan, including its damaged documents.
     pub fn list(&self, list: &mut List, capacity: &mut PageCapacity) -> Result<Page> {
         let mut page = Page::default();
@@ -162,32 +143,35 @@ impl<R: Read> Documents<'_, R> {
         Ok(())
     }
 
-    /// Returns the next page of headers.
-    pub fn headers(&self, list: &mut List, capacity: &mut PageCapacity) -> Result<Vec<Header>> {
-        let mut headers = Vec::new();
+    /// Returns the next page of documents without their contents. It fails at a damaged one.
+    pub fn headers(&self, list: &mut List, capacity: &mut PageCapacity) -> Result<Page> {
+        let mut page = Page::default();
         let length = |_: &[u8], id: &[u8]| Ok(REVISION_BYTES + id.len());
         self.scan(list, capacity, length, |bytes, key| {
-            headers.push(self.header(bytes?, DocumentId::try_from(key)?)?);
+            page.documents.push(OwnedDocument {
+                header: self.header(bytes?, DocumentId::try_from(key)?)?,
+                contents: Vec::new().into(),
+            });
             Ok(())
         })?;
-        Ok(headers)
+        Ok(page)
     }
 
-    /// Counts the documents in a range of ids. O(n).
-    pub fn count(&self, ids: &Range<DocumentId>, hidden: Option<&Hidden>) -> Result<u64> {
+    /// Counts the documents that remain of a scan. O(n).
+    pub fn count(&self, list: &List) -> Result<u64> {
         if self.collection.documents == ABSENT {
             return Ok(0);
         }
         let documents = self.collection.documents;
         let mut entries = self
             .reader
-            .range(documents, bounds(ids), Direction::Ascending)?;
-        let mut count = 0;
+            .range(documents, bounds(&list.ids), Direction::Ascending)?;
+        let (hidden, mut count) = (list.hidden.as_ref(), 0);
         entries.visit(|id, _| {
             count += u64::from(!hidden.map_or(Ok(false), |hidden| hidden(id))?);
             Ok::<_, Error>(ControlFlow::Continue(()))
         })?;
-        Ok(count)
+        Ok(count.min(list.limit as u64))
     }
 
     /// Calls `add` with each row and its id until the page is full. A damaged row counts as empty.
@@ -236,6 +220,32 @@ impl<R: Read> Documents<'_, R> {
 }
 
 impl Documents<'_, store::Snapshot> {
+    /// Returns the existing documents in id order, once for each occurrence of their id.
+    pub fn get_multiple(
+        &self,
+        ids: &[DocumentId],
+        mut budget: Budget,
+    ) -> Result<Vec<OwnedDocument>> {
+        let (mut documents, mut repeated) = (Vec::new(), Budget::REPEATED);
+        if self.collection.documents == ABSENT {
+            return Ok(documents);
+        }
+        let mut sorted = ids.iter().collect::<Vec<_>>();
+        sorted.sort_unstable();
+        let groups = sorted.chunk_by(PartialEq::eq).collect::<Vec<_>>();
+        let keys = groups.iter().map(|same| &same[0][..]).collect::<Vec<_>>();
+        self.reader
+            .visit_many(self.collection.documents, &keys, |position, stored| {
+                let same = groups[position];
+                let document = self.document(stored?, same[0].clone())?;
+                budget.spend(document.contents.len())?;
+                repeated.spend(document.contents.len().saturating_mul(same.len() - 1))?;
+                documents.extend(std::iter::repeat_n(document, same.len()));
+                Ok::<_, Error>(())
+            })?;
+        Ok(documents)
+    }
+
     /// Returns the existing documents for sorted `ids`, including damaged ones.
     pub fn get_all(&self, ids: &[DocumentId]) -> Result<Page> {
         let mut page = Page::default();

@@ -12,11 +12,12 @@ use bonsaidb_core::internal::expr::syntax::Filter;
 use bonsaidb_core::internal::request::change::TransactionsAfter;
 use bonsaidb_core::internal::request::change::WatchRequest;
 use bonsaidb_core::internal::request::page::{Page, Selection};
-use bonsaidb_core::internal::request::query::ViewQuery;
+use bonsaidb_core::internal::request::query::{Aggregation, Group, GroupLevel, Query, ViewQuery};
 use bonsaidb_core::internal::request::write::WriteToken;
 use bonsaidb_core::internal::request::{CompactionTarget, PAGE_BYTES, Request, Response};
 use bonsaidb_core::keyvalue::{Command, KeyOperation, Timestamp};
 use bonsaidb_core::schema::CollectionName;
+use bonsaidb_core::schema::view::map::MappedSerializedValue;
 use bonsaidb_core::transaction::{Operation, OperationResult, Transaction};
 use bonsaidb_store::Snapshot;
 
@@ -26,6 +27,7 @@ use crate::changes::live::FilterHash;
 use crate::cursor::{distinct, documents};
 use crate::database::Engine;
 use crate::limits::{Budget, PageCapacity};
+use crate::query::IdScan;
 #[cfg(feature = "access")]
 use crate::rules::Actor;
 use crate::sync::WaitPolicy;
@@ -143,17 +145,8 @@ impl<'a> Access<'a> {
                 )?;
                 Response::Id(id.as_deref().map(DocumentId::try_from).transpose()?)
             }
-            Request::Count(collection, ids) => {
-                let snapshot = engine.store.snapshot()?;
-                let documents = documents(engine, &snapshot, &collection)?;
-                let hidden = Expired::hidden(documents.collection, &snapshot)?;
-                Response::Number(documents.count(&ids, hidden.as_ref())?)
-            }
             Request::Select(selection) => self.select(selection)?.into(),
-            Request::Aggregate(query, aggregation) => engine
-                .prepare(*query, Some(aggregation))?
-                .current_groups(engine)?
-                .into(),
+            Request::Aggregate(query, aggregation) => self.aggregate(*query, aggregation)?.into(),
             Request::Include(query, includes) => Box::new(crate::include::read(
                 engine,
                 *query,
@@ -175,11 +168,7 @@ impl<'a> Access<'a> {
                 .into(),
             #[cfg(not(feature = "search"))]
             Request::PinSearch(query, _) => return Err(crate::query::search_disabled(&query)),
-            Request::Reduce(query) => Response::Reduced(self.reduce(query)?.into()),
-            Request::ReduceGrouped(query) => self.reduce_grouped(&query, None)?,
-            Request::ReduceByFirstFields(query, level) => {
-                self.reduce_grouped(&query, Some(level))?
-            }
+            Request::Reduce(query, level) => self.reduce(query, level)?.into(),
             Request::DeleteSelected(query) => self.delete_selected(&query)?.into(),
             Request::ListTransactions(first, limit) => {
                 changes::list(&engine.store.snapshot()?, log.table, first, limit)?.into()
@@ -255,7 +244,6 @@ impl<'a> Access<'a> {
     /// Reads a whole selection.
     #[inline]
     pub fn select(&self, selection: Selection) -> Result<Page> {
-        self.check_history(&selection)?;
         #[cfg(feature = "access")]
         if let Some(actor) = self.restricted_actor() {
             return self
@@ -269,7 +257,6 @@ impl<'a> Access<'a> {
 
     /// Opens the cursor of a selection.
     pub fn scan(&self, selection: Selection) -> Result<Cursor> {
-        self.check_history(&selection)?;
         self.engine.housekeeper.repairer.run_once(|| {
             #[cfg(feature = "access")]
             if let Some(actor) = self.restricted_actor() {
@@ -279,14 +266,13 @@ impl<'a> Access<'a> {
         })
     }
 
-    /// Fails if a list or a view query continues a page of another history.
-    #[inline]
-    fn check_history(&self, selection: &Selection) -> Result<()> {
-        let Some(earlier) = selection.continues() else {
-            return Ok(());
-        };
-        let now = self.engine.store.snapshot()?;
-        self.engine.transaction_log.check_ancestor(&now, earlier)
+    fn aggregate(&self, query: Query, aggregation: Aggregation) -> Result<Vec<Group>> {
+        let engine = self.engine;
+        if let Some(ids) = query.as_counted_list(&aggregation) {
+            return IdScan::open(engine, ids)?.count(engine);
+        }
+        let mut prepared = engine.prepare(query, Some(aggregation))?;
+        prepared.current_groups(engine)
     }
 
     /// Returns the key under which the caller waits for a change. Under access rules, each user has its own.
@@ -426,7 +412,22 @@ impl<'a> Access<'a> {
         })
     }
 
-    pub(crate) fn reduce(&self, query: ViewQuery) -> Result<Vec<u8>> {
+    fn reduce(&self, query: ViewQuery, level: GroupLevel) -> Result<Vec<MappedSerializedValue>> {
+        let fields = match level {
+            GroupLevel::None => return self.total(query).map(MappedSerializedValue::ungrouped),
+            GroupLevel::Key => None,
+            GroupLevel::FirstFields(count) => Some(count),
+        };
+        if !query.after.is_empty() {
+            let text = "`reduce_grouped` cannot begin with `after`: select a key range instead";
+            return Err(core::Error::invalid_request(text).into());
+        }
+        let view = self.engine.view(&query.view)?;
+        view.reduce_grouped(self.engine, &query, fields, self.policy.response_budget())
+    }
+
+    /// Reduces all selected mappings to one value.
+    pub(crate) fn total(&self, query: ViewQuery) -> Result<Vec<u8>> {
         let (engine, order, limit) = (self.engine, query.order, query.limit);
         if !query.is_partial() {
             return engine
@@ -441,20 +442,6 @@ impl<'a> Access<'a> {
             fold = fold.push(view, page.mappings)?;
         }
         fold.finish(view)
-    }
-
-    fn reduce_grouped(&self, query: &ViewQuery, level: Option<u8>) -> Result<Response> {
-        if query.after.is_some() {
-            let text = "`reduce_grouped` cannot begin with `after`: select a key range instead";
-            return Err(core::Error::invalid_request(text).into());
-        }
-        let (view, budget) = (
-            self.engine.view(&query.view)?,
-            self.policy.response_budget(),
-        );
-        Ok(view
-            .reduce_grouped(self.engine, query, level, budget)?
-            .into())
     }
 
     fn expiration(&self, namespace: Option<String>, key: String) -> Result<Option<Timestamp>> {

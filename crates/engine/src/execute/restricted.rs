@@ -6,13 +6,12 @@
 use std::collections::BTreeSet;
 
 use bonsaidb_core as core;
-use bonsaidb_core::connection::{Bound, Range, Sort};
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
-use bonsaidb_core::internal::expr::syntax::{Comparison, Filter, Literal, Order, Segment, Test};
+use bonsaidb_core::internal::expr::syntax::{Comparison, Filter, Literal, Segment, Test};
 use bonsaidb_core::internal::request::change::WatchRequest;
-use bonsaidb_core::internal::request::page::{Page, Selection};
+use bonsaidb_core::internal::request::page::{Binding, Page, Selection};
 use bonsaidb_core::internal::request::query::ViewQuery;
-use bonsaidb_core::internal::request::query::{Aggregate, Partial, Projection, Query, Scopes};
+use bonsaidb_core::internal::request::query::{Query, Scopes};
 use bonsaidb_core::internal::request::{Request, Response};
 use bonsaidb_core::permissions::bonsai::DocumentAction;
 use bonsaidb_core::schema::CollectionName;
@@ -39,20 +38,16 @@ impl<'a> Restricted<'a> {
 
     pub fn execute(&self, request: Request) -> Result<Response> {
         let inner = self.inner();
-        let view = |query, request: &dyn Fn(ViewQuery) -> Request| {
-            self.view(query, &|query| inner.dispatch(request(query)))
-        };
         let find = |query, request: &dyn Fn(Box<Query>) -> Request| {
             self.find(query, &|query| inner.dispatch(request(Box::new(query))))
         };
         match &request {
-            Request::Reduce(query) => return view(query, &Request::Reduce),
-            Request::ReduceGrouped(query) => return view(query, &Request::ReduceGrouped),
-            Request::ReduceByFirstFields(query, level) => return view(query, &|query| Request::ReduceByFirstFields(query, *level)),
+            Request::Reduce(query, level) => {
+                return self.view(query, &|query| inner.dispatch(Request::Reduce(query, *level)));
+            }
             Request::Aggregate(query, aggregation) => return find(query, &|query| Request::Aggregate(query, aggregation.clone())),
             Request::Include(query, fields) => return find(query, &|query| Request::Include(query, fields.clone())),
             Request::PinSearch(query, pin) => return find(query, &|query| Request::PinSearch(query, *pin)),
-            Request::Count(collection, ids) if self.rights.read_rules(collection).is_some() => return Ok(self.count(collection, ids)?.into()),
             Request::Watch(watch) => return Ok(self.watch(watch)?.into()),
             Request::GetMultiple(collection, _) => {
                 self.rights.check_read(collection, DocumentAction::Get)?;
@@ -75,7 +70,7 @@ impl<'a> Restricted<'a> {
             // Their own entry points apply the rules.
             Request::Get(..) | Request::Select(_) | Request::Transaction(_) | Request::TransactionWithKeys(..) | Request::DeleteSelected(_)
             // These read no hidden document.
-            | Request::Count(..) | Request::KeyOperation(_) | Request::KeyTransaction(_) | Request::ListKeys(_) | Request::KeyExpiration(..)
+            | Request::KeyOperation(_) | Request::KeyTransaction(_) | Request::ListKeys(_) | Request::KeyExpiration(..)
             | Request::Publish(..) | Request::LastTransactionId | Request::CountShards | Request::Compact(_) => {}
         }
         self.access.dispatch(request)
@@ -118,42 +113,12 @@ impl<'a> Restricted<'a> {
             Selection::Mappings {
                 query,
                 with_documents,
-                ..
             } => self.view(&query, &|query| {
                 open(Selection::Mappings {
                     query,
                     with_documents,
-                    continues: None,
                 })
             }),
-            Selection::Documents { ref collection, .. }
-                if self.rights.read_rules(collection).is_none() =>
-            {
-                open(selection)
-            }
-            Selection::Documents {
-                collection,
-                ids,
-                order,
-                limit,
-                with_contents,
-                ..
-            } => {
-                let mut query = by_ids(collection, &ids);
-                query.order.push(Order {
-                    path: vec![Segment::Id],
-                    descending: matches!(order, Sort::Descending),
-                });
-                query.limit = limit.map(u64::from);
-                let projection = if with_contents {
-                    Projection::Documents
-                } else {
-                    Projection::Headers
-                };
-                Ok(self
-                    .find(&query, &|query| open(query.select(projection.clone())))?
-                    .into_list(with_contents))
-            }
         }
     }
 
@@ -174,20 +139,6 @@ impl<'a> Restricted<'a> {
             policy: self,
             ..*self.access
         }
-    }
-
-    fn count(&self, collection: &CollectionName, ids: &Range<DocumentId>) -> Result<u64> {
-        let engine = self.access.engine;
-        let groups = self.find(&by_ids(collection.clone(), ids), &|query| {
-            engine
-                .prepare(query, Some(Aggregate::Count.into()))?
-                .current_groups(engine)
-        })?;
-        let Some(Partial::Count(count)) = groups.first().and_then(|group| group.results.first())
-        else {
-            return Err(Error::InternalCommunication);
-        };
-        Ok(*count)
     }
 
     /// Subscribes to the matching documents in the user's scopes, and to the user's memberships.
@@ -246,6 +197,8 @@ impl<'a> Restricted<'a> {
                 .schematic
                 .view_by_name(&view.name)?
                 .index_definition();
+            // Tokens must not depend on the user's scopes, which may change between two pages.
+            query.unconfined = Some(Binding::of_view(&query, &engine.schematic));
             confine_view_query(&mut query, index, scopes)?;
             let result = read(query.clone());
             // The unreadable documents of other scopes do not matter.
@@ -309,23 +262,6 @@ impl Policy for Restricted<'_> {
         }
         Ok(())
     }
-}
-
-/// Returns the query for a range of ids.
-fn by_ids(collection: CollectionName, ids: &Range<DocumentId>) -> Query {
-    use Comparison::{Greater, GreaterOrEqual, Less, LessOrEqual};
-    let bounds = [
-        (&ids.start, GreaterOrEqual, Greater),
-        (&ids.end, LessOrEqual, Less),
-    ];
-    bounds.into_iter().fold(
-        Query::new(collection),
-        |query, (bound, inclusive, exclusive)| match bound {
-            Bound::Unbounded => query,
-            Bound::Included(id) => query.and(compare(&[Segment::Id], inclusive, id)),
-            Bound::Excluded(id) => query.and(compare(&[Segment::Id], exclusive, id)),
-        },
-    )
 }
 
 fn compare(path: &[Segment], comparison: Comparison, key: &[u8]) -> Filter {

@@ -4,8 +4,10 @@ use std::slice;
 
 use bonsaidb_core::internal::expr::evaluate::{Column, Evaluator, Predicate};
 use bonsaidb_core::internal::expr::syntax::{DisplayPath, Filter, Path, Segment};
+use bonsaidb_core::internal::request::page::{Binding, Token};
 use bonsaidb_core::internal::request::query::{Aggregate, Aggregation, Query};
 use bonsaidb_core::limits::QUERY_COLUMNS_MAX;
+use bonsaidb_core::schema::Schematic;
 use bonsaidb_core::{Error, Result};
 
 use super::order::{SortField, SortOrder, SortPosition};
@@ -16,6 +18,8 @@ pub(super) struct BoundQuery {
     pub evaluator: Evaluator,
     pub predicate: Predicate,
     pub order: SortOrder,
+    /// The binding of the query's page tokens.
+    pub binding: Binding,
     pub after: Option<SortPosition>,
     pub aggregation: Option<BoundAggregation>,
     natural_id: Option<Path>,
@@ -30,11 +34,12 @@ pub(super) struct BoundAggregation {
 impl BoundQuery {
     /// Runs user code.
     pub fn new(
-        evaluator: Evaluator,
+        schematic: &Schematic,
         query: Query,
         aggregation: Option<Aggregation>,
         natural_ids_match: &dyn Fn() -> bool,
     ) -> Result<Self> {
+        let evaluator = schematic.evaluator(&query.collection)?;
         let predicate = match &query.scopes {
             None => evaluator.predicate(&query.filter)?,
             Some(scopes) => {
@@ -49,6 +54,7 @@ impl BoundQuery {
                 .transpose()?,
             natural_id: None,
             order: SortOrder::default(),
+            binding: Binding::default(),
             after: None,
             evaluator,
             query,
@@ -58,13 +64,24 @@ impl BoundQuery {
             (sorts || has_range_on(&bound.predicate, field)) && natural_ids_match()
         });
         let order = bound.bind_order()?;
-        if let Some(key) = bound.query.position()? {
-            bound.after = Some(order.parse(key).ok_or_else(malformed_token)?);
-        }
         if bound.needs_order() {
+            bound.binding = Binding::of_query(&bound.query, schematic);
+            for field in &order.fields {
+                bound.binding = bound.binding.and_layout(field.column.layout().as_ref());
+            }
             bound.order = order;
         }
         Ok(bound)
+    }
+
+    /// Makes the query begin after its checked token.
+    pub fn resume(&mut self, token: Token) -> Result<()> {
+        let position = self.order.parse(token.position);
+        self.after = Some(position.ok_or_else(Token::malformed)?);
+        if let Some(search) = &mut self.query.search {
+            search.context = Some(token.search.ok_or_else(Token::malformed)?);
+        }
+        Ok(())
     }
 
     fn bind_order(&self) -> Result<SortOrder> {
@@ -88,7 +105,7 @@ impl BoundQuery {
     pub fn needs_order(&self) -> bool {
         match &self.aggregation {
             None => true,
-            Some(aggregation) if aggregation.is_count() => self.after.is_some(),
+            Some(aggregation) if aggregation.is_count() => !self.query.after.is_empty(),
             Some(_) => self.query.is_partial(),
         }
     }
@@ -162,10 +179,6 @@ impl BoundAggregation {
     fn is_count(&self) -> bool {
         self.group_by.is_empty() && self.aggregates.iter().all(|(_, column)| column.is_none())
     }
-}
-
-pub(super) fn malformed_token() -> Error {
-    Error::invalid_request("the page token is malformed: begin with the first page")
 }
 
 pub(super) fn columns(evaluator: &Evaluator, paths: &[Path]) -> Result<Vec<Column>> {

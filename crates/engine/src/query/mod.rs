@@ -12,6 +12,7 @@
 //! 5. A full-text search has one plan, in which the search index takes the place of the index entries.
 //! 6. A query with scopes reads only ranges that begin with one of them, and other documents only if [`scope`] admits them.
 //!    Neither its plan nor its counters depend on other scopes.
+//! 7. A list of a range of ids has a trivial plan, [`IdScan`], which skips all these steps. With scopes it is planned like any query.
 
 mod access_path;
 mod aggregate;
@@ -19,6 +20,7 @@ mod bind;
 mod choose;
 mod entries;
 mod explain;
+mod id_scan;
 mod matches;
 mod order;
 mod parallel;
@@ -35,6 +37,7 @@ mod suggest;
 pub use choose::Views;
 #[cfg(not(feature = "search"))]
 pub(crate) use choose::search_disabled;
+pub use id_scan::IdScan;
 pub use prepared::{Overlay, Prepared};
 pub(crate) use rows::{STEP_ROWS_MIN, STEPS_PER_ROW};
 pub use scanner::Scanner;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
-use bonsaidb_core::internal::request::page::{Page, SnapshotId};
+use bonsaidb_core::internal::request::page::Page;
 use bonsaidb_core::internal::request::query::HitDetails;
 use bonsaidb_core::internal::request::query::{Aggregation, Group, Projection, Query};
 use bonsaidb_store::Snapshot;
@@ -72,16 +72,13 @@ impl Prepared {
         let collection = context.collection(&query.collection)?;
         let all_match =
             || natural_ids::all_match(&context.store.snapshot()?, &context.schematic, collection);
-        let bound = user_code::call("the query", || {
-            let evaluator = context.schematic.evaluator(&query.collection)?;
-            BoundQuery::new(evaluator, query, aggregation, &|| {
+        let mut bound = user_code::call("the query", || {
+            BoundQuery::new(&context.schematic, query, aggregation, &|| {
                 all_match().unwrap_or(false)
             })
         })?;
-        if let Some(earlier) = SnapshotId::of_token(&bound.query.after) {
-            context
-                .transaction_log
-                .check_ancestor(&context.store.snapshot()?, &earlier)?;
+        if let Some(token) = context.check_token(&bound.query.after, bound.binding)? {
+            bound.resume(token)?;
         }
         let (plan, sources) = planner(&bound)?;
         let expired = find_expired(&bound, collection, &sources.documents)?;

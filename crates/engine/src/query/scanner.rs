@@ -95,6 +95,7 @@ impl Scanner {
             documents: Vec::with_capacity(expected),
             sort_keys: SortKeys::with_capacity(expected),
             snapshot: log.snapshot_id(&execution.sources.documents),
+            binding: execution.bound.binding,
             ..Page::default()
         };
         let wanted = self.output.wanted();

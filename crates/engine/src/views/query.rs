@@ -6,9 +6,9 @@ use std::mem;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use bonsaidb_core::connection::Position;
 use bonsaidb_core::connection::{SerializedQueryKey, Sort};
 use bonsaidb_core::document::{BorrowedDocument, DocumentId, OwnedDocument};
+use bonsaidb_core::internal::request::page::{Binding, Position};
 use bonsaidb_core::internal::request::query::ViewQuery;
 use bonsaidb_core::schema::view::map::{MappedSerializedValue, Serialized};
 use bonsaidb_store::{Read, Snapshot, TableId};
@@ -129,8 +129,12 @@ impl ViewIndex {
         if let Some(expired) = self.expired(context, snapshot)? {
             selected.hidden = Some(expired.bind(snapshot.documents.clone()));
         }
-        if let Some(Position { key, id, taken }) = &query.after {
-            selected.begin_after(self.layout.entry_key(key, id), *taken);
+        if !query.after.is_empty()
+            && let binding = Binding::of_view(query, &context.schematic)
+            && let Some(token) = context.check_token(&query.after, binding)?
+        {
+            let Position { key, id, taken } = Position::of(&token)?;
+            selected.begin_after(self.layout.entry_key(&key, &id), taken);
         }
         Ok(selected)
     }

@@ -34,7 +34,7 @@ pub async fn list(context: RequestContext<'_>, query: &mut Query) -> Result<Resp
     let admin = admin(&context).await?;
     let (search, after) = (
         query.take("search").unwrap_or_default(),
-        query.take("after"),
+        query.take("after").unwrap_or_default(),
     );
     let limit = query.take_number("limit")?.unwrap_or(PAGE_DEFAULT);
     if !(1..=PAGE_MAX).contains(&limit) {
@@ -51,23 +51,17 @@ pub async fn list(context: RequestContext<'_>, query: &mut Query) -> Result<Resp
     }
     let prefix = text_key(&search);
     let end = format!("{prefix}{}", char::MAX);
-    let from = |start: String| ByText::entries_async(&admin).with_key_range(start..end.clone());
-    // The token of a page is its first key.
-    let start = after.unwrap_or_else(|| prefix.clone());
-    if !(&prefix..&end).contains(&&start) {
-        return Err(Problem::invalid("`after` belongs to another search"));
+    let matching = || ByText::entries_async(&admin).with_key_range(prefix.clone()..end.clone());
+    let total = matching().reduce().await?;
+    let page = matching().after(&after).limit(u32::from(limit) + 1);
+    let (mut records, mut items) = (page.stream_with_collection_docs().await?, Vec::new());
+    while items.len() < limit.into()
+        && let Some(found) = records.next().await
+    {
+        items.push(item(&found?.1)?);
     }
-    let total = from(prefix).reduce().await?;
-    let page = from(start)
-        .limit(u32::from(limit) + 1)
-        .query_with_collection_docs()
-        .await?;
-    let items = page
-        .into_iter()
-        .take(limit.into())
-        .map(|entry| item(entry.document));
-    let items = items.collect::<Result<Vec<_>>>()?;
-    let after = page.mappings.get(usize::from(limit)).map(|next| &next.key);
+    let token = records.token();
+    let after = records.next().await.map(|_| token);
     Ok(Response::json(
         200,
         &json!({ "items": items, "after": after, "total": total }),

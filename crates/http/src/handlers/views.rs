@@ -1,19 +1,15 @@
 //! The HTTP route that queries a view (a map/reduce index) for its entries, their aggregate, or one aggregate per key.
 
-use async_trait::async_trait;
 use bonsaidb_core::Error;
 use bonsaidb_core::arc_bytes::serde::Bytes;
-use bonsaidb_core::connection::{
-    AccessPolicy, AsyncLowLevelConnection, Position, SerializedQueryKey,
-};
-use bonsaidb_core::document::DocumentId;
-use bonsaidb_core::internal::request::page::Page;
-use bonsaidb_core::internal::request::query::ViewQuery;
-use bonsaidb_core::schema::view::map::Serialized;
+use bonsaidb_core::connection::{AccessPolicy, AsyncLowLevelConnection, Bound, SerializedQueryKey};
+use bonsaidb_core::internal::request::page::{Page, Position};
+use bonsaidb_core::internal::request::query::{GroupLevel, ViewQuery};
+use bonsaidb_core::schema::view::map::{MappedSerializedValue, Serialized};
 use bonsaidb_maintenance::inspect::{Contents, key_json};
 use serde_json::{Value, json};
 
-use super::lists::{Item, Items, Pages, Pagination, take_order, take_range};
+use super::lists::{self, Items, Limit, Pages, Rows, take_order, take_range};
 use super::{Problem, Query, RequestContext, Response, Result};
 use crate::lookup::{Collection, View};
 
@@ -26,8 +22,13 @@ pub async fn query(context: RequestContext<'_>, query: &mut Query) -> Result<Res
     let database = context.database().await?;
     let collection = Collection::find(&database, context.param(1))?;
     let view = View::find(&database, &collection, context.param(2))?;
+    let is_one_key = query.has_any(&["key"]);
     let range = take_range(query, &view.layout)?.map(Bytes::from);
-    let key = Some(SerializedQueryKey::Range(range));
+    let key = Some(match range.start {
+        // Unlike the bounds of a range, it binds the page token.
+        Bound::Included(key) if is_one_key => SerializedQueryKey::Matches(key),
+        _ => SerializedQueryKey::Range(range),
+    });
     let access_policy = if query.take_flag("stale")? {
         AccessPolicy::NoUpdate
     } else {
@@ -40,10 +41,11 @@ pub async fn query(context: RequestContext<'_>, query: &mut Query) -> Result<Res
         (selected.order, selected.limit) = (take_order(query)?, query.take_number("limit")?);
         query.finish()?;
         if !is_grouped {
-            let value = database.reduce_selected(selected).await?;
+            let groups = database.reduce_selected(selected, GroupLevel::None).await?;
+            let value = MappedSerializedValue::total(groups)?;
             return Ok(Response::json(200, &view.value_json(&value))?);
         }
-        let groups = database.reduce_selected_grouped(selected).await?;
+        let groups = database.reduce_selected(selected, GroupLevel::Key).await?;
         let mut body = vec![b'['];
         for chunk in groups.chunks(GROUPS_PER_YIELD) {
             for group in chunk {
@@ -62,20 +64,17 @@ pub async fn query(context: RequestContext<'_>, query: &mut Query) -> Result<Res
         return Ok(Response::new(200, body));
     }
     let with_documents = query.take_flag("docs")?;
-    let mut pagination = Pagination::take(context.request, query)?;
-    let after = pagination.after.as_deref().map(position).transpose()?;
-    selected.after.clone_from(&after);
-    let limit = pagination.read_limit(context.request);
-    let selection = selected.select(pagination.order, limit, with_documents);
-    let pages = pagination.read(&database, selection).await?;
+    let (order, limit) = (take_order(query)?, Limit::take(context.request, query)?);
+    selected.after = query.take("after").unwrap_or_default();
     let mappings = Mappings {
         collection,
         view,
-        pages,
         with_documents,
-        last: after,
+        last: selected.position()?,
     };
-    pagination.respond(context.request, mappings).await
+    let selection = selected.select(order, limit.rows(), with_documents);
+    let pages = Pages::start(&database, selection).await?;
+    Ok(lists::respond(context.request, limit, pages, mappings, &[]).await?)
 }
 
 impl View {
@@ -88,51 +87,34 @@ impl View {
     }
 }
 
-/// Encodes a cursor: the key's length, the count of the document's mappings with this key so far, the key, and the id.
-fn cursor(Position { key, id, taken }: &Position) -> Vec<u8> {
-    let length = u32::try_from(key.len()).unwrap_or(u32::MAX);
-    [&length.to_le_bytes()[..], &taken.to_le_bytes(), key, id].concat()
-}
-
-fn position(cursor: &[u8]) -> Result<Position> {
-    let parts = || {
-        let (length, rest) = cursor.split_first_chunk()?;
-        let (taken, rest) = rest.split_first_chunk()?;
-        let (key, id) = rest.split_at_checked(u32::from_le_bytes(*length) as usize)?;
-        Some((*taken, key, id))
-    };
-    let invalid = || Problem::invalid("`after` must be the field `after` of the previous page");
-    let (taken, key, id) = parts().ok_or_else(invalid)?;
-    Ok(Position {
-        key: Bytes::from(key.to_vec()),
-        id: DocumentId::try_from(id)?,
-        taken: u32::from_le_bytes(taken),
-    })
-}
-
 struct Mappings {
     collection: Collection,
     view: View,
-    pages: Pages,
     with_documents: bool,
     /// The position after the last item.
     last: Option<Position>,
 }
 
-#[async_trait]
-impl Items for Mappings {
-    async fn next(&mut self) -> Result<Option<Vec<Item>>, Error> {
-        let page = self.pages.next_page().await?;
-        page.map(|page| {
-            let mappings = page.mappings.iter();
-            mappings.map(|mapping| self.item(&page, mapping)).collect()
-        })
-        .transpose()
+impl Rows for Mappings {
+    fn write(&mut self, page: &Page, items: &mut Items) -> Result<(), Error> {
+        for mapping in &page.mappings {
+            let mut position = Position {
+                key: mapping.key.clone(),
+                id: mapping.source.id.clone(),
+                taken: 1,
+            };
+            if let Some(last) = &self.last {
+                position.count_after(last);
+            }
+            items.add(&position.encode(), |_| self.item(page, mapping))?;
+            self.last = Some(position);
+        }
+        Ok(())
     }
 }
 
 impl Mappings {
-    fn item(&mut self, page: &Page, mapping: &Serialized) -> Result<Item, Error> {
+    fn item(&self, page: &Page, mapping: &Serialized) -> Result<Vec<u8>, Error> {
         let source = &mapping.source;
         let key = self.view.key_json(&mapping.key);
         let id = self.collection.id_json(&source.id);
@@ -153,15 +135,6 @@ impl Mappings {
             }
         }
         json.push(b'}');
-        let mut position = Position {
-            key: mapping.key.clone(),
-            id: source.id.clone(),
-            taken: 1,
-        };
-        if let Some(last) = &self.last {
-            position.count_after(last);
-        }
-        let cursor = cursor(self.last.insert(position));
-        Ok(Item { json, cursor })
+        Ok(json)
     }
 }

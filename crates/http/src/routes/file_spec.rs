@@ -11,7 +11,7 @@ pub const FOLDER: &[Parameter] = &[
     Parameter::optional("limit", "100", "The maximum number of files, up to 1000"),
     Parameter::optional(
         "after",
-        r#""/pictures/tree.png""#,
+        r#""2a.5b1e0c7d9f3a6481.7c01e5d2""#,
         "The field `after` of the previous page",
     ),
 ];

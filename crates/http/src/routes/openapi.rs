@@ -20,7 +20,7 @@ const PROBLEMS: &[(u16, &str)] = &[
     (404, "The resource does not exist"),
     (405, "The resource does not support this method"),
     (409, "The request conflicts with stored data"),
-    (410, "The cursor or feed position has expired"),
+    (410, "The page token or feed position has expired"),
     (412, "A precondition failed"),
     (413, "The file is too long"),
     (416, "The range is outside of the file"),

@@ -110,7 +110,7 @@ pub const COLLECTIONS: &[Parameter] = &parameters! {
 pub const END_USER_SEARCH: &[Parameter] = &parameters! {
     Optional "search" = r#""ad""#, "An id, the beginning of a name, or that of an address including its `@`";
     Optional "limit" = "100", "The maximum number of items: 100 unless set, up to 1000";
-    Optional "after" = r#""name:ada""#, "The field `after` of the previous page";
+    Optional "after" = r#""2a.5b1e0c7d9f3a6481.7c01e5d2""#, "The field `after` of the previous page";
 };
 pub const END_USERS: &str = r#"{"items": [{"id": 1, "name": "ada", "email": {"..": "ada@example.com"}, "verified": true, "created": "2031-03-20T04:31:47Z"}], "after": {"..": null}, "total": 1}"#;
 pub const LINK_USE: &str = r#"{"secret": "secret", "password": "correct horse"}"#;
@@ -144,7 +144,7 @@ pub const RANGE: &[Parameter] = &parameters! {
 pub const PAGE: &[Parameter] = &parameters! {
     Optional "desc" = "true", "In descending order";
     Optional "limit" = "100", "The maximum number of items: 100 unless set, up to 1000 in a page";
-    Optional "after" = r#""000000000000002a""#, "The field `after` of the previous page";
+    Optional "after" = r#""2a.5b1e0c7d9f3a6481.7c01e5d2""#, "The field `after` of the previous page";
 };
 
 pub const FILTER: &[Parameter] = &parameters! {

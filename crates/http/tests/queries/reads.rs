@@ -159,6 +159,30 @@ async fn the_scan_budget_ends_a_page_and_fails_what_cannot_resume() {
     }
 }
 
+/// Regression: a list without a filter accepted the token of another collection, and skipped documents.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_token_fits_only_its_collection_order_and_constants() {
+    const REFUSAL: &str = "not a token of this query";
+    let fixture = Fixture::new(1).await;
+    let after = async |query: &str| {
+        let page = fixture.ok(get(&format!("limit=2; {query}"))).await;
+        format!("after={}", page["after"].as_str().unwrap())
+    };
+    for query in ["from=1", "where=$id != 0"] {
+        let query = format!("{query}; {}", after(query).await);
+        assert_eq!(fixture.ids(&query).await, Vec::from_iter(3..=12));
+        let comments = request(Method::Get, "comments", &query);
+        fixture.fails(comments, 400, REFUSAL).await;
+        let reversed = get(&format!("{query}; desc"));
+        fixture.fails(reversed, 400, REFUSAL).await;
+    }
+    let token = after("where=votes <= 100 && status == 'open'").await;
+    let moved = format!("where=votes <= 120 && status == 'open'; {token}");
+    assert_eq!(fixture.ids(&moved).await, [9, 12]);
+    let changed = format!("where=votes <= 100 && status == 'done'; {token}");
+    fixture.fails(get(&changed), 400, REFUSAL).await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn mistakes_are_named() {
     let fixture = Fixture::new(1).await;

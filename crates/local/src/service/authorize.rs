@@ -77,7 +77,9 @@ impl AsyncService for AsyncAuthorize<'_> {
     ) -> Result<Box<dyn AsyncPages>> {
         let Self(database, inner) = *self;
         database.check(selection.needs())?;
-        if let Selection::Find { query, .. } = &mut selection {
+        if selection.as_list().is_none()
+            && let Selection::Find { query, .. } = &mut selection
+        {
             query.restrict_budget(scan_budget(database));
         }
         let pages = inner.scan(selection.clone(), page_bytes).await;
@@ -159,7 +161,7 @@ fn scan_budget(database: &Database) -> u64 {
 const fn view_collection(selection: &Selection) -> Option<&CollectionName> {
     match selection {
         Selection::Mappings { query, .. } => Some(&query.view.collection),
-        Selection::Documents { .. } | Selection::Find { .. } => None,
+        Selection::Find { .. } => None,
     }
 }
 

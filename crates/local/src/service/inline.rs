@@ -19,6 +19,7 @@ use crate::Database;
 pub type Commit = PendingWrite<()>;
 
 /// The outcome of [`Database::try_inline`].
+#[allow(clippy::large_enum_variant)] // a box would cost each request an allocation
 pub enum Inline {
     /// The request has run. Its result, even an error, is valid only once the commit has succeeded, and must be withheld until then.
     Executed(Result<Response>, Option<Commit>),

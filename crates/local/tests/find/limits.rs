@@ -68,6 +68,11 @@ fn a_session_cannot_raise_its_budget() {
         ] {
             fails_with(result, "scan budget of 50");
         }
+        // A list reads only what it returns, and has no budget.
+        fails_with(Bug::find(&session).documents(), "scan budget of 50");
+        assert_eq!(Bug::all(&session).count().unwrap(), 300);
+        assert_eq!(Bug::all(&session).headers().unwrap().len(), 300);
+        assert_eq!(Bug::all(&session).stream().unwrap().count(), 300);
         assert_eq!(
             Bug::find(&session)
                 .filter(|b| b.status.eq(0))
@@ -102,7 +107,7 @@ fn a_paused_query_resumes_without_a_gap() {
                 CollectionHeader::<u64>::try_from(document.header.clone()).unwrap()
             }));
             let Some(key) = &page.paused_at else { break };
-            (query.after, pauses) = (query.token(key, &page), pauses + 1);
+            (query.after, pauses) = (page.token(key).to_string(), pauses + 1);
         }
         assert!(pauses > 5);
         assert_eq!(find.headers().unwrap(), seen);

@@ -7,8 +7,10 @@ use std::thread;
 use bonsaidb_core::Error;
 use bonsaidb_core::find::Findable;
 use bonsaidb_core::internal::expr::syntax::Order;
-use bonsaidb_core::schema::SerializedCollection;
+use bonsaidb_core::schema::{Collection, Schema, SerializedCollection};
 use bonsaidb_local::Database;
+use bonsaidb_local::config::{Builder, StorageConfiguration};
+use serde::{Deserialize, Serialize};
 
 use super::fixture::{Bug, Query, bug, bugs, create, fails_with, ids, in_memory};
 
@@ -270,10 +272,10 @@ fn foreign_tokens_are_refused() {
             "not a token of this query",
         );
         fails_with(
-            team(db, 1).page(2, format!("q41{}", &token[token.find('.').unwrap()..])),
+            team(db, 1).page(2, format!("41{}", &token[token.find('.').unwrap()..])),
             "malformed",
         );
-        fails_with(team(db, 1).page(2, "é"), "not a token of this query");
+        fails_with(team(db, 1).page(2, "é"), "malformed");
         assert!(matches!(
             team(other, 1).page(2, token),
             Err(Error::Expired(_))
@@ -281,4 +283,83 @@ fn foreign_tokens_are_refused() {
         fails_with(team(db, 1).page(0, None), "at least 1");
         fails_with(team(db, 1).limit(3).page(2, None), "without `limit`");
     }
+}
+
+#[test]
+fn the_bounds_of_ranges_may_change_between_pages() {
+    for db in [1, 2].map(|shards| create(in_memory(), shards, 200)) {
+        let until = |now: i64| Bug::find(&db).filter(|b| b.team.eq(1) & b.created.le(now));
+        let token = until(-5).page(2, None).unwrap().next;
+        let rest = until(-4).page(99, &token).unwrap();
+        assert_eq!(ids(&rest.items), [21, 31, 41, 51, 61, 71]);
+        let other_shape = Bug::find(&db).filter(|b| b.team.eq(1) & b.created.ge(-5));
+        fails_with(other_shape.page(2, &token), "not a token of this query");
+    }
+}
+
+#[test]
+fn a_list_and_a_query_of_all_documents_share_their_tokens() {
+    for db in [1, 2].map(|shards| create(in_memory(), shards, 5)) {
+        let mut list = Bug::all(&db).descending().stream().unwrap();
+        list.next().unwrap().unwrap();
+        let query = Bug::find(&db).ordered(Order::parse_list("-$id").unwrap());
+        let page = query.page(2, list.token()).unwrap();
+        assert_eq!(ids(&page.items), [3, 2]);
+        let rest = Bug::all(&db).descending().after(&page.next.unwrap());
+        assert_eq!(ids(&rest.query().unwrap()), [1, 0]);
+    }
+}
+
+#[derive(Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "scores")]
+struct Score {
+    points: u32,
+}
+
+/// A later release of [`Score`], whose sort keys have the same length and other bytes.
+#[derive(Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "scores")]
+struct SignedScore {
+    points: i32,
+}
+
+#[derive(Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "records")]
+struct Record {
+    points: u32,
+}
+
+#[derive(Debug, Schema)]
+#[schema(name = "games", collections = [Score, Record])]
+struct Games;
+
+#[test]
+fn the_token_of_one_collection_is_refused_by_another() {
+    let db = Database::open::<Games>(in_memory()).unwrap();
+    Score::push_all((1..4).map(|points| Score { points }), &db).unwrap();
+    let plain = Score::find(&db).page(1, None).unwrap().next.unwrap();
+    let filtered = Score::find(&db).filter(|s| s.points.gt(0));
+    let filtered = filtered.page(1, None).unwrap().next.unwrap();
+    let records = Record::find(&db);
+    for refused in [
+        Record::all(&db).after(&plain).count(),
+        records.clone().after(&plain).count(),
+        records.filter(|r| r.points.gt(0)).after(&filtered).count(),
+    ] {
+        fails_with(refused, "not a token of this query");
+    }
+}
+
+#[test]
+fn a_token_is_refused_once_the_type_of_a_sort_field_has_changed() {
+    let folder = tempfile::tempdir().unwrap();
+    let configuration = || StorageConfiguration::new(folder.path());
+    let db = Database::open::<Score>(configuration()).unwrap();
+    Score::push_all((1..4).map(|points| Score { points }), &db).unwrap();
+    let page = Score::find(&db).order_by(|s| s.points).page(1, None);
+    drop(db);
+    let db = Database::open::<SignedScore>(configuration()).unwrap();
+    let query = SignedScore::find(&db).order_by(|s| s.points);
+    let rest = query.after(&page.unwrap().next).count();
+    fails_with(rest, "not a token of this query");
 }

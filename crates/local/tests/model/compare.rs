@@ -88,7 +88,6 @@ impl Run {
                 .read_in_pages(Selection::Mappings {
                     query,
                     with_documents: false,
-                    continues: None,
                 })
                 .unwrap();
             let seen =

@@ -104,7 +104,7 @@ fn a_token_fits_only_its_search_and_a_forged_one_is_harmless() {
         fails_with(other.page(1, &token), "not a token of this query");
     }
     let end = &token[token.find('.').unwrap()..];
-    let forged = |numbers: &str| search("red").page(200, format!("q{numbers}{end}"));
+    let forged = |numbers: &str| search("red").page(200, format!("{numbers}{end}"));
     for numbers in [
         "",
         "s0s1",

@@ -4,11 +4,11 @@ use bonsaidb_core::internal::request::Service;
 use std::ops::Bound;
 
 use bonsaidb_core::connection::{
-    AccessPolicy, Connection, LowLevelConnection, Position, Range, SerializedQueryKey, Sort,
+    AccessPolicy, Connection, LowLevelConnection, Range, SerializedQueryKey, Sort,
     StorageConnection,
 };
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
-use bonsaidb_core::internal::request::page::Selection;
+use bonsaidb_core::internal::request::page::{Position, Selection};
 use bonsaidb_core::internal::request::query::ViewQuery;
 use bonsaidb_core::permissions::bonsai::{
     BonsaiAction, DatabaseAction, ViewAction, database_resource_name,
@@ -96,25 +96,16 @@ fn answers(db: &Database, random: &mut Random) -> Vec<(&'static str, Vec<u8>)> {
         note!(mapping.source);
     }
 
-    let after = Some(Position {
+    let position = Position {
         taken: 1,
         key: keys[0].clone().into(),
         id: some[0].clone(),
-    });
-    let selection = Selection::Mappings {
-        query: ViewQuery {
-            view,
-            key,
-            after,
-            order,
-            limit,
-            access_policy: NOW,
-            skip_unreadable: false,
-        },
-        with_documents: true,
-        continues: None,
     };
-    let mut pages = db.scan(selection, 10_000).unwrap();
+    let mut query = ViewQuery::new(&view, key, NOW);
+    let first = db.scan(query.clone().select(order, Some(0), false), 0);
+    let first = first.unwrap().next_page().unwrap().unwrap();
+    query.after = first.token(&position.encode()).to_string();
+    let mut pages = db.scan(query.select(order, limit, true), 10_000).unwrap();
     while let Some(page) = pages.next_page().unwrap() {
         for mapping in page.mappings {
             let is_source = |document: &&OwnedDocument| document.header == mapping.source;

@@ -303,18 +303,14 @@ fn subject(request: &[u8]) -> Option<String> {
     match decode(request).ok()? {
         Request::Get(collection, _)
         | Request::GetMultiple(collection, _)
-        | Request::Count(collection, _)
-        | Request::IdCounter(collection)
-        | Request::Select(Selection::Documents { collection, .. }) => Some(collection.to_string()),
+        | Request::IdCounter(collection) => Some(collection.to_string()),
         Request::Select(Selection::Find { query, .. })
         | Request::Aggregate(query, _)
         | Request::Include(query, _)
         | Request::PinSearch(query, _)
         | Request::Explain(query, _) => Some(query.collection.to_string()),
         Request::Select(Selection::Mappings { query, .. })
-        | Request::Reduce(query)
-        | Request::ReduceGrouped(query)
-        | Request::ReduceByFirstFields(query, _)
+        | Request::Reduce(query, _)
         | Request::DeleteSelected(query) => Some(query.view.to_string()),
         _ => None,
     }

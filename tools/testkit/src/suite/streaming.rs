@@ -24,6 +24,7 @@ behaviours! { $ streaming:
     a_view_resumes_after_a_token_within_a_key,
     a_unique_view_resumes_after_a_token,
     a_token_cannot_widen_its_query,
+    a_token_fits_only_its_collection_order_and_keys,
     a_malformed_token_is_an_error,
     filters_look_at_contents,
     an_unreadable_document_is_one_error,
@@ -259,8 +260,10 @@ mod behaviours_async {
         let mut rest = all().after(&token).stream().await.unwrap();
         let rest = take_async(&mut rest, usize::MAX).await;
         assert_eq!(emails(&rest), ["c", "d"]);
-        let before = all().descending().after(&token).query().await.unwrap();
-        assert_eq!(emails(&before), ["a"]);
+        let mut found = all().descending().stream().await.unwrap();
+        take_async(&mut found, 3).await;
+        let before = all().descending().after(&found.token());
+        assert_eq!(emails(&before.query().await.unwrap()), ["a"]);
     }
 
     pub async fn a_token_cannot_widen_its_query<F: AsyncFixture>(fixture: &F) {
@@ -270,12 +273,31 @@ mod behaviours_async {
         let token = notes.token();
         let list = || Note::list_async(100..110, &db).after(&token);
         assert_eq!(list().query().await.unwrap().len(), 10);
-        assert!(list().descending().query().await.unwrap().is_empty());
         let mut mappings = db.view::<ByTag>().stream().await.unwrap();
         take_async(&mut mappings, 5).await;
-        let third = db.view::<ByTag>().with_key("third").limit(200);
+        let third = db.view::<ByTag>().with_key_prefix("third").limit(200);
         let third = third.after(&mappings.token()).query().await.unwrap();
         assert_eq!(third.len(), 100);
+    }
+
+    pub async fn a_token_fits_only_its_collection_order_and_keys<F: AsyncFixture>(fixture: &F) {
+        let db = many_notes_async(fixture).await;
+        let mut notes = Note::all_async(&db).stream().await.unwrap();
+        take_async(&mut notes, 5).await;
+        let token = notes.token();
+        let others = Named::all_async(&db).after(&token);
+        assert_error!(others.query().await, Error::InvalidRequest(_));
+        let reversed = Note::all_async(&db).descending().after(&token);
+        assert_error!(reversed.count().await, Error::InvalidRequest(_));
+
+        let mut all = db.view::<ByTag>().with_key("all").stream().await.unwrap();
+        take_async(&mut all, 5).await;
+        let token = all.token();
+        let view = |key| db.view::<ByTag>().with_key::<str>(key).after(&token);
+        assert_error!(view("third").query().await, Error::InvalidRequest(_));
+        assert_error!(view("third").reduce().await, Error::InvalidRequest(_));
+        let reversed = view("all").descending();
+        assert_error!(reversed.query().await, Error::InvalidRequest(_));
     }
 
     pub async fn a_malformed_token_is_an_error<F: AsyncFixture>(fixture: &F) {

@@ -99,6 +99,14 @@ impl Filter {
     pub const TRUE: Self = Self::And(Vec::new());
     /// The filter that matches no document.
     pub const FALSE: Self = Self::Or(Vec::new());
+
+    /// Returns the conditions that must all hold.
+    pub(crate) fn conjuncts(&self) -> &[Self] {
+        match self {
+            Self::And(all) => all,
+            one => std::slice::from_ref(one),
+        }
+    }
 }
 
 impl Default for Filter {

@@ -5,18 +5,23 @@ use std::borrow::Cow;
 use std::collections::VecDeque;
 use std::fmt::Debug;
 
-use super::token::{Source, Token};
-use super::{DamagedDocument, FlatDocuments, Page, Position, SnapshotId};
+use super::{DamagedDocument, FlatDocuments, Page, Position, Selection, Token};
 use crate::Result;
-use crate::request::query::{SearchContext, SortKeys};
+use crate::request::query::{IdRange, Sort, SortKeys};
 use crate::value::mapping::Serialized;
-use crate::value::record::{Header, OwnedDocument};
+use crate::value::record::{DocumentId, Header, OwnedDocument};
 
 /// Removes and decodes the next item of a page.
 pub(crate) type NextItem<T> = fn(&mut PageCursor) -> PositionedItem<T>;
 
 /// An item and its position, or `None` at the end of the page.
-pub(crate) type PositionedItem<T> = Option<(Token, Result<T>)>;
+pub(crate) type PositionedItem<T> = Option<(ItemKey, Result<T>)>;
+
+/// The part of an item from which its token is made, if one is asked for.
+pub(crate) enum ItemKey {
+    Document(DocumentId),
+    Mapping(Position),
+}
 
 /// The unread part of a page.
 #[derive(Debug, Default)]
@@ -55,11 +60,11 @@ impl PageCursor {
         {
             self.consumed += 1;
             let decoded = decode(&header, contents);
-            return Some((Token::Document(header.id), decoded));
+            return Some((ItemKey::Document(header.id), decoded));
         }
         self.damaged
             .pop_front()
-            .map(|damaged| (Token::Document(damaged.id), Err(damaged.error)))
+            .map(|damaged| (ItemKey::Document(damaged.id), Err(damaged.error)))
     }
 
     /// Takes the next mapping whose document exists, with the document's index, or its error if it is damaged.
@@ -84,34 +89,33 @@ pub(crate) struct Items<T> {
     take: NextItem<T>,
     /// The initial token, valid until the first item is consumed.
     start_token: String,
-    last: Option<Token>,
+    last: Option<ItemKey>,
     /// The sort keys of the last page with rows of a query by filter, and the number of these rows consumed.
     rows: (SortKeys, usize),
+    /// The order of the ids of a list, whose pages have no sort keys.
+    list_order: Sort,
     /// Whether unreadable items are omitted.
-    pub skips_unreadable: bool,
-    source: Source,
-    search: Option<SearchContext>,
-    snapshot: SnapshotId,
+    skips_unreadable: bool,
+    /// The parts of a token besides its position, once a page has arrived.
+    template: Option<Token>,
 }
 
 impl<T> Items<T> {
-    /// For a view, `after` is the decoded position of the token `start_token`.
-    pub fn new(
-        take: NextItem<T>,
-        start_token: String,
-        after: Option<Position>,
-        (source, snapshot): (Source, SnapshotId),
-    ) -> Self {
+    pub fn new(take: NextItem<T>, selection: &Selection) -> Self {
+        let (start, skips_unreadable) = match selection {
+            // The engine reports a token that is malformed.
+            Selection::Mappings { query, .. } => (query.position().ok().flatten(), false),
+            Selection::Find { query, .. } => (None, query.skip_unreadable),
+        };
         Self {
             cursor: PageCursor::default(),
             take,
-            start_token,
-            last: after.map(Token::Mapping),
+            start_token: selection.token().to_owned(),
+            last: start.map(ItemKey::Mapping),
             rows: Default::default(),
-            skips_unreadable: false,
-            source,
-            search: None,
-            snapshot,
+            list_order: selection.as_list().map_or(Sort::Ascending, |ids| ids.order),
+            skips_unreadable,
+            template: None,
         }
     }
 
@@ -119,8 +123,11 @@ impl<T> Items<T> {
         if self.skips_unreadable {
             page.damaged.clear();
         }
-        if page.sort_keys.get(0).is_some() {
-            self.search = page.search_context().cloned();
+        let has_rows = page.sort_keys.get(0).is_some();
+        if has_rows || self.template.is_none() {
+            self.template = Some(page.token(&[]));
+        }
+        if has_rows {
             self.rows = (page.sort_keys, 0);
         }
 
@@ -145,13 +152,13 @@ impl<T> Items<T> {
 
     pub fn next(&mut self) -> Option<Result<T>> {
         loop {
-            let (mut token, item) = (self.take)(&mut self.cursor)?;
-            if let (Token::Mapping(position), Some(Token::Mapping(previous))) =
-                (&mut token, &self.last)
+            let (mut key, item) = (self.take)(&mut self.cursor)?;
+            if let (ItemKey::Mapping(position), Some(ItemKey::Mapping(previous))) =
+                (&mut key, &self.last)
             {
                 position.count_after(previous);
             }
-            (self.last, self.rows.1) = (Some(token), self.cursor.consumed);
+            (self.last, self.rows.1) = (Some(key), self.cursor.consumed);
             if item.is_ok() || !self.skips_unreadable {
                 return Some(item);
             }
@@ -160,16 +167,19 @@ impl<T> Items<T> {
 
     pub fn token(&self) -> String {
         let (keys, consumed) = &self.rows;
-        if let Some(key) = consumed.checked_sub(1).and_then(|last| keys.get(last)) {
-            return self
-                .source
-                .write_row(key, self.search.as_ref(), &self.snapshot);
+        let sort_key = consumed.checked_sub(1).and_then(|last| keys.get(last));
+        let position = match (sort_key, &self.last) {
+            (Some(key), _) => key.to_vec(),
+            (None, Some(ItemKey::Document(id))) => IdRange::position(id, self.list_order),
+            (None, Some(ItemKey::Mapping(position))) => position.encode(),
+            (None, None) => return self.start_token.clone(),
+        };
+        let template = self.template.clone().unwrap_or_default();
+        Token {
+            position,
+            ..template
         }
-        let last = self.last.as_ref();
-        last.map_or_else(
-            || self.start_token.clone(),
-            |last| self.source.write(last, &self.snapshot),
-        )
+        .to_string()
     }
 }
 

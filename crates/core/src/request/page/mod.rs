@@ -1,15 +1,16 @@
 //! Result streams: cursors over a collection scan or a view query, with one page of results in memory.
 //!
-//! A [`Selection`] describes the read, a connection returns [`Pages`], [`items`] iterates over them, and [`token`]
-//! encodes the position to resume from.
+//! A [`Selection`] describes the read, a connection returns [`Pages`], [`items`] iterates over them, and a [`Token`]
+//! has the position to resume from.
 
+mod binding;
 mod filtered;
 mod flat;
 mod items;
 mod pages;
 #[cfg(feature = "async")]
 mod polling;
-mod row_token;
+mod position;
 mod snapshot_id;
 mod token;
 
@@ -17,15 +18,16 @@ use std::fmt::{self, Debug};
 
 use bonsaidb_macros::twin;
 
+pub use self::binding::Binding;
 pub use self::filtered::Filtered;
 pub use self::flat::FlatDocuments;
-pub(crate) use self::items::{Items, NextItem, PageCursor, PositionedItem};
+pub(crate) use self::items::{ItemKey, Items, NextItem, PageCursor, PositionedItem};
 #[cfg(feature = "async")]
 pub use self::pages::AsyncPages;
 pub use self::pages::{DamagedDocument, Page, Pages, Selection};
+pub use self::position::Position;
 pub use self::snapshot_id::SnapshotId;
-pub use self::token::Position;
-pub(crate) use self::token::{Source, Token, ids_after, position};
+pub use self::token::Token;
 use crate::Result;
 
 /// The items of a list or a query, read from one MVCC snapshot.
@@ -128,8 +130,8 @@ impl<T> AsyncStream<T> {
         }
     }
 
-    /// Returns the page token of the last item consumed, for `after` of a list or a query. It contains only letters,
-    /// digits and dots, so it is safe in a URL.
+    /// Returns the page token of the last item consumed, for `after` of a list or a query. It is safe in a URL.
+    /// It fits only the same collection or view, order and filter, but the bounds of ranges may change.
     ///
     /// Before the first item, it is the token that the stream started with, which may be empty. A token reveals a
     /// document id and a mapping's key. It grants no access beyond the list or query that it is passed to.

@@ -10,10 +10,8 @@ use async_trait::async_trait;
 use bonsaidb_macros::twin;
 use serde::{Deserialize, Serialize};
 
-use super::{SnapshotId, Source};
-use crate::request::query::{
-    HitDetails, Projection, Query, SearchContext, SearchResults, SortKeys,
-};
+use super::{Binding, SnapshotId};
+use crate::request::query::{HitDetails, IdRange, Projection, Query, SearchResults, SortKeys};
 use crate::request::query::{Sort, ViewQuery};
 use crate::value::key::range::Range;
 use crate::value::mapping::{MappedSerializedDocuments, Serialized};
@@ -24,29 +22,12 @@ use crate::{Error, Result};
 /// The target of a paged read.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Selection {
-    /// Documents of a collection.
-    Documents {
-        /// The collection.
-        collection: CollectionName,
-        /// Their ids.
-        ids: Range<DocumentId>,
-        /// The order of their ids.
-        order: Sort,
-        /// The greatest number of documents.
-        limit: Option<u32>,
-        /// Whether pages have whole documents, instead of their headers.
-        with_contents: bool,
-        /// The snapshot of the previous page, if there was one.
-        continues: Option<SnapshotId>,
-    },
     /// Mappings of a view.
     Mappings {
         /// The query.
         query: ViewQuery,
         /// Whether the pages include the source documents.
         with_documents: bool,
-        /// The snapshot of the previous page, if there was one.
-        continues: Option<SnapshotId>,
     },
     /// Documents that match a filter.
     Find {
@@ -75,13 +56,13 @@ impl ViewQuery {
         Selection::Mappings {
             query: self,
             with_documents,
-            continues: None,
         }
     }
 }
 
 impl Selection {
     /// Returns the selection of the first `limit` documents in `order`, or of their headers.
+    #[allow(clippy::needless_pass_by_value)] // the range is mostly a literal
     pub fn documents(
         collection: &CollectionName,
         ids: Range<DocumentId>,
@@ -89,43 +70,30 @@ impl Selection {
         limit: Option<u32>,
         with_contents: bool,
     ) -> Self {
-        Self::Documents {
-            collection: collection.clone(),
-            ids,
-            order,
-            limit,
-            with_contents,
-            continues: None,
-        }
+        let projection = if with_contents {
+            Projection::Documents
+        } else {
+            Projection::Headers
+        };
+        Query::list(collection, &ids, order, limit).select(projection)
     }
 
-    /// Makes a list or a view query fail with [`Error::Expired`] unless `snapshot` is in the history of the database. A
-    /// query by filter has its snapshot in its token.
-    #[must_use]
-    pub fn continuing(mut self, snapshot: Option<SnapshotId>) -> Self {
-        if let Self::Documents { continues, .. } | Self::Mappings { continues, .. } = &mut self {
-            *continues = snapshot;
-        }
-        self
-    }
-
-    /// Returns the snapshot that [`continuing`](Self::continuing) has set.
-    #[inline]
-    pub const fn continues(&self) -> Option<&SnapshotId> {
+    /// Returns the range of ids, if this selects the documents or the headers of a [list](Query::as_list).
+    pub fn as_list(&self) -> Option<IdRange<'_>> {
         match self {
-            Self::Documents { continues, .. } | Self::Mappings { continues, .. } => {
-                continues.as_ref()
-            }
-            Self::Find { .. } => None,
+            Self::Find {
+                query,
+                projection: Projection::Documents | Projection::Headers,
+            } => query.as_list(),
+            _ => None,
         }
     }
 
-    /// Returns the hash that binds a page token to this collection or view.
-    pub(crate) fn source(&self) -> Source {
+    /// Returns the page token after which the selection begins; empty for the beginning.
+    pub fn token(&self) -> &str {
         match self {
-            Self::Documents { collection, .. } => Source::new(collection),
-            Self::Mappings { query, .. } => Source::new(&query.view),
-            Self::Find { query, .. } => query.source(),
+            Self::Mappings { query, .. } => &query.after,
+            Self::Find { query, .. } => &query.after,
         }
     }
 }
@@ -137,15 +105,15 @@ pub struct Page {
     pub mappings: Vec<Serialized>,
     /// The documents in the requested order; for a view, those of the mappings, each once, by ascending id.
     pub documents: Vec<OwnedDocument>,
-    /// The damaged documents, in the same order. A query by filter lists up to 1,000 that it has skipped, in no order.
+    /// The damaged documents, in the same order. A planned query lists up to 1,000 that it has skipped, in no order.
     pub damaged: Vec<DamagedDocument>,
     /// The state from which it was read, or the default if the connection does not know it.
     pub snapshot: SnapshotId,
-    /// The headers, if documents were selected without their contents.
-    pub headers: Vec<Header>,
+    /// The binding of its tokens. The mappings of a view have one only if they are [scanned](crate::request::Service::scan).
+    pub binding: Binding,
     /// Whether another page follows.
     pub has_more: bool,
-    /// The sort key of each document of a query by filter.
+    /// The sort key of each document of a query by filter. A [list](Query::as_list) needs none.
     pub sort_keys: SortKeys,
     /// The sort key up to which the result is complete, if the query has [paused](Query::pauses_at_budget) with this page.
     pub paused_at: Option<Bytes>,
@@ -176,14 +144,14 @@ impl Page {
             page.damaged
                 .iter_mut()
                 .for_each(|damaged| damaged.after += whole.documents.len());
-            (whole.snapshot, whole.paused_at) = (page.snapshot, page.paused_at);
+            (whole.snapshot, whole.binding) = (page.snapshot, page.binding);
+            whole.paused_at = page.paused_at;
             page.sort_keys
                 .iter()
                 .for_each(|key| whole.sort_keys.push(key));
             whole.mappings.extend(page.mappings);
             whole.documents.extend(page.documents);
             whole.damaged.extend(page.damaged);
-            whole.headers.extend(page.headers);
             match (&mut whole.search, page.search) {
                 (Some(all), Some(more)) => all.hits.extend(more.hits),
                 (Some(_), None) => {}
@@ -206,10 +174,6 @@ impl Page {
         self.search.as_ref().map_or(&[], |search| &search.hits)
     }
 
-    pub(crate) fn search_context(&self) -> Option<&SearchContext> {
-        self.search.as_ref().map(|search| &search.context)
-    }
-
     /// Returns the documents, for an all-or-nothing response.
     ///
     /// # Errors
@@ -220,6 +184,11 @@ impl Page {
             Some(damaged) => Err(damaged.error),
             None => Ok(self.documents),
         }
+    }
+
+    /// Returns the headers of the documents.
+    pub fn into_headers(self) -> Vec<Header> {
+        self.documents.into_iter().map(|one| one.header).collect()
     }
 }
 

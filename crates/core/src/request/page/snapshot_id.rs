@@ -24,7 +24,7 @@ impl SnapshotId {
     }
 
     /// Parses the text of an id.
-    pub fn parse(text: &str) -> Option<Self> {
+    pub(super) fn parse(text: &str) -> Option<Self> {
         let parse = |part| {
             let bytes = hex::decode(part)?;
             match bytes.try_into() {
@@ -33,11 +33,6 @@ impl SnapshotId {
             }
         };
         text.split('-').map(parse).collect()
-    }
-
-    /// Returns the id in a page token, unless that is empty or malformed.
-    pub fn of_token(token: &str) -> Option<Self> {
-        Self::parse(token.rsplit('.').nth(1)?)
     }
 }
 

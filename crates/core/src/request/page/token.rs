@@ -1,218 +1,160 @@
-//! Page tokens: the text form of a scan position, for keyset pagination.
+//! [`Token`]: the page token of every list, view query, query by filter and search, for keyset pagination.
 //!
-//! `d2a.SNAPSHOT.SOURCE` is the position after the document with the id `2a`, and `m2a.616e61.1.SNAPSHOT.SOURCE` that
-//! after the first mapping it emitted under a key. `SNAPSHOT` is a [`SnapshotId`] and `SOURCE` a hash of the
-//! collection's or view's name, so that no other history, list or query accepts the token. All parts are hexadecimal.
-//! An empty token is the beginning.
+//! Its text is `POSITION.SNAPSHOT.BINDING`, all hexadecimal. In the token of a search, the numbers of its [`SearchContext`] follow
+//! `POSITION`, each after an `s`. The empty text is the beginning.
+//!
+//! 1. The engine gives each [`Page`] its snapshot and its [`Binding`], and checks both when the token comes back.
+//! 2. A token names no index, so it stays valid when the plan changes.
+//! 3. A token is not signed. A forged one only selects another position or ranking within what its query may read.
 
-use std::cmp::Ordering;
 use std::fmt::{self, Display};
 
-use arc_bytes::serde::Bytes;
-use serde::{Deserialize, Serialize};
-use sha2::{Digest, Sha256};
-
-use super::SnapshotId;
-use crate::request::query::Sort;
+use super::{Binding, Page, SnapshotId};
+use crate::request::query::{SearchContext, SearchStatistics};
 use crate::support::hex;
-use crate::value::key::range::{Bound, Range};
-use crate::value::mapping::Serialized;
-use crate::value::record::DocumentId;
 use crate::{Error, Result};
 
-/// The position of a mapping in its view.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Position {
-    /// The encoded key.
-    pub key: Bytes,
-    /// The document that emitted it.
-    pub id: DocumentId,
-    /// The number of consumed mappings with this key and document: 1, unless the document emitted the key several
-    /// times.
-    pub taken: u32,
+/// The most numbers that are parsed from the token of a search. No search has as many terms.
+const NUMBERS_MAX: usize = 256;
+
+/// The position after an item of a result.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Token {
+    /// The sort key of a row, or the encoded [`Position`](super::Position) of a mapping.
+    pub position: Vec<u8>,
+    /// The state that all pages of a search share.
+    pub search: Option<SearchContext>,
+    /// The state that the next page needs in its history.
+    pub snapshot: SnapshotId,
+    /// The hash of the queries that accept the token.
+    pub binding: Binding,
 }
 
-impl Position {
-    /// Adds the count of `previous`, if it has the same key and document.
-    pub fn count_after(&mut self, previous: &Self) {
-        if self.id == previous.id && self.key == previous.key {
-            self.taken = self.taken.saturating_add(previous.taken);
+impl Token {
+    /// Parses a token. Returns `None` for the empty text.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::InvalidRequest`] if the text is malformed.
+    pub fn parse(text: &str) -> Result<Option<Self>> {
+        if text.is_empty() {
+            return Ok(None);
+        }
+        Self::from_text(text).map(Some).ok_or_else(Self::malformed)
+    }
+
+    /// Like [`parse`](Self::parse), for the query with this binding.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::InvalidRequest`] if the text is malformed, or is the token of another query.
+    pub fn parse_for(text: &str, binding: Binding) -> Result<Option<Self>> {
+        match Self::parse(text)? {
+            Some(token) if token.binding != binding => Err(Error::invalid_request(format_args!(
+                "`{text:.40}` is not a token of this query: it needs the same collection or view, \
+                 order, key types and filter, in which only the bounds of ranges may change"
+            ))),
+            token => Ok(token),
         }
     }
 
-    /// Removes the mappings up to this position from a list in `order`.
-    pub(crate) fn remove_up_to(&self, mappings: &mut Vec<Serialized>, order: Sort) {
-        let mut taken = 0;
-        mappings.retain(|mapping| {
-            match (
-                (&mapping.key[..], &mapping.source.id).cmp(&(&self.key[..], &self.id)),
-                order,
-            ) {
-                (Ordering::Equal, _) => {
-                    taken += 1;
-                    taken > self.taken
-                }
-                (ordering, Sort::Ascending) => ordering.is_gt(),
-                (ordering, Sort::Descending) => ordering.is_lt(),
-            }
-        });
+    /// Returns the error for a token that no page has given out.
+    pub fn malformed() -> Error {
+        Error::invalid_request("the page token is malformed: begin with the first page")
+    }
+
+    fn from_text(text: &str) -> Option<Self> {
+        let (position, rest) = text.split_once('.')?;
+        let (snapshot, binding) = rest.split_once('.')?;
+        let (position, search) = match position.split_once('s') {
+            Some((position, numbers)) => (position, Some(search_context(numbers)?)),
+            None => (position, None),
+        };
+        Some(Self {
+            position: hex::decode(position)?,
+            search,
+            snapshot: SnapshotId::parse(snapshot)?,
+            binding: Binding(u32::from_be_bytes(hex::decode(binding)?.try_into().ok()?)),
+        })
     }
 }
 
-/// The position of the last item consumed.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Token {
-    Document(DocumentId),
-    Mapping(Position),
+fn search_context(text: &str) -> Option<SearchContext> {
+    let parts = text.splitn(NUMBERS_MAX, 's');
+    let mut numbers = parts.map(|part| u64::from_str_radix(part, 16).ok());
+    Some(SearchContext {
+        pin: numbers.next()??,
+        statistics: SearchStatistics {
+            documents: numbers.next()??,
+            words: numbers.next()??,
+            frequencies: numbers.collect::<Option<_>>()?,
+        },
+    })
 }
 
 impl Display for Token {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Document(id) => write!(f, "d{}", hex::encode(id)),
-            Self::Mapping(Position { key, id, taken }) => {
-                write!(f, "m{}.{}.{taken:x}", hex::encode(id), hex::encode(key))
+        f.write_str(&hex::encode(&self.position))?;
+        if let Some(SearchContext { pin, statistics }) = &self.search {
+            let totals = [pin, &statistics.documents, &statistics.words];
+            for number in totals.into_iter().chain(&statistics.frequencies) {
+                write!(f, "s{number:x}")?;
             }
         }
+        write!(f, ".{}.{:08x}", self.snapshot, self.binding.0)
     }
 }
 
-/// A hash of the name of the collection or view that a token belongs to.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Source(pub(super) [u8; 4]);
-
-impl Source {
-    pub(crate) fn new(name: &impl Display) -> Self {
-        let hash = Sha256::digest(name.to_string());
-        Self([hash[0], hash[1], hash[2], hash[3]])
+impl Page {
+    /// Returns the token of a [position](Token::position) in the result that this page is a part of.
+    pub fn token(&self, position: &[u8]) -> Token {
+        Token {
+            position: position.to_vec(),
+            search: self.search.as_ref().map(|search| search.context.clone()),
+            snapshot: self.snapshot.clone(),
+            binding: self.binding,
+        }
     }
-
-    /// Returns the text of a token.
-    pub(crate) fn write(self, token: &Token, snapshot: &SnapshotId) -> String {
-        format!("{token}.{snapshot}.{:08x}", u32::from_be_bytes(self.0))
-    }
-
-    /// Returns the position part of the token, if it belongs to this source.
-    pub(super) fn strip(self, token: &str) -> Option<&str> {
-        let (token, source) = token.rsplit_once('.')?;
-        let (token, snapshot) = token.rsplit_once('.')?;
-        SnapshotId::parse(snapshot)?;
-        (hex::decode(source)? == self.0).then_some(token)
-    }
-}
-
-/// Narrows the range to the ids after the token.
-pub(crate) fn ids_after(
-    token: &str,
-    source: Source,
-    ids: Range<DocumentId>,
-    order: Sort,
-) -> Result<Range<DocumentId>> {
-    if token.is_empty() {
-        return Ok(ids);
-    }
-    let id = source.strip(token);
-    let id = id.and_then(|id| hex::decode(id.strip_prefix('d')?));
-    let id = id.and_then(|id| DocumentId::try_from(&id[..]).ok());
-    let id = id.ok_or_else(|| invalid(token, "list"))?;
-    // A token from before the range must not widen it.
-    Ok(match (order, &ids.start, &ids.end) {
-        (Sort::Ascending, Bound::Included(start) | Bound::Excluded(start), _) if id < *start => ids,
-        (Sort::Descending, _, Bound::Included(end) | Bound::Excluded(end)) if id > *end => ids,
-        (Sort::Ascending, ..) => ids.after(id),
-        (Sort::Descending, ..) => ids.before(id),
-    })
-}
-
-/// Returns the position of the token's mapping.
-pub(crate) fn position(token: &str, source: Source) -> Result<Position> {
-    let parse = || {
-        let (id, rest) = source.strip(token)?.strip_prefix('m')?.split_once('.')?;
-        let (key, count) = rest.split_once('.')?;
-        Some(Position {
-            key: Bytes(hex::decode(key)?),
-            id: DocumentId::try_from(&hex::decode(id)?[..]).ok()?,
-            taken: u32::from_str_radix(count, 16).ok()?,
-        })
-    };
-    parse().ok_or_else(|| invalid(token, "view query"))
-}
-
-fn invalid(token: &str, of: &str) -> Error {
-    let token = token.chars().take(40).collect::<String>();
-    let text = format!(
-        "`{token}` is not a token of a {of}: pass `after` the `token()` of an earlier stream of \
-         the same {of}"
-    );
-    Error::invalid_request(text)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn id(bytes: &[u8]) -> DocumentId {
-        DocumentId::try_from(bytes).unwrap()
-    }
-
-    fn source() -> Source {
-        Source::new(&"notes")
-    }
-
     #[test]
     fn tokens_round_trip() {
-        for bytes in [&b""[..], b"\0", b"a.b", &[0xff; 40]] {
-            let token = source().write(&Token::Document(id(bytes)), &7.into());
-            let ids = ids_after(&token, source(), Range::default(), Sort::Ascending).unwrap();
-            assert_eq!(ids, Range::default().after(id(bytes)));
-            for key in [&b""[..], b"\0.\xff"] {
-                let place = Position {
-                    key: Bytes::from(key),
-                    id: id(bytes),
-                    taken: 2,
+        let statistics = SearchStatistics {
+            documents: 0,
+            words: u64::MAX,
+            frequencies: vec![1, 2],
+        };
+        for position in [&b""[..], b"\0", b"a.s", &[0xff; 40]] {
+            let statistics = statistics.clone();
+            for search in [None, Some(SearchContext { pin: 9, statistics })] {
+                let token = Token {
+                    position: position.to_vec(),
+                    search,
+                    snapshot: [7, u128::MAX].into_iter().collect(),
+                    binding: Binding(5),
                 };
-                let token = source().write(&Token::Mapping(place.clone()), &7.into());
-                assert_eq!(position(&token, source()).unwrap(), place);
-                assert_eq!(SnapshotId::of_token(&token), Some(7.into()));
-                assert!(position(&token, Source::new(&"others")).is_err());
-                let is_plain = |c: char| c.is_ascii_alphanumeric() || c == '.';
-                assert!(token.chars().all(is_plain), "{token}");
+                let text = token.to_string();
+                let is_plain = |c: char| c.is_ascii_alphanumeric() || ".-".contains(c);
+                assert!(text.chars().all(is_plain), "{text}");
+                assert_eq!(Token::parse_for(&text, Binding(5)).unwrap(), Some(token));
+                assert!(Token::parse_for(&text, Binding(6)).is_err());
             }
         }
     }
 
     #[test]
     fn malformed_tokens_are_refused() {
-        let of_notes = |token: &str| {
-            let source = source().write(&Token::Document(id(b"")), &7.into());
-            format!("{token}{}", &source[1..])
-        };
-        for token in ["x", "00", "d0", "d0 ", "d+1", "dé", "m00.00", "d00."] {
-            for token in [token.to_owned(), of_notes(token)] {
-                let refused = ids_after(&token, source(), Range::default(), Sort::Ascending);
-                let text = refused.unwrap_err().to_string();
-                assert!(text.contains(&token), "{text}");
+        let end = Token::default().to_string();
+        assert!(Token::parse(&format!("00{end}")).is_ok());
+        for start in ["x", "0", "00 ", "+1", "é", "00.", "00.00", "s", "00s1s1"] {
+            for text in [start.to_owned(), format!("{start}{end}")] {
+                assert!(Token::parse(&text).is_err(), "{text}");
             }
         }
-        for token in ["x", "d00", "m00", "m00.0", "mé.é", "m00.00", "m00.00.00.00"] {
-            assert!(position(token, source()).is_err(), "{token}");
-            assert!(position(&of_notes(token), source()).is_err(), "{token}");
-        }
-        let too_long = "00".repeat(DocumentId::MAX_LENGTH + 1);
-        assert!(position(&of_notes(&format!("m{too_long}..1")), source()).is_err());
-    }
-
-    /// Otherwise a forged token could reach documents outside of the range.
-    #[test]
-    fn a_token_from_elsewhere_does_not_widen_a_range() {
-        let range = || Range::default().start_at(id(b"c")).before(id(b"f"));
-        let after = |token: &[u8], order| {
-            let token = source().write(&Token::Document(id(token)), &7.into());
-            ids_after(&token, source(), range(), order).unwrap()
-        };
-        assert_eq!(after(b"a", Sort::Ascending), range());
-        assert_eq!(after(b"c", Sort::Ascending), range().after(id(b"c")));
-        assert_eq!(after(b"x", Sort::Descending), range());
-        assert_eq!(after(b"d", Sort::Descending), range().before(id(b"d")));
+        assert!(Token::parse(&format!("{end}00")).is_err());
     }
 }

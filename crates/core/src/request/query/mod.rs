@@ -3,6 +3,7 @@
 mod aggregation;
 mod explanation;
 mod group;
+mod id_range;
 pub mod include;
 mod options;
 #[allow(clippy::module_inception)] // named after its main type
@@ -16,10 +17,11 @@ mod view_query;
 pub use aggregation::{Aggregate, Aggregation};
 pub use explanation::{Explanation, SortMethod};
 pub use group::{Group, Partial};
+pub use id_range::IdRange;
 pub use options::{AccessPolicy, Sort};
 pub use query::{Projection, Query, Scopes, values};
 pub use query_key::{QueryKey, SerializedQueryKey};
 pub use search::{HitDetails, SearchContext, SearchQuery, SearchResults, SearchStatistics};
 pub use snippet::Snippet;
 pub use sort_keys::SortKeys;
-pub use view_query::ViewQuery;
+pub use view_query::{GroupLevel, ViewQuery};

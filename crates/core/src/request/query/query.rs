@@ -10,6 +10,7 @@ use crate::{Error, Result};
 /// The documents of a collection that match a filter, in a total order.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
+#[allow(clippy::struct_excessive_bools)] // independent options
 pub struct Query {
     /// The collection.
     pub collection: CollectionName,
@@ -32,6 +33,8 @@ pub struct Query {
     pub scan_budget: Option<u64>,
     /// Whether a read in result order [pauses](crate::request::page::Page::paused_at) at the budget, instead of failing.
     pub pauses_at_budget: bool,
+    /// Whether the query asks to be treated as a [list](Self::as_list) of a range of ids.
+    pub is_list: bool,
     /// The [full-text search](crate::search) that the documents must match. Without sort keys, the best score comes first.
     pub search: Option<Box<super::SearchQuery>>,
     /// The scopes that access rules confine the query to. The engine that runs it sets them.
@@ -72,6 +75,7 @@ impl Query {
             skip_unreadable: false,
             scan_budget: None,
             pauses_at_budget: false,
+            is_list: false,
             search: None,
             scopes: None,
         }

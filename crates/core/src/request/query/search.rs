@@ -16,7 +16,7 @@ pub struct SearchQuery {
     /// The greatest number of words in a snippet, or 0 for no snippets.
     pub snippet_words: u16,
     /// Whether the query reads one of several pages. The first pins its snapshot if it reaches its limit, and later ones read
-    /// the snapshot of their [token](super::Query::token). Any other search reads the newest state.
+    /// the snapshot of their [token](crate::request::page::Token). Any other search reads the newest state.
     pub is_paged: bool,
     /// The outcome of the first phase of a search of several shards. That in a token takes precedence.
     #[doc(hidden)]
@@ -42,7 +42,7 @@ pub struct SearchResults {
     pub is_truncated: bool,
     /// Whether the query has a token, but has not read the snapshot of the first page.
     pub is_snapshot_lost: bool,
-    /// The part of the search that a [token](super::Query::token) passes on.
+    /// The part of the search that a [token](crate::request::page::Token) passes on.
     pub context: SearchContext,
 }
 

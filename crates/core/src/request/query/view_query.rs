@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::request::page::Position;
+use crate::request::page::{Binding, Position, Token};
 use crate::request::query::{AccessPolicy, SerializedQueryKey, Sort};
 use crate::value::names::ViewName;
 use crate::{Error, Result};
@@ -14,8 +14,8 @@ pub struct ViewQuery {
     pub view: ViewName,
     /// The key filter; `None` matches all keys.
     pub key: Option<SerializedQueryKey>,
-    /// The mapping after which the query begins, in its order.
-    pub after: Option<Position>,
+    /// The page token after which the query begins; empty for the beginning.
+    pub after: String,
     /// The order of the keys.
     pub order: Sort,
     /// The greatest number of mappings, or of groups for a grouped reduce.
@@ -24,6 +24,21 @@ pub struct ViewQuery {
     pub access_policy: AccessPolicy,
     /// Whether to ignore documents that the view could not index, instead of failing with [`Error::IncompleteView`].
     pub skip_unreadable: bool,
+    /// The binding that the query had before access rules narrowed its keys. The engine that runs it sets it.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub unconfined: Option<Binding>,
+}
+
+/// The mappings that a reduction combines into one value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum GroupLevel {
+    /// All of them. There is exactly one group, with an empty key.
+    None,
+    /// Those with the same key.
+    Key,
+    /// Those whose keys agree in this number of leading fields. A group has one of its keys.
+    FirstFields(u8),
 }
 
 impl ViewQuery {
@@ -36,18 +51,29 @@ impl ViewQuery {
         Self {
             view: view.clone(),
             key,
-            after: None,
+            after: String::new(),
             order: Sort::Ascending,
             limit: None,
             access_policy,
             skip_unreadable: false,
+            unconfined: None,
         }
     }
 
-    /// Whether a limit or a position leaves out mappings that match the keys.
+    /// Whether a limit or a token leaves out mappings that match the keys.
     #[must_use]
     pub const fn is_partial(&self) -> bool {
-        self.limit.is_some() || self.after.is_some()
+        self.limit.is_some() || !self.after.is_empty()
+    }
+
+    /// Returns the position in the token, which only the engine checks.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::InvalidRequest`] if the token is malformed.
+    pub fn position(&self) -> Result<Option<Position>> {
+        let token = Token::parse(&self.after)?;
+        token.as_ref().map(Position::of).transpose()
     }
 
     /// Fails if the query has options that the operations by name cannot express.

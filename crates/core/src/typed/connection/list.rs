@@ -6,8 +6,9 @@ use std::marker::PhantomData;
 use bonsaidb_macros::twin;
 
 use crate::Result;
-use crate::request::page::Selection;
-use crate::request::page::{NextItem, Source, ids_after};
+use crate::request::Request;
+use crate::request::page::NextItem;
+use crate::request::query::{Aggregate, Projection, Query};
 #[cfg(feature = "async")]
 use crate::support::awaitable::{Running, awaitable};
 #[cfg(feature = "async")]
@@ -81,11 +82,14 @@ where
     /// # Errors
     ///
     /// [`Error::Other`](crate::Error::Other) of origin `key serialization`, [`Error::CollectionNotFound`](crate::Error::CollectionNotFound).
-    pub async fn count(mut self) -> Result<u64> {
-        let ids = self.checked_ids().await?;
+    pub async fn count(self) -> Result<u64> {
+        if !self.after.is_empty() {
+            let request = Request::Aggregate(Box::new(self.to_query()?), Aggregate::Count.into());
+            return self.connection.execute_request(request).await?.into_count();
+        }
         let count = self
             .connection
-            .count_from_collection(ids, &Cl::collection_name())
+            .count_from_collection(self.ids?, &Cl::collection_name())
             .await?;
         Ok(self.limit.map_or(count, |limit| count.min(limit.into())))
     }
@@ -95,10 +99,14 @@ where
     /// # Errors
     ///
     /// [`Error::Other`](crate::Error::Other) of origin `key serialization`, [`Error::CollectionNotFound`](crate::Error::CollectionNotFound).
-    pub async fn headers(mut self) -> Result<Vec<Header>> {
-        let ids = self.checked_ids().await?;
+    pub async fn headers(self) -> Result<Vec<Header>> {
+        if !self.after.is_empty() {
+            let selection = self.to_query()?.select(Projection::Headers);
+            let page = stream::read_all_async(self.connection, selection).await?;
+            return Ok(page.into_headers());
+        }
         self.connection
-            .list_headers_from_collection(ids, self.sort, self.limit, &Cl::collection_name())
+            .list_headers_from_collection(self.ids?, self.sort, self.limit, &Cl::collection_name())
             .await
     }
 
@@ -108,10 +116,14 @@ where
     /// # Errors
     ///
     /// [`Error::Other`](crate::Error::Other) of origin `key serialization`, [`Error::CollectionNotFound`](crate::Error::CollectionNotFound).
-    pub async fn query(mut self) -> Result<Vec<OwnedDocument>> {
-        let ids = self.checked_ids().await?;
+    pub async fn query(self) -> Result<Vec<OwnedDocument>> {
+        if !self.after.is_empty() {
+            let selection = self.to_query()?.select(Projection::Documents);
+            let page = stream::read_all_async(self.connection, selection).await?;
+            return page.into_documents();
+        }
         self.connection
-            .list_from_collection(ids, self.sort, self.limit, &Cl::collection_name())
+            .list_from_collection(self.ids?, self.sort, self.limit, &Cl::collection_name())
             .await
     }
 
@@ -124,28 +136,17 @@ where
         self.stream_of(stream::document).await
     }
 
-    /// Returns the ids after the token, and checks the token's history.
-    async fn checked_ids(&mut self) -> Result<Range<DocumentId>> {
-        let ids = self.ids_after()?;
-        if !self.after.is_empty() {
-            let collection = Cl::collection_name();
-            let first = Selection::documents(&collection, ids.clone(), self.sort, Some(1), true);
-            stream::first_page_async(self.connection, first, &self.after).await?;
-        }
-        Ok(ids)
+    pub(crate) async fn stream_of<T>(self, take: NextItem<T>) -> Result<AsyncStream<T>> {
+        let selection = self.to_query()?.select(Projection::Documents);
+        stream::open_async(self.connection, selection, take).await
     }
 
-    /// Returns the ids after the token.
-    fn ids_after(&mut self) -> Result<Range<DocumentId>> {
-        let ids = std::mem::replace(&mut self.ids, Ok(Range::default()));
-        let source = Source::new(&Cl::collection_name());
-        ids_after(&self.after, source, ids?, self.sort)
-    }
-
-    pub(crate) async fn stream_of<T>(mut self, take: NextItem<T>) -> Result<AsyncStream<T>> {
-        let (collection, ids) = (Cl::collection_name(), self.ids_after()?);
-        let selection = Selection::documents(&collection, ids, self.sort, self.limit, true);
-        stream::open_async(self.connection, selection, self.after, take).await
+    /// Returns the query, for the reads that the `_from_collection` methods of a connection cannot express.
+    fn to_query(&self) -> Result<Query> {
+        let ids = self.ids.as_ref().map_err(Clone::clone)?;
+        let mut query = Query::list(&Cl::collection_name(), ids, self.sort, self.limit);
+        query.after.clone_from(&self.after);
+        Ok(query)
     }
 }
 

@@ -11,7 +11,7 @@ use bonsaidb_macros::twin;
 #[cfg(feature = "async")]
 use crate::request::page::AsyncPages;
 use crate::request::page::{Pages, Selection};
-use crate::request::query::ViewQuery;
+use crate::request::query::{GroupLevel, ViewQuery};
 use crate::request::write::{OperationResult, Transaction};
 use crate::request::{Request, Response};
 use crate::typed::connection::{
@@ -189,30 +189,30 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
         access_policy: AccessPolicy,
     ) -> Result<u64>;
 
-    /// Returns the serialized reduced value of the mappings that `query` selects. With a limit or a position, the time
-    /// is linear in the mappings, and the permission to query the view is also required.
+    /// Returns the serialized reduced value of each group of the mappings that `query` selects, in its order.
+    ///
+    /// With groups, the limit counts them. Without, a limit or a token makes the time linear in the mappings, and the permission to
+    /// query the view is also required.
     ///
     /// # Errors
     ///
-    /// The errors of [`reduce_by_name`](Self::reduce_by_name).
-    async fn reduce_selected(&self, query: ViewQuery) -> Result<Vec<u8>> {
-        query.expect_keys_only()?;
-        self.reduce_by_name(&query.view, query.key, query.access_policy)
-            .await
-    }
-
-    /// Returns the serialized reduced value of each key that `query` selects, in its order. Its limit counts keys.
-    ///
-    /// # Errors
-    ///
-    /// The errors of [`reduce_by_name`](Self::reduce_by_name); [`Error::InvalidRequest`] if the query has a position.
-    async fn reduce_selected_grouped(
+    /// The errors of [`reduce_by_name`](Self::reduce_by_name); [`Error::InvalidRequest`] for groups after a token.
+    async fn reduce_selected(
         &self,
         query: ViewQuery,
+        level: GroupLevel,
     ) -> Result<Vec<MappedSerializedValue>> {
+        if let GroupLevel::FirstFields(_) = level {
+            let request = Request::Reduce(query, level);
+            return self.execute_request(request).await?.try_into();
+        }
         query.expect_keys_only()?;
-        let groups = self.reduce_grouped_by_name(&query.view, query.key, query.access_policy);
-        let mut groups = groups.await?;
+        let (view, key, policy) = (&query.view, query.key, query.access_policy);
+        if level == GroupLevel::None {
+            let value = self.reduce_by_name(view, key, policy).await?;
+            return Ok(MappedSerializedValue::ungrouped(value));
+        }
+        let mut groups = self.reduce_grouped_by_name(view, key, policy).await?;
         if matches!(query.order, Sort::Descending) {
             groups.reverse();
         }

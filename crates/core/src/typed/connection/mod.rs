@@ -32,7 +32,7 @@ pub use crate::catalog::{Database, HasSchema};
 pub use crate::request::change::ChangesError;
 #[cfg(feature = "async")]
 pub use crate::request::page::AsyncStream;
-pub use crate::request::page::{Filtered, Position, Stream};
+pub use crate::request::page::{Filtered, Stream};
 pub use crate::request::query::{AccessPolicy, QueryKey, SerializedQueryKey, Sort};
 pub use crate::request::{Bookmark, ReadLevel};
 pub use crate::value::key::range::{Bound, BoundRef, MaybeOwned, Range, RangeRef};

@@ -5,54 +5,44 @@ use bonsaidb_macros::twin;
 
 use crate::Result;
 #[cfg(feature = "async")]
-use crate::request::page::{AsyncPages, AsyncStream};
-use crate::request::page::{Items, NextItem, PageCursor, PositionedItem, Token};
-use crate::request::page::{Page, Pages, Position, Selection, SnapshotId, Stream};
+use crate::request::page::AsyncStream;
+use crate::request::page::{ItemKey, Items, NextItem, PageCursor, PositionedItem};
+use crate::request::page::{Page, Selection, Stream};
 #[cfg(feature = "async")]
 use crate::typed::connection::AsyncLowLevelConnection;
 use crate::typed::connection::LowLevelConnection;
 use crate::typed::document::{CollectionDocument, OwnedDocument};
 use crate::typed::schema::view::map::{
-    MappingWithCollectionDocument, MappingWithDocument, Serialized, ViewMapping,
+    MappingWithCollectionDocument, MappingWithDocument, ViewMapping,
 };
 use crate::typed::schema::{SerializedCollection, SerializedView};
 
-/// Opens a stream, and waits for the first page. The selection starts after `token`.
+/// Opens a stream, and waits for the first page.
 #[twin(optional)]
 pub(crate) async fn open_async<T, C: AsyncLowLevelConnection>(
     connection: &C,
     selection: Selection,
-    token: String,
     take: NextItem<T>,
 ) -> Result<AsyncStream<T>> {
-    let source = selection.source();
-    let (after, skips_unreadable) = match &selection {
-        Selection::Mappings { query, .. } => (query.after.clone(), false),
-        Selection::Documents { .. } => (None, false),
-        Selection::Find { query, .. } => (None, query.skip_unreadable),
-    };
-    let (first, pages) = first_page_async(connection, selection, &token).await?;
-    let snapshot = first.as_ref().map(|page| page.snapshot.clone());
-    let mut items = Items::new(take, token, after, (source, snapshot.unwrap_or_default()));
-    items.skips_unreadable = skips_unreadable;
+    let mut items = Items::new(take, &selection);
+    let mut pages = connection.read_in_pages(selection).await?;
+    let first = pages.next_page().await?;
     let has_more = first.is_some();
     items.fill(first.unwrap_or_default());
     Ok(AsyncStream::new(items, has_more.then_some(pages)))
 }
 
-/// Opens a selection that starts after `token`, and returns the first page and the rest.
-///
-/// Fails if the token is of another history of the database.
+/// Reads all pages of a selection as one.
 #[twin(optional)]
-pub(crate) async fn first_page_async<C: AsyncLowLevelConnection>(
+pub(crate) async fn read_all_async<C: AsyncLowLevelConnection>(
     connection: &C,
     selection: Selection,
-    token: &str,
-) -> Result<(Option<Page>, Box<dyn AsyncPages>)> {
-    let selection = selection.continuing(SnapshotId::of_token(token));
-    let mut pages = connection.read_in_pages(selection).await?;
-    let first = pages.next_page().await?;
-    Ok((first, pages))
+) -> Result<Page> {
+    let (mut pages, mut all) = (connection.read_in_pages(selection).await?, Vec::new());
+    while let Some(page) = pages.next_page().await? {
+        all.push(page);
+    }
+    Ok(Page::concat(all))
 }
 
 pub(crate) fn document(page: &mut PageCursor) -> PositionedItem<OwnedDocument> {
@@ -73,7 +63,7 @@ pub(crate) fn collection_document<C: SerializedCollection>(
 pub(crate) fn mapping<V: SerializedView>(page: &mut PageCursor) -> PositionedItem<ViewMapping<V>> {
     let mapping = page.mappings.pop_front()?;
     let decoded = mapping.deserialized_mapping::<V>();
-    Some((token(mapping), decoded))
+    Some((ItemKey::Mapping(mapping.into()), decoded))
 }
 
 pub(crate) fn mapping_with_document<V: SerializedView>(
@@ -84,7 +74,7 @@ pub(crate) fn mapping_with_document<V: SerializedView>(
         let decoded = mapping.deserialized_mapping::<V>()?;
         Ok((decoded, page.documents[number].clone()))
     });
-    Some((token(mapping), decoded))
+    Some((ItemKey::Mapping(mapping.into()), decoded))
 }
 
 pub(crate) fn mapping_with_collection_document<V>(
@@ -100,13 +90,5 @@ where
         let document = CollectionDocument::try_from(&page.documents[number])?;
         Ok((decoded, document))
     });
-    Some((token(mapping), decoded))
-}
-
-fn token(mapping: Serialized) -> Token {
-    Token::Mapping(Position {
-        key: mapping.key,
-        id: mapping.source.id,
-        taken: 1,
-    })
+    Some((ItemKey::Mapping(mapping.into()), decoded))
 }

@@ -8,10 +8,12 @@ use bonsaidb_macros::twin;
 use crate::request::Request;
 #[cfg(feature = "async")]
 use crate::request::page::AsyncPages;
-use crate::request::page::{Page, Pages, Selection};
+use crate::request::page::{Binding, Page, Pages, Position, Selection, Token};
+use crate::request::query::{IdRange, Projection, ViewQuery};
 #[cfg(feature = "async")]
 use crate::typed::connection::AsyncLowLevelConnection;
 use crate::typed::connection::LowLevelConnection;
+use crate::value::record::OwnedDocument;
 use crate::{Error, Result};
 
 /// A cursor whose only page is the whole result.
@@ -31,63 +33,85 @@ pub(crate) async fn read_unpaged_async<C: AsyncLowLevelConnection + ?Sized>(
     connection: &C,
     selection: Selection,
 ) -> Result<Box<dyn AsyncPages>> {
-    let page = match selection {
-        Selection::Find { .. } => connection
+    let page = match (selection.as_list(), &selection) {
+        (Some(ids), Selection::Find { projection, .. }) => {
+            list_async(connection, ids, projection).await?
+        }
+        (None, Selection::Find { .. }) => connection
             .execute_request(Request::Select(selection))
             .await?
             .try_into()?,
-        Selection::Documents {
-            collection,
-            ids,
-            order,
-            limit,
-            with_contents,
-            ..
-        } => {
-            let mut page = Page::default();
-            if with_contents {
-                page.documents = connection
-                    .list_from_collection(ids, order, limit, &collection)
-                    .await?;
-            } else {
-                page.headers = connection
-                    .list_headers_from_collection(ids, order, limit, &collection)
-                    .await?;
-            }
-            page
-        }
-        Selection::Mappings {
-            query,
-            with_documents,
-            ..
-        } => {
-            let (view, key, after) = (query.view, query.key, query.after);
-            let (order, limit, access_policy) = (query.order, query.limit, query.access_policy);
-            if query.skip_unreadable {
-                return Err(Error::unsupported(
-                    "this connection cannot skip unreadable documents",
-                ));
-            }
-            // The number of mappings before the position is unknown.
-            let fetched = limit.filter(|_| after.is_none());
-            let mut page = if with_documents {
-                let found =
-                    connection.query_by_name_with_docs(&view, key, order, fetched, access_policy);
-                Page::from(found.await?)
-            } else {
-                let found = connection.query_by_name(&view, key, order, fetched, access_policy);
-                Page {
-                    mappings: found.await?,
-                    ..Page::default()
-                }
-            };
-            if let Some(after) = after {
-                let mappings = &mut page.mappings;
-                after.remove_up_to(mappings, order);
-                mappings.truncate(limit.map_or(usize::MAX, |limit| limit as usize));
-            }
-            page
-        }
+        (
+            _,
+            Selection::Mappings {
+                query,
+                with_documents,
+            },
+        ) => mappings_async(connection, query, *with_documents).await?,
     };
     Ok(Box::new(SinglePage(Some(page))))
+}
+
+#[twin(optional)]
+async fn list_async<C: AsyncLowLevelConnection + ?Sized>(
+    connection: &C,
+    range: IdRange<'_>,
+    projection: &Projection,
+) -> Result<Page> {
+    let IdRange { query, order, .. } = range;
+    let binding = Binding::of_query(query, connection.schematic());
+    let ids = range.ids_after(Token::parse_for(&query.after, binding)?)?;
+    let limit = query.limit.and_then(|limit| limit.try_into().ok());
+    let documents = if matches!(projection, Projection::Headers) {
+        let found = connection.list_headers_from_collection(ids, order, limit, &query.collection);
+        let without_contents = |header| OwnedDocument {
+            header,
+            contents: Vec::new().into(),
+        };
+        found.await?.into_iter().map(without_contents).collect()
+    } else {
+        let found = connection.list_from_collection(ids, order, limit, &query.collection);
+        found.await?
+    };
+    Ok(Page {
+        documents,
+        binding,
+        ..Page::default()
+    })
+}
+
+#[twin(optional)]
+async fn mappings_async<C: AsyncLowLevelConnection + ?Sized>(
+    connection: &C,
+    query: &ViewQuery,
+    with_documents: bool,
+) -> Result<Page> {
+    if query.skip_unreadable {
+        return Err(Error::unsupported(
+            "this connection cannot skip unreadable documents",
+        ));
+    }
+    let binding = Binding::of_view(query, connection.schematic());
+    let token = Token::parse_for(&query.after, binding)?;
+    let after = token.as_ref().map(Position::of).transpose()?;
+    let (view, key) = (&query.view, query.key.clone());
+    let (order, limit, policy) = (query.order, query.limit, query.access_policy);
+    // The number of mappings before the position is unknown.
+    let fetched = limit.filter(|_| after.is_none());
+    let mut page = if with_documents {
+        let found = connection.query_by_name_with_docs(view, key, order, fetched, policy);
+        Page::from(found.await?)
+    } else {
+        let found = connection.query_by_name(view, key, order, fetched, policy);
+        Page {
+            mappings: found.await?,
+            ..Page::default()
+        }
+    };
+    if let Some(after) = after {
+        let mappings = &mut page.mappings;
+        after.remove_up_to(mappings, order);
+        mappings.truncate(limit.map_or(usize::MAX, |limit| limit as usize));
+    }
+    Ok(Page { binding, ..page })
 }

@@ -7,7 +7,7 @@ use std::borrow::Borrow;
 
 use bonsaidb_macros::twin;
 
-use crate::request::Request;
+use crate::request::query::GroupLevel;
 #[cfg(feature = "async")]
 use crate::typed::connection::AsyncLowLevelConnection;
 use crate::typed::connection::{
@@ -311,8 +311,9 @@ where
     ///
     /// The errors of [`query`](Self::query), [`Error::ReduceUnimplemented`].
     pub async fn reduce(self) -> Result<V::Value> {
-        let query = self.checked_query().await?;
-        decoded_value::<V>(&self.connection.reduce_selected(query).await?)
+        let (query, level) = (self.to_query()?, GroupLevel::None);
+        let groups = self.connection.reduce_selected(query, level).await?;
+        decoded_value::<V>(&MappedSerializedValue::total(groups)?)
     }
 
     /// Returns the reduced value of each matching key, in the order of the query. A [limit](Self::limit) counts keys.
@@ -322,8 +323,8 @@ where
     /// The errors of [`query`](Self::query), [`Error::ReduceUnimplemented`]; [`Error::InvalidRequest`] with [`after`](Self::after), whose token may
     /// lie within a key.
     pub async fn reduce_grouped(self) -> Result<GroupedReductions<V>> {
-        let query = self.checked_query().await?;
-        let groups = self.connection.reduce_selected_grouped(query).await?;
+        let (query, level) = (self.to_query()?, GroupLevel::Key);
+        let groups = self.connection.reduce_selected(query, level).await?;
         groups
             .iter()
             .map(MappedSerializedValue::deserialized::<V>)
@@ -340,9 +341,8 @@ where
     where
         First: FirstFields<V::Key> + for<'k> key::Key<'k>,
     {
-        let request = Request::ReduceByFirstFields(self.checked_query().await?, First::COUNT);
-        let groups: Vec<MappedSerializedValue> =
-            self.connection.execute_request(request).await?.try_into()?;
+        let (query, level) = (self.to_query()?, GroupLevel::FirstFields(First::COUNT));
+        let groups = self.connection.reduce_selected(query, level).await?;
         let layout = <V::Key as KeyEncoding>::layout();
         let decode = |group: &MappedSerializedValue| {
             let first = ByteSource::Borrowed(layout.first_fields(&group.key, First::COUNT)?);
@@ -359,7 +359,7 @@ where
     ///
     /// The errors of [`query`](Self::query).
     pub async fn delete_docs(self) -> Result<u64> {
-        let query = self.checked_query().await?;
+        let query = self.to_query()?;
         self.connection.delete_selected(query).await
     }
 }

@@ -89,7 +89,8 @@ impl<Cn, C: 'static> AsyncFind<'_, Cn, C> {
         self.with(|query| query.skip = count)
     }
 
-    /// Begins after the token of a page or stream with the same filter and order. An empty token is the beginning.
+    /// Begins after the token of a page or stream with the same filter and order, but perhaps other bounds of ranges, as in `le(now)`.
+    /// An empty token is the beginning.
     pub fn after(self, token: impl PageToken) -> Self {
         self.with(|query| query.after = token.into_token())
     }

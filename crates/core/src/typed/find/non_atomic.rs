@@ -98,7 +98,7 @@ pub async fn modify_in_batches_async(
             let last = page.sort_keys.iter().last();
             let last = last.filter(|_| has_more && query.pauses_at_budget);
             if let Some(key) = page.paused_at.as_deref().map(|key| &key[..]).or(last) {
-                let after = query.token(key, &page);
+                let after = page.token(key).to_string();
                 (query.pauses_at_budget, query.after) = (after != query.after, after);
                 resumes = true;
             }

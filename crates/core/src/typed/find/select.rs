@@ -3,8 +3,7 @@
 use bonsaidb_macros::twin;
 
 use crate::request::Request;
-use crate::request::page::Page;
-use crate::request::page::{NextItem, Source};
+use crate::request::page::{NextItem, Page};
 use crate::request::query::{Projection, Query};
 #[cfg(feature = "async")]
 use crate::typed::connection::{AsyncLowLevelConnection, AsyncStream};
@@ -99,22 +98,14 @@ impl<Cn: AsyncLowLevelConnection, T> AsyncSelect<'_, Cn, T> {
 
     /// Streams the rows from one snapshot, in bounded memory.
     pub async fn stream(self) -> Result<AsyncStream<T>> {
-        let query = self.query?;
-        let token = query.after.clone();
-        stream::open_async(
-            self.connection,
-            query.select(self.projection),
-            token,
-            self.take,
-        )
-        .await
+        let selection = self.query?.select(self.projection);
+        stream::open_async(self.connection, selection, self.take).await
     }
 }
 
 /// The reading of one page. It asks for one more row, to learn whether another page follows.
 pub(crate) struct Pager {
     size: usize,
-    source: Source,
 }
 
 impl Pager {
@@ -133,7 +124,6 @@ impl Pager {
         query.limit = Some(u64::from(size) + 1);
         Ok(Self {
             size: size as usize,
-            source: query.source(),
         })
     }
 
@@ -145,10 +135,7 @@ impl Pager {
             search.hits.truncate(self.size);
         }
         let key = page.sort_keys.get(self.size - 1)?;
-        Some(
-            self.source
-                .write_row(key, page.search_context(), &page.snapshot),
-        )
+        Some(page.token(key).to_string())
     }
 }
 

@@ -1,7 +1,6 @@
 //! The one implementation of the public database API (documents, views, key-value store and pub/sub) that embedded and
 //! remote connections share. It turns each method call into a `Request` value for the connection to execute.
 
-use arc_bytes::serde::Bytes;
 #[cfg(feature = "async")]
 use async_trait::async_trait;
 use bonsaidb_macros::twin;
@@ -15,7 +14,7 @@ use crate::request::keyvalue::{AppliedWithKeys, KeyOperation, KeyRange, KeyTrans
 #[cfg(feature = "async")]
 use crate::request::page::AsyncPages;
 use crate::request::page::{Page, Pages, Selection};
-use crate::request::query::ViewQuery;
+use crate::request::query::{GroupLevel, ViewQuery};
 use crate::request::write::{OperationResult, Transaction};
 use crate::request::{CompactionTarget, PAGE_BYTES, Request, Response, Service};
 use crate::typed::connection::{
@@ -112,7 +111,7 @@ impl<S: AsyncService + HasSchema + HasSession> AsyncLowLevelConnection for S {
         collection: &CollectionName,
     ) -> Result<Vec<Header>> {
         let selection = Selection::documents(collection, ids, order, limit, false);
-        Ok(Page::try_from(self.call(Request::Select(selection)).await?)?.headers)
+        Ok(Page::try_from(self.call(Request::Select(selection)).await?)?.into_headers())
     }
 
     async fn query_by_name(
@@ -145,8 +144,8 @@ impl<S: AsyncService + HasSchema + HasSession> AsyncLowLevelConnection for S {
         key: Option<SerializedQueryKey>,
         policy: AccessPolicy,
     ) -> Result<Vec<u8>> {
-        self.reduce_selected(ViewQuery::new(view, key, policy))
-            .await
+        let query = ViewQuery::new(view, key, policy);
+        MappedSerializedValue::total(self.reduce_selected(query, GroupLevel::None).await?)
     }
 
     async fn reduce_grouped_by_name(
@@ -155,7 +154,7 @@ impl<S: AsyncService + HasSchema + HasSession> AsyncLowLevelConnection for S {
         key: Option<SerializedQueryKey>,
         policy: AccessPolicy,
     ) -> Result<Vec<MappedSerializedValue>> {
-        self.reduce_selected_grouped(ViewQuery::new(view, key, policy))
+        self.reduce_selected(ViewQuery::new(view, key, policy), GroupLevel::Key)
             .await
     }
 
@@ -169,15 +168,12 @@ impl<S: AsyncService + HasSchema + HasSession> AsyncLowLevelConnection for S {
             .await
     }
 
-    async fn reduce_selected(&self, query: ViewQuery) -> Result<Vec<u8>> {
-        Bytes::try_from(self.call(Request::Reduce(query)).await?).map(Bytes::into_vec)
-    }
-
-    async fn reduce_selected_grouped(
+    async fn reduce_selected(
         &self,
         query: ViewQuery,
+        level: GroupLevel,
     ) -> Result<Vec<MappedSerializedValue>> {
-        self.call(Request::ReduceGrouped(query)).await?.try_into()
+        self.call(Request::Reduce(query, level)).await?.try_into()
     }
 
     async fn delete_selected(&self, query: ViewQuery) -> Result<u64> {
@@ -189,8 +185,9 @@ impl<S: AsyncService + HasSchema + HasSession> AsyncLowLevelConnection for S {
         ids: Range<DocumentId>,
         collection: &CollectionName,
     ) -> Result<u64> {
-        let request = Request::Count(collection.clone(), ids);
-        self.call(request).await?.try_into()
+        self.call(Request::count(collection, &ids))
+            .await?
+            .into_count()
     }
 
     async fn compact_collection_by_name(&self, collection: CollectionName) -> Result<()> {

@@ -168,10 +168,8 @@ impl<'a, Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncSe
 
     /// Streams the hits from one snapshot, in bounded memory.
     pub async fn stream(self) -> Result<AsyncStream<Hit<C>>> {
-        let query = self.find.query?;
-        let token = query.after.clone();
-        let selection = query.select(Projection::Documents);
-        stream::open_async(self.find.connection, selection, token, Hit::take).await
+        let selection = self.find.query?.select(Projection::Documents);
+        stream::open_async(self.find.connection, selection, Hit::take).await
     }
 
     /// Returns whether the end of the text is ignored. Pages and hits say so themselves; counts and aggregates need this call.

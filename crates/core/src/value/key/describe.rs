@@ -37,7 +37,7 @@ pub trait KeyVisitor {
 }
 
 /// A built-in kind of keys.
-#[derive(Debug, Eq, PartialEq, Clone, Copy, Serialize, Deserialize)]
+#[derive(Debug, Eq, PartialEq, Hash, Clone, Copy, Serialize, Deserialize)]
 pub enum KeyKind {
     /// `()`.
     Unit,

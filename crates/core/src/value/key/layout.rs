@@ -23,7 +23,7 @@ use super::{CompositeKind, KeyDescription, KeyEncoding, KeyKind};
 /// assert_eq!(value.to_string(), "[a, 7]");
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
-#[derive(Debug, Eq, PartialEq, Clone, Serialize, Deserialize)]
+#[derive(Debug, Eq, PartialEq, Hash, Clone, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum KeyLayout {
     /// A built-in kind.
@@ -81,7 +81,7 @@ pub enum KeyLayout {
 }
 
 /// A field of a composite key.
-#[derive(Debug, Eq, PartialEq, Clone, Serialize, Deserialize)]
+#[derive(Debug, Eq, PartialEq, Hash, Clone, Serialize, Deserialize)]
 pub struct KeyField {
     /// The name; `None` for a positional field.
     pub name: Option<String>,
@@ -104,7 +104,7 @@ impl KeyField {
 }
 
 /// A variant of an enum.
-#[derive(Debug, Eq, PartialEq, Clone, Serialize, Deserialize)]
+#[derive(Debug, Eq, PartialEq, Hash, Clone, Serialize, Deserialize)]
 pub struct KeyVariant {
     /// Its name.
     pub name: String,

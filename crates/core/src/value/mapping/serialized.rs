@@ -7,6 +7,7 @@ use arc_bytes::serde::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::value::record::{DocumentId, Header, OwnedDocument};
+use crate::{Error, Result};
 
 /// A mapping with encoded key and value.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -35,4 +36,22 @@ pub struct MappedSerializedValue {
     pub key: Bytes,
     /// The serialized value.
     pub value: Bytes,
+}
+
+impl MappedSerializedValue {
+    /// Returns the one group of a reduction without grouping.
+    #[doc(hidden)]
+    pub fn ungrouped(value: Vec<u8>) -> Vec<Self> {
+        vec![Self {
+            key: Bytes::default(),
+            value: value.into(),
+        }]
+    }
+
+    /// The inverse of [`ungrouped`](Self::ungrouped).
+    #[doc(hidden)]
+    pub fn total(mut groups: Vec<Self>) -> Result<Vec<u8>> {
+        let only = groups.pop().map(|group| group.value.into_vec());
+        only.ok_or_else(|| Error::protocol("the reduction has no value"))
+    }
 }

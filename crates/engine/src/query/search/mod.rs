@@ -17,6 +17,7 @@ use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::find::Explanation;
 use bonsaidb_core::internal::expr::evaluate::{Column, KeyRange, Predicate};
 use bonsaidb_core::internal::expr::syntax::DisplayPath;
+use bonsaidb_core::internal::request::page::Token;
 use bonsaidb_core::internal::request::query::{Aggregation, Query};
 use bonsaidb_core::internal::request::query::{
     HitDetails, SearchContext, SearchResults, SearchStatistics,
@@ -27,7 +28,7 @@ use bonsaidb_store::{Reservation, Usage};
 
 pub(super) use self::details::Details;
 use super::access_path::{Conjuncts, bit};
-use super::bind::{BoundQuery, malformed_token};
+use super::bind::BoundQuery;
 use super::choose::Sources;
 use super::plan::{Plan, Strategy};
 use super::prepared::{Execution, NO_OVERLAY, Prepared};
@@ -118,11 +119,7 @@ impl Search {
         let (query, owner) = (&bound.query, PinOwner::of(bound.query.scopes.as_deref()));
         let search = query.search.as_ref().ok_or(Error::InternalCommunication)?;
         let has_token = !query.after.is_empty();
-        let given = if has_token {
-            Some(query.token_context().ok_or_else(malformed_token)?)
-        } else {
-            search.context.clone()
-        };
+        let given = search.context.clone();
         let (pinned, pin) = match &given {
             Some(given) if search.is_paged => match index.pins.get(owner, given.pin) {
                 None => (None, 0.into()),
@@ -274,7 +271,7 @@ impl Search {
             bonsaidb_search::Error::OverBudget => {
                 Counters::default().over_budget(execution, "reads more index entries")
             }
-            bonsaidb_search::Error::StatisticsMismatch => malformed_token().into(),
+            bonsaidb_search::Error::StatisticsMismatch => Token::malformed().into(),
             error => self.index.error(error),
         }
     }

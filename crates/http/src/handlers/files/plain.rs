@@ -25,14 +25,12 @@ pub async fn list(context: RequestContext<'_>, query: &mut Query) -> Result<Resp
     let database = database(&context).await?;
     let (prefix, after) = (
         absolute(&query.take("prefix").unwrap_or_default()),
-        query.take("after"),
+        query.take("after").unwrap_or_default(),
     );
     let limit @ 1..=1_000 = query.take_number::<u32>("limit")?.unwrap_or(100) else {
         return Err(Problem::invalid("a page has 1 to 1000 files"));
     };
-    let mut files = serving::page(&prefix, after.as_deref(), limit + 1, &database).await?;
-    let has_more = files.len() > limit as usize;
-    files.truncate(limit as usize);
+    let (mut files, next) = serving::page(&prefix, &after, limit, &database).await?;
     let mut items = Vec::new();
     for file in &mut files {
         if file.containing_path() != STAGING {
@@ -41,8 +39,8 @@ pub async fn list(context: RequestContext<'_>, query: &mut Query) -> Result<Resp
         }
     }
     let mut page = json!({ "items": items });
-    if let Some(last) = files.last().filter(|_| has_more) {
-        page["after"] = last.path().into();
+    if let Some(token) = next {
+        page["after"] = token.into();
     }
     Ok(Response::json(200, &page)?)
 }

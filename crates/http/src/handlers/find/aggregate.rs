@@ -5,7 +5,7 @@ use bonsaidb_core::connection::AsyncLowLevelConnection;
 use bonsaidb_core::internal::expr::syntax::{Path, parse_paths};
 use bonsaidb_core::internal::request;
 use bonsaidb_core::internal::request::query;
-use bonsaidb_core::internal::request::query::{Aggregate, Aggregation, Group, Partial, values};
+use bonsaidb_core::internal::request::query::{Aggregate, Aggregation, Group, values};
 
 use super::CollectionQuery;
 use super::field::{Field, limited, untyped_json, write_object};
@@ -171,11 +171,8 @@ impl CollectionQuery {
     }
 
     pub(super) async fn count_of(&self, query: query::Query) -> Result<u64, Error> {
-        let groups = self.aggregate(query, Aggregate::Count.into()).await?;
-        match groups.first().and_then(|group| group.results.first()) {
-            Some(Partial::Count(count)) => Ok(*count),
-            _ => Err(Error::protocol("the response is no count")),
-        }
+        let request = request::Request::Aggregate(Box::new(query), Aggregate::Count.into());
+        self.database.execute_request(request).await?.into_count()
     }
 
     async fn aggregate(

@@ -1,12 +1,12 @@
 //! The documents of a query, or chosen fields of them: as a page with its token, or as NDJSON from one snapshot.
 
-use async_trait::async_trait;
 use bonsaidb_core::Error;
+use bonsaidb_core::connection::Sort;
 use bonsaidb_core::document::OwnedDocument;
 use bonsaidb_core::internal::expr::evaluate::Contents;
 use bonsaidb_core::internal::request::page::Page;
 use bonsaidb_core::internal::request::query;
-use bonsaidb_core::internal::request::query::Projection;
+use bonsaidb_core::internal::request::query::{IdRange, Projection};
 use bonsaidb_core::internal::value::json::Json;
 use bonsaidb_local::AsyncDatabase;
 
@@ -14,8 +14,8 @@ use super::field::{Field, write_object};
 use super::include::Includes;
 use super::{CollectionQuery, search};
 use crate::block_in_place::run_cpu_bound;
-use crate::handlers::lists::{PAGE_BYTES, Pages, page_response, take_limit};
-use crate::handlers::{BodyStream, Problem, Query, Request, Response, Result};
+use crate::handlers::lists::{self, Items, Limit, Pages, Rows};
+use crate::handlers::{Problem, Query, Request, Response, Result};
 use crate::message::LIVE;
 
 pub async fn respond(
@@ -26,8 +26,8 @@ pub async fn respond(
 ) -> Result<Response> {
     let fields = source.take_fields(parameters, "fields")?;
     let mut includes = Includes::take(&source, parameters)?;
-    let (limit, query) = (take_limit(request, parameters)?, &mut source.query);
-    query.limit = limit.map(u64::from);
+    let (limit, query) = (Limit::take(request, parameters)?, &mut source.query);
+    query.limit = limit.items().map(u64::from);
     query.skip = parameters.take_number("skip")?.unwrap_or_default();
     query.after = parameters.take("after").unwrap_or_default();
     if query.skip > 0 && !query.after.is_empty() {
@@ -35,16 +35,16 @@ pub async fn respond(
             "`skip` is for the first page: `after` already points past those documents",
         ));
     }
-    let page_limit = limit.filter(|_| !request.accepts_ndjson());
+    let is_page = matches!(limit, Limit::Page(_));
     match &mut query.search {
         Some(search) => {
             search.snippet_words = parameters.take_number("snippets")?.unwrap_or_default();
             // A live result is always current, and the random id of a pinned snapshot would make each one differ.
-            search.is_paged = page_limit.is_some() && request.header(LIVE).is_none();
+            search.is_paged = is_page && request.header(LIVE).is_none();
         }
-        None => query.pauses_at_budget = page_limit.is_some(),
+        None => query.pauses_at_budget = is_page,
     }
-    if page_limit.is_none() && !includes.is_empty() {
+    if !is_page && !includes.is_empty() {
         return Err(Problem::invalid("`include` is for pages, not for NDJSON"));
     }
     parameters.finish()?;
@@ -52,10 +52,7 @@ pub async fn respond(
     if is_explained {
         return source.explain(None).await;
     }
-    if let Some(limit @ 1..) = page_limit {
-        // One more document shows that there is a next page.
-        source.query.limit = Some(u64::from(limit) + 1);
-    }
+    source.query.limit = limit.rows().map(u64::from);
     let pages = if includes.is_empty() {
         Pages::start(
             &source.database,
@@ -66,16 +63,13 @@ pub async fn respond(
         includes.read(&source).await?.into()
     };
     warnings.extend(pages.peek().and_then(search::warning));
+    let flags: Vec<_> = pages.peek().into_iter().flat_map(search::flags).collect();
     let documents = Documents {
         source,
         fields,
         includes,
-        pages,
     };
-    let response = match page_limit {
-        Some(limit) => documents.page(request, limit as usize).await?,
-        None => Response::ndjson(documents),
-    };
+    let response = lists::respond(request, limit, pages, documents, &flags).await?;
     Ok(response.with_warnings(&warnings))
 }
 
@@ -94,58 +88,51 @@ pub async fn first(
     Ok(None)
 }
 
-/// The unsent result of a query.
+/// The conversion of the rows of a query.
 struct Documents {
     source: CollectionQuery,
     /// Empty for whole documents.
     fields: Vec<Field>,
     includes: Includes,
-    pages: Pages,
+}
+
+impl Rows for Documents {
+    fn write(&mut self, page: &Page, items: &mut Items) -> Result<(), Error> {
+        if let Some(ids) = self.source.query.as_list() {
+            return self.write_list(page, ids.order, items);
+        }
+        for (row, key) in (0..page.documents.len()).zip(page.sort_keys.iter()) {
+            items.add(key, |number| {
+                let mut item = self.item(page, row)?;
+                self.includes.extend(number, &mut item)?;
+                Ok(item)
+            })?;
+        }
+        let (collection, damaged) = (&self.source.collection, page.damaged.iter());
+        let skipped = damaged.map(|one| collection.error_item(&one.id, &one.error));
+        items.skipped.extend(skipped);
+        Ok(())
+    }
 }
 
 impl Documents {
-    /// Reads up to the limit, the size of a page, or the scan budget.
-    async fn page(mut self, request: &Request, limit: usize) -> Result<Response, Error> {
-        let (mut items, mut skipped, mut bytes) = (Vec::new(), Vec::new(), 0);
-        let (mut last_key, mut after) = (Vec::new(), None);
-        let flags: Vec<_> = self
-            .pages
-            .peek()
-            .into_iter()
-            .flat_map(search::flags)
-            .collect();
-        while after.is_none()
-            && let Some(page) = self.pages.next_page().await?
-        {
-            skipped.extend(self.skipped(&page));
-            let mut end = page.paused_at.as_ref().map(|key| key.to_vec());
-            for (row, key) in (0..page.documents.len()).zip(page.sort_keys.iter()) {
-                if items.len() == limit || bytes >= PAGE_BYTES {
-                    end = Some(last_key.clone());
-                    break;
-                }
-                let mut item = self.item(&page, row)?;
-                self.includes.extend(items.len(), &mut item)?;
-                bytes += item.len();
-                items.push(item);
-                key.clone_into(&mut last_key);
+    /// Adds a page of a list. An unreadable document appears in its position, with its error.
+    fn write_list(&mut self, page: &Page, order: Sort, items: &mut Items) -> Result<(), Error> {
+        let mut damaged = page.damaged.iter().peekable();
+        for row in 0..=page.documents.len() {
+            while let Some(one) = damaged.next_if(|damaged| damaged.after <= row) {
+                let item = |_| Ok(self.source.collection.error_item(&one.id, &one.error));
+                items.add(&IdRange::position(&one.id, order), item)?;
             }
-            after = end.map(|key| self.source.query.token(&key, &page));
+            if let Some(document) = page.documents.get(row) {
+                let id = &document.header.id;
+                items.add(&IdRange::position(id, order), |_| {
+                    let item = self.readable_item(document);
+                    Ok(item.unwrap_or_else(|error| self.source.collection.error_item(id, &error)))
+                })?;
+            }
         }
-        Ok(page_response(
-            request,
-            items.iter().chain(&skipped).map(Vec::as_slice),
-            after.as_deref(),
-            flags,
-        ))
-    }
-
-    fn skipped(&self, page: &Page) -> impl Iterator<Item = Vec<u8>> {
-        page.damaged.iter().map(|damaged| {
-            self.source
-                .collection
-                .error_item(&damaged.id, &damaged.error)
-        })
+        Ok(())
     }
 
     fn item(&mut self, page: &Page, row: usize) -> Result<Vec<u8>, Error> {
@@ -216,20 +203,5 @@ impl Documents {
         )?;
         item.push(b'}');
         Ok(item)
-    }
-}
-
-#[async_trait]
-impl BodyStream for Documents {
-    async fn next(&mut self) -> Result<Option<Vec<u8>>, Error> {
-        let Some(page) = self.pages.next_page().await? else {
-            return Ok(None);
-        };
-        let mut items = (0..page.documents.len())
-            .map(|row| self.item(&page, row))
-            .collect::<Result<Vec<_>, _>>()?;
-        items.extend(self.skipped(&page));
-        items.push(Vec::new());
-        Ok(Some(items.join(&b'\n')))
     }
 }

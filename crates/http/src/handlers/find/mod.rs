@@ -17,10 +17,11 @@ use serde_json::json;
 
 pub(super) use self::documents::first;
 pub(super) use self::parameters::CollectionQuery;
-use super::{Query, RequestContext, Response, Result, lists};
+use super::{Query, RequestContext, Response, Result};
 use crate::lookup::Collection;
 
-/// The parameters that need the planner. The others select a range of ids.
+/// The parameters that need the planner. The others make a list of a range of ids, which evaluates no document: an unreadable one
+/// keeps its position, and a count needs no permission to list.
 const PLANNED: &[&str] = &[
     "where",
     "search",
@@ -43,11 +44,10 @@ pub async fn find(context: RequestContext<'_>, parameters: &mut Query) -> Result
     let database = context.database().await?;
     let collection = Collection::find(&database, context.param(1))?;
     let is_limited_count = parameters.has_any(&["count"]) && parameters.has_any(&["limit"]);
-    if !(is_limited_count || parameters.has_any(PLANNED)) {
-        return lists::list_range(context.request, &database, collection, parameters).await;
-    }
+    let is_list = !(is_limited_count || parameters.has_any(PLANNED));
     let is_explained = parameters.take_flag("explain")?;
     let mut query = CollectionQuery::take(database, collection, parameters)?;
+    query.query.is_list = is_list;
     query.take_search(parameters)?;
     match aggregate::Aggregates::take(&query, parameters)? {
         Some(aggregates) => {

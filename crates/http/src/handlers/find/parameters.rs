@@ -1,8 +1,8 @@
 //! The parameters that reads and writes by filter share: `where`, a range of ids, `order`, and the limits on the plan.
 
-use bonsaidb_core::connection::{Bound, HasSchema};
+use bonsaidb_core::connection::HasSchema;
 use bonsaidb_core::internal::expr::evaluate::Evaluator;
-use bonsaidb_core::internal::expr::syntax::{Comparison, Filter, Literal, Order, Segment, Test};
+use bonsaidb_core::internal::expr::syntax::{Filter, Order, Segment};
 use bonsaidb_core::internal::request::query;
 use bonsaidb_local::AsyncDatabase;
 
@@ -33,19 +33,9 @@ impl CollectionQuery {
             run_cpu_bound(text.len() * 64, || evaluator.predicate(&filter))?;
             Ok(filter)
         })?;
-        let mut query = query::Query::new(collection.name.clone()).and(filter.unwrap_or_default());
-        let ids = take_range(parameters, &collection.layout)?;
-        for (bound, inclusive, exclusive) in [
-            (ids.start, Comparison::GreaterOrEqual, Comparison::Greater),
-            (ids.end, Comparison::LessOrEqual, Comparison::Less),
-        ] {
-            let test = match bound {
-                Bound::Included(id) => Test::Compare(inclusive, Literal::Key(id.into())),
-                Bound::Excluded(id) => Test::Compare(exclusive, Literal::Key(id.into())),
-                Bound::Unbounded => continue,
-            };
-            query = query.and(Filter::Field(vec![Segment::Id], test));
-        }
+        let mut query = query::Query::new(collection.name.clone())
+            .and(filter.unwrap_or_default())
+            .within(&take_range(parameters, &collection.layout)?);
         let order = parameters.take_with("order", |text| {
             let order = limited(Order::parse_list(text)?)?;
             for key in &order {

@@ -154,17 +154,12 @@ async fn plain_files_are_listed_in_pages_and_need_permissions() {
         .await
         .json();
     assert_eq!(
-        [&first["items"][0]["name"], &first["after"]],
+        [&first["items"][0]["name"], &first["items"][1]["name"]],
         ["/a/1", "/a/2"]
     );
-    let last = world
-        .expect(
-            200,
-            "root",
-            "GET /api/db/t/files?prefix=/a/&limit=1&after=/a/2",
-        )
-        .await
-        .json();
+    let token = first["after"].as_str().unwrap();
+    let next = format!("GET /api/db/t/files?prefix=/a/&limit=1&after={token}");
+    let last = world.expect(200, "root", &next).await.json();
     assert_eq!(
         (last["items"][0]["name"].as_str(), last.get("after")),
         (Some("/a/b/3"), None)

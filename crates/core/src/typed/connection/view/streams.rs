@@ -8,7 +8,7 @@ use bonsaidb_macros::twin;
 use super::AsyncView;
 use super::View;
 use crate::Result;
-use crate::request::page::{NextItem, Source, position};
+use crate::request::page::NextItem;
 use crate::request::query::ViewQuery;
 #[cfg(feature = "async")]
 use crate::typed::connection::{AsyncLowLevelConnection, AsyncStream};
@@ -28,7 +28,7 @@ where
     Key: KeyEncoding<V::Key> + PartialEq + ?Sized,
     Cn: AsyncLowLevelConnection,
 {
-    /// Resumes after the last mapping of an earlier query in the same order, given its
+    /// Resumes after the last mapping of an earlier query in the same order, with the same keys or any range, given its
     /// @async [token](AsyncStream::token).
     /// @blocking [token](Stream::token).
     /// An empty token means the beginning. Mappings with equal keys are ordered by document id.
@@ -103,49 +103,28 @@ where
     async fn stream_of<T>(self, with_documents: bool, take: NextItem<T>) -> Result<AsyncStream<T>> {
         let query = self.to_query()?;
         let selection = query.select(self.sort, self.limit, with_documents);
-        stream::open_async(self.connection, selection, self.after, take).await
+        stream::open_async(self.connection, selection, take).await
     }
 
     pub(super) fn to_query(&self) -> Result<ViewQuery> {
         let key = self.key.as_ref().map(QueryKey::serialized).transpose()?;
         let view = self.connection.schematic().view::<V>()?.view_name();
-        let after = match &*self.after {
-            "" => None,
-            token => Some(position(token, Source::new(&view))?),
-        };
         Ok(ViewQuery {
             view,
             key,
-            after,
+            after: self.after.clone(),
             order: self.sort,
             limit: self.limit,
             access_policy: self.access_policy,
             skip_unreadable: self.skip_unreadable,
+            unconfined: None,
         })
-    }
-
-    /// Returns the query for an unpaged operation, and checks the token's history.
-    pub(super) async fn checked_query(&self) -> Result<ViewQuery> {
-        let query = self.to_query()?;
-        if query.after.is_some() {
-            let first = query.clone().select(self.sort, Some(1), false);
-            stream::first_page_async(self.connection, first, &self.after).await?;
-        }
-        Ok(query)
     }
 
     pub(super) async fn read_all(self, with_documents: bool) -> Result<MappedSerializedDocuments> {
         let query = self.to_query()?;
         let selection = query.select(self.sort, self.limit, with_documents);
-        let (mut next, mut pages) =
-            stream::first_page_async(self.connection, selection, &self.after).await?;
-        let mut found = MappedSerializedDocuments::default();
-        while let Some(page) = next {
-            let page = MappedSerializedDocuments::try_from(page)?;
-            found.mappings.extend(page.mappings);
-            found.documents.extend(page.documents);
-            next = pages.next_page().await?;
-        }
-        Ok(found)
+        let page = stream::read_all_async(self.connection, selection).await?;
+        page.try_into()
     }
 }

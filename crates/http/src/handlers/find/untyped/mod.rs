@@ -71,7 +71,7 @@ impl CollectionQuery {
         extremes: &[&Field],
         is_write: bool,
     ) -> Result<Vec<String>> {
-        if self.evaluator.has_type() {
+        if self.evaluator.has_type() || self.query.is_list {
             return Ok(Vec::new());
         }
         self.probe(fields, is_write.then_some(true)).await?;
