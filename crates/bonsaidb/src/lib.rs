@@ -1,8 +1,6 @@
 //! A document database for Rust programs, embedded or as a server or cluster.
 //!
-//! Data is described as Rust types. A [`Collection`](core::schema::Collection) holds documents of one type;
-//! [`find`](core::find) queries them by conditions that the compiler checks; a database is a set
-//! of collections that change together, in transactions.
+//! You describe data as Rust types, and query it with conditions that the compiler checks.
 //!
 //! ```
 //! # #[cfg(feature = "embedded")]
@@ -31,10 +29,59 @@
 //! # fn main() {}
 //! ```
 //!
-//! # Features
+//! # The items that matter
 //!
-//! This crate is a facade for the others. [`core`] is always available: keys, documents, schemas, views, transactions,
-//! permissions and the connection traits.
+//! `use bonsaidb::prelude::*;` imports them.
+//!
+//! | | item | what it is |
+//! |---|---|---|
+//! | **Describe** | [`Collection`](macro@prelude::Collection) | The derive that makes a type storable, with its indexes and rules |
+//! | | [`Ref`](prelude::Ref) | A field that holds the id of another document |
+//! | | [`Key`](macro@prelude::Key) | The derive for a type of your own that is an id, or is indexed or sorted |
+//! | | [`Schema`](macro@prelude::Schema) | The derive that lists the collections of a database. One collection is a schema by itself |
+//! | **Open** | [`StorageConfiguration`](prelude::StorageConfiguration) | The folder and the settings |
+//! | | [`Database`](prelude::Database) | The handle of an open database. Clone it, and share it between threads |
+//! | | [`Storage`](prelude::Storage) | Several databases in one folder, with their users and backups |
+//! | **Use** | [`SerializedCollection`](prelude::SerializedCollection) | Your type's `push_into`, `get` and `all` |
+//! | | [`CollectionDocument`](prelude::CollectionDocument) | A stored value with its id and revision, and its `update` and `delete` |
+//! | | [`Findable`](prelude::Findable) | `find`, whose [builder](core::find::Find) filters, sorts, pages, aggregates, updates and watches |
+//! | | [`Transact`](prelude::Transact) | `transact`: a closure whose reads and writes commit together |
+//! | | [`Connection`](prelude::Connection) | The trait of every database handle, embedded or remote, for functions that take either |
+//!
+//! Operations fail with [`core::Error`]. Each has an async twin, such as `find_async` on an `AsyncDatabase`.
+//!
+//! # Modules
+//!
+//! This crate is a facade: most of its modules are crates, and are listed below as re-exports. All but `core` need a feature.
+//!
+//! | module | contents |
+//! |---|---|
+//! | [`core`] | The types and traits that are the same for every database: schemas, documents, queries, transactions, permissions |
+//! | [`local`] | The database in your process |
+//! | [`server`], [`client`] | The same database over a network, on one machine or a cluster |
+//! | [`http`] | The JSON API, sign-up, metrics and the console of a server |
+//! | [`cli`], [`app`] | A whole program around your types: its command line, its server, and routes and pages of your own |
+//! | [`access`] | Rules for who may read and write each document |
+//! | [`files`] | Large files, and attachments of documents |
+//! | [`maintenance`], [`transfer`] | Backups, recovery and inspection; import and export |
+//!
+//! # Where to read on
+//!
+//! The guide is in `docs` of the repository, and its example `earthquakes` is a whole program. These pages have an example each:
+//!
+//! | to | see |
+//! |---|---|
+//! | filter, sort and aggregate documents | [`find`](core::find), [`field`](core::field) |
+//! | search their text | [`search`](core::search) |
+//! | stream or paginate them | [`Stream`](core::connection::Stream) |
+//! | find them by name | [`NamedCollection`](core::schema::NamedCollection) |
+//! | change the type of those that are stored already | [`versions`](core::schema::versions) |
+//! | compute an index by functions of your own | [`View`](trait@core::schema::View), [`schema::view`](core::schema::view) |
+//! | list committed changes | [`Executed`](core::transaction::Executed) |
+//! | define users and permissions | [`admin`](core::admin) |
+//! | call your own code on a server | [`api`](core::api) |
+//!
+//! # Features
 //!
 //! | feature | adds |
 //! |---|---|
@@ -61,7 +108,7 @@
 //! | `encryption` | encryption at rest |
 //! | `password-hashing`, `token-authentication` | logins by password, and by token |
 //! | `instrument` | a `tracing` span, at the level `TRACE`, around each operation of `local`, with the database in the field `db.namespace` |
-//! | `json` | filters as text, and merge patches. `http` and `transfer` include it |
+//! | `json` | parsing a [`Filter`](core::find::Filter) from text. `http` and `transfer` include it |
 //! | `uuid`, `jiff`, `time`, `chrono`, `rust_decimal` | the types of these crates as keys; `uuid` also generates ids |
 //! | `websockets` | WebSockets for `server` and `client` |
 //! | `http` | the module `http`: the JSON API, the console and metrics. Turns on `server` |
@@ -71,33 +118,9 @@
 //! | `local-full`, `server-full`, `client-full` | that module with its options, without `cluster` |
 //! | `full` | everything but `keystorage-s3`, `sqlite` and the keys of other crates |
 //!
-//! # Where to read on
-//!
-//! Each of these pages has a runnable example:
-//!
-//! | to | see |
-//! |---|---|
-//! | store and read values | [`SerializedCollection`](core::schema::SerializedCollection) |
-//! | filter, sort and aggregate them | [`find`](core::find), [`field`](core::field) |
-//! | stream or paginate them | [`Stream`](core::connection::Stream), `core::connection::AsyncStream` |
-//! | update with optimistic concurrency | [`CollectionDocument`](core::document::CollectionDocument) |
-//! | choose primary keys and formats | [`Collection`](core::schema::Collection), [`key`](core::key) |
-//! | find documents by name | [`NamedCollection`](core::schema::NamedCollection) |
-//! | define a view | [`View`](core::schema::View), [`ViewUpdatePolicy`](core::schema::view::ViewUpdatePolicy) |
-//! | aggregate its entries | [`CollectionMapReduce`](core::schema::CollectionMapReduce) |
-//! | query it | [`schema::view`](core::schema::view), [`AccessPolicy`](core::connection::AccessPolicy) |
-//! | change the type of documents that are stored already | [`versions`](core::schema::versions) |
-//! | change several documents at once | [`transact`](core::transaction), [`Transaction`](core::transaction::Transaction) |
-//! | list committed changes | [`Executed`](core::transaction::Executed) |
-//! | define users and permissions | [`admin`](core::admin), [`permissions`](core::permissions) |
-//! | open a database, or several | `local::Database`, `local::Storage`, `local::config::StorageConfiguration` |
-//! | back up and restore | `maintenance::IncrementalBackups`, `local::Storage::backup`, `local::BackupLocation` |
-//! | do all of it from async code | `local::AsyncDatabase` |
-//! | serve it over a network | `server::CustomServer`, `client::AsyncClient`, `client::BlockingClient` |
-//! | store files | `files::FileConfig`, `files::direct::File` |
-//! | define custom APIs | [`api`](core::api), `server::api::Handler` |
-//!
-//! The repository's example `earthquakes` is a whole program.
+
+// Some links lead to modules of features that are off.
+#![cfg_attr(not(feature = "full"), allow(rustdoc::broken_intra_doc_links))]
 
 #[cfg(all(feature = "client", feature = "server"))]
 mod any;

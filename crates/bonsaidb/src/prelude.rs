@@ -17,7 +17,7 @@ pub use bonsaidb_local::{
     config::{Builder, StorageConfiguration},
 };
 
-bonsaidb_core::__if_async! {
+bonsaidb_core::internal::if_async! {
     pub use bonsaidb_core::connection::{AsyncConnection, AsyncStorageConnection};
     pub use bonsaidb_core::transaction::AsyncTransact;
 }

@@ -15,7 +15,7 @@ use bonsaidb::core::permissions::bonsai::{
 use bonsaidb::core::permissions::{Permissions, Statement};
 use bonsaidb::core::transaction::Transaction;
 use bonsaidb::files::{Attached, Attachments};
-use bonsaidb::http::gateway::{self, Access, Body, Method};
+use bonsaidb::http::internal::gateway::{self, Access, Body, Method};
 use bonsaidb::maintenance::IncrementalBackups;
 use bonsaidb::maintenance::inspect::Inspection;
 use bonsaidb::prelude::*;

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::Result;
-use bonsaidb_http::gateway::{Method, Request};
+use bonsaidb_http::internal::gateway::{Method, Request};
 use bonsaidb_local::{DynLocation, run_blocking};
 pub use bonsaidb_maintenance::BackupsCommand;
 use bonsaidb_maintenance::BackupsReport;

@@ -1,7 +1,7 @@
 //! The `end-users` commands, which list, search and delete the users who have signed up.
 
 use anyhow::Result;
-use bonsaidb_http::gateway::{Method, Request};
+use bonsaidb_http::internal::gateway::{Method, Request};
 use clap::Subcommand;
 
 use crate::output::Output;

@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use bonsaidb_core as core;
-use bonsaidb_http::gateway::Problem;
+use bonsaidb_http::Problem;
 use bonsaidb_local as local;
 use bonsaidb_server::BackendError;
 

@@ -13,7 +13,8 @@ use bonsaidb_core::internal::boxed;
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_local::config::StorageConfiguration;
 use bonsaidb_local::vfs::{DATA_FILE, DiskFolder, Folder};
-use bonsaidb_server::{HOSTED, Server};
+use bonsaidb_server::Server;
+use bonsaidb_server::internal::HOSTED;
 
 use crate::backups::BackupsCommand;
 use crate::command::Command;

@@ -30,7 +30,7 @@ pub use command::Command;
 pub use failure::exit_code;
 pub use program::{main, main_with, run_binary};
 
-/// The interface for `bonsaidb::cli::CommandLine`. It is not covered by semantic versioning.
+/// What BonsaiDb's own crates need. It is not part of the API, and may change in any release.
 #[doc(hidden)]
 pub mod internal {
     pub use bonsaidb_http::HttpExt;

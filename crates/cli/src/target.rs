@@ -7,20 +7,21 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use bonsaidb_client::fabruic::Certificate;
+use bonsaidb_client::internal::{Connect, GatewayBody, Stream};
 use bonsaidb_client::url::Url;
-use bonsaidb_client::{AsyncClient, Builder, Connect, GatewayBody, Stream};
+use bonsaidb_client::{AsyncClient, Builder};
 use bonsaidb_core::Error;
 use bonsaidb_core::admin::AuthenticationToken;
 use bonsaidb_core::async_trait::async_trait;
 use bonsaidb_core::connection::{AsyncStorageConnection, Authentication, SensitiveString};
 use bonsaidb_core::internal::boxed;
-use bonsaidb_http::gateway::{
-    Access, Body, BodyStream, Method, Problem, Request, Response, WARNING, respond,
+use bonsaidb_http::Problem;
+use bonsaidb_http::internal::gateway::{
+    Access, Body, BodyStream, Method, Request, Response, WARNING, respond,
 };
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_local::cli::read_password_from_stdin;
-use bonsaidb_server::HOSTED;
-use bonsaidb_server::internal::{admits_clients, connect_to_folder};
+use bonsaidb_server::internal::{HOSTED, admits_clients, connect_to_folder};
 
 use crate::failure::{ApiError, UNREACHABLE, failure};
 

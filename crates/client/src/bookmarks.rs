@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use bonsaidb_core::connection::Bookmark;
+use bonsaidb_core::internal::request::Bookmark;
 
 #[derive(Debug, Default)]
 pub(crate) struct Bookmarks(Mutex<EpochBookmarks>);

@@ -92,7 +92,7 @@ impl<Mode> Builder<Mode> {
         self
     }
 
-    bonsaidb_core::setters! {
+    bonsaidb_core::internal::setters! {
         /// Sets the timeout of a request, including its retries. The default is 60 seconds.
         pub fn with_request_timeout(timeout: impl Into<Duration>) { request_timeout = timeout.into() }
         /// Sets the timeout for connecting. The default is 60 seconds.
@@ -130,7 +130,7 @@ impl Builder<Async> {
     }
 }
 
-bonsaidb_core::debug_fields!([Mode] self => Builder<Mode> {
+bonsaidb_core::internal::debug_fields!([Mode] self => Builder<Mode> {
     urls: self.urls.iter().map(Url::as_str).collect::<Vec<_>>(),
     callbacks: self.callbacks,
 });

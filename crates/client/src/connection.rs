@@ -438,7 +438,7 @@ fn decode_fault(fault: &[u8]) -> Error {
     }
 }
 
-bonsaidb_core::debug_fields!(self => Connection { number: self.number });
+bonsaidb_core::internal::debug_fields!(self => Connection { number: self.number });
 
 /// Encodes an operation that is valid on one connection only.
 pub(crate) fn encode_control(session: u64, control: &Control) -> Result<Vec<u8>> {

@@ -101,7 +101,7 @@ impl From<Error> for core::Error {
     }
 }
 
-bonsaidb_core::impl_from! { for Error:
+bonsaidb_core::internal::impl_from! { for Error:
     |error: core::serialization::Error| Self::Core(error.into());
     |error: core::transmog_pot::pot::Error| Self::Core(core::Error::from(error));
 }

@@ -39,12 +39,15 @@ pub use bonsaidb_wire::tls as fabruic;
 #[cfg(not(target_family = "wasm"))]
 pub use builder::Blocking;
 pub use builder::{Async, Builder};
-#[doc(hidden)]
-pub use connect::{Connect, Stream};
 pub use error::{ApiError, Error};
-#[doc(hidden)]
-pub use handle::GatewayBody;
 pub use handle::{AsyncClient, AsyncRemoteDatabase, AsyncRemoteSubscriber};
 pub use url;
+
+/// What BonsaiDb's own crates need. It is not part of the API, and may change in any release.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::connect::{Connect, Stream};
+    pub use crate::handle::GatewayBody;
+}
 
 type Result<T, E = Error> = std::result::Result<T, E>;

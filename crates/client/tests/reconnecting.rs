@@ -8,14 +8,16 @@ use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use bonsaidb_client::{Async, AsyncClient, Builder, Connect, Error, Stream};
+use bonsaidb_client::internal::{Connect, Stream};
+use bonsaidb_client::{Async, AsyncClient, Builder, Error};
 use bonsaidb_core as core;
 use bonsaidb_core::async_trait::async_trait;
 use bonsaidb_core::connection::{
     AsyncConnection, AsyncStorageConnection, HasSession, StorageConnection,
 };
-use bonsaidb_core::find::{AsyncFind, FilterWatch, Findable};
+use bonsaidb_core::find::{AsyncFind, Findable};
 use bonsaidb_core::internal::expr::syntax::Filter;
+use bonsaidb_core::internal::typed::FilterWatch;
 use bonsaidb_core::keyvalue::AsyncKeyValue;
 use bonsaidb_core::networking;
 use bonsaidb_core::pubsub::{AsyncPubSub, AsyncSubscriber};

@@ -7,7 +7,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Context, Poll};
 
-use bonsaidb_client::{Async, Builder, Connect, Error, Stream};
+use bonsaidb_client::internal::{Connect, Stream};
+use bonsaidb_client::{Async, Builder, Error};
 use bonsaidb_core::async_trait::async_trait;
 use bonsaidb_core::connection::AsyncStorageConnection;
 use bonsaidb_core::schema::{Collection, SerializedCollection};

@@ -62,8 +62,12 @@ pub use placement::{
 };
 pub use status::{DatabaseStatus, NodeStatus, ReplicaStatus, Status};
 pub use version::ProtocolVersions;
-#[doc(hidden)] // for the server
-pub use worker::with_worker;
+
+/// What BonsaiDb's own crates need. It is not part of the API, and may change in any release.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::worker::with_worker;
+}
 
 fn random<const N: usize>() -> std::io::Result<[u8; N]> {
     #[cfg(test)]

@@ -113,7 +113,7 @@ impl FromStr for Invitation {
 }
 
 // Omits the secret.
-bonsaidb_core::debug_fields!(self => Invitation {});
+bonsaidb_core::internal::debug_fields!(self => Invitation {});
 
 #[cfg(test)]
 mod tests {

@@ -20,7 +20,7 @@ impl ProtocolVersions {
     pub const SUPPORTED: Self = Self { min: 10, max: 10 };
 
     /// Returns the highest version in both ranges.
-    pub fn negotiate(self, other: Self) -> Option<u16> {
+    pub(crate) fn negotiate(self, other: Self) -> Option<u16> {
         Some(self.max.min(other.max)).filter(|version| *version >= self.min.max(other.min))
     }
 

@@ -2,6 +2,8 @@
 
 pub use bonsaidb_macros::{Inject, boxed};
 
+pub use crate::support::{debug_fields, if_async, impl_from, setters};
+
 macro_rules! folders {
     ($($folder:ident)*) => {$(
         pub mod $folder {
@@ -10,4 +12,4 @@ macro_rules! folders {
     )*};
 }
 
-folders!(catalog error expr request support typed value);
+folders!(catalog derive_support error expr request support typed value);

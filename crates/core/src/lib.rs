@@ -1,18 +1,33 @@
-//! The core types of BonsaiDb: keys, documents, schemas, views, transactions, permissions and the connection traits.
+//! The types and traits of BonsaiDb that are the same for every database: embedded, remote or clustered.
 //!
-//! This crate does no I/O and needs no runtime. A library that defines collections, views or key types needs no other.
-//! Backends implement [`connection::Connection`] or [`connection::AsyncConnection`].
+//! Programs reach this crate as `bonsaidb::core`. It does no I/O and needs no runtime, so a library that only defines collections,
+//! views or key types can depend on it alone.
+//!
+//! | to | see |
+//! |---|---|
+//! | define collections, indexes and views | [`schema`], and [`key`] for the types of ids and index keys |
+//! | store and read documents | [`SerializedCollection`](schema::SerializedCollection), [`document`] |
+//! | filter, sort and aggregate them | [`find`], with the conditions of [`field`]; [`search`] for words |
+//! | change several at once | [`transaction`] |
+//! | write code for any kind of database | [`connection`] |
+//! | keep counters, and send messages | [`keyvalue`], [`pubsub`] |
+//! | say who may do what | [`permissions`], [`admin`], and with its feature `access` |
+//! | call your own code on a server | [`api`] |
+//! | handle failures | [`Error`] |
+//!
+//! The modules [`actionable`], [`circulate`], [`limits`] and [`networking`], and the macros, are there for programs of BonsaiDb 0.5.
 
 // The folders, each of which depends only on those above it in this list. `Cargo.toml` has the exact order.
 //
-//   support   macros and small helpers
-//   value     keys, ids, revisions, names and serialized values
-//   error     the error type
-//   auth      permissions, credentials and sessions
-//   expr      filters, orders and updates: their syntax, and their evaluation
-//   catalog   the definitions of collections, indexes and views
-//   request   what travels between the layers: `Query`, `Write`, `Change`
-//   typed     the traits and builders that programs call
+//   support          macros and small helpers
+//   value            keys, ids, revisions, names and serialized values
+//   error            the error type
+//   auth             permissions, credentials and sessions
+//   expr             filters, orders and updates: their syntax, and their evaluation
+//   catalog          the definitions of collections, indexes and views
+//   request          what travels between the layers: `Query`, `Write`, `Change`
+//   typed            the traits and builders that programs call
+//   derive_support   what the code of the derives calls
 //
 // Programs see the modules that this file re-exports, under the paths of BonsaiDb 0.5. Our other crates use `internal`.
 
@@ -31,6 +46,7 @@ pub use {num_traits, transmog_pot};
 
 mod auth;
 mod catalog;
+mod derive_support;
 mod error;
 mod expr;
 #[doc(hidden)]
@@ -59,18 +75,3 @@ pub use value::{key, serialization};
 
 /// True if this build can encrypt at rest: with the feature `encryption`.
 pub const ENCRYPTION_ENABLED: bool = cfg!(feature = "encryption");
-
-/// Expands to its input with the feature `async`, and to nothing without. Derives use it: they cannot see this crate's features.
-#[cfg(feature = "async")]
-#[doc(hidden)]
-#[macro_export]
-macro_rules! __if_async {
-    ($($item:tt)*) => { $($item)* };
-}
-
-#[cfg(not(feature = "async"))]
-#[doc(hidden)]
-#[macro_export]
-macro_rules! __if_async {
-    ($($item:tt)*) => {};
-}

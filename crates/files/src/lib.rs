@@ -58,8 +58,7 @@ mod layout;
 mod path;
 mod schema;
 #[cfg(feature = "async")]
-#[doc(hidden)]
-pub mod serving;
+mod serving;
 mod statistics;
 mod truncate;
 
@@ -71,3 +70,12 @@ pub use self::error::Error;
 pub use self::layout::BonsaiFiles;
 pub use self::statistics::Statistics;
 pub use self::truncate::Truncate;
+
+/// What BonsaiDb's own crates need. It is not part of the API, and may change in any release.
+#[cfg(feature = "async")]
+#[doc(hidden)]
+pub mod internal {
+    pub mod serving {
+        pub use crate::serving::*;
+    }
+}

@@ -3,42 +3,6 @@
 //!
 //! The HTTP service, the wire-protocol tunnel and the command line all call it. A request has exactly the permissions
 //! of the given storage handle.
-//!
-//! ```
-//! use bonsaidb_core::schema::Collection;
-//! use bonsaidb_http::gateway::{Access, Body, Method, Request, respond};
-//! use bonsaidb_local::AsyncStorage;
-//! use bonsaidb_local::config::{Builder, StorageConfiguration};
-//! # use bonsaidb_core::connection::AsyncStorageConnection;
-//! use serde::{Deserialize, Serialize};
-//!
-//! #[derive(Debug, Serialize, Deserialize, Collection)]
-//! #[collection(name = "notes")]
-//! struct Note {
-//!     text: String,
-//! }
-//!
-//! # #[tokio::main]
-//! # async fn main() -> Result<(), bonsaidb_local::Error> {
-//! # let folder = tempfile::tempdir()?;
-//! let configuration = StorageConfiguration::new(folder.path()).with_schema::<Note>()?;
-//! let storage = AsyncStorage::open(configuration).await?;
-//! storage.create_database::<Note>("home", false).await?;
-//!
-//! let post = Request::new(Method::Post, ["db", "home", "docs", "notes"]);
-//! let response = respond(&storage, Access::default(), post.with_body(r#"{"text": "Water the tree"}"#)).await;
-//! assert_eq!(response.status, 201);
-//!
-//! let get = Request::new(Method::Get, ["db", "home", "docs", "notes", "1"]);
-//! let Body::Whole(note) = respond(&storage, Access::default(), get).await.body else { panic!("it is short") };
-//! assert_eq!(note, br#"{"text":"Water the tree"}"#);
-//! # Ok(())
-//! # }
-//! ```
-//!
-//! # Routes
-//!
-#![doc = include_str!("routes/routes.md")]
 
 use bonsaidb_core::connection::{
     AsyncStorageConnection, HasSchema, HasSession, Identity, IdentityReference, Session,

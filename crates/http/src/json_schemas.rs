@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use bonsaidb_core::api::Describe;
 use bonsaidb_core::connection::{HasSchema, HasSession};
+use bonsaidb_core::internal::catalog::Describe;
 use bonsaidb_core::permissions::bonsai::{BonsaiAction, collection_resource_name};
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::schemars::generate::SchemaSettings;

@@ -1,11 +1,15 @@
 //! The HTTP interface of a BonsaiDb server: a JSON API, live queries, Prometheus metrics and the admin console.
 //!
-//! [`HttpExt::http`] returns the [`Http`] service of a server. The [`gateway`] is the JSON API alone, without networking.
+//! [`HttpExt::http`] returns the [`Http`] service of a server.
+//!
+//! # Routes
+//!
+#![doc = include_str!("routes/routes.md")]
 
 mod block_in_place;
 mod custom_apis;
 mod end_users;
-pub mod gateway;
+mod gateway;
 mod handlers;
 #[cfg(feature = "schemars")]
 mod json_schemas;
@@ -28,12 +32,19 @@ mod tickets;
 
 #[cfg(feature = "smtp")]
 pub use end_users::Smtp;
-pub use end_users::{
-    EndUsersExt, Mail, MailError, MailPurpose, Mailer, Orphans, SignUp, SignUpStep,
-};
-#[cfg(feature = "cluster")]
-#[doc(hidden)]
-pub use service::StartupHttp;
-#[doc(hidden)]
-pub use service::parse_origin;
+pub use end_users::{EndUsersExt, Mail, MailError, MailPurpose, Mailer, Orphans, SignUp};
+pub use problem::Problem;
 pub use service::{Http, HttpBody, HttpExt, TrustedProxies, Unrestricted, User, Visitor};
+
+/// What BonsaiDb's own crates need. It is not part of the API, and may change in any release.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::end_users::SignUpStep;
+    #[cfg(feature = "cluster")]
+    pub use crate::service::StartupHttp;
+    pub use crate::service::parse_origin;
+
+    pub mod gateway {
+        pub use crate::gateway::*;
+    }
+}

@@ -4,15 +4,15 @@
 use bonsaidb_core::connection::HasSchema;
 use bonsaidb_core::document::{DocumentId, Revision};
 
+use bonsaidb_core::internal::catalog::{FromJson, JsonDocuments, versions};
 use bonsaidb_core::internal::value::json::Json;
 use bonsaidb_core::key::KeyLayout;
-use bonsaidb_core::schema::json::{FromJson, JsonDocuments};
 use bonsaidb_core::schema::reductions::Shape;
-use bonsaidb_core::schema::{CollectionName, Qualified, Schematic, ViewName, versions};
+use bonsaidb_core::schema::{CollectionName, Qualified, Schematic, ViewName};
 use bonsaidb_core::{Error, serialization};
 use bonsaidb_local::AsyncDatabase;
 use bonsaidb_maintenance::inspect::{Contents, id_json};
-pub use bonsaidb_transfer::short_name;
+pub use bonsaidb_transfer::internal::short_name;
 use serde_json::Value;
 
 use crate::block_in_place::run_cpu_bound;

@@ -98,7 +98,7 @@ pub struct BodyPart<'a> {
     pub permits: Box<dyn Send + Sync + 'a>,
 }
 
-bonsaidb_core::debug_fields!(self => BodyPart<'_> { bytes: self.bytes.len() });
+bonsaidb_core::internal::debug_fields!(self => BodyPart<'_> { bytes: self.bytes.len() });
 
 /// Custom APIs, called with JSON.
 #[async_trait]

@@ -2,7 +2,7 @@
 
 use bonsaidb_core::permissions::bonsai::{BonsaiAction, ServerAction};
 use bonsaidb_core::permissions::{Permissions, Statement};
-use bonsaidb_http::gateway::{Access, Body, Method, Request, respond};
+use bonsaidb_http::internal::gateway::{Access, Body, Method, Request, respond};
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_local::argon2::ParamsBuilder;
 use bonsaidb_local::config::{ArgonParams, Builder, StorageConfiguration};

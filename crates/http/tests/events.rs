@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use bonsaidb_core::connection::AsyncConnection;
-use bonsaidb_http::gateway::Method;
+use bonsaidb_http::internal::gateway::Method;
 use serde_json::{Value, json};
 
 use crate::stream_fixture::{CARTS, Fixture, ORDERS, request, stream};

@@ -2,7 +2,7 @@
 
 use bonsaidb_core::connection::AsyncStorageConnection;
 use bonsaidb_core::schema::{Collection, Schema};
-use bonsaidb_http::gateway::{Access, Body, Method, NDJSON, Request, respond};
+use bonsaidb_http::internal::gateway::{Access, Body, Method, NDJSON, Request, respond};
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use serde::{Deserialize, Serialize};

@@ -9,7 +9,7 @@ use bonsaidb_core::permissions::bonsai::{
 };
 use bonsaidb_core::permissions::{Permissions, Statement};
 use bonsaidb_core::schema::SerializedCollection;
-use bonsaidb_http::gateway::{Access, Method, respond};
+use bonsaidb_http::internal::gateway::{Access, Method, respond};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 

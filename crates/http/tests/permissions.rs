@@ -3,7 +3,7 @@
 use bonsaidb_core::connection::AsyncStorageConnection;
 use bonsaidb_core::permissions::Permissions;
 use bonsaidb_core::schema::{Collection, SerializedCollection};
-use bonsaidb_http::gateway::{Access, Body, ROUTES, Tasks, respond};
+use bonsaidb_http::internal::gateway::{Access, Body, ROUTES, Tasks, respond};
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use serde::{Deserialize, Serialize};

@@ -7,7 +7,7 @@ use bonsaidb_core::permissions::bonsai::{
     BonsaiAction, DatabaseAction, DocumentAction, collection_resource_name,
 };
 use bonsaidb_core::schema::{Collection, Ref, Schema};
-use bonsaidb_http::gateway::{Method, Request};
+use bonsaidb_http::internal::gateway::{Method, Request};
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use schemars::JsonSchema;

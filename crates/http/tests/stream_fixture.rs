@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use bonsaidb_core::connection::AsyncStorageConnection;
 use bonsaidb_core::schema::{Collection, Schema};
-use bonsaidb_http::gateway::{
+use bonsaidb_http::internal::gateway::{
     Access, Body, BodyStream, EVENT_STREAM, Live, Method, Request, Response, respond,
 };
 use bonsaidb_local::AsyncStorage;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bonsaidb_core::connection::AsyncStorageConnection;
 use bonsaidb_core::schema::{Collection, SerializedCollection};
-use bonsaidb_http::gateway::{Access, Body, Method, Request, Tasks, respond};
+use bonsaidb_http::internal::gateway::{Access, Body, Method, Request, Tasks, respond};
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_maintenance::IncrementalBackups;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use bonsaidb_core::connection::AsyncStorageConnection;
 use bonsaidb_core::keyvalue::AsyncKeyValue;
 use bonsaidb_core::schema::{Collection, Ref, Schema, SerializedCollection};
-use bonsaidb_http::gateway::{Access, Body, Method, NDJSON, ROUTES, Request, respond};
+use bonsaidb_http::internal::gateway::{Access, Body, Method, NDJSON, ROUTES, Request, respond};
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_local::{AsyncDatabase, AsyncStorage};
 use serde::{Deserialize, Serialize};

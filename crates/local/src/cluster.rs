@@ -5,7 +5,8 @@
 use std::sync::Arc;
 
 use bonsaidb_core::Result;
-use bonsaidb_core::connection::{Bookmark, ReadLevel};
+use bonsaidb_core::connection::ReadLevel;
+use bonsaidb_core::internal::request::Bookmark;
 use bonsaidb_core::keyvalue::KeyTransaction;
 use bonsaidb_core::transaction::Transaction;
 use bonsaidb_engine::ClusterHooks;

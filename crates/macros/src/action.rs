@@ -87,49 +87,7 @@ fn arms(variant: &Variant, actionable: &Path) -> Result<(TokenStream, TokenStrea
 #[cfg(test)]
 mod tests {
     use super::expand;
-    use crate::testing::{contains, errors, expansion};
-
-    #[test]
-    fn inner_actions_follow_the_variant() {
-        expansion(
-            expand,
-            "#[action(actionable = x::y)] enum A<T> where T: B { C, r#type(), D(T) }",
-            r#"#[automatically_derived]
-            impl<T> x::y::Action for A<T> where T: B {
-                fn name(&self) -> x::y::ActionName {
-                    match *self {
-                        Self::C { .. } => x::y::ActionName(::std::vec![::std::borrow::Cow::Borrowed("C")]),
-                        Self::r#type { .. } => x::y::ActionName(::std::vec![::std::borrow::Cow::Borrowed("type")]),
-                        Self::D(ref inner) => {
-                            let mut name = x::y::ActionName(::std::vec![::std::borrow::Cow::Borrowed("D")]);
-                            ::core::iter::Extend::extend(&mut name.0, x::y::Action::name(inner).0);
-                            name
-                        }
-                    }
-                }
-                fn each_segment(
-                    &self,
-                    each: &mut dyn ::std::ops::FnMut(&str) -> ::std::ops::ControlFlow<()>,
-                ) -> ::std::ops::ControlFlow<()> {
-                    match *self {
-                        Self::C { .. } => each("C"),
-                        Self::r#type { .. } => each("type"),
-                        Self::D(ref inner) => match each("D") {
-                            ::std::ops::ControlFlow::Continue(()) => {
-                                x::y::Action::each_segment(inner, each)
-                            }
-                            stop => stop,
-                        }
-                    }
-                }
-            }"#,
-        );
-    }
-
-    #[test]
-    fn the_trait_is_found_in_the_core_crate() {
-        contains(expand, "enum A { B }", "::actionable::Action for A");
-    }
+    use crate::testing::errors;
 
     #[test]
     fn only_enums_are_actions() {

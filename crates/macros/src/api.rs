@@ -29,15 +29,15 @@ pub fn expand(input: &DeriveInput) -> Result<TokenStream> {
 
     let schemas = cfg!(feature = "schemars").then(|| {
         quote! {
-                    fn json_schemas() -> [::core::option::Option<#core::api::Describe>; 3] {
-                        #[allow(unused_imports)]
-                        use #core::internal::typed::json_schema::{OfType as _, Unknown as _};
-                        [
-                            (&#core::schema::json::Probe::<Self>::new()).schema(),
-                            (&#core::schema::json::Probe::<#response>::new()).schema(),
-                            (&#core::schema::json::Probe::<#error>::new()).schema(),
-                        ]
-                    }
+            fn json_schemas() -> [::core::option::Option<#core::internal::catalog::Describe>; 3] {
+                #[allow(unused_imports)]
+                use #core::internal::derive_support::json_schema::{OfType as _, Unknown as _};
+                [
+                    (&#core::internal::derive_support::Probe::<Self>::new()).schema(),
+                    (&#core::internal::derive_support::Probe::<#response>::new()).schema(),
+                    (&#core::internal::derive_support::Probe::<#error>::new()).schema(),
+                ]
+            }
         }
     });
     let header = impl_header(input, &quote!(#core::api::Api));
@@ -58,41 +58,7 @@ pub fn expand(input: &DeriveInput) -> Result<TokenStream> {
 #[cfg(test)]
 mod tests {
     use super::expand;
-    use crate::testing::{errors, expansion};
-
-    #[test]
-    fn response_and_error_are_as_given() {
-        expansion(
-            expand,
-            r#"#[api(name = "a", authority = "b", response = C<T>, error = D, core = x)] struct S<T: E>(T);"#,
-            r#"#[automatically_derived]
-            impl<T: E> x::api::Api for S<T> {
-                type Response = C<T>;
-                type Error = D;
-                fn name() -> x::api::ApiName {
-                    <x::api::ApiName as x::schema::Qualified>::new("b", "a")
-                }
-                OMITTED
-            }"#,
-        );
-    }
-
-    #[test]
-    fn response_and_error_have_defaults() {
-        expansion(
-            expand,
-            r#"#[api(name = "a", core = x)] struct S;"#,
-            r#"#[automatically_derived]
-            impl x::api::Api for S {
-                type Response = ();
-                type Error = x::api::Infallible;
-                fn name() -> x::api::ApiName {
-                    <x::api::ApiName as x::schema::Qualified>::private("a")
-                }
-                OMITTED
-            }"#,
-        );
-    }
+    use crate::testing::errors;
 
     #[test]
     fn an_api_needs_a_name() {

@@ -22,7 +22,8 @@ pub fn listing(input: &DeriveInput, core: &Path) -> Option<TokenStream> {
         "the collection does not have this view: write `#[collection(views = [{}])]` there",
         input.ident
     );
-    let only = quote!(where T: #core::schema::View<Collection: #core::internal::typed::derive_lints::Lists>);
+    let lists = quote!(#core::internal::derive_support::lints::Lists);
+    let only = quote!(where T: #core::schema::View<Collection: #lists>);
     warning(input, core, &quote!(IsListed), &only, &note)
 }
 
@@ -47,16 +48,16 @@ fn warning(
     Some(quote! {
         #(#allowed)*
         const _: () = {
-            use #core::internal::typed::derive_lints::{#expected as _, Fallback as _};
+            use #core::internal::derive_support::lints::{#expected as _, Fallback as _};
 
             trait __Lint {
                 #[deprecated(note = #note)]
                 fn check(&self) {}
             }
-            impl<T> __Lint for &#core::internal::typed::derive_lints::Probe<T> #only {}
+            impl<T> __Lint for &#core::internal::derive_support::Probe<T> #only {}
 
             #[allow(dead_code)]
-            fn __derive_lints(probe: &&&#core::internal::typed::derive_lints::Probe<#ident>) {
+            fn __derive_lints(probe: &&&#core::internal::derive_support::Probe<#ident>) {
                 probe.#check();
             }
         };

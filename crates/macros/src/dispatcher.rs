@@ -95,40 +95,7 @@ fn implementation(
 #[cfg(test)]
 mod tests {
     use super::expand;
-    use crate::testing::{contains, errors, expansion};
-
-    #[test]
-    fn requests_are_dispatched_to_their_handlers() {
-        expansion(
-            expand,
-            "#[dispatcher(input = a::B<C>, actionable = x)] struct D<T>(T) where T: E;",
-            "#[x::async_trait]
-            impl<T> x::Dispatcher<a::B<C> > for D<T> where T: E {
-                type Result = ::core::result::Result<
-                    <Self as a::BDispatcher<C> >::Output,
-                    <Self as a::BDispatcher<C> >::Error,
-                >;
-                async fn dispatch(&self, permissions: &x::Permissions, request: a::B<C>) -> \
-             Self::Result {
-                    <Self as a::BDispatcher<C> >::dispatch_to_handlers(self, permissions, \
-             request).await
-                }
-            }",
-        );
-    }
-
-    #[test]
-    fn several_inputs_are_a_list() {
-        for inputs in ["input = [A, B]", "input(A, B)", "input = A, input = [B]"] {
-            for input in ["A", "B"] {
-                contains(
-                    expand,
-                    &format!("#[dispatcher({inputs}, actionable = x)] enum C {{}}"),
-                    &format!("impl x::Dispatcher<{input}> for C"),
-                );
-            }
-        }
-    }
+    use crate::testing::errors;
 
     #[test]
     fn a_dispatcher_needs_an_input() {

@@ -56,7 +56,7 @@ impl FieldPath {
 
     /// Returns the code that reads the field. `ty` is the type of the first one.
     pub fn access(&self, ty: &Type, core: &Path) -> Access {
-        let (first, support) = (&self.first, quote!(#core::schema::index_support));
+        let (first, support) = (&self.first, quote!(#core::internal::derive_support::index));
         if self.nested.is_empty() {
             let value = quote!(::core::clone::Clone::clone(&contents.#first));
             let optional = option_content(ty).map(|inner| (quote!(#inner), value.clone()));
@@ -95,7 +95,7 @@ impl FieldPath {
 
 /// Implements `NestedField` for the fields that are as visible as their struct. The types of others may be private.
 pub fn nested_fields(input: &DeriveInput, core: &Path) -> TokenStream {
-    let (ident, support) = (&input.ident, quote!(#core::schema::index_support));
+    let (ident, support) = (&input.ident, quote!(#core::internal::derive_support::index));
     let (generics, type_generics, bounds) = input.generics.split_for_impl();
     let is_visible = |field: &Visibility| match (&input.vis, field) {
         (Visibility::Inherited, _) | (_, Visibility::Public(_)) => true,
@@ -129,7 +129,7 @@ fn unwrapped(ty: &Type, field: &TokenStream, parent: TokenStream, core: &Path) -
     match option_content(ty) {
         Some(inner) => [
             quote!(#inner),
-            quote!(#core::schema::index_support::Optional),
+            quote!(#core::internal::derive_support::index::Optional),
             quote!(#field.as_ref()),
         ],
         None => [

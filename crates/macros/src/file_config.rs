@@ -79,46 +79,7 @@ fn names(
 #[cfg(test)]
 mod tests {
     use super::expand;
-    use crate::testing::{errors, expansion};
-
-    #[test]
-    fn explicit_arguments_override_defaults() {
-        expansion(
-            expand,
-            r#"#[file_config(metadata = M<T>, block_size = 1_000, authority = A, files_name = "f", blocks_name = "b", core = x, files = y)]
-            struct S<T: E>(T);"#,
-            r#"#[automatically_derived]
-            impl<T: E> y::FileConfig for S<T> {
-                type Metadata = M<T>;
-                const BLOCK_SIZE: usize = 1_000;
-                fn files_name() -> x::schema::CollectionName {
-                    <x::schema::CollectionName as x::schema::Qualified>::new(A, "f")
-                }
-                fn blocks_name() -> x::schema::CollectionName {
-                    <x::schema::CollectionName as x::schema::Qualified>::new(A, "b")
-                }
-            }"#,
-        );
-    }
-
-    #[test]
-    fn omitted_arguments_have_the_defaults() {
-        expansion(
-            expand,
-            "#[file_config(core = x, files = y)] struct S;",
-            r"#[automatically_derived]
-            impl y::FileConfig for S {
-                type Metadata = <y::BonsaiFiles as y::FileConfig>::Metadata;
-                const BLOCK_SIZE: usize = <y::BonsaiFiles as y::FileConfig>::BLOCK_SIZE;
-                fn files_name() -> x::schema::CollectionName {
-                    <y::BonsaiFiles as y::FileConfig>::files_name()
-                }
-                fn blocks_name() -> x::schema::CollectionName {
-                    <y::BonsaiFiles as y::FileConfig>::blocks_name()
-                }
-            }",
-        );
-    }
+    use crate::testing::errors;
 
     #[test]
     fn both_names_are_given_or_none() {

@@ -86,7 +86,7 @@ fn warning(field: &Field, core: &Path, lint: &TokenStream) -> Option<TokenStream
     let check = quote_spanned!(span=> check);
     Some(quote! {{
         #[allow(unused_imports)]
-        use #core::internal::typed::derive_lints::{Fallback as _, #lint as _};
-        let _ = |probe: &&&#core::internal::typed::derive_lints::Probe<#reference>| probe.#check();
+        use #core::internal::derive_support::lints::{Fallback as _, #lint as _};
+        let _ = |probe: &&&#core::internal::derive_support::Probe<#reference>| probe.#check();
     }})
 }

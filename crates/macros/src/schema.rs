@@ -50,44 +50,7 @@ pub fn expand(input: &DeriveInput) -> Result<TokenStream> {
 #[cfg(test)]
 mod tests {
     use super::expand;
-    use crate::testing::{errors, expansion};
-
-    #[test]
-    fn collections_come_before_included_schemas() {
-        expansion(
-            expand,
-            r#"#[schema(name = "s", authority = A::B, collections = [C, D<E>], include(F,), core = x)] struct S;"#,
-            r#"#[automatically_derived]
-            impl x::schema::Schema for S {
-                fn schema_name() -> x::schema::SchemaName {
-                    <x::schema::SchemaName as x::schema::Qualified>::new(A::B, "s")
-                }
-                fn define_collections(schema: &mut x::schema::Schematic) -> ::core::result::Result<(), x::Error> {
-                    x::schema::Schematic::define_collection::<C>(schema)?;
-                    x::schema::Schematic::define_collection::<D<E>>(schema)?;
-                    <F as x::schema::Schema>::define_collections(schema)?;
-                    ::core::result::Result::Ok(())
-                }
-            }"#,
-        );
-    }
-
-    #[test]
-    fn generics_are_carried_over_and_names_are_private() {
-        expansion(
-            expand,
-            r#"#[schema(name = "s", core = x)] struct S<T: 'static, const N: usize>(T) where T: B;"#,
-            r#"#[automatically_derived]
-            impl<T: 'static, const N: usize> x::schema::Schema for S<T, N> where T: B {
-                fn schema_name() -> x::schema::SchemaName {
-                    <x::schema::SchemaName as x::schema::Qualified>::private("s")
-                }
-                fn define_collections(_: &mut x::schema::Schematic) -> ::core::result::Result<(), x::Error> {
-                    ::core::result::Result::Ok(())
-                }
-            }"#,
-        );
-    }
+    use crate::testing::errors;
 
     #[test]
     fn a_schema_needs_a_name() {

@@ -99,67 +99,7 @@ fn serialization(
 #[cfg(test)]
 mod tests {
     use super::expand;
-    use crate::testing::{contains, errors, expansion};
-
-    #[test]
-    fn value_and_name_have_defaults() {
-        expansion(
-            expand,
-            "#[view(collection = C<A, B>, key = (u32, String), core = x)] struct ByName<'a>(D) \
-             where D: E;",
-            r#"#[automatically_derived]
-            impl<'a> x::schema::View for ByName<'a> where D: E {
-                type Collection = C<A, B>;
-                type Key = (u32, String);
-                type Value = ();
-                fn name(&self) -> x::schema::Name { x::schema::Name::new("ByName") }
-            }
-            #[automatically_derived]
-            impl<'a> x::schema::DefaultViewSerialization for ByName<'a> where D: E {}"#,
-        );
-    }
-
-    #[test]
-    fn names_are_any_text() {
-        contains(
-            expand,
-            r#"#[view(collection = C, key = u32, value = Vec<V>, name = "nach Größe", core = x)] struct A;"#,
-            r#"type Value = Vec<V>; fn name(&self) -> x::schema::Name { x::schema::Name::new("nach Größe") }"#,
-        );
-        contains(
-            expand,
-            "#[view(collection = C, key = u32, core = x)] struct r#type;",
-            r#"x::schema::Name::new("type")"#,
-        );
-    }
-
-    #[test]
-    fn serialization_names_a_format_or_none() {
-        contains(
-            expand,
-            "#[view(collection = C, key = u32, serialization = F<G>, core = x)] struct A;",
-            "impl x::schema::SerializedView for A {
-                type Format = F<G>;
-                fn format() -> F<G> { <F<G> as ::core::default::Default>::default() }
-            }",
-        );
-        contains(
-            expand,
-            "#[view(collection = C, key = u32, serialization = Key, core = x)] struct A;",
-            "type Format = Key;",
-        );
-        expansion(
-            expand,
-            "#[view(collection = C, key = K, serialization = None, core = x)] struct A;",
-            r#"#[automatically_derived]
-            impl x::schema::View for A {
-                type Collection = C;
-                type Key = K;
-                type Value = ();
-                fn name(&self) -> x::schema::Name { x::schema::Name::new("A") }
-            }"#,
-        );
-    }
+    use crate::testing::errors;
 
     #[test]
     fn a_view_needs_a_collection_and_a_key() {

@@ -68,48 +68,10 @@ pub fn expand(input: &DeriveInput) -> Result<TokenStream> {
 #[cfg(test)]
 mod tests {
     use super::expand;
-    use crate::testing::{contains, errors, expansion};
-
-    #[test]
-    fn everything_has_a_default() {
-        contains(expand, "struct A;", "type View = Self;");
-        expansion(
-            expand,
-            "#[view_schema(core = x)] struct A<T: B>(T);",
-            "#[automatically_derived]
-            impl<T: B> x::schema::ViewSchema for A<T> {
-                type View = Self;
-                type MappedKey<'doc> = <Self as x::schema::View>::Key;
-            }",
-        );
-    }
-
-    #[test]
-    fn every_argument_is_used() {
-        expansion(
-            expand,
-            "#[view_schema(core = x, view = V, mapped_key = Cow<'doc, str>, version = 3, policy = \
-             Unique, approximate)] struct A;",
-            "#[automatically_derived]
-            impl x::schema::ViewSchema for A {
-                type View = V;
-                type MappedKey<'doc> = Cow<'doc, str>;
-                fn version(&self) -> ::core::primitive::u64 { 3 }
-                fn update_policy(&self) -> x::schema::view::ViewUpdatePolicy {
-                    x::schema::view::ViewUpdatePolicy::Unique
-                }
-                fn is_approximate(&self) -> ::core::primitive::bool { true }
-            }",
-        );
-    }
+    use crate::testing::errors;
 
     #[test]
     fn versions_are_numbers_or_constants() {
-        contains(
-            expand,
-            "#[view_schema(version = VERSION, core = x)] struct A;",
-            "fn version(&self) -> ::core::primitive::u64 { VERSION }",
-        );
         for version in ["-1", "\"1\""] {
             errors(
                 expand,

@@ -73,11 +73,13 @@ impl Error {
     }
 
     /// Returns the type's fields if a value was no struct, or its variants if a name was none of them. Otherwise it is empty.
+    #[doc(hidden)]
     pub fn expected_names(&self) -> &'static [&'static str] {
         self.0.expected_names
     }
 
     /// Returns the number of steps of the path to the [field](Self::field).
+    #[doc(hidden)]
     pub fn depth(&self) -> usize {
         self.0.path.len()
     }

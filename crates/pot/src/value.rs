@@ -51,6 +51,7 @@ impl Value {
     /// # Errors
     ///
     /// Fails if `bytes` are not Pot.
+    #[doc(hidden)]
     pub fn with_variants(bytes: &[u8], on_variant: &mut dyn FnMut(&str)) -> Result<Self> {
         reader::read(bytes, |reader| Self::read(reader, on_variant))
     }

@@ -81,7 +81,7 @@ impl<B: Backend> ServerConfiguration<B> {
         Self::default_for(backend).path(path)
     }
 
-    bonsaidb_core::setters! {
+    bonsaidb_core::internal::setters! {
         /// Sets the strategy that chooses the nodes of new databases in a cluster.
         #[cfg(feature = "cluster")]
         pub fn select_nodes(selector: impl crate::cluster::SelectNodes) { selector = Some(std::sync::Arc::new(selector)) }
@@ -164,7 +164,7 @@ impl From<DefaultPermissions> for Permissions {
     }
 }
 
-bonsaidb_core::impl_from! { for DefaultPermissions:
+bonsaidb_core::internal::impl_from! { for DefaultPermissions:
     |permissions: Permissions| Self::Permissions(permissions);
     |statements: Vec<Statement>| Self::Permissions(Permissions::from(statements));
     |statement: Statement| Self::from(vec![statement]);

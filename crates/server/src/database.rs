@@ -102,7 +102,7 @@ impl<B: Backend> AsyncPubSubHandle for ServerDatabase<B> {
     }
 }
 
-bonsaidb_core::impl_from! { for Database:
+bonsaidb_core::internal::impl_from! { for Database:
     [B: Backend] |database: ServerDatabase<B>| database.database.into_blocking();
     [B: Backend] |database: &ServerDatabase<B>| database.database.to_blocking();
 }

@@ -143,7 +143,7 @@ convert!(
     core::transmog_pot::pot::Error
 );
 
-bonsaidb_core::impl_from! { for Error:
+bonsaidb_core::internal::impl_from! { for Error:
     #[cfg(feature = "websockets")]
     |error: tungstenite::Error| Self::WebSocket(error);
     |error: io::Error| Self::Io(error);

@@ -52,7 +52,7 @@ pub(crate) trait Hooks: Send + Sync {
 /// The JSON Schemas of the request, the response and the error of each custom API.
 #[cfg(feature = "schemars")]
 pub(crate) type ApiSchemas =
-    std::collections::BTreeMap<ApiName, [Option<bonsaidb_core::api::Describe>; 3]>;
+    std::collections::BTreeMap<ApiName, [Option<bonsaidb_core::internal::catalog::Describe>; 3]>;
 
 pub(crate) type HookError = Box<dyn std::error::Error + Send + Sync>;
 

@@ -75,17 +75,23 @@ pub use configuration::{DefaultPermissions, ServerConfiguration};
 pub use connected_client::{ConnectedClient, LockedClientDataGuard};
 pub use database::ServerDatabase;
 pub use error::{BackendError, Error};
-#[doc(hidden)]
-pub use hosted::HOSTED;
 pub use listen::BonsaiListenConfig;
 pub use server::{CustomServer, Server};
 pub use service::{ApplicationProtocols, HttpService, Peer, StandardTcpProtocols, TcpService};
 
-/// The interface for the HTTP and command-line crates. It is not covered by semantic versioning.
+/// What BonsaiDb's own crates need. It is not part of the API, and may change in any release.
 #[doc(hidden)]
 pub mod internal {
     pub use crate::certificates::Origin;
+    #[cfg(feature = "cli")]
+    pub use crate::cli::{
+        address::{default_port, parse_address},
+        extension::{Extension, Task},
+        tcp_port::TcpPort,
+    };
     pub use crate::client::Client;
+    #[cfg(feature = "cluster")]
+    pub use crate::cluster::lifecycle::Cluster;
     pub use crate::format::Format;
     pub use crate::gateway::{Admission, Body, BodyStream, Caller, Gateway};
     pub use crate::half_open::{ActivityFlag, HalfOpen};
@@ -105,6 +111,16 @@ pub mod internal {
     #[cfg(feature = "cli")]
     pub use crate::{control::admits_clients, control_socket::connect as connect_to_folder};
     pub use bonsaidb_engine::sync::lock;
+
+    #[cfg(all(feature = "cli", feature = "cluster"))]
+    pub mod cluster_addresses {
+        pub use crate::cluster::addresses::*;
+    }
+
+    #[cfg(all(feature = "cli", feature = "cluster"))]
+    pub mod cluster_admin {
+        pub use crate::cluster::admin::*;
+    }
 }
 
 type Result<T, E = Error> = std::result::Result<T, E>;

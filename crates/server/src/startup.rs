@@ -39,7 +39,7 @@ pub struct StartupEndpoint {
     pub service: Arc<dyn AnyTcpService>,
 }
 
-bonsaidb_core::debug_fields!(self => StartupEndpoint { address: self.address, });
+bonsaidb_core::internal::debug_fields!(self => StartupEndpoint { address: self.address, });
 
 /// The choice of the endpoints, which `serve` makes.
 pub(crate) trait StartupPlan: Send + Sync {

@@ -200,7 +200,7 @@ impl ServerState {
         #[cfg(feature = "cluster")]
         if self.cluster.node().is_some() {
             let park = || self.quotas.try_park(bytes);
-            return Box::pin(bonsaidb_cluster::with_worker(
+            return Box::pin(bonsaidb_cluster::internal::with_worker(
                 worker, acquire, park, request,
             ))
             .await;

@@ -17,7 +17,7 @@ pub enum Cell<'a> {
     Text(&'a str),
     /// Bytes.
     Blob(&'a [u8]),
-    /// A value in [JSON](bonsaidb_core::internal::value::json), which is not converted.
+    /// A value in JSON, which is not converted.
     Json(&'a str),
     /// A cell of a format without types, such as CSV. An empty one is null or empty text.
     Untyped(&'a str),

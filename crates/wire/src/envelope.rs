@@ -1,7 +1,8 @@
 //! The header of each RPC request: its session, timeout, idempotency key and database name, followed by the encoded
 //! operation.
 
-use bonsaidb_core::connection::{Bookmark, ReadLevel};
+use bonsaidb_core::connection::ReadLevel;
+use bonsaidb_core::internal::request::Bookmark;
 use serde::{Deserialize, Serialize, Serializer};
 
 use crate::Identity;

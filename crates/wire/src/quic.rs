@@ -89,4 +89,6 @@ impl Drop for QuicStream {
     }
 }
 
-bonsaidb_core::debug_fields!(self => QuicStream { peer: self.connection.remote_address() });
+bonsaidb_core::internal::debug_fields!(self => QuicStream {
+    peer: self.connection.remote_address(),
+});

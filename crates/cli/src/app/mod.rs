@@ -14,12 +14,11 @@ use axum::Router;
 use bonsaidb_core::api::Api;
 use bonsaidb_core::async_trait::async_trait;
 use bonsaidb_core::schema::Schema;
-pub use bonsaidb_http::gateway::Problem;
+pub use bonsaidb_http::Problem;
 use bonsaidb_http::{EndUsersExt, Http, HttpExt};
 pub use bonsaidb_http::{SignUp, Unrestricted, User, Visitor};
 use bonsaidb_local::{AsyncDatabase, StorageNonBlocking};
 use bonsaidb_server::api::Handler;
-use bonsaidb_server::cli::serve;
 use bonsaidb_server::{Server, ServerConfiguration};
 use futures_util::future::BoxFuture;
 
@@ -221,7 +220,7 @@ impl Additions for Parts {
         self.router.is_some() || !self.files.is_empty()
     }
 
-    fn tasks(&self, server: &Server) -> serve::Task {
+    fn tasks(&self, server: &Server) -> bonsaidb_server::internal::Task {
         let (server, database, all) = (server.clone(), self.database.clone(), self.tasks.clone());
         Box::pin(async move {
             tasks::run(&all, &server, &database).await;

@@ -18,7 +18,6 @@ use tower_http::services::ServeDir;
 
 /// Returns [`StaticFiles`](crate::app::StaticFiles) that are compiled into the program:
 /// `embed!("page": "index.html", "css/main.css")`. The folder is relative to the calling source file.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! embed {
     ($folder:literal: $($name:literal),+ $(,)?) => {

@@ -11,11 +11,11 @@ use std::time::Duration;
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_local::config::StorageConfiguration;
 use bonsaidb_server::Error;
-use bonsaidb_server::cluster::addresses::{self, client_port};
-use bonsaidb_server::cluster::admin::{AdminRequest, call};
 use bonsaidb_server::cluster::{
     Invitation, Mode, Node, NodeError, NodeId, PlacementPolicy, Status,
 };
+use bonsaidb_server::internal::cluster_addresses::{self, client_port};
+use bonsaidb_server::internal::cluster_admin::{AdminRequest, call};
 use clap::Subcommand;
 use tokio::time::timeout;
 
@@ -252,10 +252,10 @@ async fn join(
     reached_at: Option<String>,
 ) -> Result<(), Error> {
     let storage = AsyncStorage::open(configuration).await?;
-    let host = reached_at.unwrap_or_else(|| addresses::local_host(address));
-    let is_same_machine = addresses::host(address) == host;
-    let mut joined = Err(addresses::no_free_port());
-    for own in addresses::candidates(&host) {
+    let host = reached_at.unwrap_or_else(|| cluster_addresses::local_host(address));
+    let is_same_machine = cluster_addresses::host(address) == host;
+    let mut joined = Err(cluster_addresses::no_free_port());
+    for own in cluster_addresses::candidates(&host) {
         print(&format!(
             "Waiting up to 30 s to be reached at {own} (TCP)..."
         ))?;

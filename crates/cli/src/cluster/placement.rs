@@ -6,10 +6,10 @@ use std::time::Duration;
 use bonsaidb_local::cli::parse_time;
 use bonsaidb_local::node_support::is_part_of;
 use bonsaidb_server::Error;
-use bonsaidb_server::cluster::admin::{AdminRequest, call};
 use bonsaidb_server::cluster::{
     Hours, Labels, NodeError, NodeId, PlacementPolicy, Plan, Replicas, Status,
 };
+use bonsaidb_server::internal::cluster_admin::{AdminRequest, call};
 use clap::{Args, Subcommand};
 
 use super::{WaitOption, parse_node, print, refuse, report, status};

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use bonsaidb_server::Error;
 use bonsaidb_server::cluster::Status;
-use bonsaidb_server::cluster::admin::{AdminRequest, call};
+use bonsaidb_server::internal::cluster_admin::{AdminRequest, call};
 use clap::Args;
 use tokio::time::sleep;
 

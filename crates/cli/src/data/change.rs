@@ -1,7 +1,7 @@
 //! The `patch` and `delete` commands, which change one document or those that match a filter.
 
 use anyhow::Result;
-use bonsaidb_http::gateway::{Method, Request};
+use bonsaidb_http::internal::gateway::{Method, Request};
 use clap::{ArgGroup, Args};
 use indicatif::HumanCount;
 

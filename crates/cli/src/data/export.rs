@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::{io, iter};
 
 use anyhow::{Result, bail};
-use bonsaidb_http::gateway::Body;
+use bonsaidb_http::internal::gateway::Body;
 use bonsaidb_transfer::export::{self, ExportError, TextFormat};
 use clap::Args;
 use indicatif::HumanCount;

@@ -1,7 +1,7 @@
 //! The `kv` commands: get, set, increment, delete and list entries of the key-value store.
 
 use anyhow::Result;
-use bonsaidb_http::gateway::{Method, Request};
+use bonsaidb_http::internal::gateway::{Method, Request};
 use clap::Subcommand;
 
 use super::input::json_or_text;

@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use bonsaidb_core::internal::boxed;
-use bonsaidb_http::gateway::{Method, Request};
+use bonsaidb_http::internal::gateway::{Method, Request};
 use clap::{ArgMatches, Args, Error, FromArgMatches, Subcommand};
 
 use self::change::Change;

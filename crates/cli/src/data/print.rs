@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 use bonsaidb_core::internal::value::json::Json;
-use bonsaidb_http::gateway::{Body, NDJSON, Request};
+use bonsaidb_http::internal::gateway::{Body, NDJSON, Request};
 use clap::Args;
 use indicatif::HumanCount;
 

@@ -1,7 +1,7 @@
 //! The `list`, `search` and `query` commands: queries of a collection, and range scans of a view.
 
 use anyhow::Result;
-use bonsaidb_http::gateway::{NDJSON, Request};
+use bonsaidb_http::internal::gateway::{NDJSON, Request};
 use clap::Args;
 
 use super::print::{Presentation, Shape};

@@ -1,6 +1,6 @@
 //! Command-line arguments that the data commands share: a document id, a key range and a view name.
 
-use bonsaidb_http::gateway::{Method, Request};
+use bonsaidb_http::internal::gateway::{Method, Request};
 use clap::Args;
 
 use super::print::Shape;

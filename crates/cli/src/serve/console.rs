@@ -5,7 +5,8 @@ use std::net::SocketAddr;
 use std::str::FromStr;
 
 use bonsaidb_http::HttpExt;
-use bonsaidb_server::cli::serve::{Serve, default_port, parse_address};
+use bonsaidb_server::cli::serve::Serve;
+use bonsaidb_server::internal::{default_port, parse_address};
 use bonsaidb_server::{Error, Server};
 
 /// The file with the link for the first administrator, in the folder of the storage. No database can have this name.

@@ -9,12 +9,13 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use bonsaidb_core::async_trait::async_trait;
-use bonsaidb_http::{Http, HttpExt, TrustedProxies, parse_origin};
-use bonsaidb_server::cli::serve::{Extension, Serve, Task, TcpPort, parse_address};
-use bonsaidb_server::internal::AnyTcpService;
-use bonsaidb_server::{Error, Server};
+use bonsaidb_http::internal::parse_origin;
+use bonsaidb_http::{Http, HttpExt, TrustedProxies};
+use bonsaidb_server::cli::serve::Serve;
+use bonsaidb_server::internal::{AnyTcpService, Extension, Task, TcpPort, parse_address};
 #[cfg(feature = "cluster")]
-use bonsaidb_server::{cluster::Cluster, internal::StartupEndpoint};
+use bonsaidb_server::internal::{Cluster, StartupEndpoint};
+use bonsaidb_server::{Error, Server};
 use clap::{ArgMatches, Args, FromArgMatches};
 
 use self::backups::Backups;
@@ -178,7 +179,7 @@ impl Extension for Options {
         storage: &bonsaidb_local::AsyncStorage,
         cluster: &Arc<Cluster>,
     ) -> Option<(Arc<dyn AnyTcpService>, Vec<StartupEndpoint>)> {
-        use bonsaidb_http::StartupHttp;
+        use bonsaidb_http::internal::StartupHttp;
 
         let metrics = self.metrics.map(|address| StartupEndpoint {
             address,

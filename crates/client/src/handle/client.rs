@@ -205,4 +205,4 @@ impl PartialEq for AsyncClient {
     }
 }
 
-bonsaidb_core::debug_fields!(self => AsyncClient { link: self.link });
+bonsaidb_core::internal::debug_fields!(self => AsyncClient { link: self.link });

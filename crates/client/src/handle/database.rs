@@ -176,4 +176,4 @@ impl AsyncPubSubHandle for AsyncRemoteDatabase {
     }
 }
 
-bonsaidb_core::debug_fields!(self => AsyncRemoteDatabase { name: self.name });
+bonsaidb_core::internal::debug_fields!(self => AsyncRemoteDatabase { name: self.name });

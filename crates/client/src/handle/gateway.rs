@@ -10,7 +10,6 @@ use super::AsyncClient;
 use crate::connection::ResponseStream;
 
 /// The streamed body of a response.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct GatewayBody {
     rest: ResponseStream,

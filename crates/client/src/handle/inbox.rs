@@ -5,7 +5,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 
 use bonsaidb_core::Result;
-use bonsaidb_core::circulate::{Message, Queue};
+use bonsaidb_core::circulate::Message;
+use bonsaidb_core::internal::typed::Queue;
 use bonsaidb_wire::{OrderFilter, Stamp};
 
 /// The capacity of a subscriber's queue. Beyond it, the oldest messages are dropped.

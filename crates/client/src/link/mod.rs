@@ -10,8 +10,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bonsaidb_core as core;
-use bonsaidb_core::connection::{Bookmark, ReadLevel};
-use bonsaidb_core::internal::request::Effect;
+use bonsaidb_core::connection::ReadLevel;
+use bonsaidb_core::internal::request::{Bookmark, Effect};
 use bonsaidb_core::networking;
 use bonsaidb_wire::runtime::{Handle, Instant};
 use bonsaidb_wire::{Identity, decode};
@@ -291,4 +291,4 @@ fn runtime_ended() -> Error {
     core::Error::internal("the Tokio runtime of this client has ended").into()
 }
 
-bonsaidb_core::debug_fields!(self => Link { connectors: self.options.connectors });
+bonsaidb_core::internal::debug_fields!(self => Link { connectors: self.options.connectors });

@@ -6,12 +6,12 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::Poll;
 use std::time::Duration;
 
-use bonsaidb_client::{Async, AsyncClient, Builder, Connect, Stream};
+use bonsaidb_client::internal::{Connect, Stream};
+use bonsaidb_client::{Async, AsyncClient, Builder};
 use bonsaidb_core::Error;
 use bonsaidb_core::async_trait::async_trait;
 use bonsaidb_core::circulate::Message;
-use bonsaidb_core::connection::Bookmark;
-use bonsaidb_core::internal::request::Response;
+use bonsaidb_core::internal::request::{Bookmark, Response};
 use bonsaidb_wire::{
     Control, Delivery, Driver, Envelope, Event, Fault, Health, Limits, Side, Stamp, WriteNumber,
     decode, encode,

@@ -4,8 +4,9 @@ use std::net::Ipv4Addr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use bonsaidb_client::internal::{Connect, Stream};
 use bonsaidb_client::url::Url;
-use bonsaidb_client::{AsyncClient, AsyncRemoteDatabase, Builder, Connect, Error, Stream};
+use bonsaidb_client::{AsyncClient, AsyncRemoteDatabase, Builder, Error};
 use bonsaidb_core::async_trait::async_trait;
 use bonsaidb_core::permissions::Permissions;
 use bonsaidb_core::permissions::Statement;

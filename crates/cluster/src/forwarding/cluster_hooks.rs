@@ -2,7 +2,8 @@
 //! fields from new ones, for which each other node decodes a document with its own type.
 
 use bonsaidb_core::admin;
-use bonsaidb_core::schema::{Collection, CollectionName, SchemaName, versions};
+use bonsaidb_core::internal::catalog::versions;
+use bonsaidb_core::schema::{Collection, CollectionName, SchemaName};
 use bonsaidb_core::{Error, NewerDocument, Result};
 use bonsaidb_engine::user_code;
 use bonsaidb_engine::{ClusterHooks, DroppedFields, IdShare};

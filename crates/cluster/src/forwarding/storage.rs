@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bonsaidb_core as core;
-use bonsaidb_core::connection::{Bookmark, ReadLevel};
-use bonsaidb_core::internal::request::{AsyncService, Request};
+use bonsaidb_core::connection::ReadLevel;
+use bonsaidb_core::internal::request::{AsyncService, Bookmark, Request};
 use bonsaidb_core::keyvalue::KeyTransaction;
 use bonsaidb_core::transaction::Transaction;
 use bonsaidb_engine::write::Restored;

@@ -169,6 +169,7 @@ impl Node {
     }
 
     /// Sets the selector for databases that are created through this node. It is not persisted.
+    #[doc(hidden)]
     pub fn set_selector(&self, selector: Arc<dyn SelectNodes>) {
         self.services.placer.set_selector(selector);
     }

@@ -252,12 +252,14 @@ impl Node {
     }
 
     /// Whether every database is placed on every node.
+    #[doc(hidden)]
     pub fn has_full_replication(&self) -> bool {
         let databases = &self.services.groups.catalog().layout.databases;
         databases.values().all(|one| one.placement.nodes.is_none())
     }
 
     /// Whether this node cannot start one of its replicas, since files are lost or the disk is full.
+    #[doc(hidden)]
     pub fn has_failed_database(&self) -> bool {
         !self.services.groups.failed().is_empty()
     }
@@ -312,7 +314,7 @@ impl Drop for Node {
     }
 }
 
-bonsaidb_core::debug_fields!(self => Node {
+bonsaidb_core::internal::debug_fields!(self => Node {
     id: self.id(),
     address: self.address(),
 });

@@ -24,6 +24,7 @@ impl Node {
     }
 
     /// Returns whether a sync of this node's log has been hanging for ten seconds. Other voters then lead its databases.
+    #[doc(hidden)]
     pub fn has_stuck_log(&self) -> bool {
         self.services.groups.watchdog().is_stuck()
     }
@@ -51,6 +52,7 @@ impl Node {
     }
 
     /// Returns how often [`check_load`](Self::check_load) has failed since the node's start.
+    #[doc(hidden)]
     pub fn writes_refused(&self) -> u64 {
         self.services.forwarder.admission().refused()
     }

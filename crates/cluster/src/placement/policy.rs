@@ -36,7 +36,7 @@ pub struct PlacementPolicy {
 }
 
 impl PlacementPolicy {
-    bonsaidb_core::setters! {
+    bonsaidb_core::internal::setters! {
         /// Sets [`replicas`](Self::replicas).
         pub fn with_replicas(count: usize) { replicas = Some(Replicas::Count(count)) }
         /// Sets [`nodes`](Self::nodes).

@@ -3,8 +3,9 @@
 use std::time::{Duration, Instant};
 
 use bonsaidb_cluster::Mode;
-use bonsaidb_core::find::{FilterWatch, Find, Findable};
+use bonsaidb_core::find::{Find, Findable};
 use bonsaidb_core::internal::expr::syntax::Filter;
+use bonsaidb_core::internal::typed::FilterWatch;
 use bonsaidb_core::schema::Collection;
 
 use crate::machines::{Machine, Note, cluster, run, until};

@@ -36,15 +36,10 @@ pub trait Api: Serialize + for<'de> Deserialize<'de> + Send + Sync + Debug + 'st
     /// Returns the JSON Schemas of the request, the response and the error. The derive supplies those that exist.
     #[cfg(feature = "schemars")]
     #[doc(hidden)]
-    fn json_schemas() -> [Option<Describe>; 3] {
+    fn json_schemas() -> [Option<super::Describe>; 3] {
         [None; 3]
     }
 }
-
-/// Returns the JSON Schema of a type, or a reference to its definition in the generator.
-#[cfg(feature = "schemars")]
-#[doc(hidden)]
-pub type Describe = fn(&mut schemars::SchemaGenerator) -> schemars::Schema;
 
 /// The bounds on the error type of an [`Api`].
 pub trait ApiError:

@@ -173,7 +173,7 @@ pub trait Collection: Send + Sync {
     /// Returns the JSON Schema of the contents. The derive supplies it if there is one.
     #[cfg(feature = "schemars")]
     #[doc(hidden)]
-    fn contents_schema() -> Option<crate::catalog::api::Describe> {
+    fn contents_schema() -> Option<crate::catalog::Describe> {
         None
     }
 
@@ -218,3 +218,7 @@ pub trait DefaultSerialization: Collection {
 
 /// Decodes contents as the type of a collection, and returns their natural id if they have one.
 pub type Decode = fn(&[u8]) -> Result<Option<DocumentId>>;
+
+/// Returns the JSON Schema of a type, or a reference to its definition in the generator.
+#[cfg(feature = "schemars")]
+pub type Describe = fn(&mut schemars::SchemaGenerator) -> schemars::Schema;

@@ -42,6 +42,7 @@ pub trait Serialized: Send + Sync {
         ViewKind::Custom
     }
     /// Returns the definition of an `#[index(..)]`, with which queries can use it.
+    #[doc(hidden)]
     fn index_definition(&self) -> Option<&IndexDefinition> {
         None
     }

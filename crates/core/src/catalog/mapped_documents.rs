@@ -79,7 +79,9 @@ pub struct MappedDocumentsIter<'a, D, V: View> {
     next: usize,
 }
 
-crate::debug_fields!([D, V: View] self => MappedDocumentsIter<'_, D, V> { next: self.next });
+crate::support::debug_fields!([D, V: View] self => MappedDocumentsIter<'_, D, V> {
+    next: self.next,
+});
 
 impl<'a, D, V: View> Iterator for MappedDocumentsIter<'a, D, V> {
     type Item = MappedDocument<'a, D, V::Key, V::Value>;

@@ -32,6 +32,8 @@ mod view;
 mod view_error;
 
 pub use attachments::AttachmentDefinition;
+#[cfg(feature = "schemars")]
+pub use collection::Describe;
 pub use collection::{Collection, Decode, DefaultSerialization};
 pub use erased_view::Serialized;
 pub use expiry::ExpiryTime;

@@ -49,7 +49,7 @@ struct CollectionDefinition {
     generates_ids: bool,
     json: Option<JsonDocuments>,
     #[cfg(feature = "schemars")]
-    json_schema: Option<crate::catalog::api::Describe>,
+    json_schema: Option<crate::catalog::Describe>,
     source: std::sync::Arc<Source>,
     decode: Option<Decode>,
     reencode_id: fn(&DocumentId) -> Result<DocumentId>,
@@ -69,7 +69,7 @@ struct CollectionFunctions {
     next_id: NextId,
     json: fn() -> Option<JsonDocuments>,
     #[cfg(feature = "schemars")]
-    json_schema: fn() -> Option<crate::catalog::api::Describe>,
+    json_schema: fn() -> Option<crate::catalog::Describe>,
     reflection: fn() -> Option<&'static crate::expr::reflect::Reflection>,
     decode: fn() -> Option<Decode>,
     reencode_id: fn(&DocumentId) -> Result<DocumentId>,
@@ -416,10 +416,7 @@ impl Schematic {
     /// Returns the JSON Schema of a collection's contents, if their type has one.
     #[cfg(feature = "schemars")]
     #[doc(hidden)]
-    pub fn json_schema(
-        &self,
-        collection: &CollectionName,
-    ) -> Option<crate::catalog::api::Describe> {
+    pub fn json_schema(&self, collection: &CollectionName) -> Option<crate::catalog::Describe> {
         self.collections.get(collection)?.json_schema
     }
 
@@ -602,7 +599,7 @@ impl Schematic {
     }
 }
 
-crate::debug_fields!(self => Schematic {
+crate::support::debug_fields!(self => Schematic {
     name: self.name,
     collections: self.collections.keys(),
     views: self.views.keys(),

@@ -59,6 +59,7 @@ pub struct CollectionSummary {
     pub primary_key: KeyDescription,
     views: BTreeMap<ViewName, ViewSummary>,
     /// The definition of its full-text index.
+    #[doc(hidden)]
     pub search: Option<SearchDefinition>,
 }
 

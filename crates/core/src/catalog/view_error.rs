@@ -20,7 +20,7 @@ impl Error {
     }
 }
 
-crate::impl_from! { for Error:
+crate::support::impl_from! { for Error:
     |error: crate::value::serialization::Error| Self::Core(error.into());
     #[cfg(feature = "compat")]
     |error: transmog_pot::pot::Error| Self::Core(error.into());

@@ -1,7 +1,6 @@
 //! The error type of all connections. `docs/reference/errors.md` lists its messages.
 
 mod broken_reference;
-#[doc(hidden)]
 pub mod display;
 mod incomplete_view;
 mod insert;
@@ -435,7 +434,7 @@ impl Error {
     }
 }
 
-crate::impl_from! { for Error:
+crate::support::impl_from! { for Error:
     |error: crate::value::serialization::Error| Self::other("pot", error);
     #[cfg(feature = "compat")]
     |error: transmog_pot::pot::Error| Self::other("pot", error);

@@ -1,4 +1,4 @@
-//! Public limits of the API: the number of transaction log records per response, and the number of shards per database.
+//! The fixed limits of listings, queries and shards.
 
 /// The most transactions that one call of `list_executed_transactions` returns.
 pub const LIST_TRANSACTIONS_MAX_RESULTS: u32 = 1000;

@@ -5,7 +5,7 @@
 /// Generic parameters go in brackets before `self`.
 #[doc(hidden)]
 #[macro_export]
-macro_rules! debug_fields {
+macro_rules! __debug_fields {
     ($([$($generics:tt)*])? $self:ident => $name:ident $(<$($argument:tt),+>)? { $($field:ident: $value:expr),* $(,)? }) => {
         impl<$($($generics)*)?> ::std::fmt::Debug for $name $(<$($argument),+>)? {
             fn fmt(&$self, f: &mut ::std::fmt::Formatter<'_>) -> ::std::fmt::Result {

@@ -1,4 +1,4 @@
-//! Hexadecimal encoding, for BonsaiDb's own crates. It is not part of the API.
+//! Hexadecimal encoding.
 
 use std::fmt::{self, Write};
 

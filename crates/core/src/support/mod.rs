@@ -5,11 +5,16 @@ pub mod any_error;
 pub(crate) mod awaitable;
 pub(crate) mod by_key;
 pub(crate) mod clock;
-mod conversions;
 mod debug_fields;
-#[doc(hidden)]
 pub mod hex;
-#[doc(hidden)]
+mod if_async;
+mod impl_from;
 pub mod opaque;
 pub(crate) mod platform;
 mod setters;
+
+// Rust exports a macro only from the crate's root, so each has a hidden name there.
+pub use crate::{
+    __debug_fields as debug_fields, __if_async as if_async, __impl_from as impl_from,
+    __setters as setters,
+};

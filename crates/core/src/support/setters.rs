@@ -1,22 +1,10 @@
-//! The setters of builders.
+//! A macro for the setters of builders.
 
-/// Defines methods that take `self`, assign one field, and return `self`.
-///
-/// ```
-/// struct Options {
-///     limit: Option<u32>,
-/// }
-///
-/// impl Options {
-///     bonsaidb_core::setters! {
-///         /// Sets the limit.
-///         pub const fn limit(count: u32) { limit = Some(count) }
-///     }
-/// }
-/// ```
+/// Defines methods that take `self`, assign one field, and return `self`:
+/// `setters! { pub const fn limit(count: u32) { limit = Some(count) } }`.
 #[doc(hidden)]
 #[macro_export]
-macro_rules! setters {
+macro_rules! __setters {
     ($(
         $(#[$attribute:meta])*
         $visibility:vis $($words:ident)+ $(<$generic:ident: $bound:path>)? ($($parameters:tt)*) { $($assignment:tt)+ }

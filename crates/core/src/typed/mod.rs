@@ -7,15 +7,10 @@ pub mod access;
 pub mod admin;
 pub mod circulate;
 pub mod connection;
-#[doc(hidden)]
-pub mod derive_lints;
 pub mod document;
 pub mod field;
 pub mod find;
 pub mod handle;
-#[cfg(feature = "schemars")]
-#[doc(hidden)]
-pub mod json_schema;
 pub mod keyvalue;
 pub mod permissions;
 pub mod pubsub;
@@ -23,3 +18,12 @@ pub mod schema;
 pub mod search;
 pub mod transaction;
 mod view_macros;
+
+// The items of these modules that only our other crates use.
+#[cfg(feature = "access")]
+pub use access::{validators::Validators, write::WriteHost};
+pub use admin::grant::permissions_of;
+pub use circulate::queue::{Backlog, Queue};
+#[cfg(feature = "async")]
+pub use find::non_atomic::modify_in_batches_async;
+pub use find::{filter_watch::FilterWatch, non_atomic::modify_in_batches};

@@ -7,4 +7,9 @@ pub(crate) mod mapping;
 pub(crate) mod names;
 pub mod record;
 pub mod serialization;
+pub mod time_text;
 mod untyped_key;
+
+pub use bonsaidb_pot::is_marked;
+pub use key::descending::append_sort_key;
+pub use key::prefix::prefix_end;

@@ -192,7 +192,7 @@ impl AsRef<str> for Authority {
     }
 }
 
-crate::impl_from! { for Authority:
+crate::support::impl_from! { for Authority:
     |name: Name| Self(name);
     |text: &'static str| Self(text.into());
     |text: String| Self(text.into());

@@ -14,8 +14,6 @@
 
 use std::io::{Read, Write};
 
-#[doc(hidden)]
-pub use bonsaidb_pot::is_marked;
 pub use bonsaidb_pot::{Error, Value, from_slice, to_identifier, to_vec};
 use serde::Serialize;
 use serde::de::DeserializeOwned;

@@ -1,6 +1,7 @@
 //! Tests of the permission action names that `#[derive(Action)]` generates.
 
 use std::fmt::Debug;
+use std::ops::ControlFlow;
 
 /// The derive alone: the trait is not in scope under its name.
 mod shop {
@@ -11,6 +12,8 @@ mod shop {
         Order(T),
         Close,
         Empty(),
+        #[allow(non_camel_case_types)]
+        r#type,
     }
 
     #[derive(Act, Debug)]
@@ -29,7 +32,13 @@ use bonsaidb_core::permissions::Action;
 use shop::{Location, Order, Shop};
 
 fn name(action: &(impl Action + Debug)) -> String {
-    action.name().to_string()
+    let mut segments = Vec::new();
+    let _ = action.each_segment(&mut |segment| {
+        segments.push(segment.to_owned());
+        ControlFlow::Continue(())
+    });
+    assert_eq!(action.name().to_string(), segments.join("."));
+    segments.join(".")
 }
 
 #[test]
@@ -38,4 +47,5 @@ fn inner_actions_follow_the_variant() {
     assert_eq!(name(&Shop::Order(place)), "Order.Location.Now");
     assert_eq!(name(&Shop::<Order>::Close), "Close");
     assert_eq!(name(&Shop::<Order>::Empty()), "Empty");
+    assert_eq!(name(&Shop::<Order>::r#type), "type");
 }

@@ -182,8 +182,23 @@ fn key_serialization_stores_what_the_key_encodes() {
     #[collection(name = "a", serialization = Key)]
     struct Number(u16);
 
+    assert_eq!(Number::format_name(), Some("key"));
     assert_eq!(Number::serialize(&Number(0x1234)).unwrap(), [0x12, 0x34]);
     assert_eq!(Number::deserialize(&[0x12, 0x34]).unwrap(), Number(0x1234));
+}
+
+#[test]
+fn the_format_is_named_for_readers_without_the_program() {
+    #[derive(Collection, Serialize, Deserialize)]
+    #[collection(name = "a")]
+    struct Plain;
+
+    #[derive(Collection, Serialize, Deserialize)]
+    #[collection(name = "a", serialization = transmog_pot::Pot)]
+    struct Other;
+
+    assert_eq!(Plain::format_name(), Some("pot"));
+    assert_eq!(Other::format_name(), Some("transmog_pot::Pot"));
 }
 
 #[test]

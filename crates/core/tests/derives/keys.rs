@@ -64,7 +64,14 @@ struct Several {
 }
 
 #[test]
-fn a_unit_struct_encodes_to_no_bytes() {
+fn a_struct_without_fields_encodes_to_no_bytes() {
+    #[derive(bonsaidb_macros::Key, Clone)]
+    struct Tuple();
+
+    #[derive(bonsaidb_macros::Key, Clone)]
+    struct Named {}
+
+    assert_eq!((Tuple::LENGTH, Named::LENGTH), (Some(0), Some(0)));
     assert!(bytes(&Unit).is_empty());
     assert_eq!(Unit::LENGTH, Some(0));
     sorted(&[Unit]);
@@ -158,6 +165,25 @@ fn plain_enums_are_their_discriminants() {
     assert_eq!(High::LENGTH, Some(8));
     sorted(&[Chosen::A, Chosen::B()]);
     assert_eq!(bytes(&Chosen::B()), [0, 1]);
+}
+
+#[test]
+fn the_integer_is_found_among_other_representations() {
+    #[derive(bonsaidb_macros::Key, Clone)]
+    #[repr(align(8))]
+    #[repr(u16)]
+    enum Aligned {
+        A,
+    }
+
+    #[derive(bonsaidb_macros::Key, Clone)]
+    #[repr(C)]
+    enum Foreign {
+        A,
+    }
+
+    assert_eq!(bytes(&Aligned::A), [0, 0]);
+    assert_eq!(bytes(&Foreign::A), bytes(&0_isize));
 }
 
 #[test]

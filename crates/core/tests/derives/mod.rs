@@ -2,9 +2,11 @@
 
 mod access;
 mod actions;
+mod apis;
 mod collections;
 mod compile_fail;
 mod dispatchers;
+mod file_configs;
 mod hygiene;
 mod keys;
 mod renamed;

@@ -91,8 +91,10 @@ impl CollectionMapReduce for Ranked {
     }
 }
 
+const VERSION: u64 = 4;
+
 #[derive(ViewSchema)]
-#[view_schema(view = ByAge, mapped_key = u8, policy = Eager)]
+#[view_schema(view = ByAge, mapped_key = u8, version = VERSION, policy = Eager, approximate)]
 struct AgeIndex;
 
 impl MapReduce for AgeIndex {
@@ -144,8 +146,29 @@ fn value_serialization_follows_the_attribute() {
 }
 
 #[test]
+fn value_serialization_may_be_written_manually() {
+    #[allow(deprecated, non_camel_case_types)] // never listed
+    #[derive(View)]
+    #[view(collection = User, key = u8, value = NotSerde, serialization = None)]
+    struct r#type;
+
+    impl SerializedView for r#type {
+        type Format = Always;
+
+        fn format() -> Always {
+            Always
+        }
+    }
+
+    assert_eq!(r#type.name().to_string(), "type");
+    assert!(r#type::serialize(&NotSerde).unwrap().is_empty());
+}
+
+#[test]
 fn versions_and_policies_have_defaults() {
     assert_eq!((ByName.version(), ByAge.version()), (3, 0));
+    assert_eq!(AgeIndex.version(), VERSION);
+    assert!(AgeIndex.is_approximate() && !ByAge.is_approximate());
     assert_eq!(ByName.update_policy(), ViewUpdatePolicy::Unique);
     assert_eq!(AgeIndex.update_policy(), ViewUpdatePolicy::Eager);
     assert_eq!(ByAge.update_policy(), ViewUpdatePolicy::Lazy);

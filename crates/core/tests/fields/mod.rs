@@ -18,9 +18,10 @@ mod untyped;
 mod updates;
 
 use bonsaidb_core::Result;
+use bonsaidb_core::internal::catalog::versions;
 use bonsaidb_core::internal::expr::evaluate::{Contents, Evaluator};
 use bonsaidb_core::internal::expr::syntax::Filter;
-use bonsaidb_core::schema::{Collection, SerializedCollection, versions};
+use bonsaidb_core::schema::{Collection, SerializedCollection};
 use bonsaidb_pot::Dictionary;
 
 /// Serialized documents, with their stripped forms. Their ids are their positions.

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::ops::Bound::{Excluded, Included, Unbounded};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use bonsaidb_core::field::{Condition, Fields, path_of, root};
+use bonsaidb_core::field::{Condition, Fields, root};
 use bonsaidb_core::internal::expr::evaluate::{Evaluator, Predicate};
 use bonsaidb_core::key::Key;
 use bonsaidb_core::key::time::TimestampAsSeconds;
@@ -228,7 +228,7 @@ fn tests_of_one_field_merge_into_ranges() {
         Predicate::And(_)
     ));
     assert_eq!(
-        path_of::<Bug>(&["parent", "length", "0"]),
+        Evaluator::of::<Bug>().path_of(&["parent", "length", "0"]),
         Some(b.parent.length.0.path())
     );
 

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::ops::{Bound, RangeBounds};
 
-use bonsaidb_core::schema::index::{Entries, IndexColumn, IndexDefinition};
+use bonsaidb_core::internal::catalog::index::{Entries, IndexColumn, IndexDefinition};
 use proptest::prelude::*;
 
 use super::{awkward, bytes};

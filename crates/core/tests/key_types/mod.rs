@@ -11,7 +11,8 @@ mod times;
 use std::cmp::Reverse;
 use std::fmt::Debug;
 
-use bonsaidb_core::key::{ByteSource, Key, KeyEncoding, KeyLayout, Lowercase, append_sort_key};
+use bonsaidb_core::internal::value::append_sort_key;
+use bonsaidb_core::key::{ByteSource, Key, KeyEncoding, KeyLayout, Lowercase};
 use proptest::collection::vec;
 use proptest::prelude::*;
 

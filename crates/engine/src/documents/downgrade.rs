@@ -5,7 +5,8 @@
 
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::internal::catalog::unknown_fields::FindUnknownFields;
-use bonsaidb_core::schema::{CollectionName, Schematic, versions};
+use bonsaidb_core::internal::catalog::versions;
+use bonsaidb_core::schema::{CollectionName, Schematic};
 use bonsaidb_core::{self as core, NewerDocument};
 use bonsaidb_store::{Plan, Snapshot};
 

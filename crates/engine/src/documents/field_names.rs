@@ -9,7 +9,8 @@
 
 use std::sync::{Arc, RwLock};
 
-use bonsaidb_core::schema::{CollectionName, Qualified, versions};
+use bonsaidb_core::internal::catalog::versions;
+use bonsaidb_core::schema::{CollectionName, Qualified};
 use bonsaidb_pot::{Dictionary, Unstripped};
 use bonsaidb_store::{Database, Plan, Read, Snapshot, TableId};
 

@@ -40,7 +40,7 @@ pub struct IdAllocator {
     integer_key: OnceLock<Option<IntegerKey>>,
 }
 
-core::debug_fields!(self => IdAllocator { last: self.last });
+core::internal::debug_fields!(self => IdAllocator { last: self.last });
 
 /// The ids reserved for one transaction and collection, in order. They stay reserved across retries.
 #[derive(Debug, Default)]

@@ -13,8 +13,8 @@
 use std::borrow::Cow;
 
 use bonsaidb_core::document::{DocumentId, Header, OwnedDocument, Revision};
+use bonsaidb_core::internal::catalog::versions;
 use bonsaidb_core::internal::expr::evaluate::Contents;
-use bonsaidb_core::schema::versions;
 use bonsaidb_pot::Dictionary;
 use bonsaidb_store::Read;
 

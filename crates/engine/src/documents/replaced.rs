@@ -5,7 +5,8 @@
 //! deleted documents. A row has, for some changes of its piece, their number (varint), a length (varint) and the replaced row. One that is
 //! missing costs a scan of the index.
 
-use bonsaidb_core::schema::view::{self, ViewKind};
+use bonsaidb_core::internal::catalog::ViewKind;
+use bonsaidb_core::schema::view;
 use bonsaidb_core::schema::{CollectionName, Qualified, Schematic};
 use bonsaidb_store::{Read, Snapshot, TableId};
 

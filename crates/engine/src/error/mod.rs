@@ -379,7 +379,7 @@ pub enum ReadPasswordError {
     Io(io::Error),
 }
 
-bonsaidb_core::impl_from! { for ReadPasswordError:
+bonsaidb_core::internal::impl_from! { for ReadPasswordError:
     |error: io::Error| Self::Io(error);
 }
 
@@ -502,7 +502,7 @@ impl Error {
     }
 }
 
-bonsaidb_core::impl_from! { for Error:
+bonsaidb_core::internal::impl_from! { for Error:
     [T] |error: InsertError<T>| Self::Core(error.error);
     #[cfg(feature = "compat")]
     |error: core::transmog_pot::pot::Error| Self::Serialization(serde::de::Error::custom(error));

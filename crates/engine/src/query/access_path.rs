@@ -6,11 +6,11 @@ use std::ops::Bound::{self, Included, Unbounded};
 use std::sync::{Arc, LazyLock};
 
 use bonsaidb_core::connection;
+use bonsaidb_core::internal::catalog::index::{Entries, IndexColumn, IndexDefinition};
 use bonsaidb_core::internal::expr::evaluate::{
     Column, KeyRange, Predicate, RangeTest, ranges_contain,
 };
 use bonsaidb_core::internal::expr::syntax::Segment;
-use bonsaidb_core::schema::index::{Entries, IndexColumn, IndexDefinition};
 
 use super::bind::{BoundQuery, conjuncts};
 use crate::views::EntryRange;

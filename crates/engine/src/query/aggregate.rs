@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use bonsaidb_core as core;
 use bonsaidb_core::internal::expr::evaluate::Column;
 use bonsaidb_core::internal::request::query::{Aggregate, Group, Partial};
-use bonsaidb_core::key::append_sort_key;
+use bonsaidb_core::internal::value::append_sort_key;
 use bonsaidb_core::serialization::Value;
 use bonsaidb_store::{Reservation, Usage};
 

@@ -10,8 +10,8 @@ use std::sync::Arc;
 
 use bonsaidb_core as core;
 use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::internal::catalog::index::{Entries, IndexDefinition};
 use bonsaidb_core::schema::ViewName;
-use bonsaidb_core::schema::index::{Entries, IndexDefinition};
 use bonsaidb_core::schema::view::ViewUpdatePolicy;
 use bonsaidb_store::{Snapshot, TableId};
 

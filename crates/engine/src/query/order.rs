@@ -2,7 +2,7 @@
 
 use bonsaidb_core as core;
 use bonsaidb_core::internal::expr::evaluate::{Column, Row};
-use bonsaidb_core::key::append_sort_key;
+use bonsaidb_core::internal::value::append_sort_key;
 
 use crate::views::push_view_key;
 

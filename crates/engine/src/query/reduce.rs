@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use bonsaidb_core as core;
+use bonsaidb_core::internal::catalog::index::{IndexReduction, ReductionKind};
 use bonsaidb_core::internal::expr::evaluate::Column;
 use bonsaidb_core::internal::request::query::{Aggregate, Group, Partial};
-use bonsaidb_core::schema::index::{IndexReduction, ReductionKind};
 use bonsaidb_core::serialization::Value;
 
 use super::access_path::AccessPath;

@@ -2,11 +2,11 @@
 
 use std::fmt::Write;
 
+use bonsaidb_core::internal::catalog::index::IndexDefinition;
 use bonsaidb_core::internal::expr::evaluate::{Column, Predicate, RangeTest};
 use bonsaidb_core::internal::expr::syntax::Segment;
 use bonsaidb_core::internal::request::query::Aggregate;
 use bonsaidb_core::schema::Schematic;
-use bonsaidb_core::schema::index::IndexDefinition;
 
 use super::access_path::{are_points, has_field};
 use super::bind::{BoundQuery, conjuncts};

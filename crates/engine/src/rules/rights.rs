@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use bonsaidb_core as core;
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
 use bonsaidb_core::internal::catalog::rules::{Grant, Rules};
+use bonsaidb_core::internal::catalog::versions;
 use bonsaidb_core::internal::expr::evaluate::Column;
 use bonsaidb_core::internal::expr::syntax::Segment;
 use bonsaidb_core::internal::request::query::Scopes;
@@ -13,7 +14,7 @@ use bonsaidb_core::permissions::bonsai::{
     BonsaiAction, DatabaseAction, DocumentAction, collection_resource_name,
 };
 use bonsaidb_core::permissions::{Action, PermissionDenied};
-use bonsaidb_core::schema::{CollectionName, versions};
+use bonsaidb_core::schema::CollectionName;
 use bonsaidb_store::Read;
 
 use super::{Actor, Membership, MembershipIndex, MembershipView};

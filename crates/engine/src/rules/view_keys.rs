@@ -3,10 +3,10 @@
 use std::ops::Bound::Unbounded;
 
 use bonsaidb_core::connection::{AccessPolicy, Bound, Range, SerializedQueryKey};
+use bonsaidb_core::internal::catalog::index::{Entries, IndexDefinition};
 use bonsaidb_core::internal::expr::syntax::DisplayPath;
 use bonsaidb_core::internal::request::query::Scopes;
 use bonsaidb_core::internal::request::query::ViewQuery;
-use bonsaidb_core::schema::index::{Entries, IndexDefinition};
 use bonsaidb_core::{Error, Result};
 
 /// Removes the keys of other scopes from a query. Fails if the view mixes scopes, or if the remaining keys are several ranges.

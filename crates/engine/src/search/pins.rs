@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use bonsaidb_core::document::Revision;
 use bonsaidb_core::internal::request::query::Scopes;
-use bonsaidb_core::key::append_sort_key;
+use bonsaidb_core::internal::value::append_sort_key;
 
 use super::SearchSnapshot;
 use crate::sync::Latch;

@@ -7,8 +7,9 @@ use std::sync::Arc;
 
 use bonsaidb_core as core;
 use bonsaidb_core::document::{BorrowedDocument, DocumentId};
+use bonsaidb_core::internal::catalog::ViewKind;
 use bonsaidb_core::internal::expr::evaluate::ChangedFields;
-use bonsaidb_core::schema::view::{ViewKind, ViewUpdatePolicy};
+use bonsaidb_core::schema::view::ViewUpdatePolicy;
 use bonsaidb_core::transaction::Operation;
 use bonsaidb_store::{Plan, Read};
 

@@ -6,10 +6,11 @@ use std::sync::atomic::{AtomicBool, AtomicU64};
 
 use bonsaidb_core as core;
 use bonsaidb_core::document::{Header, KeyId};
+use bonsaidb_core::internal::catalog::ViewKind;
+use bonsaidb_core::internal::catalog::index::IndexDefinition;
 use bonsaidb_core::internal::expr::evaluate::ReadFields;
 use bonsaidb_core::schema::ViewName;
-use bonsaidb_core::schema::index::IndexDefinition;
-use bonsaidb_core::schema::view::{self, ViewKind, ViewUpdatePolicy};
+use bonsaidb_core::schema::view::{self, ViewUpdatePolicy};
 use bonsaidb_store::{self as store, Plan, Read, Snapshot, TableId};
 
 use crate::compression::Compression;

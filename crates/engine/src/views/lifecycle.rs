@@ -4,8 +4,8 @@
 use std::any::Any;
 use std::sync::atomic::Ordering;
 
+use bonsaidb_core::internal::catalog::ViewKind;
 use bonsaidb_core::schema::ViewName;
-use bonsaidb_core::schema::view::ViewKind;
 use bonsaidb_store::{DamagedPage, Snapshot, TableId};
 
 use crate::context::Context;

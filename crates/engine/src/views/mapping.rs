@@ -4,9 +4,10 @@
 use std::thread;
 
 use bonsaidb_core::document::{BorrowedDocument, DocumentId, OwnedDocument, Revision};
+use bonsaidb_core::internal::catalog::ViewKind;
 use bonsaidb_core::internal::error::display;
 use bonsaidb_core::schema::ViewName;
-use bonsaidb_core::schema::view::{self, ViewKind, map};
+use bonsaidb_core::schema::view::{self, map};
 use bonsaidb_store::KEY_BYTES_MAX;
 
 use crate::context::Context;

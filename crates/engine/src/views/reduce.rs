@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use bonsaidb_core::connection::AccessPolicy;
+use bonsaidb_core::internal::catalog::ViewKind;
 use bonsaidb_core::internal::request::query::ViewQuery;
-use bonsaidb_core::schema::view::ViewKind;
 use bonsaidb_store as store;
 
 use crate::context::Context;

@@ -3,7 +3,7 @@
 
 use std::sync::atomic::Ordering;
 
-use bonsaidb_core::schema::view::ViewKind;
+use bonsaidb_core::internal::catalog::ViewKind;
 use bonsaidb_store::{Plan, Read, TableId};
 
 use crate::Result;

@@ -8,11 +8,11 @@ use std::ops::Bound;
 use bonsaidb_core as core;
 
 use bonsaidb_core::document::{DocumentId, OwnedDocument, Revision};
+use bonsaidb_core::internal::catalog::ViewKind;
 use bonsaidb_core::internal::expr::evaluate::{Predicate, Updater};
 use bonsaidb_core::internal::expr::syntax::Segment;
 use bonsaidb_core::internal::request::query::{Projection, Query};
 use bonsaidb_core::internal::request::write::{Modification, Modified, Mutation, Target};
-use bonsaidb_core::schema::view::ViewKind;
 use bonsaidb_core::transaction::OperationResult;
 use bonsaidb_store::Plan;
 

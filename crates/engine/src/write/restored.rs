@@ -1,8 +1,9 @@
 //! The metadata that a restore from backup writes with the documents: their original revision numbers, and each
 //! collection's auto-increment counters.
 
+use bonsaidb_core::internal::catalog::versions;
 use bonsaidb_core::key::KeyLayout;
-use bonsaidb_core::schema::{CollectionName, Schematic, versions};
+use bonsaidb_core::schema::{CollectionName, Schematic};
 use bonsaidb_core::transaction::{Command, Operation};
 use bonsaidb_store::{Plan, Snapshot};
 use serde::{Deserialize, Serialize};

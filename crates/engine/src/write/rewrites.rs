@@ -12,7 +12,8 @@ use std::sync::Weak;
 
 use bonsaidb_core as core;
 use bonsaidb_core::document::OwnedDocument;
-use bonsaidb_core::schema::{Qualified, versions};
+use bonsaidb_core::internal::catalog::versions;
+use bonsaidb_core::schema::Qualified;
 use bonsaidb_store::{Error::WouldBlock, Plan, Read, TableId};
 
 use crate::context::Context;

@@ -134,7 +134,7 @@ impl<Config: FileLayout> Clone for FileBuilder<'_, Config> {
     }
 }
 
-bonsaidb_core::debug_fields!([Config: FileLayout] self => FileBuilder<'_, Config> {
+bonsaidb_core::internal::debug_fields!([Config: FileLayout] self => FileBuilder<'_, Config> {
     path: self.path,
     contents: self.contents.len(),
     metadata: self.metadata,

@@ -270,11 +270,14 @@ impl<Database: Clone, Config: FileLayout> Clone for File<Database, Config> {
     }
 }
 
-bonsaidb_core::debug_fields!([Database: Clone, Config: FileLayout] self => File<Database, Config> {
-    id: self.id(),
-    path: self.path(),
-    metadata: self.metadata(),
-});
+bonsaidb_core::internal::debug_fields!(
+    [Database: Clone, Config: FileLayout]
+    self => File<Database, Config> {
+        id: self.id(),
+        path: self.path(),
+        metadata: self.metadata(),
+    }
+);
 
 /// Two handles are equal if they have the same file with the same path and metadata.
 impl<Database: Clone, Config: FileLayout> PartialEq for File<Database, Config> {

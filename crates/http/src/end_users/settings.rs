@@ -29,8 +29,8 @@ pub struct SignUp {
 /// A sign-up reports each step here, and waits until the sender is dropped.
 type Breakpoints = mpsc::UnboundedSender<(SignUpStep, oneshot::Sender<()>)>;
 
-/// A commit of a sign-up.
-#[doc(hidden)] // for fault injection
+/// A commit of a sign-up, at which a test injects a fault.
+#[allow(missing_docs)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SignUpStep {
     Reserved,

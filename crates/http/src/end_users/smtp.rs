@@ -77,6 +77,6 @@ impl Mailer for Smtp {
     }
 }
 
-bonsaidb_core::debug_fields!(self => Smtp {
+bonsaidb_core::internal::debug_fields!(self => Smtp {
     from: self.from,
 });

@@ -189,7 +189,7 @@ pub async fn describe(context: RequestContext<'_>, query: &mut Query) -> Result<
             "id": collection.layout.to_string(),
             "documents": documents,
             "version": schematic.collection_version(name),
-            "references": bonsaidb_transfer::referenced_collections(schematic, name),
+            "references": bonsaidb_transfer::internal::referenced_collections(schematic, name),
             "foreign_keys": foreign_keys(schematic, name),
             "views": views.collect::<Vec<_>>(),
         });
@@ -220,7 +220,7 @@ pub async fn describe(context: RequestContext<'_>, query: &mut Query) -> Result<
         "collections": collections,
     });
     #[cfg(feature = "files")]
-    if bonsaidb_files::serving::has_files(schematic) {
+    if bonsaidb_files::internal::serving::has_files(schematic) {
         description["files"] = true.into();
     }
     if let shards @ 2.. = database.count_shards().await? {

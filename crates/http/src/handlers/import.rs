@@ -4,7 +4,7 @@ use bonsaidb_core::Error;
 use bonsaidb_core::connection::AsyncConnection;
 use bonsaidb_local::{AsyncDatabase, Database, run_blocking};
 use bonsaidb_transfer::import::Existing;
-use bonsaidb_transfer::import::remote::{self, LineOptions, MEDIA_TYPE, Refusal};
+use bonsaidb_transfer::internal::remote::{self, LineOptions, MEDIA_TYPE, Refusal};
 use serde_json::json;
 
 use super::{Problem, Query, Request, Response, Result};

@@ -1,8 +1,8 @@
 //! The routes that patch and delete the documents that match a filter.
 
-use bonsaidb_core::find::modify_in_batches_async;
 use bonsaidb_core::internal::expr::syntax::Filter;
 use bonsaidb_core::internal::request::write::{Modification, Mutation, Target};
+use bonsaidb_core::internal::typed::modify_in_batches_async;
 use serde_json::json;
 
 use super::find::{CollectionQuery, first};

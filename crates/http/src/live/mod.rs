@@ -187,4 +187,4 @@ fn remove(groups: &mut Groups, group: &Group) {
     }
 }
 
-bonsaidb_core::debug_fields!(self => Live { groups: self.groups() });
+bonsaidb_core::internal::debug_fields!(self => Live { groups: self.groups() });

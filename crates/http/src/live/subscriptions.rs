@@ -4,10 +4,10 @@
 use std::time::Duration;
 
 use bonsaidb_core::connection::HasSchema;
-use bonsaidb_core::find::FilterWatch;
 use bonsaidb_core::internal::expr::syntax::{
     Comparison, Filter, Literal, Segment, Test, parse_paths,
 };
+use bonsaidb_core::internal::typed::FilterWatch;
 use bonsaidb_core::schema::{CollectionName, Schematic};
 use bonsaidb_local::AsyncDatabase;
 use futures_util::StreamExt;

@@ -2,8 +2,9 @@
 //! with a JSON Schema, as far as the caller may use them.
 
 use bonsaidb_core::Error;
-use bonsaidb_core::api::{ApiName, Describe};
+use bonsaidb_core::api::ApiName;
 use bonsaidb_core::connection::{AsyncStorageConnection, HasSchema, HasSession, Session};
+use bonsaidb_core::internal::catalog::Describe;
 use bonsaidb_core::key::KeyKind::{self, I8, I16, I32, I64, U8, U16, U32, U64};
 use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::schema::{CollectionName, Qualified};

@@ -75,7 +75,7 @@ impl Http {
 }
 
 /// Parses an origin (RFC 6454): a scheme, a host and an optional port.
-#[doc(hidden)]
+#[allow(clippy::missing_errors_doc)]
 pub fn parse_origin(text: &str) -> Result<String, String> {
     let origin = text.trim_end_matches('/').to_ascii_lowercase();
     let parsed = origin.parse::<hyper::Uri>().ok();

@@ -122,4 +122,4 @@ impl BodySource for UploadBody<'_> {
     }
 }
 
-bonsaidb_core::debug_fields!(self => UploadBody<'_> { session: self.session });
+bonsaidb_core::internal::debug_fields!(self => UploadBody<'_> { session: self.session });

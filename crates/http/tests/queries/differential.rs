@@ -5,7 +5,7 @@ use std::time::SystemTime;
 
 use bonsaidb_core::connection::AsyncConnection;
 use bonsaidb_core::schema::SerializedCollection;
-use bonsaidb_http::gateway::{Access, Body, respond};
+use bonsaidb_http::internal::gateway::{Access, Body, respond};
 use jiff::civil;
 
 use super::*;

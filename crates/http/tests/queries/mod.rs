@@ -11,7 +11,7 @@ use bonsaidb_core::connection::AsyncStorageConnection;
 use bonsaidb_core::field::Fields;
 use bonsaidb_core::key::Key;
 use bonsaidb_core::schema::{Collection, Ref, Schema};
-use bonsaidb_http::gateway::{Method, Request};
+use bonsaidb_http::internal::gateway::{Method, Request};
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use jiff::Timestamp;

@@ -1,7 +1,7 @@
 //! Tests of filters, orders, chosen fields, aggregates and plans.
 
 use bonsaidb_core::connection::AsyncConnection;
-use bonsaidb_http::gateway::NDJSON;
+use bonsaidb_http::internal::gateway::NDJSON;
 
 use super::*;
 

@@ -1,6 +1,6 @@
 //! Tests of full-text search: hits, snippets, pages, aggregates and live results.
 
-use bonsaidb_http::gateway::{Access, NDJSON, WARNING, respond};
+use bonsaidb_http::internal::gateway::{Access, NDJSON, WARNING, respond};
 
 use super::*;
 use crate::stream_fixture::{self, ORDERS};

@@ -28,7 +28,7 @@ async fn anonymous_requests_get_401_before_their_body_is_read() {
             .any(|public| path.starts_with(public))
     };
     let mut count = 0;
-    for route in bonsaidb_http::gateway::ROUTES
+    for route in bonsaidb_http::internal::gateway::ROUTES
         .iter()
         .filter(|route| !is_public(route.path))
     {

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use bonsaidb_core as core;
-use bonsaidb_core::admin::group::permissions_of;
 use bonsaidb_core::admin::{PermissionGroup, Role, User};
 use bonsaidb_core::connection::{Connection, IdentityId};
 use bonsaidb_core::connection::{Identity, SessionAuthentication};
 use bonsaidb_core::document::CollectionDocument;
+use bonsaidb_core::internal::typed::permissions_of;
 use bonsaidb_core::permissions::Permissions;
 use bonsaidb_core::permissions::bonsai::{
     BonsaiAction, ServerAction, role_resource_name, user_resource_name,

@@ -47,7 +47,7 @@ pub trait Builder: Sized {
         Ok(self)
     }
 
-    bonsaidb_core::setters! {
+    bonsaidb_core::internal::setters! {
         /// Sets [`StorageConfiguration::memory_only`].
         fn memory_only() { storage_mut().memory_only = true }
         /// Sets [`StorageConfiguration::read_only`].

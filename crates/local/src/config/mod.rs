@@ -186,7 +186,7 @@ pub struct StorageConfiguration {
 }
 
 impl StorageConfiguration {
-    bonsaidb_core::setters! {
+    bonsaidb_core::internal::setters! {
         /// Stores all data in `folder`, for fault injection.
         #[doc(hidden)]
         pub fn on_folder(folder: Arc<dyn Folder>) { folder = Some(folder) }
@@ -305,7 +305,7 @@ impl Default for StorageConfiguration {
     }
 }
 
-bonsaidb_core::debug_fields!(self => StorageConfiguration {
+bonsaidb_core::internal::debug_fields!(self => StorageConfiguration {
     path: self.path,
     memory_only: self.memory_only,
     read_only: self.read_only,

@@ -236,4 +236,4 @@ impl HasSchema for Database {
     }
 }
 
-bonsaidb_core::debug_fields!(self => Database { name: self.state.name });
+bonsaidb_core::internal::debug_fields!(self => Database { name: self.state.name });

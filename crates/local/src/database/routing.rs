@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use bonsaidb_core as core;
 use bonsaidb_core::arc_bytes::ArcBytes;
-use bonsaidb_core::connection::{Bookmark, ReadLevel};
+use bonsaidb_core::connection::ReadLevel;
 use bonsaidb_core::internal::request::write::WriteToken;
-use bonsaidb_core::internal::request::{RequestContext, Scope};
+use bonsaidb_core::internal::request::{Bookmark, RequestContext, Scope};
 
 use crate::cluster::Cluster;
 use crate::host::REPLICATION;

@@ -5,8 +5,9 @@
 use std::io::Write;
 
 use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::internal::catalog::versions;
 use bonsaidb_core::keyvalue::{Numeric, Value as KeyValue};
-use bonsaidb_core::schema::{CollectionName, versions};
+use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::transaction::{ChangedKey, Changes};
 use bonsaidb_engine::json;
 use bonsaidb_engine::tables::{read_row, table_name};

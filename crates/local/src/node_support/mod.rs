@@ -66,7 +66,7 @@ impl Storage {
 
     /// Returns the position that another node must reach to see this node's writes. `None` without a cluster.
     #[doc(hidden)]
-    pub fn bookmark(&self, database: &str) -> Option<bonsaidb_core::connection::Bookmark> {
+    pub fn bookmark(&self, database: &str) -> Option<bonsaidb_core::internal::request::Bookmark> {
         Some(self.cluster()?.bookmark(database))
     }
 }

@@ -267,7 +267,7 @@ fn failed(error: impl std::fmt::Display) -> Error {
     Error::password_hashing(error)
 }
 
-bonsaidb_core::debug_fields!(self => Passwords {});
+bonsaidb_core::internal::debug_fields!(self => Passwords {});
 
 #[cfg(test)]
 mod tests {

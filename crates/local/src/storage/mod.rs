@@ -272,7 +272,7 @@ impl StorageNonBlocking for Storage {
     }
 }
 
-bonsaidb_core::debug_fields!(self => Storage {
+bonsaidb_core::internal::debug_fields!(self => Storage {
     path: self.registry().path,
     id: self.state.id,
 });

@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use bonsaidb_core::connection::Connection;
-use bonsaidb_core::find::{FilterWatch, Findable};
+use bonsaidb_core::find::Findable;
 use bonsaidb_core::internal::expr::syntax::Filter;
+use bonsaidb_core::internal::typed::FilterWatch;
 use bonsaidb_core::permissions::bonsai::{BonsaiAction, ServerAction};
 use bonsaidb_core::permissions::{Permissions, Statement};
 use bonsaidb_core::schema::{Collection, Ref, SerializedCollection};

@@ -2,11 +2,12 @@
 
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::Connection;
-use bonsaidb_core::find::{SortMethod, modify_in_batches};
+use bonsaidb_core::find::SortMethod;
 use bonsaidb_core::internal::expr::syntax::Filter;
 use bonsaidb_core::internal::request::query::Projection;
 use bonsaidb_core::internal::request::write::{Modification, Mutation, Target};
 use bonsaidb_core::internal::request::{Request, Service};
+use bonsaidb_core::internal::typed::modify_in_batches;
 use bonsaidb_core::permissions::Permissions;
 use bonsaidb_core::schema::{Collection, SerializedCollection};
 use bonsaidb_core::search::Searchable;

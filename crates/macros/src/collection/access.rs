@@ -47,7 +47,7 @@ pub fn expand(
         .chain(membership)
         .map(|statements| match statements {
             Ok(statements) => quote!({
-                let mut __declaration = #core::access::declaration::Declaration {
+                let mut __declaration = #core::internal::derive_support::access::Declaration {
                     schema: &mut *schema,
                     collection: <Self as #core::schema::Collection>::collection_name(),
                 };
@@ -64,7 +64,7 @@ pub fn expand(
 fn validators(arguments: &super::Arguments, core: &Path) -> Option<TokenStream> {
     let (write, delete) = (arguments.validate.get(), arguments.validate_delete.get());
     write.or(delete)?;
-    let validators = quote!(#core::access::Validators);
+    let validators = quote!(#core::internal::typed::Validators);
     let write = option(write.map(|path| quote!(|__new, __old, __write| #validators::run::<Self>(#path, __new, __old, __write))));
     let delete = option(delete.map(
         |path| quote!(|__old, __write| #validators::run_delete::<Self>(#path, __old, __write)),
@@ -134,11 +134,10 @@ impl Derive<'_> {
             ));
         }
         let scope = option(scope.get().map(|name| self.scope_or_id(name)).transpose()?);
-        let members = option(
-            members
-                .get()
-                .map(|members| quote!(#core::access::declaration::members::<#members>())),
-        );
+        let members =
+            option(members.get().map(
+                |members| quote!(#core::internal::derive_support::access::members::<#members>()),
+            ));
         let list = |grants: Option<&Expr>, is_read| {
             let grants = grants
                 .map(|grants| self.grants(grants, &arguments, is_read))
@@ -218,9 +217,15 @@ impl Derive<'_> {
                 _,
             ) => {
                 let role = quote_spanned!(text.span()=> ::core::convert::From::from(#text));
-                return Ok(quote!(#core::access::declaration::role::<#members>(#role)?,));
+                return Ok(
+                    quote!(#core::internal::derive_support::access::role::<#members>(#role)?,),
+                );
             }
-            (role, _) => return Ok(quote!(#core::access::declaration::role::<#members>(#role)?,)),
+            (role, _) => {
+                return Ok(
+                    quote!(#core::internal::derive_support::access::role::<#members>(#role)?,),
+                );
+            }
         };
         Err(Error::new_spanned(grants, problem))
     }
@@ -241,11 +246,14 @@ impl Derive<'_> {
             ));
         }
         let traits = [
-            (quote!(Membership), quote!(Scope)),
-            (quote!(HasRoles), quote!(Role)),
+            (quote!(access::Membership), quote!(Scope)),
+            (
+                quote!(internal::derive_support::access::HasRoles),
+                quote!(Role),
+            ),
         ];
         for (name, (marker, associated)) in names[1..].iter().zip(traits) {
-            let header = impl_header(self.input, &quote!(#core::access::declaration::#marker));
+            let header = impl_header(self.input, &quote!(#core::#marker));
             let ty = &self.field(name)?.ty;
             items.extend(quote!(#header { type #associated = #ty; }));
         }

@@ -138,10 +138,10 @@ fn collection(
     // Without a natural id to find, the reflection decodes documents.
     let decoder = (has_natural_id || reflection.is_none()).then(|| {
         quote! {
-            fn decoder() -> ::core::option::Option<#core::schema::contents::Decode> {
+            fn decoder() -> ::core::option::Option<#core::internal::catalog::Decode> {
                 #[allow(unused_imports)]
-                use #core::schema::contents::{Typed as _, Untyped as _};
-                (&#core::schema::json::Probe::<Self>::new()).decoder()
+                use #core::internal::derive_support::decoder::{Typed as _, Untyped as _};
+                (&#core::internal::derive_support::Probe::<Self>::new()).decoder()
             }
         }
     });
@@ -170,10 +170,10 @@ fn collection(
             #format_name
             #reflection
 
-            fn json_documents() -> ::core::option::Option<#core::schema::json::JsonDocuments> {
+            fn json_documents() -> ::core::option::Option<#core::internal::catalog::JsonDocuments> {
                 #[allow(unused_imports)]
-                use #core::schema::json::{ByType as _, Unknown as _};
-                (&#core::schema::json::Probe::<Self>::new()).json_documents()
+                use #core::internal::derive_support::json::{ByType as _, Unknown as _};
+                (&#core::internal::derive_support::Probe::<Self>::new()).json_documents()
             }
 
             #decoder
@@ -224,10 +224,10 @@ fn feature_methods(arguments: &Arguments, core: &Path) -> TokenStream {
     }
     if cfg!(feature = "schemars") {
         methods.extend(quote! {
-            fn contents_schema() -> ::core::option::Option<#core::api::Describe> {
+            fn contents_schema() -> ::core::option::Option<#core::internal::catalog::Describe> {
                 #[allow(unused_imports)]
-                use #core::internal::typed::json_schema::{OfContents as _, Unknown as _};
-                (&#core::schema::json::Probe::<Self>::new()).schema()
+                use #core::internal::derive_support::json_schema::{OfContents as _, Unknown as _};
+                (&#core::internal::derive_support::Probe::<Self>::new()).schema()
             }
         });
     }
@@ -286,12 +286,13 @@ fn view_markers(
         }
     }
     views.extend(indexes.iter().map(|index| index.view.to_token_stream()));
+    let lints = quote!(#core::internal::derive_support::lints);
     Some(quote! {
         #[automatically_derived]
-        impl #generics #core::internal::typed::derive_lints::Lists for #ident #type_generics #bounds {}
+        impl #generics #lints::Lists for #ident #type_generics #bounds {}
         #(
             #[automatically_derived]
-            impl #generics #core::internal::typed::derive_lints::ListsView<#views> for #ident #type_generics #bounds {}
+            impl #generics #lints::ListsView<#views> for #ident #type_generics #bounds {}
         )*
     })
 }

@@ -77,7 +77,7 @@ impl<'a> Versions<'a> {
         format: Option<&TypePath>,
         natural_id: Option<&NaturalId>,
     ) -> TokenStream {
-        let versioned = quote!(#core::schema::versions::Versioned);
+        let versioned = quote!(#core::internal::catalog::versions::Versioned);
         let format = format.map_or_else(
             || parse_quote!(#core::serialization::DefaultFormat),
             TypePath::clone,
@@ -103,7 +103,7 @@ impl<'a> Versions<'a> {
 
     /// Generates the conversion chain. A missing conversion is reported at the type that needs it.
     fn conversions(&self, input: &DeriveInput, core: &Path, format: &TypePath) -> TokenStream {
-        let versions = quote!(#core::schema::versions);
+        let versions = quote!(#core::internal::catalog::versions);
         let stored = Ident::new("stored", Span::call_site());
         let convert = |previous: &Type, next: &TokenStream| quote_spanned!(previous.span()=> #versions::convert::<#previous, #next>);
         let conversion = self.types.first().zip(self.types.last());

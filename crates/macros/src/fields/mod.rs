@@ -107,7 +107,7 @@ pub fn implementations(input: &DeriveInput, core: &Path) -> TokenStream {
     quote! {
         #allowed
         const _: () = {
-            use #core::field::derived::{self as __, Fallback as _};
+            use #core::internal::derive_support::fields::{self as __, Fallback as _};
 
             #[automatically_derived]
             impl #parameters __::Reflect for #ident #arguments #bounds {
@@ -243,12 +243,13 @@ pub fn reflection(
         quote!(__::Probe::<Self, __::Contents>),
         probes::levels(id, false),
     );
+    let support = quote!(#core::internal::derive_support::fields);
     Some(quote! {
-        fn reflection() -> ::core::option::Option<&'static #core::field::derived::Reflection>
+        fn reflection() -> ::core::option::Option<&'static #support::Reflection>
         where
             Self: 'static,
         {
-            use #core::field::derived::{self as __, Fallback as _};
+            use #support::{self as __, Fallback as _};
             __::Some(const {
                 &__::Reflection {
                     format: __::Probe::<Self>::FORMAT,

@@ -12,8 +12,6 @@ mod composite;
 mod enums;
 mod implementation;
 mod structs;
-#[cfg(test)]
-mod tests;
 
 use proc_macro2::{Span, TokenStream};
 use syn::{Data, DeriveInput, Error, Ident, LitStr, Path, Result, Type};
@@ -86,4 +84,29 @@ struct Derived<'a> {
     core: &'a Path,
     null_handling: NullHandling,
     can_own_bytes: bool,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::expand;
+    use crate::testing::errors;
+
+    #[test]
+    fn invalid_keys_are_refused() {
+        errors(
+            expand,
+            "#[key(enum_repr = u8)] struct A;",
+            &["`enum_repr` is only usable on enums"],
+        );
+        errors(
+            expand,
+            "#[key(null_handling = ignore)] struct A;",
+            &["`null_handling` is one of `escape`, `allow` and `deny`"],
+        );
+        errors(
+            expand,
+            "union A { b: u8 }",
+            &["unions are unsupported: `Key` can be derived for structs and enums"],
+        );
+    }
 }

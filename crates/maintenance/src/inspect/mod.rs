@@ -42,6 +42,7 @@ use std::ops::Bound;
 
 use bonsaidb_core::connection::HasSession;
 use bonsaidb_core::document::{DocumentId, Header};
+use bonsaidb_core::internal::catalog::versions;
 use bonsaidb_core::internal::request::{Needs, Resource};
 use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::permissions::bonsai::{
@@ -49,7 +50,7 @@ use bonsaidb_core::permissions::bonsai::{
 };
 use bonsaidb_core::schema::reductions::Shape;
 use bonsaidb_core::schema::view::ViewUpdatePolicy;
-use bonsaidb_core::schema::{CollectionName, SchemaName, ViewName, versions};
+use bonsaidb_core::schema::{CollectionName, SchemaName, ViewName};
 use bonsaidb_engine::catalog::description::Description;
 use bonsaidb_engine::documents::{Packing, packed};
 pub use bonsaidb_engine::json::{from_id as id_json, from_key as key_json};

@@ -3,13 +3,15 @@
 //! `bonsaidb::cli` includes them. It adds commands for data and clusters, and gives `serve` the JSON API, the console
 //! and scheduled backups.
 
+pub(crate) mod address;
 pub mod certificate;
+pub(crate) mod extension;
 mod log;
 mod redirect;
 pub mod serve;
 #[cfg(feature = "cluster")]
 mod startup;
-mod tcp_port;
+pub(crate) mod tcp_port;
 
 use bonsaidb_local::cli::StorageCommand;
 use clap::Parser;

@@ -1,7 +1,7 @@
 //! The `serve` command: certificate setup, the QUIC, HTTP and HTTPS listeners, and the control socket.
 
 use std::marker::PhantomData;
-use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,10 +13,11 @@ use bonsaidb_wire::socket::bind_tcp;
 use clap::Args;
 use tokio::time::sleep;
 
+use super::address::{default_port, parse_address};
+use super::extension::{Extension, Task};
 use super::log::Log;
 use super::redirect::Redirect;
-#[doc(hidden)]
-pub use super::tcp_port::TcpPort;
+use super::tcp_port::TcpPort;
 use crate::backend::BackendResult;
 use crate::certificates::Origin;
 use crate::error::with_address;
@@ -25,11 +26,6 @@ use crate::{
     Backend, BonsaiListenConfig, CustomServer, NoBackend, Result, Server, TcpService,
     control_socket,
 };
-#[cfg(feature = "cluster")]
-use crate::{cluster::Cluster, startup::StartupEndpoint};
-
-/// The default client port.
-const PORT: u16 = 5645;
 
 /// Serves clients until the process is stopped.
 #[derive(Args, Debug)]
@@ -66,31 +62,6 @@ pub struct Serve<B: Backend = NoBackend> {
     backend: PhantomData<B>,
 }
 
-/// The part of `serve` that crates above the server provide: the JSON API, the console, metrics and scheduled backups.
-#[doc(hidden)]
-#[async_trait]
-pub trait Extension: std::fmt::Debug + Send + Sync {
-    /// Runs before the listeners start. Returns the service for connections that the application declines, and a task that
-    /// runs beside the listeners.
-    async fn start(&self, serve: &Serve, server: &Server)
-    -> Result<(Arc<dyn AnyTcpService>, Task)>;
-
-    /// Returns the service for HTTP and HTTPS while a cluster node opens, and the extension's own endpoints.
-    #[cfg(feature = "cluster")]
-    fn while_opening(
-        &self,
-        storage: &bonsaidb_local::AsyncStorage,
-        cluster: &Arc<Cluster>,
-    ) -> Option<(Arc<dyn AnyTcpService>, Vec<StartupEndpoint>)> {
-        let _ = (storage, cluster);
-        None
-    }
-}
-
-/// A task that ends at shutdown. Its error stops the server.
-#[doc(hidden)]
-pub type Task = std::pin::Pin<Box<dyn Future<Output = Result<()>> + Send>>;
-
 /// The application's service, followed by the one for the connections that it declines.
 struct Chain(Arc<dyn AnyTcpService>, Arc<dyn AnyTcpService>);
 
@@ -122,23 +93,6 @@ fn parse_domain(text: &str) -> Result<String, String> {
         );
     }
     Ok(text.to_owned())
-}
-
-/// Parses `HOST:PORT`, and resolves the host.
-#[doc(hidden)]
-pub fn parse_address(text: &str) -> Result<SocketAddr, String> {
-    let has_port = text
-        .rsplit_once(':')
-        .is_some_and(|(_, port)| port.parse::<u16>().is_ok());
-    if !has_port {
-        return Err("expected a host and its port, as in localhost:5645".to_owned());
-    }
-    let found = text.to_socket_addrs().map_err(|error| error.to_string())?;
-    // Prefer IPv4: older clients try nothing else.
-    let found = found.collect::<Vec<_>>();
-    let address = found.iter().find(|address| address.is_ipv4());
-    let address = address.or(found.first()).copied();
-    address.ok_or_else(|| "this host has no address".to_owned())
 }
 
 impl<B: Backend> Serve<B> {
@@ -356,17 +310,6 @@ async fn listen_https(
     }
 }
 
-/// Returns the default client port, which differs between nodes on one machine.
-#[cfg_attr(not(feature = "cluster"), allow(unused_variables))]
-#[doc(hidden)]
-pub fn default_port(server: &Server) -> u16 {
-    #[cfg(feature = "cluster")]
-    if let Some(node) = server.state().cluster.node() {
-        return crate::cluster::addresses::client_port(&node.address());
-    }
-    PORT
-}
-
 /// Opens the control socket. With an external vault key, the folder alone must not give access to data, so no clients are admitted.
 fn open_control_socket(server: &Server) {
     let state = server.state();
@@ -405,17 +348,4 @@ async fn close_control_socket(server: &Server) -> Result<()> {
         control_socket::remove(server.path());
     }
     Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn hosts_may_have_names() {
-        let address = parse_address("localhost:5645").unwrap();
-        assert!(address.ip().is_loopback() && address.port() == 5645);
-        assert!(parse_address("[::1]:80").unwrap().is_ipv6());
-        assert!(parse_address("localhost").unwrap_err().contains("port"));
-    }
 }

@@ -2,9 +2,9 @@
 //! choice of how a retry is deduplicated.
 
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
-use bonsaidb_core::connection::{Bookmark, HasSession};
+use bonsaidb_core::connection::HasSession;
 use bonsaidb_core::internal::request::write::WriteToken;
-use bonsaidb_core::internal::request::{Effect, Needs, Request, RequestContext, Scope};
+use bonsaidb_core::internal::request::{Bookmark, Effect, Needs, Request, RequestContext, Scope};
 use bonsaidb_core::{Error, networking};
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_wire::{Control, Envelope, Fault, WriteNumber, decode, encode};

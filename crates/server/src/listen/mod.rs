@@ -48,7 +48,7 @@ impl Default for BonsaiListenConfig {
     }
 }
 
-bonsaidb_core::impl_from! {
+bonsaidb_core::internal::impl_from! {
     for BonsaiListenConfig:
     |port: u16| Self::default().port(port);
     |address: SocketAddr| Self { address, ..Self::default() };

@@ -207,7 +207,7 @@ impl<B: Backend> HasSession for CustomServer<B> {
     }
 }
 
-bonsaidb_core::impl_from! { for Storage:
+bonsaidb_core::internal::impl_from! { for Storage:
     [B: Backend] |server: CustomServer<B>| server.handle.storage.into_blocking();
     [B: Backend] |server: &CustomServer<B>| server.handle.storage.to_blocking();
 }

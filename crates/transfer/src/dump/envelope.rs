@@ -14,12 +14,12 @@ use std::collections::BTreeSet;
 
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
 use bonsaidb_core::internal::catalog::unknown_fields::FindUnknownFields;
+use bonsaidb_core::internal::catalog::{FromJson, JsonDocuments, versions};
 use bonsaidb_core::internal::support::hex;
-use bonsaidb_core::internal::value::json;
 use bonsaidb_core::internal::value::json::Json;
+use bonsaidb_core::internal::value::{is_marked, json};
 use bonsaidb_core::key::KeyLayout;
-use bonsaidb_core::schema::json::{FromJson, JsonDocuments};
-use bonsaidb_core::schema::{CollectionName, Schematic, versions};
+use bonsaidb_core::schema::{CollectionName, Schematic};
 use bonsaidb_core::serialization::{self, Value};
 use bonsaidb_core::{Error, Result};
 
@@ -237,7 +237,7 @@ impl EnvelopeWriter {
             let doc = json::value_to_string(&value)?;
             // Unmarked Pot has the compact forms of types, and a `RawValue` is stored as a struct. Their JSON differs from the type's.
             is_exact = self.has_default_format
-                && serialization::is_marked(body)
+                && is_marked(body)
                 && !doc.contains("$serde_json::private::");
             line.extend(format!(r#","doc":{doc}"#).bytes());
         }

@@ -135,7 +135,7 @@ impl Iterator for Dump {
     }
 }
 
-bonsaidb_core::debug_fields!(self => Dump { collections_left: self.scans.len() });
+bonsaidb_core::internal::debug_fields!(self => Dump { collections_left: self.scans.len() });
 
 impl Scan {
     fn write(&mut self, page: &Page, lines: &mut Vec<u8>) -> Result<()> {

@@ -186,7 +186,7 @@ impl<'a> Export<'a> {
     }
 }
 
-bonsaidb_core::debug_fields!(self => Export<'_> { manifest: self.manifest });
+bonsaidb_core::internal::debug_fields!(self => Export<'_> { manifest: self.manifest });
 
 impl Exported {
     fn new(name: String, input: &Input<'_>) -> Self {

@@ -18,10 +18,10 @@ mod options;
 mod pipeline;
 mod references;
 #[doc(hidden)]
-pub mod remote;
+pub(crate) mod remote;
 mod source;
 #[cfg(feature = "sqlite")]
-mod sqlite;
+pub(crate) mod sqlite;
 
 pub use self::commit::Existing;
 pub use self::csv::Csv;
@@ -29,9 +29,6 @@ pub use self::json_lines::JsonLines;
 pub use self::mongodb::ExtendedJson;
 pub use self::options::Import;
 pub use self::source::{Column, Description, Role, Row, Source};
-#[cfg(feature = "sqlite")]
-#[doc(hidden)]
-pub use self::sqlite::SqlitePlan;
 #[cfg(feature = "sqlite")]
 pub use self::sqlite::{SqliteFile, SqliteReport, SqliteTable};
 pub use crate::report::Report;

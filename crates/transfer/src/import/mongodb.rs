@@ -4,8 +4,8 @@
 use std::io::Read;
 
 use bonsaidb_core::internal::value::json::{Json, value_to_string};
+use bonsaidb_core::internal::value::time_text::date_time_text;
 use bonsaidb_core::key::KeyLayout;
-use bonsaidb_core::key::time::text::date_time_text;
 use bonsaidb_core::serialization::Value;
 use data_encoding::BASE64;
 

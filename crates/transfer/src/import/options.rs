@@ -15,16 +15,14 @@ use super::source::{Role, Source};
 use crate::report::Report;
 use crate::{Error, Result};
 
-/// An import into one collection.
+/// An import into one collection. The database is any blocking handle, embedded or remote.
 ///
 /// ```no_run
-/// # use bonsaidb_core::connection::HasSchema;
-/// # use bonsaidb_core::internal::request::Service;
 /// use std::fs::File;
 ///
 /// use bonsaidb_transfer::import::{Csv, Import};
 ///
-/// # fn example(db: impl Service + HasSchema) -> bonsaidb_transfer::Result<()> {
+/// # fn example(db: bonsaidb_local::Database) -> bonsaidb_transfer::Result<()> {
 /// let mut rows = Csv::new("notes.csv", File::open("notes.csv")?)?;
 /// let report = Import::new().rename("colour", "color").resume().run(&mut rows, &db, "notes")?;
 /// println!("{} notes are stored", report.stored);
@@ -46,7 +44,7 @@ impl Import {
         Self::default()
     }
 
-    bonsaidb_core::setters! {
+    bonsaidb_core::internal::setters! {
         /// Sets the action for rows whose id exists.
         pub fn existing(action: Existing) { settings.existing = action }
         /// Assigns new ids, except for natural ones. This breaks references to the old ids.

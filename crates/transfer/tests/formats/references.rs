@@ -8,7 +8,8 @@ use bonsaidb_core::permissions::{Permissions, Statement};
 use bonsaidb_core::schema::{Collection, Schema};
 use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_local::Database;
-use bonsaidb_transfer::import::{Csv, Import, SqliteFile, remote};
+use bonsaidb_transfer::import::{Csv, Import, SqliteFile};
+use bonsaidb_transfer::internal::remote;
 use serde::{Deserialize, Serialize};
 
 use super::support::{File, all, database, import};

@@ -12,7 +12,8 @@ use bonsaidb_core::schema::Schematic;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_local::{Database, Storage};
 use bonsaidb_transfer::Result;
-use bonsaidb_transfer::import::{Csv, Import, Report, remote};
+use bonsaidb_transfer::import::{Csv, Import, Report};
+use bonsaidb_transfer::internal::remote;
 
 use crate::support::{Note, all, fails, open, run};
 

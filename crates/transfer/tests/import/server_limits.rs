@@ -2,8 +2,8 @@
 
 use std::ops::ControlFlow;
 
-use bonsaidb_transfer::import::remote::{self, LineOptions};
 use bonsaidb_transfer::import::{Csv, Existing, Import};
+use bonsaidb_transfer::internal::remote::{self, LineOptions};
 
 use crate::support::{Note, fails, open};
 

@@ -86,7 +86,7 @@ impl UdpPoller for Writable {
     }
 }
 
-bonsaidb_core::debug_fields!(self => Writable { socket: self.socket });
+bonsaidb_core::internal::debug_fields!(self => Writable { socket: self.socket });
 
 #[cfg(test)]
 mod tests {

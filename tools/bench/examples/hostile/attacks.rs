@@ -12,7 +12,7 @@ use bonsaidb::core::internal::request::Request::{Get, GetMultiple};
 use bonsaidb::core::keyvalue::{Command, KeyOperation, KeyTransaction};
 use bonsaidb::core::schema::Collection;
 use bonsaidb::core::transaction::Transaction;
-use bonsaidb_http::gateway::{Method, Request};
+use bonsaidb_http::internal::gateway::{Method, Request};
 use bonsaidb_wire::{Control, Login, encode};
 use tokio::time::sleep;
 

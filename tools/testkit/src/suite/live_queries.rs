@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use bonsaidb_core::Error;
-use bonsaidb_core::find::{FilterWatch, Findable};
+use bonsaidb_core::find::Findable;
+use bonsaidb_core::internal::typed::FilterWatch;
 use bonsaidb_core::permissions::Permissions;
 use bonsaidb_core::schema::SerializedCollection;
 use bonsaidb_macros::twin;

@@ -1,7 +1,8 @@
 //! Conformance tests of document versions and their migration.
 
 use bonsaidb_core::Error;
-use bonsaidb_core::schema::{SerializedCollection, versions};
+use bonsaidb_core::internal::catalog::versions;
+use bonsaidb_core::schema::SerializedCollection;
 use bonsaidb_core::transaction::Transaction;
 use bonsaidb_macros::twin;
 

@@ -9,9 +9,10 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
-use bonsaidb_http::gateway::{Method, NDJSON, Problem, Request};
-use bonsaidb_transfer::import::remote::MEDIA_TYPE;
+use bonsaidb_http::Problem;
+use bonsaidb_http::internal::gateway::{Method, NDJSON, Request};
 use bonsaidb_transfer::import::{self, Csv, ExtendedJson, JsonLines, Report, Source};
+use bonsaidb_transfer::internal::remote::MEDIA_TYPE;
 use bonsaidb_transfer::{self as transfer, Error};
 use clap::{Args, ValueEnum};
 use indicatif::HumanCount;

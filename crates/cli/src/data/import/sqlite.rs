@@ -3,8 +3,9 @@
 use std::path::Path;
 
 use anyhow::{Context, Result};
-use bonsaidb_http::gateway::{Method, Request};
-use bonsaidb_transfer::import::{Source, SqliteFile, SqlitePlan, SqliteTable, remote};
+use bonsaidb_http::internal::gateway::{Method, Request};
+use bonsaidb_transfer::import::{Source, SqliteFile, SqliteTable};
+use bonsaidb_transfer::internal::{SqlitePlan, remote};
 use serde_json::Value;
 
 use super::{Import, explain, forward, send};

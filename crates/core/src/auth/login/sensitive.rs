@@ -22,7 +22,7 @@ pub struct SensitiveString(pub String);
 #[serde(transparent)]
 pub struct SensitiveBytes(pub Bytes);
 
-crate::impl_from! { for SensitiveString:
+crate::support::impl_from! { for SensitiveString:
     |text: String| Self(text);
     |text: &str| Self(text.to_owned());
 }

@@ -63,7 +63,7 @@ pub enum ActionNameList {
     All,
 }
 
-crate::impl_from! { for ActionNameList:
+crate::support::impl_from! { for ActionNameList:
     [T: Action] |action: T| Self::List(vec![action.name()]);
     [T: Action] |actions: Vec<T>| Self::List(actions.iter().map(Action::name).collect());
 }

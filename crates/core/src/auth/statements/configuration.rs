@@ -34,7 +34,7 @@ impl Configuration {
     }
 }
 
-crate::impl_from! { for Configuration:
+crate::support::impl_from! { for Configuration:
     |value: u64| Self::Unsigned(value);
     |value: i64| Self::Signed(value);
     |text: String| Self::String(text);

@@ -100,7 +100,7 @@ impl Display for Identifier<'_> {
     }
 }
 
-crate::impl_from! { for Identifier<'a>:
+crate::support::impl_from! { for Identifier<'a>:
     ['a] |value: u64| Self::Integer(value);
     ['a] |text: &'a str| Self::String(Cow::Borrowed(text));
     ['a] |text: &'a String| Self::String(Cow::Borrowed(text));

@@ -60,7 +60,7 @@ impl<'a> IntoIterator for ResourceName<'a> {
     }
 }
 
-crate::impl_from! { for ResourceName<'a>:
+crate::support::impl_from! { for ResourceName<'a>:
     ['a] |segments: &[Identifier<'a>]| Self(segments.to_vec());
     ['a] |name: &'a str| Self::named(name);
     ['a] |name: u64| Self::named(name);

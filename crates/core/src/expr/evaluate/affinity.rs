@@ -10,8 +10,8 @@ use super::dynamic::{self, TEXT, TIME};
 use super::{Column, Evaluator};
 use crate::expr::syntax::{Comparison, DisplayPath};
 use crate::value::key::decimal;
-use crate::value::key::time::text::{NANOS_PER_SECOND, parse_date_time, parse_instant};
 use crate::value::serialization::Value;
+use crate::value::time_text::{NANOS_PER_SECOND, parse_date_time, parse_instant};
 use crate::{Error, Result};
 
 /// The most decimal places, as in a key.

@@ -16,7 +16,8 @@ use super::trace::{Fuel, Trace};
 use super::{Column, Predicate, RangeTest, Source};
 use crate::expr::reflect::{Shape, Type};
 use crate::expr::syntax::{Comparison, Filter, Literal, SEGMENTS_MAX, Segment, Test};
-use crate::value::key::{KeyKind, KeyLayout, prefix_end};
+use crate::value::key::{KeyKind, KeyLayout};
+use crate::value::prefix_end;
 use crate::value::serialization::Value;
 use crate::{Error, Result};
 

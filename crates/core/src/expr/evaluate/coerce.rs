@@ -9,9 +9,9 @@ use super::errors::refused;
 use super::ranges::{KeyRange, point};
 use super::trace::Trace;
 use crate::expr::syntax::{Comparison, Literal, Number};
-use crate::value::key::time::text;
 use crate::value::key::{KeyKind, KeyLayout};
 use crate::value::serialization::Value;
+use crate::value::time_text;
 use crate::{Error, Result};
 
 /// The size limit of a constant that is a struct or list. Its serde value takes many times that.
@@ -93,7 +93,7 @@ impl Column {
         self.require_canonical_constant(&value)?;
         let position = self.position(&value);
         if !self.is_key() {
-            if let Some(nanos) = value.as_str().and_then(text::parse_timestamp)
+            if let Some(nanos) = value.as_str().and_then(time_text::parse_timestamp)
                 && self.traces().allow(Trace::is_time)
             {
                 let mut key = Vec::new();
@@ -292,8 +292,8 @@ impl Column {
             .layout()
             .filter(|layout| matches!(layout, KeyLayout::Date | KeyLayout::DateTime))?;
         let (seconds, nanos) =
-            text::parse_instant(written).or_else(|| text::parse_date_time(written))?;
-        let utc = text::date_time_text(seconds, nanos);
+            time_text::parse_instant(written).or_else(|| time_text::parse_date_time(written))?;
+        let utc = time_text::date_time_text(seconds, nanos);
         Some(
             match utc.split_once('T').filter(|_| layout == KeyLayout::Date) {
                 Some((date, "00:00:00")) => self.by_layout(&date.into(), &layout).map(Position::At),
@@ -307,13 +307,17 @@ impl Column {
         let written = value.as_str()?;
         let (time, unit) = match *layout {
             KeyLayout::SystemTime | KeyLayout::Timestamp => {
-                return (text::parse_timestamp(written)? < 0).then_some(Ok(Position::BelowAll));
+                return (time_text::parse_timestamp(written)? < 0)
+                    .then_some(Ok(Position::BelowAll));
             }
             KeyLayout::Units {
                 nanos,
                 epoch: Some(epoch),
-            } => (text::parse_timestamp(written)? - i128::from(epoch), nanos),
-            KeyLayout::Units { nanos, epoch: None } => (text::parse_duration(written)?, nanos),
+            } => (
+                time_text::parse_timestamp(written)? - i128::from(epoch),
+                nanos,
+            ),
+            KeyLayout::Units { nanos, epoch: None } => (time_text::parse_duration(written)?, nanos),
             _ => return None,
         };
         (time.checked_rem(unit.into())? != 0)

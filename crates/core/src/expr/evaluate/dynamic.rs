@@ -7,8 +7,8 @@ use std::cmp::Ordering;
 
 use crate::expr::syntax::{Comparison, Segment};
 use crate::value::key::append_field;
-use crate::value::key::time::text::NANOS_PER_SECOND;
 use crate::value::serialization::Value;
+use crate::value::time_text::NANOS_PER_SECOND;
 
 pub(super) const NULL: u8 = 0;
 pub(super) const SOME: u8 = 1;

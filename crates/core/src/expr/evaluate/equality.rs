@@ -13,8 +13,8 @@ use super::trace::Trace;
 use super::{Column, dynamic};
 use crate::expr::reflect::Shape;
 use crate::expr::syntax::{DisplayPath, Number};
-use crate::value::key::time::text::parse_instant;
 use crate::value::serialization::Value;
+use crate::value::time_text::parse_instant;
 use crate::{Error, Result};
 
 /// The most suspects of one value that are tried one by one. Each takes several passes over the value.

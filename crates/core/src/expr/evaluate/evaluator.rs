@@ -28,7 +28,7 @@ pub(crate) struct Source {
     pub is_plain: OnceLock<bool>,
 }
 
-crate::debug_fields!(self => Source { id_layout: self.id_layout, version: self.version });
+crate::support::debug_fields!(self => Source { id_layout: self.id_layout, version: self.version });
 
 impl Source {
     pub fn format(&self) -> Option<Format> {

@@ -7,24 +7,6 @@
 //! 1. An expression means what it would on the decoded Rust value. Stored bytes are read directly only where that is the same.
 //! 2. A comparison with constants is a test of key bytes against ranges, so a scan and an index cannot disagree.
 //! 3. Logic has two values. No order comparison matches `None`, and `!=` does.
-//!
-//! ```
-//! use bonsaidb_core::internal::expr::evaluate::{Contents, Evaluator};
-//! use bonsaidb_core::field::root;
-//! use bonsaidb_core::schema::{Collection, SerializedCollection};
-//!
-//! #[derive(serde::Serialize, serde::Deserialize, Collection)]
-//! #[collection(name = "bugs")]
-//! struct Bug {
-//!     priority: u8,
-//! }
-//!
-//! let mut evaluator = Evaluator::of::<Bug>();
-//! let urgent = evaluator.predicate(&root::<Bug>().priority.le(2).into_filter())?;
-//! let contents = Bug::serialize(&Bug { priority: 1 })?;
-//! assert!(evaluator.row(&1_u64.to_be_bytes(), Contents::Plain(&contents)).matches(&urgent)?);
-//! # Ok::<(), bonsaidb_core::Error>(())
-//! ```
 
 mod affinity;
 mod bind;

@@ -27,6 +27,7 @@ impl Filter {
     /// # Errors
     ///
     /// [`Error::LimitExceeded`].
+    #[doc(hidden)]
     pub fn check(&self) -> Result<()> {
         self.parts(DEPTH_MAX)
             .map(drop)

@@ -3,14 +3,6 @@
 //! [Typed paths](crate::field) build them, and an [evaluator](crate::expr::evaluate) binds them to a collection. With the feature `json`,
 //! they are also parsed from text, such as `status == "Open" && labels.contains("ui")`. The guide `docs/guide/filters.md` in the
 //! repository has the syntax and the meaning.
-//!
-//! ```
-//! use bonsaidb_core::internal::expr::syntax::{Comparison, Filter, Literal, Test};
-//!
-//! let urgent = Filter::Field(vec!["priority".into()], Test::Compare(Comparison::Less, Literal::of(&3)));
-//! let unlabeled = !Filter::Field(vec!["labels".into()], Test::Contains(Literal::of("ui")));
-//! assert_eq!((urgent & unlabeled).to_string(), r#"priority < 3 && !(labels.contains("ui"))"#);
-//! ```
 
 mod display;
 #[cfg(feature = "json")]
@@ -34,7 +26,20 @@ pub use self::parse::{ParseError, parse_paths};
 pub use self::update::{Change, Edit, Update};
 pub use crate::expr::path::{DisplayPath, Path, Segment};
 
-/// A condition on a document. `&`, `|` and `!` combine filters, and keep the tree within [`DEPTH_MAX`].
+/// A condition on a document that the compiler has not checked. `&`, `|` and `!` combine filters.
+///
+/// It is made from a typed [`Condition`](crate::field::Condition), or with the feature `json` parsed from text.
+/// [`Find::matching`](crate::find::Find::matching) takes it, and the database checks it when the query runs.
+///
+/// ```
+/// use bonsaidb_core::find::{Filter, Order};
+///
+/// let urgent: Filter = "priority < 3".parse()?;
+/// let unlabeled = !r#"labels.contains("ui")"#.parse::<Filter>()?;
+/// assert_eq!((urgent & unlabeled).to_string(), r#"priority < 3 && !(labels.contains("ui"))"#);
+/// assert!(Order::parse_list("-votes")?[0].descending);
+/// # Ok::<_, bonsaidb_core::find::ParseError>(())
+/// ```
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Filter {
@@ -45,8 +50,10 @@ pub enum Filter {
     /// A negation.
     Not(#[serde(deserialize_with = "limits::nested")] Box<Self>),
     /// The value at a path passes a test. The empty path is the document itself.
+    #[doc(hidden)]
     Field(#[serde(deserialize_with = "limits::list")] Path, Test),
     /// The remains of a filter that exceeded a limit while it was built, with the reason. Binding refuses it.
+    #[doc(hidden)]
     Invalid(String),
 }
 
@@ -84,7 +91,7 @@ pub enum Comparison {
     GreaterOrEqual,
 }
 
-/// A sort key.
+/// A sort key that the compiler has not checked, for [`Find::ordered`](crate::find::Find::ordered).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Order {
     /// The value to sort by.

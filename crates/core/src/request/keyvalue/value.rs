@@ -99,7 +99,7 @@ impl Value {
     }
 }
 
-crate::impl_from! { for Value:
+crate::support::impl_from! { for Value:
     |number: Numeric| Self::Numeric(number);
     |number: u64| Self::Numeric(number.into());
     |number: i64| Self::Numeric(number.into());

@@ -71,4 +71,4 @@ impl<T, F: FnMut(&T) -> bool> futures_core::Stream for Filtered<AsyncStream<T>, 
     }
 }
 
-crate::debug_fields!([S: Debug, F] self => Filtered<S, F> { stream: self.stream });
+crate::support::debug_fields!([S: Debug, F] self => Filtered<S, F> { stream: self.stream });

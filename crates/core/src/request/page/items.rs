@@ -183,7 +183,7 @@ impl<T> Items<T> {
     }
 }
 
-crate::debug_fields!([T] self => Items<T> {
+crate::support::debug_fields!([T] self => Items<T> {
     mappings: self.cursor.mappings.len(),
     documents: self.cursor.documents.len(),
     token: self.token(),

@@ -28,17 +28,12 @@
 //! }
 //! ```
 
-#[doc(hidden)]
-pub mod declaration;
+mod membership;
 mod permissions;
-mod validators;
-mod write;
+pub(crate) mod validators;
+pub(crate) mod write;
 
-pub use self::declaration::Membership;
+pub use self::membership::Membership;
 pub(crate) use self::permissions::remove_bypassed;
 pub use self::permissions::{AccessAction, Audience, is_operator, statements};
-#[doc(hidden)]
-pub use self::validators::Validators;
 pub use self::write::Write;
-#[doc(hidden)]
-pub use self::write::WriteHost;

@@ -36,7 +36,10 @@ pub struct Write<'a> {
     host: &'a mut dyn WriteHost,
 }
 
-crate::debug_fields!(['a] self => Write<'a> { identity: self.host.identity(), id: self.host.id() });
+crate::support::debug_fields!(['a] self => Write<'a> {
+    identity: self.host.identity(),
+    id: self.host.id(),
+});
 
 impl<'a> Write<'a> {
     #[doc(hidden)]

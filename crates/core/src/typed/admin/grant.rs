@@ -1,4 +1,4 @@
-//! Permission provenance: the statements, groups and roles that grant a user a permission.
+//! The permissions that groups grant, and their provenance: the statements, groups and roles behind a user's permission.
 
 use bonsaidb_macros::twin;
 
@@ -8,6 +8,7 @@ use crate::typed::admin::{PermissionGroup, Role, User};
 #[cfg(feature = "async")]
 use crate::typed::connection::AsyncConnection;
 use crate::typed::connection::Connection;
+use crate::typed::document::CollectionDocument;
 use crate::typed::schema::SerializedCollection;
 
 /// A statement that grants a user a permission, and its source.
@@ -58,4 +59,17 @@ impl User {
         }
         Ok(grants)
     }
+}
+
+/// Returns the permissions of a login with these groups.
+pub fn permissions_of(
+    groups: &[CollectionDocument<PermissionGroup>],
+    inherited: &Permissions,
+) -> Permissions {
+    let granted = groups.iter().flat_map(|group| &group.contents.statements);
+    let mut statements = granted.cloned().collect::<Vec<_>>();
+    statements.append(&mut inherited.clone().into());
+    #[cfg(feature = "access")]
+    crate::typed::access::remove_bypassed(&mut statements);
+    statements.into()
 }

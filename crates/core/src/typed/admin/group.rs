@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use crate::Result;
 use crate::auth::statements::{Permissions, Statement};
 use crate::define_basic_unique_mapped_view;
+use crate::typed::admin::grant::permissions_of;
 #[cfg(feature = "async")]
 use crate::typed::connection::AsyncConnection;
 use crate::typed::connection::Connection;
@@ -50,20 +51,6 @@ pub(crate) async fn merged_permissions_async<C: AsyncConnection>(
     ids.dedup();
     let groups = PermissionGroup::get_multiple_async(&ids, admin).await?;
     Ok(permissions_of(&groups, inherited))
-}
-
-/// Returns the permissions of a login with these groups.
-#[doc(hidden)]
-pub fn permissions_of(
-    groups: &[CollectionDocument<PermissionGroup>],
-    inherited: &Permissions,
-) -> Permissions {
-    let granted = groups.iter().flat_map(|group| &group.contents.statements);
-    let mut statements = granted.cloned().collect::<Vec<_>>();
-    statements.append(&mut inherited.clone().into());
-    #[cfg(feature = "access")]
-    crate::typed::access::remove_bypassed(&mut statements);
-    statements.into()
 }
 
 impl NamedCollection for PermissionGroup {

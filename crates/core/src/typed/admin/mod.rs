@@ -34,7 +34,7 @@
 
 pub mod authentication_token;
 pub mod database;
-mod grant;
+pub(crate) mod grant;
 pub mod group;
 mod identity;
 mod resource_id;

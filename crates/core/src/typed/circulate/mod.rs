@@ -4,10 +4,10 @@
 //! [`pubsub`](crate::pubsub). A program can also create a relay without a database.
 
 mod message;
-mod queue;
+pub(crate) mod queue;
 mod relay;
 
 pub use flume;
 pub use message::{Message, SerializationError};
-pub use queue::{Backlog, Queue};
+pub(crate) use queue::{Backlog, Queue};
 pub use relay::{Relay, Subscriber};

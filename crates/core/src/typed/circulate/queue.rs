@@ -6,7 +6,6 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use super::Message;
 
 /// Both ends of a subscriber's queue. Over its memory limit, it drops the oldest messages.
-#[doc(hidden)] // for clients, whose messages come over a network
 #[derive(Debug)]
 pub struct Queue {
     sender: flume::Sender<Message>,

@@ -13,7 +13,7 @@ use crate::typed::connection::{Connection, List, Range, RangeRef};
 use crate::typed::document::{CollectionHeader, Document, DocumentId, HasHeader, OwnedDocument};
 use crate::typed::schema;
 use crate::typed::schema::SerializedCollection;
-use crate::typed::schema::contents::serialize_for;
+use crate::typed::schema::natural_id::serialize_for;
 use crate::value::key::{IntoPrefixRange, KeyEncoding};
 
 /// Operations on the documents of `Cl`, from [`AsyncConnection::collection`].

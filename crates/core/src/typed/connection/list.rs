@@ -59,7 +59,7 @@ where
         }
     }
 
-    crate::setters! {
+    crate::support::setters! {
         /// Sorts by ascending id.
         pub const fn ascending() { sort = Sort::Ascending }
         /// Sorts by descending id.

@@ -29,12 +29,12 @@ pub use crate::auth::login::{
     SensitiveString, Session, SessionAuthentication, SessionId,
 };
 pub use crate::catalog::{Database, HasSchema};
+pub use crate::request::ReadLevel;
 pub use crate::request::change::ChangesError;
 #[cfg(feature = "async")]
 pub use crate::request::page::AsyncStream;
 pub use crate::request::page::{Filtered, Stream};
 pub use crate::request::query::{AccessPolicy, QueryKey, SerializedQueryKey, Sort};
-pub use crate::request::{Bookmark, ReadLevel};
 pub use crate::value::key::range::{Bound, BoundRef, MaybeOwned, Range, RangeRef};
 pub use changes::Changes;
 pub use collection::Collection;

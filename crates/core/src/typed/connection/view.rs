@@ -164,7 +164,7 @@ where
         ))
     }
 
-    crate::setters! {
+    crate::support::setters! {
         /// Sets the staleness allowed for a lazy view.
         pub const fn with_access_policy(policy: AccessPolicy) { access_policy = policy }
         /// Sorts by ascending key.

@@ -13,7 +13,7 @@ use crate::typed::document::{
     BorrowedDocument, CollectionHeader, DocumentId, HasHeader, Header, OwnedDocument,
 };
 use crate::typed::schema::SerializedCollection;
-use crate::typed::schema::contents::serialize_for;
+use crate::typed::schema::natural_id::serialize_for;
 use crate::{Error, Result};
 
 /// A document of the collection `C`: its header and its contents.

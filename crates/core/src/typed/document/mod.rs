@@ -1,4 +1,4 @@
-//! The public document types, serialized and deserialized. A document consists of an id, a revision and contents.
+//! Documents, serialized and deserialized. A document consists of an id, a revision and contents.
 
 mod collection;
 #[cfg(feature = "access")]

@@ -10,10 +10,11 @@ use crate::expr::syntax::{Edit, Segment, Update};
 #[must_use]
 pub struct Changes<C>(Update, PhantomData<fn(C)>);
 
-crate::debug_fields!([C] self => Changes<C> { changes: self.0.changes });
+crate::support::debug_fields!([C] self => Changes<C> { changes: self.0.changes });
 
 impl<C> Changes<C> {
     /// Returns the untyped update.
+    #[doc(hidden)]
     pub fn into_update(self) -> Update {
         self.0
     }

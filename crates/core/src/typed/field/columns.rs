@@ -56,7 +56,7 @@ pub trait Orders<C> {
 /// A field of a document `C`, with a direction.
 pub struct SortKey<C>(Order, PhantomData<fn(C)>);
 
-crate::debug_fields!([C] self => SortKey<C> { order: self.0 });
+crate::support::debug_fields!([C] self => SortKey<C> { order: self.0 });
 
 impl<C> Clone for SortKey<C> {
     fn clone(&self) -> Self {

@@ -29,8 +29,6 @@
 mod changes;
 mod columns;
 mod condition;
-#[doc(hidden)]
-pub mod derived;
 mod kinds;
 mod operand;
 mod paths;
@@ -42,4 +40,5 @@ pub use self::columns::{AsField, Columns, Orders, SortKey};
 pub use self::condition::{Condition, Element};
 pub use self::kinds::{Contains, Elements, Indexed, List, Map, Numeric, Text};
 pub use self::operand::{Constant, Operand};
-pub use self::paths::{Field, Fields, Root, Static, Variant, path_of, root};
+pub use self::paths::{Field, Fields, Root, Static, Variant, root};
+pub use crate::expr::syntax::{Path, Segment};

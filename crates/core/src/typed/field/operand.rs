@@ -19,6 +19,7 @@ use crate::value::serialization::to_vec;
 )]
 pub trait Constant<T> {
     /// Returns the untyped constant.
+    #[doc(hidden)]
     fn to_literal(&self) -> Literal;
 }
 
@@ -31,6 +32,7 @@ pub trait Constant<T> {
 )]
 pub trait Operand<C, T> {
     /// Returns the untyped test.
+    #[doc(hidden)]
     fn to_test(&self, comparison: Comparison) -> Test;
 }
 

@@ -12,7 +12,7 @@ use std::sync::{Arc, OnceLock, PoisonError, RwLock};
 
 use super::Condition;
 use crate::catalog::Collection;
-use crate::expr::reflect::{Boxed, Type};
+use crate::expr::reflect::Boxed;
 use crate::expr::syntax::{DisplayPath, Path, Segment};
 
 /// A type whose fields or variants have typed paths. Derive it.
@@ -90,7 +90,7 @@ pub struct Field<C, T, P = Static> {
 }
 
 impl<C, T, P: AsRef<[Segment]>> Field<C, T, P> {
-    pub(super) const fn new(path: P) -> Self {
+    pub(crate) const fn new(path: P) -> Self {
         Self {
             segments: path,
             types: PhantomData,
@@ -229,9 +229,4 @@ fn singleton(id: TypeId, build: fn(Static) -> Boxed) -> &'static dyn Any {
     let mut all = ALL.write().unwrap_or_else(PoisonError::into_inner);
     *all.entry(id)
         .or_insert_with(|| Box::leak(build(Static::new(Vec::new()))))
-}
-
-/// Returns the path of a nested field, given by its Rust names. `None` if a type on the way has no [`Fields`].
-pub fn path_of<C: Collection + 'static>(rust_names: &[&str]) -> Option<Path> {
-    crate::expr::evaluate::path_of(Type(C::reflection()?.contents), rust_names)
 }

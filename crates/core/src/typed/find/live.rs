@@ -9,7 +9,8 @@ use bonsaidb_macros::twin;
 
 #[cfg(feature = "async")]
 pub use self::asynchronous::AsyncLiveQuery;
-use super::{FilterWatch, Find};
+use super::Find;
+use super::filter_watch::FilterWatch;
 use crate::request::query::Query;
 #[cfg(feature = "async")]
 use crate::typed::connection::AsyncLowLevelConnection;

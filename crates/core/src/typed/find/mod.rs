@@ -34,17 +34,16 @@
 
 mod aggregate;
 mod builder;
-mod filter_watch;
+pub(crate) mod filter_watch;
 mod functions;
 mod include;
 mod live;
 mod modify;
-mod non_atomic;
+pub(crate) mod non_atomic;
 pub(crate) mod select;
 
 pub use self::aggregate::Grouped;
 pub use self::builder::{Find, Findable};
-pub use self::filter_watch::FilterWatch;
 pub use self::functions::{Aggregates, Function, average, count, max, min, sum};
 #[cfg(feature = "async")]
 pub use self::include::AsyncIncluding;
@@ -52,12 +51,15 @@ pub use self::include::{Includes, Including};
 pub use self::live::LiveQuery;
 pub use self::modify::UpdateFields;
 #[cfg(feature = "async")]
-pub use self::non_atomic::{AsyncNonAtomic, modify_in_batches_async};
-pub use self::non_atomic::{NonAtomic, modify_in_batches};
+pub use self::non_atomic::AsyncNonAtomic;
+pub use self::non_atomic::NonAtomic;
 pub use self::select::{PageToken, ResultPage, Select};
 #[cfg(feature = "async")]
 pub use self::{
     aggregate::AsyncGrouped, builder::AsyncFind, live::AsyncLiveQuery, select::AsyncSelect,
 };
 
+#[cfg(feature = "json")]
+pub use crate::expr::syntax::ParseError;
+pub use crate::expr::syntax::{Filter, Order};
 pub use crate::request::query::{Explanation, SortMethod};

@@ -70,7 +70,7 @@ impl<'a, K: AsyncKeyValue, V: Serialize + Send + Sync> AsyncBuilder<'a, K, V> {
         self
     }
 
-    crate::setters! {
+    crate::support::setters! {
         /// Keeps an existing key's expiration, or its lack of one. This overrides the other expiration options.
         pub const fn keep_existing_expiration() { keep_existing_expiration = true }
         /// Changes nothing unless the key exists. Overrides [`only_if_vacant`](Self::only_if_vacant).

@@ -7,13 +7,14 @@ use std::marker::PhantomData;
 
 use bonsaidb_macros::twin;
 
+use crate::catalog::versions;
 use crate::request::page::{DamagedDocument, Page, Selection};
 use crate::request::write::Transaction;
 #[cfg(feature = "async")]
 use crate::typed::connection::AsyncConnection;
 use crate::typed::connection::{Bound, Connection, Range, Sort};
 use crate::typed::document::{CollectionDocument, DocumentId};
-use crate::typed::schema::{SerializedCollection, versions};
+use crate::typed::schema::SerializedCollection;
 use crate::{Error, Result};
 
 /// The target size of a batch, which bounds memory and the delay for other writers.

@@ -1,18 +1,18 @@
-//! The public API for defining a schema in Rust: its collections of documents, and its views (map/reduce indexes).
+//! The definition of data as Rust types: collections of documents, their indexes and views, and schemas.
+//!
+//! Derive [`Collection`](macro@Collection) for a type, and [`SerializedCollection`] stores and reads its values. A
+//! [`Schema`](macro@Schema) lists the collections of a database. A [`view`] is an index that functions of your own compute.
 
 mod bulk_insert;
-#[doc(hidden)]
-pub mod contents;
 mod entry;
-#[doc(hidden)]
-pub mod index_support;
-pub mod json;
 mod list;
 mod migration;
 mod named;
+pub(crate) mod natural_id;
 mod operations;
-mod serialized;
+mod serialized_collection;
 mod unknown_fields;
+pub mod versions;
 pub mod view;
 
 #[cfg(feature = "async")]
@@ -22,7 +22,7 @@ pub use self::{
 };
 pub use crate::catalog::{
     Collection, CollectionSummary, DefaultSerialization, Schema, SchemaSummary, Schematic, View,
-    ViewSummary, index, reductions, versions,
+    ViewSummary, reductions,
 };
 pub use crate::catalog::{ExpiryTime, Ref, reference_field::Reference};
 pub use crate::error::InsertError;
@@ -37,7 +37,7 @@ pub use entry::{Entry, EntryInsert, EntryUpdate};
 pub use list::List;
 pub use migration::{Migrated, Migration};
 pub use named::NamedCollection;
-pub use serialized::SerializedCollection;
+pub use serialized_collection::SerializedCollection;
 pub use unknown_fields::unknown_fields;
 /// A former name of [`DefaultViewSerialization`].
 #[doc(no_inline)]

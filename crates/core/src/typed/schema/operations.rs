@@ -10,7 +10,7 @@ use crate::typed::connection::AsyncLowLevelConnection;
 use crate::typed::connection::LowLevelConnection;
 use crate::typed::document::{CollectionHeader, DocumentId, Header};
 use crate::typed::schema::SerializedCollection;
-use crate::typed::schema::contents::serialize_for;
+use crate::typed::schema::natural_id::serialize_for;
 use crate::value::key::KeyEncoding;
 
 impl Operation {

@@ -3,12 +3,13 @@
 use bonsaidb_macros::twin;
 
 use crate::catalog::unknown_fields::find;
+use crate::catalog::versions;
 use crate::error::display;
 use crate::request::page::Selection;
 #[cfg(feature = "async")]
 use crate::typed::connection::AsyncConnection;
 use crate::typed::connection::{Connection, Range, Sort};
-use crate::typed::schema::{Schematic, SerializedCollection, versions};
+use crate::typed::schema::{Schematic, SerializedCollection};
 use crate::{Error, Result};
 
 /// The most paths that are listed.

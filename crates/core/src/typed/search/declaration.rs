@@ -76,7 +76,7 @@ pub struct SearchDeclaration<D> {
     documents: PhantomData<fn(D)>,
 }
 
-crate::debug_fields!([D] self => SearchDeclaration<D> { definition: self.definition });
+crate::support::debug_fields!([D] self => SearchDeclaration<D> { definition: self.definition });
 
 impl<D> Default for SearchDeclaration<D> {
     fn default() -> Self {

@@ -26,8 +26,6 @@
 //! # }
 //! ```
 //!
-//! A tool without the program's types sets [`Query::search`](crate::request::query::Query::search), which needs no feature in a client.
-//!
 //! # Syntax
 //!
 //! | text | finds documents with |

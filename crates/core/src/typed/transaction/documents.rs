@@ -10,7 +10,7 @@ use super::AsyncTx;
 use super::Tx;
 use super::workspace::{CollectionWorkspace, Lent};
 use crate::typed::document::{CollectionDocument, DocumentId};
-use crate::typed::schema::contents::{natural_id, serialize_for};
+use crate::typed::schema::natural_id::{natural_id, serialize_for};
 use crate::typed::schema::{CollectionName, SerializedCollection};
 use crate::value::key::KeyEncoding;
 use crate::{Error, Result};

@@ -9,8 +9,8 @@ use std::fmt::{self, Display};
 use serde::{Deserialize, Serialize};
 
 use super::describe::Describer;
-use super::time::text;
 use super::{CompositeKind, KeyDescription, KeyEncoding, KeyKind};
+use crate::value::time_text;
 
 /// The byte layout of a key type.
 ///
@@ -262,7 +262,7 @@ impl Display for KeyLayout {
                 write!(
                     f,
                     "{what} in units of {}",
-                    text::duration(i128::from(*nanos))
+                    time_text::duration(i128::from(*nanos))
                 )
             }
             Self::Other(name) => f.write_str(name),

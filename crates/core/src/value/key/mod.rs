@@ -32,6 +32,8 @@ mod bytes;
 mod composite;
 mod converted;
 pub(crate) mod decimal;
+#[cfg(feature = "compat")]
+mod deprecated;
 pub(crate) mod descending;
 mod describe;
 #[cfg(feature = "compat")]
@@ -44,7 +46,7 @@ mod layout;
 mod lowercase;
 mod non_zero;
 mod option;
-mod prefix;
+pub(crate) mod prefix;
 pub(crate) mod range;
 mod result;
 mod source;
@@ -56,8 +58,6 @@ mod tuple;
 mod unit;
 #[cfg(feature = "uuid")]
 mod uuid;
-#[cfg(feature = "compat")]
-mod v1;
 mod varint;
 
 pub use bonsaidb_macros::Key;
@@ -68,8 +68,11 @@ pub use self::composite::{
 };
 pub(crate) use self::composite::{ByteRange, append_field};
 pub use self::converted::InvalidKey;
-#[doc(hidden)]
-pub use self::descending::append_sort_key;
+#[allow(deprecated)]
+#[cfg(feature = "compat")]
+pub use self::deprecated::{
+    OptionKeyV1, TupleEncodingV1, decode_composite_field, encode_composite_field,
+};
 pub use self::describe::{
     CompositeKeyDescription, CompositeKind, KeyAttibuteValue, KeyDescription, KeyKind, KeyVisitor,
 };
@@ -83,13 +86,8 @@ pub use self::layout::{KeyField, KeyLayout, KeyVariant};
 pub use self::lowercase::{Lowercase, lowercase};
 pub use self::non_zero::NonZeroKeyError;
 pub use self::prefix::IntoPrefixRange;
-#[doc(hidden)]
-pub use self::prefix::prefix_end;
 pub use self::source::ByteSource;
 pub use self::traits::UnknownEnumVariant;
 pub use self::traits::{Key, KeyEncoding, NextValueError};
 pub use self::tuple::CompositeKey;
-#[allow(deprecated)]
-#[cfg(feature = "compat")]
-pub use self::v1::{OptionKeyV1, TupleEncodingV1, decode_composite_field, encode_composite_field};
 pub use self::varint::{VarInt, VariableInteger};

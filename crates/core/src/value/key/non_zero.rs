@@ -21,7 +21,7 @@ pub enum NonZeroKeyError {
     ValueIsZero,
 }
 
-crate::impl_from! { for NonZeroKeyError:
+crate::support::impl_from! { for NonZeroKeyError:
     |_: TryFromSliceError| Self::IncorrectByteLength;
     |_: IncorrectByteLength| Self::IncorrectByteLength;
 }

@@ -2,7 +2,7 @@
 //! borrowed bounds. Both convert from Rust's ranges, such as `1..=5`.
 
 mod maybe_owned;
-mod reference;
+mod range_ref;
 
 use std::ops;
 
@@ -10,7 +10,7 @@ use arc_bytes::serde::Bytes;
 use serde::{Deserialize, Serialize};
 
 pub use self::maybe_owned::MaybeOwned;
-pub use self::reference::{BoundRef, RangeRef};
+pub use self::range_ref::{BoundRef, RangeRef};
 use crate::value::key::{ByteSource, Key, KeyEncoding};
 
 /// A range of values.
@@ -55,7 +55,7 @@ impl<T> Default for Range<T> {
 }
 
 impl<T> Range<T> {
-    crate::setters! {
+    crate::support::setters! {
         /// Makes the range start after `excluded_start`.
         pub fn after(excluded_start: T) { start = Bound::Excluded(excluded_start) }
         /// Makes the range start with `included_start`.
@@ -184,7 +184,7 @@ impl<'a, T: ?Sized> From<Bound<&'a T>> for ops::Bound<&'a T> {
     }
 }
 
-crate::impl_from! { for Range<T>:
+crate::support::impl_from! { for Range<T>:
     [T] |range: ops::Range<T>| Self::default().start_at(range.start).before(range.end);
     [T] |range: ops::RangeFrom<T>| Self::default().start_at(range.start);
     [T] |range: ops::RangeTo<T>| Self::default().before(range.end);

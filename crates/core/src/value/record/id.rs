@@ -186,7 +186,7 @@ impl<const N: usize> TryFrom<[u8; N]> for DocumentId {
     }
 }
 
-crate::impl_from! { for Identifier<'a>:
+crate::support::impl_from! { for Identifier<'a>:
     ['a] |id: DocumentId| Identifier::from(id.to_vec());
     ['a] |id: &'a DocumentId| Identifier::from(&**id);
 }

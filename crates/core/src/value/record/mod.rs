@@ -5,13 +5,13 @@ mod document;
 mod header;
 mod id;
 mod key_id;
+mod named_reference;
 pub mod natural_id_cache;
-mod reference;
 mod revision;
 
 pub use document::{BorrowedDocument, OwnedDocument};
 pub use header::{AnyHeader, CollectionHeader, HasHeader, Header};
 pub use id::{DocumentId, InvalidHexadecimal};
 pub use key_id::KeyId;
-pub use reference::{Nameable, NamedReference};
+pub use named_reference::{Nameable, NamedReference};
 pub use revision::Revision;

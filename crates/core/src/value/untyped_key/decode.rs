@@ -5,13 +5,13 @@
 
 use ordered_varint::{Signed, Unsigned};
 
-use crate::value::key::time::text;
 use crate::value::key::timestamp::Timestamp;
 use crate::value::key::{
     ByteSource, CompositeKeyDecoder, Key, KeyField, KeyKind, KeyLayout, KeyVariant,
     UnknownEnumVariant, decimal, descending, is_fieldless,
 };
 use crate::value::serialization::Value;
+use crate::value::time_text;
 use crate::{Error, Result};
 
 impl KeyLayout {
@@ -52,17 +52,17 @@ impl KeyLayout {
             Self::Uuid => Value::Text(uuid(read::<[u8; 16]>(bytes)?)),
             Self::Duration => {
                 let duration = read::<std::time::Duration>(bytes)?;
-                Value::Text(text::duration(text::nanos(duration)))
+                Value::Text(time_text::duration(time_text::nanos(duration)))
             }
             Self::SystemTime => {
                 // A `Duration` also holds times beyond the range of this platform's `SystemTime`.
                 let since_1970 = read::<std::time::Duration>(bytes)?;
-                Value::Text(text::rfc3339(text::nanos(since_1970)))
+                Value::Text(time_text::rfc3339(time_text::nanos(since_1970)))
             }
             Self::Timestamp => {
                 let Timestamp { seconds, nanos } = read(bytes)?;
-                let seconds = i128::from(seconds) * text::NANOS_PER_SECOND;
-                Value::Text(text::rfc3339(seconds + i128::from(nanos)))
+                let seconds = i128::from(seconds) * time_text::NANOS_PER_SECOND;
+                Value::Text(time_text::rfc3339(seconds + i128::from(nanos)))
             }
             Self::Units { nanos, epoch } => {
                 let units = i128::from(read::<Signed>(bytes)?);
@@ -70,8 +70,8 @@ impl KeyLayout {
                 let time = time.ok_or_else(|| invalid("the time is out of range"))?;
                 Value::Text(match epoch {
                     // Neither is near the limits: a varint has 123 bits, an epoch 64.
-                    Some(epoch) => text::rfc3339(time.saturating_add(i128::from(*epoch))),
-                    None => text::duration(time),
+                    Some(epoch) => time_text::rfc3339(time.saturating_add(i128::from(*epoch))),
+                    None => time_text::duration(time),
                 })
             }
             // The shortest digits of an `f32` are not those of the same number as an `f64`.
@@ -81,10 +81,10 @@ impl KeyLayout {
             Self::Decimal => {
                 Value::Text(decimal::decode(bytes).ok_or_else(|| invalid("not a decimal"))?)
             }
-            Self::Instant => Value::Text(time(bytes, text::date_time_text)? + "Z"),
-            Self::DateTime => Value::Text(time(bytes, text::date_time_text)?),
-            Self::Date => Value::Text(text::date_text(read::<i32>(bytes)?.into())),
-            Self::TimeOfDay => Value::Text(time(bytes, text::time_text)?),
+            Self::Instant => Value::Text(time(bytes, time_text::date_time_text)? + "Z"),
+            Self::DateTime => Value::Text(time(bytes, time_text::date_time_text)?),
+            Self::Date => Value::Text(time_text::date_text(read::<i32>(bytes)?.into())),
+            Self::TimeOfDay => Value::Text(time(bytes, time_text::time_text)?),
             Self::Lowercase => Value::Text(read(bytes)?),
             Self::Descending(field) => {
                 let ascending = descending::decode(bytes, field.length).map_err(invalid)?;

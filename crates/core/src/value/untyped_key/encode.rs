@@ -11,13 +11,13 @@ use serde::de::DeserializeOwned;
 use super::decode::invalid;
 use crate::support::hex;
 use crate::value::key::range::{Bound, Range};
-use crate::value::key::time::text;
 use crate::value::key::timestamp::Timestamp;
 use crate::value::key::{
     CompositeKeyEncoder, KeyEncoding, KeyField, KeyKind, KeyLayout, KeyVariant, VarInt, decimal,
-    descending, is_fieldless, lowercase, prefix_end,
+    descending, is_fieldless, lowercase,
 };
 use crate::value::serialization::Value;
+use crate::value::{prefix_end, time_text};
 use crate::{Error, Result};
 
 /// The text for `None`.
@@ -72,7 +72,7 @@ impl KeyLayout {
                 let text = text_of(value)?;
                 let time = match epoch {
                     Some(epoch) => timestamp(text)?.saturating_sub(i128::from(*epoch)),
-                    None => text::parse_duration(text).ok_or_else(|| self.expected(value))?,
+                    None => time_text::parse_duration(text).ok_or_else(|| self.expected(value))?,
                 };
                 let units = Signed::from(time.div_euclid(i128::from((*nanos).max(1))));
                 encoded(&units)?
@@ -82,16 +82,16 @@ impl KeyLayout {
             Self::Char => encoded(&self.scalar(value, "a", |text| text.parse::<char>().ok())?)?,
             Self::Decimal => self.scalar(value, "12.50", decimal::encode)?,
             Self::Instant => {
-                time(self.scalar(value, "2031-03-20T04:31:47Z", text::parse_instant)?)?
+                time(self.scalar(value, "2031-03-20T04:31:47Z", time_text::parse_instant)?)?
             }
             Self::DateTime => {
-                time(self.scalar(value, "2031-03-20T04:31:47", text::parse_date_time)?)?
+                time(self.scalar(value, "2031-03-20T04:31:47", time_text::parse_date_time)?)?
             }
             Self::Date => {
-                let days = self.scalar(value, "2031-03-20", text::parse_date)?;
+                let days = self.scalar(value, "2031-03-20", time_text::parse_date)?;
                 encoded(&i32::try_from(days).map_err(invalid)?)?
             }
-            Self::TimeOfDay => time(self.scalar(value, "04:31:47", text::parse_time)?)?,
+            Self::TimeOfDay => time(self.scalar(value, "04:31:47", time_text::parse_time)?)?,
             Self::Lowercase => lowercase(text_of(value)?).into_bytes(),
             Self::Descending(field) => {
                 descending::encode(&field_bytes(field, value)?, field.length)
@@ -302,7 +302,7 @@ fn uuid(text: &str) -> Result<[u8; 16]> {
 
 fn timestamp(text: &str) -> Result<i128> {
     let example = "write one like 2031-03-20T04:31:47Z";
-    let nanos = text::parse_timestamp(text);
+    let nanos = time_text::parse_timestamp(text);
     nanos.ok_or_else(|| invalid(format!("`{text}` is not a timestamp: {example}")))
 }
 
@@ -312,13 +312,13 @@ fn time((seconds, nanos): (i128, i128)) -> Result<Vec<u8>> {
 }
 
 fn duration(text: &str) -> Result<Duration> {
-    let nanos = text::parse_duration(text).and_then(|nanos| u128::try_from(nanos).ok());
+    let nanos = time_text::parse_duration(text).and_then(|nanos| u128::try_from(nanos).ok());
     let nanos = nanos.ok_or_else(|| invalid(format!("`{text}` is not a duration, such as 1.5s")));
     from_nanos(nanos?)
 }
 
 fn from_nanos(nanos: u128) -> Result<Duration> {
-    let second = text::NANOS_PER_SECOND.unsigned_abs();
+    let second = time_text::NANOS_PER_SECOND.unsigned_abs();
     let seconds = u64::try_from(nanos / second).map_err(invalid)?;
     let nanos = u32::try_from(nanos % second).map_err(invalid)?;
     Ok(Duration::new(seconds, nanos))

@@ -10,7 +10,7 @@ use std::slice;
 
 use bonsaidb_core::Result;
 use bonsaidb_core::internal::expr::evaluate::{Column, Predicate, Row};
-use bonsaidb_core::key::append_sort_key;
+use bonsaidb_core::internal::value::append_sort_key;
 
 /// The number of signatures beyond which a new one has only its first field. Beyond twice as many it has none, and its predicates
 /// are candidates for every document.

@@ -4,7 +4,7 @@
 use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::connection::{Bound, Range, Sort};
 use bonsaidb_core::internal::request::query::ViewQuery;
-use bonsaidb_core::key::prefix_end;
+use bonsaidb_core::internal::value::prefix_end;
 use bonsaidb_core::schema::view::map::MappedSerializedValue;
 
 use super::Reader;

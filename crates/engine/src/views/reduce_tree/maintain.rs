@@ -12,6 +12,7 @@
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
+use bonsaidb_core::internal::catalog::ViewKind;
 use bonsaidb_core::schema::{ViewName, view};
 use bonsaidb_store::{Database, Direction, Import, Plan, Read, TableId};
 
@@ -317,7 +318,7 @@ impl<'a> TreeMaintainer<'a> {
         };
         self.probe_function(&snapshot)?; // Fail before the scan.
         let is_counted =
-            !self.dirty_log.is_eager && self.reducer.view.kind() == view::ViewKind::CountingIndex;
+            !self.dirty_log.is_eager && self.reducer.view.kind() == ViewKind::CountingIndex;
         let shape = Shape {
             is_counted,
             ..Shape::new()

@@ -6,8 +6,8 @@ use std::{mem, slice};
 use bonsaidb_core as core;
 use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::document::{DocumentId, OwnedDocument, Revision};
+use bonsaidb_core::internal::catalog::versions;
 use bonsaidb_core::permissions::bonsai::DocumentAction;
-use bonsaidb_core::schema::versions;
 use bonsaidb_core::transaction::{Command, Operation, OperationResult};
 use bonsaidb_store::Plan;
 

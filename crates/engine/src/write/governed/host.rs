@@ -1,8 +1,8 @@
 //! The transaction as a validator sees it.
 
-use bonsaidb_core::access::WriteHost;
 use bonsaidb_core::connection::Identity;
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
+use bonsaidb_core::internal::typed::WriteHost;
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::transaction::{Command, Operation};
 use bonsaidb_core::{Error, Result};

@@ -135,7 +135,10 @@ where
     }
 }
 
-bonsaidb_core::debug_fields!([Config: FileLayout, D: AsyncConnection + Clone] self => AsyncBufferedAppend<'_, Config, D> {
-    file: self.file,
-    buffered: self.buffer.bytes.len(),
-});
+bonsaidb_core::internal::debug_fields!(
+    [Config: FileLayout, D: AsyncConnection + Clone]
+    self => AsyncBufferedAppend<'_, Config, D> {
+        file: self.file,
+        buffered: self.buffer.bytes.len(),
+    }
+);

@@ -124,7 +124,10 @@ impl<Config: FileLayout, D: Connection + Clone> Drop for BufferedAppend<'_, Conf
     }
 }
 
-bonsaidb_core::debug_fields!([Config: FileLayout, D: Connection + Clone] self => BufferedAppend<'_, Config, D> {
-    file: self.file,
-    buffered: self.buffer.bytes.len(),
-});
+bonsaidb_core::internal::debug_fields!(
+    [Config: FileLayout, D: Connection + Clone]
+    self => BufferedAppend<'_, Config, D> {
+        file: self.file,
+        buffered: self.buffer.bytes.len(),
+    }
+);

@@ -208,7 +208,10 @@ impl<Database: Clone, Config: FileLayout> Clone for Contents<Database, Config> {
     }
 }
 
-bonsaidb_core::debug_fields!([Database: Clone, Config: FileLayout] self => Contents<Database, Config> {
-    length: self.len(),
-    remaining: self.cursor.remaining(),
-});
+bonsaidb_core::internal::debug_fields!(
+    [Database: Clone, Config: FileLayout]
+    self => Contents<Database, Config> {
+        length: self.len(),
+        remaining: self.cursor.remaining(),
+    }
+);

@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::HasSchema;
 use bonsaidb_files::direct::{Async, Contents};
-use bonsaidb_files::serving::{self, File, STAGING};
+use bonsaidb_files::internal::serving::{self, File, STAGING};
 use bonsaidb_files::{BonsaiFiles, FileConfig};
 use bonsaidb_local::AsyncDatabase;
 use futures_util::TryStreamExt;

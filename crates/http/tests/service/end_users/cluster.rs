@@ -1,6 +1,6 @@
 //! Tests of end users on three nodes.
 
-use bonsaidb_http::SignUpStep;
+use bonsaidb_http::internal::SignUpStep;
 use bonsaidb_local::{RestoreOptions, Storage};
 use bonsaidb_server::cluster::{Mode, Node};
 use bonsaidb_testkit::ports::free_address;

@@ -1,6 +1,6 @@
 //! Tests of sign-ups that are interrupted after each of their commits.
 
-use bonsaidb_http::SignUpStep::{self, Activated, ProfileStored, Reserved};
+use bonsaidb_http::internal::SignUpStep::{self, Activated, ProfileStored, Reserved};
 use tokio::sync::oneshot;
 
 use super::*;

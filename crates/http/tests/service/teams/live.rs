@@ -1,6 +1,6 @@
 //! Tests of live queries under access rules.
 
-use bonsaidb_http::gateway::{Access, Live, respond};
+use bonsaidb_http::internal::gateway::{Access, Live, respond};
 use bonsaidb_local::AsyncStorage;
 
 use super::*;

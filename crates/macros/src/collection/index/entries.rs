@@ -17,7 +17,9 @@ impl Index<'_> {
                 ty = quote!(<#ty as ::core::iter::IntoIterator>::Item);
             }
             if key.is_lower {
-                ty = quote_spanned!(key.field.first.span()=> <#ty as #core::schema::index_support::Lower>::Key);
+                ty = quote_spanned! {key.field.first.span()=>
+                    <#ty as #core::internal::derive_support::index::Lower>::Key
+                };
             }
             if key.is_descending {
                 ty = quote!(::core::cmp::Reverse<#ty>);
@@ -128,7 +130,7 @@ impl Index<'_> {
 /// Applies `lower` and `desc` to a value.
 fn modified(key: &Key, mut value: TokenStream, core: &Path) -> TokenStream {
     if key.is_lower {
-        value = quote!(#core::schema::index_support::Lower::lower(&#value));
+        value = quote!(#core::internal::derive_support::index::Lower::lower(&#value));
     }
     if key.is_descending {
         value = quote!(::core::cmp::Reverse(#value));

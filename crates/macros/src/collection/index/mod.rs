@@ -146,7 +146,10 @@ impl<'a> Index<'a> {
 
     /// The method that describes the index at run time.
     fn declaration(&self, core: &Path) -> TokenStream {
-        let (collection, support) = (&self.collection.ident, quote!(#core::schema::index_support));
+        let (collection, support) = (
+            &self.collection.ident,
+            quote!(#core::internal::derive_support::index),
+        );
         let columns = self.arguments.keys.iter().map(|key| {
         let (names, each, lower, descending) = (key.field.names(), key.is_each, key.is_lower, key.is_descending);
         quote!(#support::DeclaredColumn { names: &[#(#names),*], each: #each, lower: #lower, descending: #descending })
@@ -166,7 +169,7 @@ impl<'a> Index<'a> {
                     value.type_name(),
                     value.field.iter().flat_map(FieldPath::names),
                 );
-                quote!((#core::schema::index::ReductionKind::#kind, &[#(#names),*]))
+                quote!((#core::internal::catalog::index::ReductionKind::#kind, &[#(#names),*]))
             });
         let condition = self.arguments.condition.as_ref().map_or(quote!(None), |closure| quote! {
                 Some(|| {
@@ -252,8 +255,8 @@ impl<'a> Index<'a> {
 
                 #declaration
 
-                fn kind(&self) -> #core::schema::view::ViewKind {
-                    #core::schema::view::ViewKind::#kind
+                fn kind(&self) -> #core::internal::catalog::ViewKind {
+                    #core::internal::catalog::ViewKind::#kind
                 }
 
                 fn version(&self) -> ::core::primitive::u64 {
@@ -284,7 +287,7 @@ impl<'a> Index<'a> {
                     #core::connection::Connection::view::<#view>(database)
                 }
 
-                #core::__if_async! {
+                #core::internal::if_async! {
                     #[doc = #query]
                     #vis fn #function_async<Database: #core::connection::AsyncConnection>(
                         database: &Database,

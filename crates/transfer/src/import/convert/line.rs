@@ -6,8 +6,8 @@
 use std::borrow::Cow;
 
 use bonsaidb_core::Result;
+use bonsaidb_core::internal::catalog::FromJson;
 use bonsaidb_core::internal::value::json::Json;
-use bonsaidb_core::schema::json::FromJson;
 
 use super::types::Types;
 use crate::dump::envelope::Envelope;

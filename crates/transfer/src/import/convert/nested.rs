@@ -1,8 +1,8 @@
 //! The conversion of values at any depth of a foreign JSON document, such as RFC 3339 text for a `SystemTime`.
 
 use bonsaidb_core::Result;
+use bonsaidb_core::internal::catalog::FromJson;
 use bonsaidb_core::internal::value::json::Json;
-use bonsaidb_core::schema::json::FromJson;
 
 use super::form::{Form, Kind};
 use super::types::{Codec, strip_path};

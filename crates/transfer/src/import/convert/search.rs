@@ -4,7 +4,7 @@
 //! have no path. There, a field is tested by putting it first, followed by copies that hold noise: if the error is about a copy, the
 //! value has passed.
 
-use bonsaidb_core::schema::json::FromJson;
+use bonsaidb_core::internal::catalog::FromJson;
 use bonsaidb_core::{Error, Result};
 
 use super::fields::{Field, Object};

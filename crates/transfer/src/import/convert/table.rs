@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use bonsaidb_core::Result;
+use bonsaidb_core::internal::catalog::FromJson;
 use bonsaidb_core::internal::support::hex;
 use bonsaidb_core::internal::value::json::Json;
 use bonsaidb_core::key::{KeyKind, KeyLayout};
-use bonsaidb_core::schema::json::FromJson;
 use bonsaidb_core::serialization::Value;
 
 use super::fields::{Field, Mapping};

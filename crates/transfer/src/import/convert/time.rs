@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use bonsaidb_core::key::time::text::{
+use bonsaidb_core::internal::value::time_text::{
     NANOS_PER_SECOND, date_time_text, parse_date_time, parse_instant, parse_time,
 };
 

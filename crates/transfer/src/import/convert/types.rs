@@ -3,9 +3,9 @@
 use std::cell::Cell;
 
 use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::internal::catalog::{FromJson, JsonDocuments};
 use bonsaidb_core::internal::value::json::{Json, Parsed};
 use bonsaidb_core::key::KeyLayout;
-use bonsaidb_core::schema::json::{FromJson, JsonDocuments};
 use bonsaidb_core::schema::{CollectionName, Schematic};
 
 use bonsaidb_core::{Error, Result};

@@ -8,13 +8,11 @@ use arc_bytes::serde::Bytes;
 
 use crate::catalog::declared_index::{BoundIndex, Declaration};
 use crate::catalog::index::IndexDefinition;
-use crate::catalog::{Schematic, Serialized};
+use crate::catalog::{Schematic, Serialized, ViewKind};
 use crate::support::platform::SYSTEM_TIME_VERSION;
 use crate::typed::document::{BorrowedDocument, Header};
 use crate::typed::schema::reductions::Shape;
-use crate::typed::schema::view::{
-    Error, SerializedView, View, ViewKind, ViewSchema, ViewUpdatePolicy, map,
-};
+use crate::typed::schema::view::{Error, SerializedView, View, ViewSchema, ViewUpdatePolicy, map};
 use crate::typed::schema::{Collection, CollectionName, MapReduce, ViewName};
 use crate::value::key::{ByteSource, Key, KeyDescription, KeyEncoding, KeyLayout};
 

@@ -44,10 +44,10 @@
 mod definition;
 pub mod map;
 mod map_reduce;
-mod serialized;
-mod settings;
+mod serialized_view;
+mod view_schema;
 
-pub use crate::catalog::{Error, Serialized, View, ViewKind, ViewUpdatePolicy};
+pub use crate::catalog::{Error, Serialized, View, ViewUpdatePolicy};
 pub use map_reduce::{CollectionMapReduce, MapReduce, ReduceResult, ViewMapResult};
-pub use serialized::{DefaultViewSerialization, SerializedView};
-pub use settings::ViewSchema;
+pub use serialized_view::{DefaultViewSerialization, SerializedView};
+pub use view_schema::ViewSchema;

@@ -22,7 +22,7 @@ impl CompositeKeyError {
     }
 }
 
-crate::impl_from! { for CompositeKeyError:
+crate::support::impl_from! { for CompositeKeyError:
     |error: TryFromIntError| Self::new(error);
     |error: io::Error| Self::new(error);
 }

@@ -3,8 +3,8 @@
 use std::ops;
 
 use super::append_escaped;
-use crate::value::key::prefix_end;
 use crate::value::key::range::{Bound, Range};
+use crate::value::prefix_end;
 
 /// A half-open range of byte strings. Its bounds need not be valid keys, and `None` lies above all strings.
 pub struct ByteRange {

@@ -20,7 +20,7 @@ pub enum TimeError {
 #[error("the time cannot be represented by the target type")]
 pub struct DeltaNotRepresentable;
 
-crate::impl_from! { for TimeError:
+crate::support::impl_from! { for TimeError:
     |_: DeltaNotRepresentable| Self::DeltaNotRepresentable;
     |_: io::Error| Self::InvalidValue;
 }

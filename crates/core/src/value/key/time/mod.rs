@@ -25,8 +25,6 @@ mod error;
 mod jiff;
 pub mod limited;
 mod standard;
-#[doc(hidden)]
-pub mod text;
 #[cfg(feature = "time")]
 mod time_crate;
 

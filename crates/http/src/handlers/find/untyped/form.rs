@@ -4,7 +4,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::str::FromStr;
 
 use bonsaidb_core::internal::expr::evaluate::Column;
-use bonsaidb_core::key::time::text::parse_time;
+use bonsaidb_core::internal::value::time_text::parse_time;
 use bonsaidb_core::serialization::Value;
 
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -5,10 +5,10 @@
 use std::collections::HashSet;
 
 use bonsaidb_core::Error;
+use bonsaidb_core::internal::catalog::versions;
 use bonsaidb_core::internal::expr::evaluate::Contents;
 use bonsaidb_core::internal::expr::syntax::{Comparison, Literal, Number, Segment, Test};
 use bonsaidb_core::internal::request::query::Projection;
-use bonsaidb_core::schema::versions;
 use bonsaidb_core::serialization::Value;
 
 use super::CollectionQuery;

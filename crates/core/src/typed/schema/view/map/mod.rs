@@ -1,4 +1,4 @@
-//! The public types of a view's index entries (*mappings*), which map functions emit and queries return.
+//! A view's index entries (*mappings*), which map functions emit and queries return.
 
 mod decode;
 

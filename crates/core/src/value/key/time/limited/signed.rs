@@ -3,7 +3,7 @@
 use std::iter::Sum;
 use std::time::Duration;
 
-use crate::value::key::time::text::nanos;
+use crate::value::time_text::nanos;
 
 const NANOS_PER_SECOND: u128 = 1_000_000_000;
 

@@ -14,10 +14,10 @@ use super::resolution::layout;
 use super::{AnyTimestamp, LimitedResolutionDuration, SignedDuration, TimeEpoch, TimeResolution};
 use crate::support::clock;
 use crate::value::key::time::TimeError;
-use crate::value::key::time::text::parse_seconds;
 use crate::value::key::{
     ByteSource, CompositeKind, Key, KeyEncoding, KeyLayout, KeyVisitor, varint,
 };
+use crate::value::time_text::parse_seconds;
 
 /// A timestamp that counts whole units of time since `Epoch`.
 ///

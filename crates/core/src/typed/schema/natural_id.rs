@@ -1,9 +1,6 @@
-//! Write-time validation of documents: that the bytes deserialize as the collection's type, and that a primary key
-//! field in them (the *natural id*) matches the document's id.
+//! Natural ids: the check that a primary key in the contents of a document matches the id under which it is written.
 
-pub use crate::catalog::Decode;
 use crate::typed::document::DocumentId;
-use crate::typed::schema::json::Probe;
 use crate::typed::schema::{CollectionName, SerializedCollection};
 use crate::value::record::natural_id_cache as checked;
 use crate::{Error, Result};
@@ -50,23 +47,3 @@ fn check_natural_id(
         None => bytes,
     }
 }
-
-/// The method of a `&Probe<C>` where `C` is a [`SerializedCollection`].
-pub trait Typed {
-    fn decoder(&self) -> Option<Decode>;
-}
-
-impl<C: SerializedCollection> Typed for Probe<C> {
-    fn decoder(&self) -> Option<Decode> {
-        Some(|bytes| natural_id::<C>(&C::deserialize(bytes)?))
-    }
-}
-
-/// The method of a `&Probe<C>` where documents are bytes.
-pub trait Untyped {
-    fn decoder(&self) -> Option<Decode> {
-        None
-    }
-}
-
-impl<C> Untyped for &Probe<C> {}

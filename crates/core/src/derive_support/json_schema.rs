@@ -4,10 +4,10 @@ use std::borrow::Cow;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 
+use super::Probe;
 use crate::auth::login::{SensitiveBytes, SensitiveString};
-pub use crate::catalog::api::Describe;
+use crate::catalog::Describe;
 use crate::typed::keyvalue::Timestamp;
-use crate::typed::schema::json::Probe;
 use crate::typed::schema::{Collection, Ref, SerializedCollection};
 use crate::value::key::time::limited::{
     LimitedResolutionDuration, LimitedResolutionTimestamp, TimeEpoch, TimeResolution,

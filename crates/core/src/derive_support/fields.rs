@@ -11,10 +11,10 @@ pub use std::primitive::{str, u64, usize};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-pub use super::{Field, Fields, Static, Variant};
 use crate::Result;
 use crate::expr::reflect::{Boxed, Codec, Format, KeyCodec, Nested, has_derived_deserialize};
 pub use crate::expr::reflect::{Level, Member, Reflect, Reflection, Role, Shape, cast, cast_mut};
+pub use crate::typed::field::{Field, Fields, Static, Variant};
 use crate::typed::schema::SerializedCollection;
 use crate::value::key::Key;
 

@@ -7,23 +7,11 @@ use crate::catalog::reference_field::encode;
 use crate::catalog::rules::{Grant, MembershipDefinition, Rules, ScopeField};
 use crate::expr::evaluate::Column;
 use crate::expr::syntax::Segment;
-use crate::typed::schema::{
-    Collection, CollectionName, Name, Ref, Schematic, SerializedCollection, ViewName,
-};
+use crate::typed::access::Membership;
+use crate::typed::schema::{Collection, CollectionName, Name, Ref, Schematic, ViewName};
 use crate::value::key::{Key, KeyDescription};
 use crate::value::record::Revision;
 use crate::{Error, Result};
-
-/// A collection whose documents make users members of scopes. `#[membership(..)]` implements it.
-#[diagnostic::on_unimplemented(
-    message = "`{Self}` is not a collection of memberships",
-    label = "no memberships",
-    note = "name its fields, below `#[derive(Collection)]`: `#[membership(user, team, role)]`"
-)]
-pub trait Membership: SerializedCollection {
-    /// The type of the scope's field.
-    type Scope: for<'k> Key<'k>;
-}
 
 #[diagnostic::on_unimplemented(
     message = "the memberships `{Self}` have no roles",

@@ -9,6 +9,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use transmog::{Format, OwnedDeserializer};
 
+use crate::catalog::versions;
 use crate::request::write::{Operation, OperationResult, Transaction};
 use crate::typed::connection;
 #[cfg(feature = "async")]
@@ -17,11 +18,11 @@ use crate::typed::connection::{Connection, RangeRef};
 #[cfg(feature = "access")]
 use crate::typed::document::read_back;
 use crate::typed::document::{CollectionDocument, Document, DocumentId, OwnedDocuments};
-use crate::typed::schema::contents::serialize_for;
+use crate::typed::schema::natural_id::serialize_for;
 #[cfg(feature = "async")]
 use crate::typed::schema::{AsyncList, AsyncMigration};
 use crate::typed::schema::{
-    Collection, DefaultSerialization, InsertError, List, Migration, bulk_insert, versions,
+    Collection, DefaultSerialization, InsertError, List, Migration, bulk_insert,
 };
 use crate::value::key::{IntoPrefixRange, KeyEncoding};
 use crate::value::serialization::DefaultFormat;

@@ -1,42 +1,27 @@
 //! The construction of a collection's lossless JSON codec from the serde implementations of its document type.
 //!
 //! Tools without the Rust type read and write documents through it. The `Collection` derive supplies it if the contents
-//! implement serde's traits, and the [`Schematic`](crate::schema::Schematic::json_documents) holds it. It requires the
+//! implement serde's traits, and the `Schematic` holds it. It requires the
 //! feature `json`.
-
-use std::marker::PhantomData;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use super::Probe;
 #[cfg(feature = "json")]
 use crate::Error;
 #[cfg(feature = "json")]
 use crate::catalog::ContentsSlot;
-#[cfg(feature = "json")]
-pub use crate::catalog::FromJson;
-pub use crate::catalog::JsonDocuments;
+use crate::catalog::JsonDocuments;
 #[cfg(feature = "json")]
 use crate::typed::document::DocumentId;
 use crate::typed::schema::SerializedCollection;
 #[cfg(feature = "json")]
+use crate::typed::schema::natural_id::natural_id;
+#[cfg(feature = "json")]
 use crate::value::json;
 
-/// A marker for autoref specialization: a method on `&Probe<C>` resolves to [`ByType`] if the contents implement
-/// serde's traits, and otherwise to [`Unknown`].
-#[doc(hidden)]
-#[derive(Debug)]
-pub struct Probe<C>(PhantomData<fn() -> C>);
-
-impl<C> Probe<C> {
-    #[must_use]
-    #[allow(clippy::new_without_default)]
-    pub const fn new() -> Self {
-        Self(PhantomData)
-    }
-}
-
-#[doc(hidden)]
+/// The method of a `&Probe<C>` where the contents implement serde's traits.
 pub trait ByType {
     fn json_documents(&self) -> Option<JsonDocuments>;
 }
@@ -52,7 +37,7 @@ impl<C: SerializedCollection<Contents: Serialize + DeserializeOwned>> ByType for
     }
 }
 
-#[doc(hidden)]
+/// The method of any other `&Probe`.
 pub trait Unknown {
     fn json_documents(&self) -> Option<JsonDocuments> {
         None
@@ -81,6 +66,6 @@ impl<C: SerializedCollection<Contents: Serialize + DeserializeOwned>> ContentsSl
     }
 
     fn natural_id(&self) -> Result<Option<DocumentId>, Error> {
-        super::contents::natural_id::<C>(self.0.as_ref().expect("the slot is filled"))
+        natural_id::<C>(self.0.as_ref().expect("the slot is filled"))
     }
 }

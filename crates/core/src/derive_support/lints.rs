@@ -4,16 +4,11 @@
 //! This is autoref specialization. `check` on a `&&&Probe<T>` resolves to the first trait that applies to `T`: the
 //! expected one, a deprecated one that the derive generates, or [`Fallback`].
 
-use std::marker::PhantomData;
-
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use super::Probe;
 use crate::typed::schema::View;
-
-/// A marker whose methods resolve by the traits that `T` implements.
-#[derive(Debug)]
-pub struct Probe<T>(PhantomData<T>);
 
 /// Expected of collections that are serialized by default.
 pub trait IsSerialized {

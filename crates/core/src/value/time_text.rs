@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+/// The nanoseconds in a second.
 pub const NANOS_PER_SECOND: i128 = 1_000_000_000;
 const SECONDS_PER_DAY: i128 = 24 * 60 * 60;
 const DAYS_IN_400_YEARS: i128 = 146_097;
@@ -149,7 +150,7 @@ fn numbers<const N: usize>(text: &str, separator: char) -> Option<[i128; N]> {
 }
 
 /// Parses seconds with up to nine decimal places into nanoseconds.
-pub(super) fn parse_seconds(text: &str) -> Option<i128> {
+pub(crate) fn parse_seconds(text: &str) -> Option<i128> {
     let (seconds, fraction) = text.split_once('.').unwrap_or((text, "0"));
     let is_number = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
     if !is_number(seconds) || !is_number(fraction) || fraction.len() > 9 {
