@@ -8,6 +8,7 @@ use bonsaidb::core::Error;
 use bonsaidb::core::admin::User;
 use bonsaidb::core::connection::IdentityReference;
 use bonsaidb::core::document::KeyId;
+use bonsaidb::core::internal::request::change::ChangeRequest;
 use bonsaidb::core::internal::request::{Request, Service};
 use bonsaidb::core::permissions::bonsai::{
     encryption_key_resource_name, parse_action_name, parse_resource_name,
@@ -203,11 +204,7 @@ fn check_unsharded_requests(owner: &Database) {
     // It cascades to folders, which clears remarks.
     needs(WRITE, |may| Label::find(&db(may)).delete());
 
-    let feed = |collection| Request::FollowTransactions {
-        after: 0,
-        collection,
-        wait: false,
-    };
+    let feed = |collection| Request::from(ChangeRequest::transactions(0, collection));
     needs(NONE, |may| {
         db(may).call(feed(Some(Label::collection_name())))
     });

@@ -161,7 +161,7 @@ impl HasSchema for BlockingRemoteDatabase {
         };
         Ok(served
             .map(|collection| collection.name.clone())
-            .filter(|name| own.collection_version(name).is_none() && !is_empty(name))
+            .filter(|name| own.collection(name).is_err() && !is_empty(name))
             .collect())
     }
 }

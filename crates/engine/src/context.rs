@@ -10,7 +10,7 @@ use bonsaidb_core::internal::request::page::{Binding, Token};
 use bonsaidb_core::schema::{CollectionName, Schematic};
 use bonsaidb_store::{self as store, TableId};
 
-use crate::changes::TransactionLog;
+use crate::changes::{TransactionLog, Waiters};
 use crate::documents::{Collection, IdShare};
 use crate::options::EngineOptions;
 use crate::replica::ReplicaState;
@@ -48,6 +48,8 @@ pub struct Context {
     pub options: EngineOptions,
     /// The executed transactions.
     pub transaction_log: TransactionLog,
+    /// The long polls.
+    pub waiters: Arc<Waiters>,
     /// The table of single-row records, such as id counters.
     pub(crate) meta: TableId,
     /// The table of idempotency records.

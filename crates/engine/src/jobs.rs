@@ -1,11 +1,10 @@
 //! A bounded thread pool for immediate and delayed background jobs. Threads start on demand.
 
 use std::collections::BTreeMap;
-use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Condvar};
-use std::thread::{self, JoinHandle};
+use std::thread;
 use std::time::Instant;
 
 use bonsaidb_store as store;
@@ -14,15 +13,10 @@ use crate::Result;
 use crate::sync::Latch;
 
 /// A unit of background work.
-pub type Job = Box<dyn FnOnce() + Send>;
+type Job = Box<dyn FnOnce() + Send>;
 
-const THREAD_NAME: &str = "bonsaidb-job";
-
-/// Spawns a thread that jobs may wait for. [`Jobs::stop`] therefore never blocks on such a thread.
-pub fn spawn_thread(work: Job) -> io::Result<JoinHandle<()>> {
-    let thread = thread::Builder::new().name(THREAD_NAME.to_owned());
-    thread.spawn(work)
-}
+/// The name of the pool's threads, and of others that jobs may wait for. [`Jobs::stop`] never blocks on such a thread.
+pub(crate) const THREAD_NAME: &str = "bonsaidb-job";
 
 /// A thread pool, with one extra thread for long jobs.
 #[derive(Default)]
@@ -155,7 +149,8 @@ impl Pool {
             }
         } else if state.idle == 0 && state.threads < threads_max {
             let pool = Arc::clone(self);
-            match spawn_thread(Box::new(move || pool.work())) {
+            let thread = thread::Builder::new().name(THREAD_NAME.to_owned());
+            match thread.spawn(move || pool.work()) {
                 Ok(_) => state.threads += 1,
                 // The job waits for an existing thread. Without any it is dropped, and the next query or opening does
                 // its work.

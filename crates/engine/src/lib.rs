@@ -1,7 +1,8 @@
 //! The database engine of BonsaiDb: the documents, indexes, key-value store and change feed of one database.
 //!
-//! [`Engine`] is an open database on top of `bonsaidb-store`, and [`Access`] runs operations on it. The engine is blocking. It knows
-//! no permission, shard or node: callers authorize and route a request first. It applies access rules, which depend on documents.
+//! [`Engine`] is an open database on top of `bonsaidb-store`, and [`Access`] runs operations on it. The engine is blocking. Callers
+//! authorize and route a request first. It applies access rules, which depend on documents. It knows whether it is a replica and whether
+//! that leads, but not where the others are: it asks its cluster through [`ClusterHooks`].
 //!
 //! This crate is internal and has no stable API. Programs use `bonsaidb-local`, which re-exports its error and configuration types.
 
@@ -32,6 +33,7 @@ pub mod json;
 pub mod kv;
 pub mod limits;
 mod options;
+pub mod parallel;
 pub mod progress;
 pub mod query;
 mod redact;
@@ -75,6 +77,6 @@ pub use options::{
 
 pub use cursor::Cursor;
 pub use fold::Fold;
-pub use redact::{redact, redact_changes};
+pub use redact::redact;
 
 pub use progress::{ProgressPosition, ProgressTracker};

@@ -1,10 +1,8 @@
-//! The redaction of errors and change feeds that name documents which the caller may not read.
+//! The redaction of errors that name documents which the caller may not read.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::document::{DocumentId, Revision};
-use bonsaidb_core::internal::request::Response;
 use bonsaidb_core::schema::CollectionName;
-use bonsaidb_core::transaction::Changes;
 
 /// The revision of a hidden document.
 pub const REDACTED: Revision = Revision {
@@ -53,24 +51,4 @@ pub fn redact(mut error: Error, may_get: &dyn Fn(&CollectionName, &DocumentId) -
         _ => {}
     }
     error
-}
-
-/// Removes hidden collections from a change feed. Even that of one collection has whole transactions.
-pub fn redact_changes(response: &mut Response, may_read: &dyn Fn(&CollectionName) -> bool) {
-    let Response::Changes(feed) = response else {
-        return;
-    };
-    for executed in &mut feed.executed {
-        let Changes::Documents(changes) = &mut executed.changes else {
-            continue;
-        };
-        while let Some(hidden) = changes.collections.iter().position(|name| !may_read(name)) {
-            changes.collections.remove(hidden);
-            changes.documents.retain_mut(|document| {
-                let position = usize::from(document.collection);
-                document.collection -= u16::from(position > hidden);
-                position != hidden
-            });
-        }
-    }
 }

@@ -16,7 +16,11 @@ use serde_json::{Map, Value, json};
 
 /// Returns the self-contained schema of what a collection accepts, if it has one and the session may use it.
 pub fn of_collection(database: &AsyncDatabase, collection: &CollectionName) -> Option<Value> {
-    let describe = database.schematic().json_schema(collection)?;
+    let describe = database
+        .schematic()
+        .collection(collection)
+        .ok()?
+        .json_schema?;
     if let Some(session) = database.session() {
         let resource = collection_resource_name(database.name(), collection);
         session

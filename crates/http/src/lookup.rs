@@ -60,12 +60,15 @@ impl Collection {
     }
 
     pub fn of(schematic: &Schematic, name: &CollectionName) -> Self {
-        let layout = schematic.collection_key_layout(name).cloned();
+        let known = schematic.collection(name).ok();
         Self {
             name: name.clone(),
-            layout: layout.unwrap_or_else(|| KeyLayout::Other(name.to_string())),
-            json: schematic.json_documents(name),
-            version: schematic.collection_version(name).unwrap_or(1),
+            layout: known.map_or_else(
+                || KeyLayout::Other(name.to_string()),
+                |one| one.layout.clone(),
+            ),
+            json: known.and_then(|one| one.json),
+            version: known.map_or(1, |one| one.version),
         }
     }
 

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use bonsaidb_core::internal::request::change::TransactionsAfter;
+use bonsaidb_core::internal::request::change::Change;
 use bonsaidb_core::internal::request::page::Page;
 use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::schema::{CollectionName, SchemaName};
@@ -87,7 +87,7 @@ pub trait SnapshotReader: Send + Sync {
     ) -> Result<()>;
 
     /// Returns a page of the transaction log.
-    fn transactions_after(&self, id: u64) -> Result<TransactionsAfter>;
+    fn transactions_after(&self, id: u64) -> Result<Change>;
 
     /// Returns the marks that a repository of incremental backups has left in this replica.
     fn marks(&self, repository: &str) -> Result<Vec<u8>>;

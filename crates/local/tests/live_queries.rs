@@ -8,6 +8,8 @@ use bonsaidb_core::Error;
 use bonsaidb_core::admin::PermissionGroup;
 use bonsaidb_core::connection::{Connection, IdentityReference, StorageConnection};
 use bonsaidb_core::find::{Find, Findable, LiveQuery};
+use bonsaidb_core::internal::request::Service;
+use bonsaidb_core::internal::request::change::{Change, ChangeRequest, Subject};
 use bonsaidb_core::keyvalue::KeyValue;
 use bonsaidb_core::permissions::{Permissions, Statement};
 use bonsaidb_core::schema::{Collection, SerializedCollection};
@@ -50,7 +52,7 @@ fn count_of(db: &Database, team: u32) -> LiveQuery<'_, u64> {
 
 /// Returns the number of times that a listener has begun to wait.
 fn waits(db: &Database) -> u64 {
-    db.access().engine.live.waiters.registrations()
+    db.access().engine.waiters.registrations()
 }
 
 /// Runs `event` while `live` waits, and returns its next result.
@@ -307,5 +309,40 @@ fn a_write_that_changes_nothing_wakes_no_listener() {
     for expected in [Some(1), None] {
         bug(1).overwrite_into(&7, &db).unwrap();
         assert_eq!(live.next_timeout(NOW).unwrap(), expected);
+    }
+}
+
+#[test]
+fn each_subject_wakes_its_long_poll() {
+    let (_storage, db) = open();
+    let position = |request: ChangeRequest| {
+        Change::try_from(db.call(request.into()).unwrap())
+            .unwrap()
+            .position
+    };
+    let push: fn(&Database) = |db| _ = bug(1).push_into(db).unwrap();
+    let set_key: fn(&Database) = |db| _ = db.set_key("key", &1).execute().unwrap();
+    let transactions = ChangeRequest::transactions(0, None).subject;
+    for (subject, write) in [
+        (transactions, push),
+        (Subject::Database, push),
+        (Subject::Keys, set_key),
+    ] {
+        let mut request = ChangeRequest::new(subject);
+        let seen = position(request.clone());
+        request.after = Some(seen);
+        assert_eq!(
+            position(request.clone().waiting(Duration::from_millis(5))),
+            seen
+        );
+        let before = waits(&db);
+        thread::scope(|scope| {
+            let next = scope.spawn(|| position(request.waiting(Duration::MAX)));
+            while waits(&db) == before {
+                thread::yield_now();
+            }
+            write(&db);
+            assert_ne!(next.join().unwrap(), seen);
+        });
     }
 }

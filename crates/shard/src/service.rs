@@ -6,6 +6,7 @@ use std::hash::{BuildHasher, RandomState};
 
 use async_trait::async_trait;
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
+use bonsaidb_core::internal::request::change::{Change, Subject};
 use bonsaidb_core::internal::request::page::{AsyncPages, Selection};
 use bonsaidb_core::internal::request::query::include::{BoundIncludes, Include};
 use bonsaidb_core::internal::request::query::{Projection, Query};
@@ -50,14 +51,6 @@ impl AsyncService for Sharded<'_> {
                 let mut pages = Merge::begin(shards, selection, usize::MAX).await?;
                 Ok(pages.next_page().await?.unwrap_or_default().into())
             }
-            // The sum of the shards' random versions changes with each of them.
-            Request::Watch(_) => {
-                let mut sum = 0_u64;
-                for response in shards.scatter(shards.all(), |_| request.clone()).await? {
-                    sum = sum.wrapping_add(response.try_into()?);
-                }
-                Ok(Response::Number(sum))
-            }
             Request::Reduce(query, level) => {
                 Ok(Reduction { shards, query }.run(level).await?.into())
             }
@@ -97,12 +90,7 @@ impl AsyncService for Sharded<'_> {
                 "deleting through a view is one transaction, and the shards of database `{name}` \
                  cannot commit together: query the view, and delete the documents that it returns"
             ))),
-            Request::ListTransactions(..)
-            | Request::FollowTransactions { .. }
-            | Request::LastTransactionId => Err(Error::unsupported(format!(
-                "database `{name}` has no single order of transactions, because each shard has \
-                 its own: publish a message for each change, or use a database without shards"
-            ))),
+            Request::Change(ref change) => self.change(&change.subject, &request).await,
         }
     }
 
@@ -187,6 +175,27 @@ impl Sharded<'_> {
         };
         let (slot, number) = (token.slot.to_be_bytes(), token.number.to_be_bytes());
         DocumentId::try_from(&[&token.client[..], &slot, &number].concat()[..])
+    }
+
+    /// Reads the position of `subject`, which is that of `request`.
+    async fn change(&self, subject: &Subject, request: &Request) -> Result<Response> {
+        let shards = self.0;
+        match subject {
+            Subject::Documents(_) => {
+                // The sum of the shards' random versions changes with each of them.
+                let mut sum = 0_u64;
+                for response in shards.scatter(shards.all(), |_| request.clone()).await? {
+                    sum = sum.wrapping_add(Change::try_from(response)?.position);
+                }
+                Ok(Change::at(sum).into())
+            }
+            Subject::Keys => shards.call(0, request.clone()).await,
+            Subject::Database | Subject::Transactions { .. } => Err(Error::unsupported(format!(
+                "database `{}` has no single order of transactions, because each shard has its \
+                 own: publish a message for each change, or use a database without shards",
+                shards.name()
+            ))),
+        }
     }
 
     /// Reads the rows, and then their targets, which may be on any shard.

@@ -11,6 +11,7 @@ use bonsaidb_core::Result;
 use bonsaidb_core::internal::request::write::WriteToken;
 use bonsaidb_core::internal::request::{AsyncService, Request, Response, block_on};
 use bonsaidb_core::schema::Schematic;
+use bonsaidb_engine::parallel;
 use futures_util::future::{join_all, maybe_done};
 
 /// The most responses with groups that are held at once. Each may be as large as the result.
@@ -112,18 +113,12 @@ impl dyn Shards + '_ {
     }
 }
 
-/// Divides calls among scoped threads and this one. The share of a thread that cannot start stays pending.
+/// Divides calls among this thread and others.
 fn run_on_threads(mut calls: Vec<&mut (dyn Future<Output = ()> + Send + Unpin)>) {
     static CORES: LazyLock<usize> =
         LazyLock::new(|| thread::available_parallelism().map_or(1, usize::from));
     let length = calls.len().div_ceil(CORES.clamp(2, THREADS_MAX));
-    let (own, others) = calls.split_at_mut(length);
-    let span = &tracing::Span::current();
-    thread::scope(|scope| {
-        for share in others.chunks_mut(length) {
-            let run = move || span.in_scope(|| block_on(join_all(share)));
-            let _ = thread::Builder::new().spawn_scoped(scope, run);
-        }
-        block_on(join_all(own));
+    parallel::map(calls.chunks_mut(length), |share| {
+        block_on(join_all(share));
     });
 }

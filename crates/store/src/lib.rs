@@ -127,3 +127,4 @@ pub use self::salvage::{Gap, IsNewer, Mark, Salvaged, TableKey, salvage};
 pub use self::statistics::{DatabaseStatistics, Health, Statistics, Writing};
 pub use self::store::Store;
 pub use self::txn::Plan;
+pub use self::worker::Worker;

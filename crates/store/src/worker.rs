@@ -8,7 +8,7 @@ use crate::sync::lock;
 
 /// A handle that runs at most one thread at a time.
 #[derive(Debug)]
-pub(crate) struct Worker {
+pub struct Worker {
     name: &'static str,
     state: Arc<Mutex<State>>,
 }
@@ -22,7 +22,9 @@ struct State {
 }
 
 impl Worker {
-    pub(crate) fn new(name: &'static str) -> Self {
+    /// Returns an idle worker, whose threads will have this name.
+    #[must_use]
+    pub fn new(name: &'static str) -> Self {
         Self {
             name,
             state: Arc::default(),
@@ -30,7 +32,7 @@ impl Worker {
     }
 
     /// Requests a run of `work`: the running thread repeats, or a new one starts. Returns false if none could start.
-    pub(crate) fn start(&self, work: impl Fn() + Send + 'static) -> bool {
+    pub fn start(&self, work: impl Fn() + Send + 'static) -> bool {
         let mut state = lock(&self.state);
         state.is_requested = true;
         if state.is_running {
@@ -56,7 +58,7 @@ impl Worker {
     }
 
     /// Waits for the thread.
-    pub(crate) fn join(&self) {
+    pub fn join(&self) {
         let thread = lock(&self.state).thread.take();
         if let Some(thread) = thread {
             // The work reports its own failures.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use bonsaidb::core::Error;
 use bonsaidb::core::document::OwnedDocument;
 use bonsaidb::core::internal::expr::syntax::Filter;
+use bonsaidb::core::internal::request::change::Change;
 use bonsaidb::core::internal::request::page::Page;
 use bonsaidb::core::internal::request::query::{Aggregate, GroupLevel, Projection, Query};
 use bonsaidb::core::internal::request::write::reads::{Output, QueryRead, Read, ReadSet};
@@ -185,9 +186,11 @@ impl World<'_> {
             [Filter::TRUE, self.generate().filter(kind)].map(|filter| watch(kind, filter));
         let user = self.user;
         let poll = || {
-            requests
-                .clone()
-                .map(|request| u64::try_from(user.call(request).unwrap()).unwrap())
+            requests.clone().map(|request| {
+                Change::try_from(user.call(request).unwrap())
+                    .unwrap()
+                    .position
+            })
         };
         let (before, visible) = (poll(), format!("{:?}", self.model.visible(kind)));
         (0..4).for_each(|_| self.make_noise());

@@ -6,20 +6,18 @@
 
 use bonsaidb::core::Error;
 use bonsaidb::core::document::DocumentId;
+use bonsaidb::core::internal::request::Response;
 use bonsaidb::core::internal::request::page::Page;
-use bonsaidb::core::internal::request::{Request, Response};
 use bonsaidb::core::serialization::from_slice;
 use bonsaidb::core::transaction::OperationResult;
 
-pub fn describe(request: &Request, response: &Response) -> String {
+pub fn describe(response: &Response) -> String {
     match response {
         Response::Page(page) => describe_page(page),
         Response::Included(included) => {
             format!("{} {:?}", describe_page(&included.page), included.fields)
         }
-        Response::Number(_) if matches!(request, Request::Watch(_)) => "a version".to_owned(),
-        Response::TransactionId(_) => "a transaction id".to_owned(),
-        Response::Changes(feed) => format!(
+        Response::Change(feed) => format!(
             "{:?}",
             feed.executed
                 .iter()

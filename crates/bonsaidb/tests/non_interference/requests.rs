@@ -3,12 +3,11 @@
 #![deny(clippy::wildcard_enum_match_arm)]
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use bonsaidb::core::arc_bytes::serde::Bytes;
 use bonsaidb::core::document::{DocumentId, Header, OwnedDocument, Revision};
-use bonsaidb::core::internal::expr::syntax::{Change, Edit, Filter, Literal, Update};
-use bonsaidb::core::internal::request::change::WatchRequest;
+use bonsaidb::core::internal::expr::syntax::{Edit, Filter, Literal, Update, UpdateStep};
+use bonsaidb::core::internal::request::change::{ChangeRequest, Subject};
 use bonsaidb::core::internal::request::query::GroupLevel;
 use bonsaidb::core::internal::request::query::include::Include;
 use bonsaidb::core::internal::request::write::reads::{Output, QueryRead, Read, ReadSet};
@@ -53,20 +52,21 @@ impl Generator<'_> {
             R::Reduce(_, GroupLevel::FirstFields(_)) => R::DeleteSelected(self.view_query()),
             R::DeleteSelected(_) => R::ListKeys(KeyRange::default()),
             R::ListKeys(_) => R::KeyExpiration(None, key.key),
-            R::KeyExpiration(..) => R::ListTransactions(None, None),
-            R::ListTransactions(..) => R::FollowTransactions {
-                after: 0,
-                collection: self.pick(&[None, Some(name), Some(Kind::Notice.name())]),
-                wait: false,
+            R::KeyExpiration(..) => ChangeRequest::new(Subject::Database).into(),
+            R::Change(change) => match change.subject {
+                Subject::Database => {
+                    let collection = self.pick(&[None, Some(name), Some(Kind::Notice.name())]);
+                    ChangeRequest::transactions(0, collection).into()
+                }
+                Subject::Transactions { .. } => watch(kind, query.filter),
+                Subject::Documents(_) => ChangeRequest::new(Subject::Keys).into(),
+                Subject::Keys => R::CountShards,
             },
-            R::FollowTransactions { .. } => R::LastTransactionId,
-            R::LastTransactionId => R::CountShards,
             R::CountShards if self.chance(10) => R::Compact(CompactionTarget::Collection(name)),
             R::CountShards | R::Compact(_) => R::Aggregate(query, self.aggregation(kind)),
             R::Aggregate(last, _) if !last.is_list => R::count(&name, &self.range(|g| g.id(kind))),
             R::Aggregate(..) => R::Explain(query, self.maybe(50, |g| g.aggregation(kind))),
-            R::Explain(..) => watch(kind, query.filter),
-            R::Watch(_) => {
+            R::Explain(..) => {
                 let (field, target) = self.pick(&[
                     ("issue", Kind::Issue),
                     ("issue", Kind::Issue),
@@ -184,7 +184,7 @@ impl Generator<'_> {
             3 => edit("votes", Edit::Decrement, self.below(8)),
             4 => edit("votes", Edit::Increment, self.below(2)),
             _ => Mutation::Update(Update {
-                changes: vec![Change::MergePatch(r#"{"title": "sand"}"#.to_owned())],
+                changes: vec![UpdateStep::MergePatch(r#"{"title": "sand"}"#.to_owned())],
             }),
         };
         let mut modification = Modification::new(target, mutation);
@@ -212,11 +212,5 @@ impl Generator<'_> {
 }
 
 pub fn watch(kind: Kind, filter: Filter) -> Request {
-    Request::Watch(Box::new(WatchRequest {
-        collection: kind.name(),
-        filter,
-        version: None,
-        wait: Duration::ZERO,
-        owner: None,
-    }))
+    ChangeRequest::new(Subject::documents(kind.name(), filter)).into()
 }

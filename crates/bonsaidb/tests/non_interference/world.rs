@@ -4,7 +4,7 @@ use std::time::SystemTime;
 
 use bonsaidb::core::Error;
 use bonsaidb::core::document::DocumentId;
-use bonsaidb::core::internal::request::change::TransactionsAfter;
+use bonsaidb::core::internal::request::change::{Change, ChangeRequest, Subject};
 use bonsaidb::core::internal::request::write::{Modification, Mutation, Target};
 use bonsaidb::core::internal::request::{Effect, Request, Response, Service};
 use bonsaidb::core::serialization::to_vec;
@@ -50,23 +50,20 @@ impl World<'_> {
         }
         let mut result = self.user.call(request.clone());
         // A page of the feed ends at a transaction id, so only all of them together are compared.
-        while let (Request::FollowTransactions { collection, .. }, Ok(Response::Changes(feed))) =
-            (request, &mut result)
-            && feed.last_id < feed.newest
+        if let (Request::Change(first), Ok(Response::Change(feed))) = (request, &mut result)
+            && let Subject::Transactions { collection, .. } = &first.subject
         {
-            let rest = Request::FollowTransactions {
-                after: feed.last_id,
-                collection: collection.clone(),
-                wait: false,
-            };
-            let rest = TransactionsAfter::try_from(self.user.call(rest).unwrap()).unwrap();
-            feed.last_id = rest.last_id;
-            feed.executed.extend(rest.executed);
+            loop {
+                let rest = ChangeRequest::transactions(feed.position, collection.clone());
+                let rest = Change::try_from(self.user.call(rest.into()).unwrap()).unwrap();
+                if rest.position == feed.position {
+                    break;
+                }
+                feed.position = rest.position;
+                feed.executed.extend(rest.executed);
+            }
         }
-        self.record(
-            request,
-            result.as_ref().map(|response| describe(request, response)),
-        );
+        self.record(request, result.as_ref().map(describe));
         if may_write {
             let before = self.refresh();
             assert_eq!(

@@ -7,7 +7,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bonsaidb_core::connection;
 use bonsaidb_core::connection::{HasSchema, HasSession, Session};
-use bonsaidb_core::internal::request::change::WatchRequest;
+use bonsaidb_core::internal::request::change::{Change, ChangeRequest};
 use bonsaidb_core::internal::request::page::{AsyncPages, Page, Selection};
 use bonsaidb_core::internal::request::{AsyncService, Request, Response};
 use bonsaidb_core::internal::typed::handle::{AsyncDatabaseHandle, AsyncPubSubHandle};
@@ -21,7 +21,7 @@ use super::pages::RemotePages;
 use super::{AsyncClient, AsyncRemoteSubscriber};
 use crate::deadline::pause;
 
-/// The pause between the attempts of a live query to reach its server.
+/// The pause between the attempts of a long poll to reach its server.
 const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 
 /// A database on a server. Each operation is one request.
@@ -77,28 +77,36 @@ impl HasSchema for AsyncRemoteDatabase {
 }
 
 impl AsyncRemoteDatabase {
-    /// Splits the wait of a live query into polls that end within the request timeout. Once it has subscribed, it retries
-    /// for that long if the server is unreachable.
-    async fn watch(&self, mut watch: Box<WatchRequest>) -> Result<Response> {
-        let (begun, wait, timeout) = (Instant::now(), watch.wait, self.client.timeout);
-        let (seen, mut failing_since) = (watch.version, None);
+    /// Splits a wait for a change into polls that end within the request timeout. Once it has a position, it retries for that
+    /// long if the server is unreachable.
+    async fn poll_change(&self, mut poll: Box<ChangeRequest>) -> Result<Response> {
+        let (begun, wait, timeout) = (Instant::now(), poll.wait, self.client.timeout);
+        let (seen, mut failing_since) = (poll.after, None);
         loop {
-            // A query since the last poll may have read another node, which lagged. So each switch changes the version.
-            let switches = self.link.server_switches();
-            watch.version = seen.map(|version| version.wrapping_sub(switches));
-            watch.wait = wait.saturating_sub(begun.elapsed()).min(timeout / 2);
-            let request = Request::Watch(watch.clone());
+            // A query since the last poll may have read another node, which lagged. So each switch changes a version.
+            let switches = if poll.subject.has_versions() {
+                self.link.server_switches()
+            } else {
+                0
+            };
+            poll.after = seen.map(|position| position.wrapping_sub(switches));
+            poll.wait = wait.saturating_sub(begun.elapsed()).min(timeout / 2);
+            let request = Request::Change(poll.clone());
             let call = self.prepare(Some(&self.name), &request, request.effect())?;
             match self.link.call(&call).await.map_err(networking_error) {
                 Ok(response) => {
-                    let version = u64::try_from(decode::<Response>(&response.last)?)?;
-                    if watch.version != Some(version) || begun.elapsed() >= wait {
-                        return Ok(version.wrapping_add(switches).into());
+                    let mut change = Change::try_from(decode::<Response>(&response.last)?)?;
+                    if change.differs_from(poll.after) || begun.elapsed() >= wait {
+                        change.position = change.position.wrapping_add(switches);
+                        return Ok(change.into());
                     }
                     failing_since = None;
                 }
+                // The server is only slow. The keep-alive of the connection finds one that is gone.
+                Err(Error::Networking(RequestTimeout))
+                    if seen.is_some() && begun.elapsed() < wait && self.link.is_connected() => {}
                 Err(Error::Networking(_) | Error::Unavailable(_))
-                    if watch.version.is_some()
+                    if seen.is_some()
                         && begun.elapsed() < wait
                         && failing_since.get_or_insert_with(Instant::now).elapsed() < timeout =>
                 {
@@ -110,7 +118,7 @@ impl AsyncRemoteDatabase {
     }
 }
 
-/// Reports the failures of all transports as [`Error::Networking`], after which a live query continues.
+/// Reports the failures of all transports as [`Error::Networking`], after which a reader of changes continues.
 fn networking_error(error: crate::Error) -> Error {
     match error {
         crate::Error::Core(_) | crate::Error::Network(_) => error.into(),
@@ -121,10 +129,12 @@ fn networking_error(error: crate::Error) -> Error {
 #[async_trait]
 impl AsyncService for AsyncRemoteDatabase {
     async fn call(&self, request: Request) -> Result<Response> {
-        if let Request::Watch(watch) = request {
-            return Box::pin(self.watch(watch)).await;
-        }
-        let is_long_poll = matches!(request, Request::FollowTransactions { wait: true, .. });
+        let request = match request {
+            Request::Change(poll) if poll.is_long_poll() || poll.subject.has_versions() => {
+                return Box::pin(self.poll_change(poll)).await;
+            }
+            request => request,
+        };
         let mut call = self.prepare(Some(&self.name), &request, request.effect())?;
         // A failed condition is a response, and the retry may have committed since.
         call.may_hedge &= !matches!(
@@ -132,13 +142,7 @@ impl AsyncService for AsyncRemoteDatabase {
             Request::TransactionWithKeys(..) | Request::KeyTransaction(_)
         );
         drop(request);
-        let response = loop {
-            match self.link.call(&call).await.map_err(Error::from) {
-                Err(Error::Networking(RequestTimeout))
-                    if is_long_poll && self.link.is_connected() => {}
-                response => break response?,
-            }
-        };
+        let response = self.link.call(&call).await?;
         if response.pages.is_empty() {
             return decode(&response.last);
         }

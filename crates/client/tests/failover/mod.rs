@@ -51,7 +51,7 @@ async fn requests_in_flight_move_to_a_healthy_node_unless_only_theirs_can_dedupl
         second.report(health);
         let (written, read, user, ()) = join!(
             write(&client),
-            send(&client, Request::LastTransactionId),
+            send(&client, Request::CountShards),
             client.create_user("ada"),
             after(2, || first.report(health))
         );

@@ -99,7 +99,9 @@ impl Forwarder {
         {
             let find = || {
                 schematic
-                    .unknown_fields(&collection, &document.contents)
+                    .collection(&collection)
+                    .ok()
+                    .and_then(|known| known.unknown_fields(&document.contents))
                     .transpose()
             };
             match user_code::call("deserialization", find) {

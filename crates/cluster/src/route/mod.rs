@@ -20,6 +20,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bonsaidb_core::Result;
+use bonsaidb_core::internal::request::change::Change;
 use bonsaidb_core::internal::request::page::{AsyncPages, Selection};
 use bonsaidb_core::internal::request::{AsyncService, Request, Response, Scope};
 use bonsaidb_local::DatabaseNonBlocking;
@@ -49,15 +50,17 @@ impl AsyncService for Route {
         match (request.scope(), request) {
             (Scope::Leader, request) => Writer { peers, local }.call(request).await,
             (Scope::Replica, request) if !local.is_internal() => {
-                let is_watch = matches!(request, Request::Watch(_));
+                let has_versions =
+                    matches!(&request, Request::Change(change) if change.subject.has_versions());
                 match Reader::new(peers, local)
                     .read(ReplicaRead::Request(request))
                     .await?
                 {
                     // A query since the last poll may have read another replica, which lagged behind this version.
-                    ReadOutput::Response(Response::Number(version)) if is_watch => Ok(version
-                        .wrapping_add(peers.replica_switches(local.name()))
-                        .into()),
+                    ReadOutput::Response(Response::Change(change)) if has_versions => {
+                        let switches = peers.replica_switches(local.name());
+                        Ok(Change::at(change.position.wrapping_add(switches)).into())
+                    }
                     ReadOutput::Response(response) => Ok(response),
                     ReadOutput::NeedsLeader(request) => Writer { peers, local }.call(request).await,
                     ReadOutput::Pages(_) => Err(peers::unexpected_output()),

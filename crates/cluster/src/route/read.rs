@@ -46,8 +46,9 @@ impl<'a> Reader<'a> {
             if let Some((_, output)) = self.read_local(&read).await? {
                 return Ok(output);
             }
-            if let ReplicaRead::Request(Request::FollowTransactions { .. } | Request::Watch(_)) =
-                read
+            // A long poll has registered before its attempt, and no local commit will wake it.
+            if matches!(read, ReplicaRead::Request(Request::Change(_)))
+                && !self.local.access().engine.waiters.is_empty()
             {
                 self.peers.watch(name);
             }

@@ -59,10 +59,7 @@ impl Writer<'_> {
             | Request::Reduce(..)
             | Request::ListKeys(_)
             | Request::KeyExpiration(..)
-            | Request::ListTransactions(..)
-            | Request::FollowTransactions { .. }
-            | Request::Watch(_)
-            | Request::LastTransactionId
+            | Request::Change(_)
             | Request::CountShards
             | Request::Compact(_) => return Err(Error::internal("a read was routed as a write")),
         })

@@ -6,6 +6,8 @@ use bonsaidb_cluster::Mode;
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::{ChangesError, Connection};
 use bonsaidb_core::find::{Find, Findable};
+use bonsaidb_core::internal::request::Service;
+use bonsaidb_core::internal::request::change::{Change, ChangeRequest};
 use bonsaidb_core::pubsub::{PubSub, Subscriber};
 use bonsaidb_core::schema::SerializedCollection;
 use bonsaidb_local::RestoreOptions;
@@ -28,7 +30,8 @@ fn expect_added(machine: &Machine, (id, token): &(u64, String), added: usize) {
         Note::find(&notes).page(99, token).unwrap().items.len(),
         1 + added
     );
-    let feed = notes.follow_transactions(*id, None, false).unwrap();
+    let feed = notes.call(ChangeRequest::transactions(*id, None).into());
+    let feed = Change::try_from(feed.unwrap()).unwrap();
     feed.check(*id).unwrap();
     assert_eq!(feed.executed.len(), added);
 }

@@ -148,14 +148,7 @@ fn streams_and_change_feeds_survive_a_move() {
     );
     let mut pages = bonsaidb_core::internal::request::Service::scan(&notes, all, 1).unwrap();
     let last = notes.last_transaction_id().unwrap().unwrap();
-    let follower = std::thread::spawn(move || {
-        while notes
-            .follow_transactions(last, None, true)
-            .unwrap()
-            .executed
-            .is_empty()
-        {}
-    });
+    let follower = std::thread::spawn(move || notes.changes_after(last).next_change().unwrap());
     a.begin_move(&[a]);
     until(|| a.status().is_placed("notes"));
     a.push([3]);

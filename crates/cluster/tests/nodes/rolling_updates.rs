@@ -9,7 +9,7 @@ use bonsaidb_core::Error;
 use bonsaidb_core::connection::{Connection, ReadLevel, StorageConnection};
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::find::{Findable, UpdateFields};
-use bonsaidb_core::internal::expr::syntax::{Change, Update};
+use bonsaidb_core::internal::expr::syntax::{Update, UpdateStep};
 use bonsaidb_core::internal::request::write::{Modification, Mutation, Target};
 use bonsaidb_core::schema::{Collection, Ref, Schema, SerializedCollection};
 use bonsaidb_local::Database;
@@ -71,7 +71,7 @@ fn read(id: u64, db: &Database) -> New {
 }
 
 fn patch(id: u64, json: &str, db: &Database) -> Result<(), Error> {
-    let changes = vec![Change::MergePatch(json.into())];
+    let changes = vec![UpdateStep::MergePatch(json.into())];
     Modification::new(
         Target::Id(DocumentId::from_u64(id)),
         Mutation::Update(Update { changes }),

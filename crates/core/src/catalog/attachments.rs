@@ -17,19 +17,17 @@ pub struct AttachmentDefinition {
     pub count_max: u32,
 }
 
+/// Closes the attachments of collections with rules to restricted sessions, whatever their permissions are.
 #[cfg(feature = "access")]
-impl super::Schematic {
-    /// Closes the attachments of collections with rules to restricted sessions, whatever their permissions are.
-    pub(super) fn protect_attachments(&mut self) {
-        let ruled = self
-            .attachments()
-            .iter()
-            .filter(|one| self.rules(&one.documents).is_some());
-        let names: Vec<_> = ruled
-            .flat_map(|one| [one.entries.clone(), one.chunks.clone()])
-            .collect();
-        for name in names {
-            self.policies.entry(name).or_default().rules = Some(super::rules::Rules::default());
-        }
+pub(super) fn protect(schematic: &mut super::Schematic) {
+    let ruled = schematic
+        .attachments()
+        .iter()
+        .filter(|one| schematic.rules(&one.documents).is_some());
+    let names: Vec<_> = ruled
+        .flat_map(|one| [one.entries.clone(), one.chunks.clone()])
+        .collect();
+    for name in names {
+        schematic.policies.entry(name).or_default().rules = Some(super::rules::Rules::default());
     }
 }

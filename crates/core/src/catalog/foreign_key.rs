@@ -98,33 +98,33 @@ impl Schematic {
         }
         reached
     }
+}
 
-    /// Fails if a target is missing, or if a foreign key could forbid an expiry.
-    pub(super) fn check_foreign_keys(&self) -> Result<()> {
-        for key in self.foreign_keys() {
-            match self.collection_key_layout(&key.target) {
-                Some(layout) if *layout == key.id_layout => {}
-                Some(_) => return Err(key.invalid("which has another type of ids in this schema")),
-                None => {
-                    return Err(key.invalid(
-                        "which is not part of the schema: list it in `#[schema(collections = \
-                         [..])]`",
-                    ));
-                }
-            }
-            if self.expiry_index(&key.target).is_some() {
-                let mut reached = self.foreign_keys_reached_from(&key.target).into_iter();
-                if let Some(restricting) =
-                    reached.find(|key| matches!(key.on_delete, OnDelete::Restrict))
-                {
-                    return Err(restricting.invalid(&format!(
-                        "and would forbid the expiry of `{}`: choose `on_delete = cascade` or \
-                         `clear`",
-                        key.target
-                    )));
-                }
+/// Fails if a target is missing, or if a foreign key could forbid an expiry.
+pub(super) fn check(schematic: &Schematic) -> Result<()> {
+    for key in schematic.foreign_keys() {
+        match schematic.collection(&key.target) {
+            Ok(target) if target.layout == key.id_layout => {}
+            Ok(_) => return Err(key.invalid("which has another type of ids in this schema")),
+            Err(_) => {
+                return Err(key.invalid(
+                    "which is not part of the schema: list it in `#[schema(collections = \
+                     [..])]`",
+                ));
             }
         }
-        Ok(())
+        if schematic.expiry_index(&key.target).is_some() {
+            let mut reached = schematic.foreign_keys_reached_from(&key.target).into_iter();
+            if let Some(restricting) =
+                reached.find(|key| matches!(key.on_delete, OnDelete::Restrict))
+            {
+                return Err(restricting.invalid(&format!(
+                    "and would forbid the expiry of `{}`: choose `on_delete = cascade` or \
+                     `clear`",
+                    key.target
+                )));
+            }
+        }
     }
+    Ok(())
 }

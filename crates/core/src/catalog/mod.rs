@@ -5,8 +5,8 @@ mod attachments;
 mod collection;
 mod conflicts;
 pub(crate) mod declared_index;
+mod definition;
 mod erased_view;
-mod evaluation;
 mod expiry;
 mod foreign_key;
 mod ids;
@@ -35,6 +35,7 @@ pub use attachments::AttachmentDefinition;
 #[cfg(feature = "schemars")]
 pub use collection::Describe;
 pub use collection::{Collection, Decode, DefaultSerialization};
+pub use definition::{CollectionDefinition, DescribedCollection, NextId};
 pub use erased_view::Serialized;
 pub use expiry::ExpiryTime;
 #[cfg(feature = "json")]
@@ -47,7 +48,7 @@ pub use mapped_documents::{
 };
 pub use reference::Ref;
 pub use schema::Schema;
-pub use schematic::{DescribedCollection, HasSchema, NextId, Schematic};
+pub use schematic::{HasSchema, Schematic};
 pub use summary::{CollectionSummary, Database, SchemaSummary, ViewSummary};
 pub use update_policy::ViewUpdatePolicy;
 pub use view::{View, ViewKind};

@@ -79,131 +79,139 @@ impl Schematic {
     pub fn membership(&self, collection: &CollectionName) -> Option<&MembershipDefinition> {
         self.policies.get(collection)?.membership.as_ref()
     }
+}
 
-    /// Fails for rules that do not fit their memberships, or with which users could give themselves access.
-    pub(super) fn check_rules(&self) -> Result<()> {
-        for (collection, policy) in &self.policies {
-            let Some(rules) = &policy.rules else {
-                continue;
-            };
-            let unguarded = policy
-                .membership
-                .as_ref()
-                .filter(|_| !policy.validates_writes);
-            let problem = self
-                .scope_problem(rules)
-                .or_else(|| self.blocking_reference(collection, rules))
-                .or_else(|| self.escalation(rules, unguarded?));
-            if let Some(problem) = problem {
-                return Err(Error::invalid_request(format!(
-                    "`#[access]` of `{collection}` {problem}"
-                )));
-            }
-        }
-        Ok(())
-    }
-
-    fn scope_problem(&self, rules: &Rules) -> Option<String> {
-        let scope = rules.scope.as_ref()?;
-        let (layout, target) = (scope.column.layout()?, self.scope_target(scope));
-        let Some(members) = &rules.members else {
-            let is_group = target
-                .and_then(|target| self.rules(target))
-                .is_some_and(|rules| rules.members.is_some());
-            return (is_group || layout != <u64 as KeyEncoding>::layout()).then(|| {
-                "has a scope that is not the id of a user (`u64`): name the memberships of such \
-                 scopes by `members = ..`"
-                    .to_owned()
-            });
+/// Fails for rules that do not fit their memberships, or with which users could give themselves access.
+pub(super) fn check(schematic: &Schematic) -> Result<()> {
+    for (collection, policy) in &schematic.policies {
+        let Some(rules) = &policy.rules else {
+            continue;
         };
-        let Some(theirs) = self.membership(members).map(|membership| &membership.scope) else {
-            return Some(format!(
-                "names the members `{members}`, which is not part of the schema: list it in \
-                 `#[schema(collections = [..])]`"
-            ));
-        };
-        let expected = theirs.column.layout()?;
-        let (found, expected): (&dyn std::fmt::Display, &dyn std::fmt::Display) =
-            match target.zip(self.scope_target(theirs)) {
-                Some((target, expected)) if target != expected => (target, expected),
-                _ if layout != expected => (&layout, &expected),
-                _ => return None,
-            };
-        Some(format!(
-            "has a scope of `{found}`, and `{members}` has one of `{expected}`: give both fields \
-             the same type"
-        ))
-    }
-
-    /// Describes a foreign key by which a user could forbid a team's deletions, from a document outside of that team.
-    fn blocking_reference(&self, collection: &CollectionName, rules: &Rules) -> Option<String> {
-        let is_writable = !rules.create.is_empty() || !rules.update.is_empty();
-        let key = self.foreign_keys().iter().find(|key| {
-            is_writable
-                && key.index.collection == *collection
-                && matches!(key.on_delete, OnDelete::Restrict)
-                && self.rules(&key.target).is_some_and(|target| {
-                    target.members.is_some() && target.members != rules.members
-                })
-        })?;
-        Some(format!(
-            "lets users block deletions from `{}` by the field `{}`: choose `on_delete = cascade` \
-             or `clear`",
-            key.target, key.field
-        ))
-    }
-
-    /// Returns the collection that a scope refers to.
-    fn scope_target(&self, scope: &ScopeField) -> Option<&CollectionName> {
-        let index = scope.index.as_ref()?;
-        Some(
-            &self
-                .foreign_keys()
-                .iter()
-                .find(|key| key.index == *index)?
-                .target,
-        )
-    }
-
-    /// Describes a privilege escalation that the rules of a collection of memberships allow.
-    fn escalation(&self, rules: &Rules, membership: &MembershipDefinition) -> Option<String> {
-        let has_same_scope = rules
-            .scope
+        let unguarded = policy
+            .membership
             .as_ref()
-            .is_some_and(|scope| scope.column.path() == membership.scope.column.path());
-        let has_roles = self
-            .view_by_name(&membership.index)
-            .ok()?
-            .index_definition()?
-            .columns
-            .len()
-            > 2;
-        let is_self_governed = rules.members.as_ref() == Some(&membership.index.collection);
-        let mut first_role = None;
-        let effect = rules
-            .create
-            .iter()
-            .chain(&rules.update)
-            .find_map(|grant| match grant {
-                Grant::Member | Grant::User(_)
-                    if has_same_scope && is_self_governed && has_roles =>
-                {
-                    Some("members choose their own role")
-                }
-                Grant::Role(role)
-                    if has_same_scope
-                        && is_self_governed
-                        && *first_role.get_or_insert(role) != role =>
-                {
-                    Some("one role take another")
-                }
-                Grant::Role(_) | Grant::Member if has_same_scope => None,
-                Grant::User(_) if has_same_scope && rules.members.is_some() => None,
-                _ => Some("users join any scope"),
-            })?;
-        Some(format!(
-            "lets {effect}: use the scope of `#[membership]` and grant `create` and `update` to \
-             one role, or check these writes by `#[collection(validate = ..)]`"
-        ))
+            .filter(|_| !policy.validates_writes);
+        let problem = scope_problem(schematic, rules)
+            .or_else(|| blocking_reference(schematic, collection, rules))
+            .or_else(|| escalation(schematic, rules, unguarded?));
+        if let Some(problem) = problem {
+            return Err(Error::invalid_request(format!(
+                "`#[access]` of `{collection}` {problem}"
+            )));
+        }
     }
+    Ok(())
+}
+
+fn scope_problem(schematic: &Schematic, rules: &Rules) -> Option<String> {
+    let scope = rules.scope.as_ref()?;
+    let (layout, target) = (scope.column.layout()?, scope_target(schematic, scope));
+    let Some(members) = &rules.members else {
+        let is_group = target
+            .and_then(|target| schematic.rules(target))
+            .is_some_and(|rules| rules.members.is_some());
+        return (is_group || layout != <u64 as KeyEncoding>::layout()).then(|| {
+            "has a scope that is not the id of a user (`u64`): name the memberships of such \
+             scopes by `members = ..`"
+                .to_owned()
+        });
+    };
+    let Some(theirs) = schematic
+        .membership(members)
+        .map(|membership| &membership.scope)
+    else {
+        return Some(format!(
+            "names the members `{members}`, which is not part of the schema: list it in \
+             `#[schema(collections = [..])]`"
+        ));
+    };
+    let expected = theirs.column.layout()?;
+    let (found, expected): (&dyn std::fmt::Display, &dyn std::fmt::Display) =
+        match target.zip(scope_target(schematic, theirs)) {
+            Some((target, expected)) if target != expected => (target, expected),
+            _ if layout != expected => (&layout, &expected),
+            _ => return None,
+        };
+    Some(format!(
+        "has a scope of `{found}`, and `{members}` has one of `{expected}`: give both fields \
+         the same type"
+    ))
+}
+
+/// Describes a foreign key by which a user could forbid a team's deletions, from a document outside of that team.
+fn blocking_reference(
+    schematic: &Schematic,
+    collection: &CollectionName,
+    rules: &Rules,
+) -> Option<String> {
+    let is_writable = !rules.create.is_empty() || !rules.update.is_empty();
+    let key = schematic.foreign_keys().iter().find(|key| {
+        is_writable
+            && key.index.collection == *collection
+            && matches!(key.on_delete, OnDelete::Restrict)
+            && schematic
+                .rules(&key.target)
+                .is_some_and(|target| target.members.is_some() && target.members != rules.members)
+    })?;
+    Some(format!(
+        "lets users block deletions from `{}` by the field `{}`: choose `on_delete = cascade` \
+         or `clear`",
+        key.target, key.field
+    ))
+}
+
+/// Returns the collection that a scope refers to.
+fn scope_target<'a>(schematic: &'a Schematic, scope: &ScopeField) -> Option<&'a CollectionName> {
+    let index = scope.index.as_ref()?;
+    Some(
+        &schematic
+            .foreign_keys()
+            .iter()
+            .find(|key| key.index == *index)?
+            .target,
+    )
+}
+
+/// Describes a privilege escalation that the rules of a collection of memberships allow.
+fn escalation(
+    schematic: &Schematic,
+    rules: &Rules,
+    membership: &MembershipDefinition,
+) -> Option<String> {
+    let has_same_scope = rules
+        .scope
+        .as_ref()
+        .is_some_and(|scope| scope.column.path() == membership.scope.column.path());
+    let has_roles = schematic
+        .view_by_name(&membership.index)
+        .ok()?
+        .index_definition()?
+        .columns
+        .len()
+        > 2;
+    let is_self_governed = rules.members.as_ref() == Some(&membership.index.collection);
+    let mut first_role = None;
+    let effect = rules
+        .create
+        .iter()
+        .chain(&rules.update)
+        .find_map(|grant| match grant {
+            Grant::Member | Grant::User(_) if has_same_scope && is_self_governed && has_roles => {
+                Some("members choose their own role")
+            }
+            Grant::Role(role)
+                if has_same_scope
+                    && is_self_governed
+                    && *first_role.get_or_insert(role) != role =>
+            {
+                Some("one role take another")
+            }
+            Grant::Role(_) | Grant::Member if has_same_scope => None,
+            Grant::User(_) if has_same_scope && rules.members.is_some() => None,
+            _ => Some("users join any scope"),
+        })?;
+    Some(format!(
+        "lets {effect}: use the scope of `#[membership]` and grant `create` and `update` to \
+         one role, or check these writes by `#[collection(validate = ..)]`"
+    ))
 }

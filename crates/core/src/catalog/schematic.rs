@@ -1,19 +1,16 @@
-//! `Schematic`: the run-time catalog of a schema's collections and views, by name and by type.
+//! `Schematic`: the registry of a schema's collections, views and constraints, by name and by type.
 
 use std::any::TypeId;
-use std::borrow::Cow;
 use std::collections::{BTreeMap, HashSet};
 
 use crate::catalog::attachments::AttachmentDefinition;
-use crate::catalog::evaluation::source;
-use crate::catalog::foreign_key::ForeignKey;
-use crate::catalog::ids::{next_id_of, reencode_id};
+use crate::catalog::definition::{CollectionDefinition, CollectionFunctions, DescribedCollection};
+use crate::catalog::foreign_key::{self, ForeignKey};
 use crate::catalog::search::SearchDefinition;
-use crate::catalog::unknown_fields::{self, FindUnknownFields};
 use crate::catalog::upgrade::BeginUpgrade;
-use crate::catalog::{Collection, Decode, JsonDocuments, Schema, Serialized, View};
-use crate::expr::evaluate::Source;
-use crate::value::key::{KeyDescription, KeyEncoding, KeyLayout};
+use crate::catalog::{Collection, Schema, Serialized, View};
+use crate::expr::evaluate::Evaluator;
+use crate::value::key::{KeyDescription, KeyLayout};
 use crate::value::names::{CollectionName, SchemaName, ViewName};
 use crate::value::record::{BorrowedDocument, DocumentId, KeyId};
 use crate::{Error, Result};
@@ -33,65 +30,9 @@ pub struct Schematic {
     attachments: Vec<AttachmentDefinition>,
     upgrades: Vec<BeginUpgrade>,
     foreign_keys: Vec<ForeignKey>,
-    searches: Vec<(CollectionName, SearchDefinition)>,
     #[cfg(feature = "access")]
     pub(crate) policies: BTreeMap<CollectionName, super::rules::Policy>,
 }
-
-#[derive(Clone)]
-struct CollectionDefinition {
-    key: KeyDescription,
-    layout: KeyLayout,
-    format: Option<&'static str>,
-    version: u16,
-    encryption_key: Option<KeyId>,
-    next_id: NextId,
-    generates_ids: bool,
-    json: Option<JsonDocuments>,
-    #[cfg(feature = "schemars")]
-    json_schema: Option<crate::catalog::Describe>,
-    source: std::sync::Arc<Source>,
-    decode: Option<Decode>,
-    reencode_id: fn(&DocumentId) -> Result<DocumentId>,
-    has_natural_id: bool,
-    /// Set if the collection protects unknown fields.
-    unknown_fields: Option<FindUnknownFields>,
-}
-
-/// The functions of a collection's type. As constant data, they cost a program less build time than calls do.
-struct CollectionFunctions {
-    name: fn() -> CollectionName,
-    key: fn() -> KeyDescription,
-    layout: fn() -> KeyLayout,
-    format: fn() -> Option<&'static str>,
-    version: fn() -> u16,
-    encryption_key: fn() -> Option<KeyId>,
-    next_id: NextId,
-    json: fn() -> Option<JsonDocuments>,
-    #[cfg(feature = "schemars")]
-    json_schema: fn() -> Option<crate::catalog::Describe>,
-    reflection: fn() -> Option<&'static crate::expr::reflect::Reflection>,
-    decode: fn() -> Option<Decode>,
-    reencode_id: fn(&DocumentId) -> Result<DocumentId>,
-    has_natural_id: fn() -> bool,
-    define_views: fn(&mut Schematic) -> Result<()>,
-}
-
-/// The stored description of a collection, for a program without its type.
-#[doc(hidden)]
-#[derive(Clone, Debug)]
-pub struct DescribedCollection {
-    pub name: CollectionName,
-    pub layout: KeyLayout,
-    pub format: Option<&'static str>,
-    pub version: u16,
-    /// Whether its type names an encryption key.
-    pub is_encrypted: bool,
-}
-
-/// Returns the id after this one, or the first.
-#[doc(hidden)]
-pub type NextId = fn(Option<DocumentId>) -> Result<DocumentId>;
 
 impl Schematic {
     /// Returns the definition of `S`.
@@ -107,11 +48,11 @@ impl Schematic {
     fn build(name: SchemaName, define: fn(&mut Self) -> Result<()>) -> Result<Self> {
         let mut schematic = Self::empty(name);
         define(&mut schematic)?;
-        schematic.check_foreign_keys()?;
+        foreign_key::check(&schematic)?;
         #[cfg(feature = "access")]
-        schematic.check_rules()?;
+        super::rules::check(&schematic)?;
         #[cfg(feature = "access")]
-        schematic.protect_attachments();
+        super::attachments::protect(&mut schematic);
         Ok(schematic)
     }
 
@@ -123,34 +64,10 @@ impl Schematic {
         collections: Vec<DescribedCollection>,
         views: Vec<Box<dyn Serialized>>,
     ) -> Self {
-        let has_encryption_keys = collections.iter().any(|described| described.is_encrypted);
-        let collections = collections.into_iter().map(|described| {
-            let definition = CollectionDefinition {
-                key: KeyDescription::Other(Cow::Owned(described.layout.to_string())),
-                source: source(None, described.layout.clone(), described.version, None),
-                layout: described.layout,
-                format: described.format,
-                version: described.version,
-                encryption_key: described.is_encrypted.then_some(KeyId::Master),
-                next_id: |_| {
-                    Err(Error::unsupported(
-                        "assigning new ids requires the application's types",
-                    ))
-                },
-                generates_ids: false,
-                json: None,
-                #[cfg(feature = "schemars")]
-                json_schema: None,
-                decode: None,
-                reencode_id: |id| Ok(id.clone()),
-                has_natural_id: false,
-                unknown_fields: None,
-            };
-            (described.name, definition)
-        });
         let mut schematic = Self::empty(name);
-        schematic.collections = collections.collect();
-        schematic.has_encryption_keys = has_encryption_keys;
+        for described in collections {
+            schematic.insert_collection(CollectionDefinition::described(described));
+        }
         for view in views {
             schematic.insert_view(view);
         }
@@ -161,9 +78,13 @@ impl Schematic {
     #[doc(hidden)]
     #[must_use]
     pub fn without_views(&self) -> Self {
+        let mut collections = self.collections.clone();
+        for collection in collections.values_mut() {
+            collection.search = None;
+        }
         Self {
             collection_types: self.collection_types.clone(),
-            collections: self.collections.clone(),
+            collections,
             has_encryption_keys: self.has_encryption_keys,
             upgrades: self.upgrades.clone(),
             #[cfg(feature = "access")]
@@ -184,9 +105,7 @@ impl Schematic {
                 version: 1,
                 is_encrypted: false,
             };
-            self.collections.extend(
-                Self::described(self.name.clone(), vec![collection], Vec::new()).collections,
-            );
+            self.insert_collection(CollectionDefinition::described(collection));
         }
     }
 
@@ -223,61 +142,31 @@ impl Schematic {
     pub fn define_collection<C: Collection + 'static>(&mut self) -> Result<()> {
         self.add_collection(
             TypeId::of::<C>(),
-            &const {
-                CollectionFunctions {
-                    name: C::collection_name,
-                    key: KeyDescription::for_key::<C::PrimaryKey>,
-                    layout: C::PrimaryKey::layout,
-                    format: C::format_name,
-                    version: C::version,
-                    encryption_key: C::encryption_key,
-                    next_id: next_id_of::<C>,
-                    json: C::json_documents,
-                    #[cfg(feature = "schemars")]
-                    json_schema: C::contents_schema,
-                    reflection: C::reflection,
-                    decode: C::decoder,
-                    reencode_id: reencode_id::<C::PrimaryKey>,
-                    has_natural_id: C::has_natural_id,
-                    define_views: C::define_views,
-                }
-            },
+            &const { CollectionFunctions::of::<C>() },
             C::id_generator().is_some(),
+            C::define_views,
         )
     }
 
     fn add_collection(
         &mut self,
         type_id: TypeId,
-        of: &CollectionFunctions,
+        functions: &CollectionFunctions,
         generates_ids: bool,
+        define_views: fn(&mut Self) -> Result<()>,
     ) -> Result<()> {
-        let (name, layout, version, json) =
-            ((of.name)(), (of.layout)(), (of.version)(), (of.json)());
-        let definition = CollectionDefinition {
-            key: (of.key)(),
-            source: source((of.reflection)(), layout.clone(), version, json),
-            layout,
-            format: (of.format)(),
-            version,
-            encryption_key: (of.encryption_key)(),
-            next_id: of.next_id,
-            generates_ids,
-            json,
-            #[cfg(feature = "schemars")]
-            json_schema: (of.json_schema)(),
-            decode: (of.decode)(),
-            reencode_id: of.reencode_id,
-            has_natural_id: (of.has_natural_id)(),
-            unknown_fields: None,
-        };
-        if self.collections.contains_key(&name) {
+        let definition = CollectionDefinition::typed(functions, generates_ids);
+        if self.collections.contains_key(&definition.name) {
             return Err(Error::CollectionAlreadyDefined);
         }
-        self.has_encryption_keys |= definition.encryption_key.is_some();
-        self.collections.insert(name, definition);
+        self.insert_collection(definition);
         self.collection_types.insert(type_id);
-        (of.define_views)(self)
+        define_views(self)
+    }
+
+    fn insert_collection(&mut self, definition: CollectionDefinition) {
+        self.has_encryption_keys |= definition.encryption_key.is_some();
+        self.collections.insert(definition.name.clone(), definition);
     }
 
     /// Adds the erased form of the view with the type `type_id`.
@@ -313,19 +202,7 @@ impl Schematic {
 
     /// Returns the definition of a collection's [full-text index](crate::search), if it has one.
     pub fn search_definition(&self, collection: &CollectionName) -> Option<&SearchDefinition> {
-        let found = self.searches.iter().find(|(name, _)| name == collection);
-        found.map(|(_, definition)| definition)
-    }
-
-    /// Adds the full-text index of a collection that has none, without checking it.
-    #[doc(hidden)]
-    #[inline] // The default build does not use it.
-    pub fn add_search_definition(
-        &mut self,
-        collection: CollectionName,
-        definition: SearchDefinition,
-    ) {
-        self.searches.push((collection, definition));
+        self.collections.get(collection)?.search.as_ref()
     }
 
     /// Returns whether any collection has access rules, memberships or validators.
@@ -359,7 +236,6 @@ impl Schematic {
             attachments: Vec::new(),
             upgrades: Vec::new(),
             foreign_keys: Vec::new(),
-            searches: Vec::new(),
             #[cfg(feature = "access")]
             policies: BTreeMap::new(),
         }
@@ -378,95 +254,33 @@ impl Schematic {
         Some(&self.collections.get(collection)?.key)
     }
 
-    /// Returns the layout of a collection's ids, or `None` for an unknown collection.
-    pub fn collection_key_layout(&self, collection: &CollectionName) -> Option<&KeyLayout> {
-        Some(&self.collections.get(collection)?.layout)
-    }
-
-    /// Returns the name of a collection's serialization format, if it declares one.
-    pub fn collection_format_name(&self, collection: &CollectionName) -> Option<&'static str> {
-        self.collections.get(collection)?.format
-    }
-
-    /// Returns the version of a collection's documents, or `None` for an unknown collection.
-    pub fn collection_version(&self, collection: &CollectionName) -> Option<u16> {
-        Some(self.collections.get(collection)?.version)
-    }
-
-    pub(super) fn source(&self, collection: &CollectionName) -> Result<&std::sync::Arc<Source>> {
-        match self.collections.get(collection) {
-            Some(definition) => Ok(&definition.source),
-            None => Err(Error::CollectionNotFound),
-        }
-    }
-
-    /// Returns whether a collection's key type encodes an id like this. Some types also read other encodings.
-    #[cfg(feature = "access")]
+    /// Returns the definition of a collection, or [`Error::CollectionNotFound`].
     #[doc(hidden)]
-    pub fn is_canonical_id(&self, collection: &CollectionName, id: &DocumentId) -> bool {
-        let definition = self.collections.get(collection);
-        definition.is_some_and(|one| (one.reencode_id)(id).is_ok_and(|canonical| canonical == *id))
+    pub fn collection(&self, name: &CollectionName) -> Result<&CollectionDefinition> {
+        self.collections.get(name).ok_or(Error::CollectionNotFound)
     }
 
-    /// Returns a collection's JSON codec, if it has one.
-    pub fn json_documents(&self, collection: &CollectionName) -> Option<JsonDocuments> {
-        self.collections.get(collection)?.json
-    }
-
-    /// Returns the JSON Schema of a collection's contents, if their type has one.
-    #[cfg(feature = "schemars")]
+    /// Like [`collection`](Self::collection), for adding an option.
     #[doc(hidden)]
-    pub fn json_schema(&self, collection: &CollectionName) -> Option<crate::catalog::Describe> {
-        self.collections.get(collection)?.json_schema
+    pub fn collection_mut(&mut self, name: &CollectionName) -> Result<&mut CollectionDefinition> {
+        self.collections
+            .get_mut(name)
+            .ok_or(Error::CollectionNotFound)
     }
 
-    /// Returns the function that finds the natural id in contents, if the collection has one.
+    /// Iterates over the definitions of all collections, by name.
     #[doc(hidden)]
-    pub fn natural_id_function(&self, collection: &CollectionName) -> Option<Decode> {
-        let definition = self.collections.get(collection)?;
-        definition.decode.filter(|_| definition.has_natural_id)
+    pub fn definitions(&self) -> impl Iterator<Item = &CollectionDefinition> {
+        self.collections.values()
     }
 
-    pub(crate) fn set_unknown_fields_function(
-        &mut self,
-        collection: &CollectionName,
-        find: FindUnknownFields,
-    ) -> Result<()> {
-        let definition = self.collections.get_mut(collection);
-        definition.ok_or(Error::CollectionNotFound)?.unknown_fields = Some(find);
-        Ok(())
-    }
-
-    /// Returns the function that finds unknown fields, if the collection protects them.
-    #[doc(hidden)]
-    pub fn unknown_fields_function(
-        &self,
-        collection: &CollectionName,
-    ) -> Option<FindUnknownFields> {
-        self.collections.get(collection)?.unknown_fields
-    }
-
-    /// Returns the paths of the fields in `contents` that a collection's type ignores. Returns `None` if there is no such type
-    /// with the default format.
-    #[doc(hidden)]
-    #[inline] // The default build does not use it.
-    pub fn unknown_fields(
-        &self,
-        collection: &CollectionName,
-        contents: &[u8],
-    ) -> Option<Result<Vec<String>>> {
-        let definition = self
-            .collections
-            .get(collection)
-            .filter(|definition| definition.format == Some("pot"))?;
-        #[cfg(feature = "json")]
-        if let Some(json) = definition.json {
-            return Some(json.unknown_fields(contents));
-        }
-        let format = definition.source.format()?;
-        Some(unknown_fields::find(contents, &|contents| {
-            (format.serialize)(&*(format.deserialize)(contents)?)
-        }))
+    /// Returns an evaluator of filters, sort keys and updates on a collection's documents.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::CollectionNotFound`].
+    pub fn evaluator(&self, collection: &CollectionName) -> Result<Evaluator> {
+        Ok(self.collection(collection)?.evaluator())
     }
 
     /// Fails if `id` or `contents` do not decode as the types of the collection, as far as these are known.
@@ -480,12 +294,8 @@ impl Schematic {
         let Some(definition) = self.collections.get(collection) else {
             return Ok(());
         };
-        id.map(definition.reencode_id).transpose()?;
-        if let Some(decode) = definition.decode {
-            return decode(contents).map(drop);
-        }
-        if let Some(format) = definition.source.format() {
-            return (format.deserialize)(contents).map(drop);
+        if definition.check_document(id, contents)? {
+            return Ok(());
         }
         // A collection that is not derived shows its type only to its views.
         let id = id.cloned().map_or_else(|| (definition.next_id)(None), Ok);
@@ -511,23 +321,7 @@ impl Schematic {
         collection: &CollectionName,
         id: Option<DocumentId>,
     ) -> Result<DocumentId> {
-        self.next_id_function(collection)?(id)
-    }
-
-    /// Returns the function behind [`next_id_for_collection`](Self::next_id_for_collection), which saves a lookup per
-    /// document.
-    #[doc(hidden)]
-    pub fn next_id_function(&self, collection: &CollectionName) -> Result<NextId> {
-        let definition = self.collections.get(collection);
-        let definition = definition.ok_or(Error::CollectionNotFound)?;
-        Ok(definition.next_id)
-    }
-
-    /// Returns whether a collection has an [id generator](Collection::id_generator), so that a new id ignores the last.
-    pub fn generates_ids(&self, collection: &CollectionName) -> bool {
-        self.collections
-            .get(collection)
-            .is_some_and(|definition| definition.generates_ids)
+        (self.collection(collection)?.next_id)(id)
     }
 
     /// Returns the view of this name.

@@ -31,17 +31,18 @@ impl SchemaSummary {
 
 impl From<&Schematic> for SchemaSummary {
     fn from(schematic: &Schematic) -> Self {
-        let collections = schematic.collections().filter_map(|name| {
+        let collections = schematic.definitions().map(|collection| {
+            let name = &collection.name;
             let summary = CollectionSummary {
                 name: name.clone(),
-                primary_key: schematic.collection_primary_key_description(name)?.clone(),
+                primary_key: collection.key.clone(),
                 views: schematic
                     .views_in_collection(name)
                     .map(|view| (view.view_name(), ViewSummary::from(view)))
                     .collect(),
-                search: schematic.search_definition(name).cloned(),
+                search: collection.search.clone(),
             };
-            Some((name.clone(), summary))
+            (name.clone(), summary)
         });
         Self {
             name: schematic.name.clone(),

@@ -7,13 +7,11 @@
 use arc_bytes::serde::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::change::WatchRequest;
+use super::change::ChangeRequest;
 use super::{Effect, Needs, Resource};
 use crate::auth::builtin::DatabaseAction;
 use crate::auth::builtin::DatabaseAction::{Document, KeyValue, View};
-use crate::auth::builtin::{
-    DocumentAction, KeyValueAction, PubSubAction, TransactionAction, ViewAction,
-};
+use crate::auth::builtin::{DocumentAction, KeyValueAction, PubSubAction, ViewAction};
 use crate::request::keyvalue::{Command, KeyOperation, KeyRange, KeyTransaction};
 use crate::request::page::Selection;
 use crate::request::query::ViewQuery;
@@ -53,19 +51,8 @@ pub enum Request {
     ListKeys(KeyRange),
     /// Reads the expiration time of the entry with this namespace and key: `Expiration`.
     KeyExpiration(Option<String>, String),
-    /// Lists executed transactions from an id on, up to a limit: `Executed`.
-    ListTransactions(Option<u64>, Option<u32>),
-    /// Reads the change feed: `Changes`.
-    FollowTransactions {
-        /// The id of the last transaction that the caller has seen.
-        after: u64,
-        /// Restricts the feed to one collection.
-        collection: Option<CollectionName>,
-        /// Makes it a long poll: without a newer transaction, it waits for the next commit.
-        wait: bool,
-    },
-    /// Reads the id of the newest transaction: `TransactionId`.
-    LastTransactionId,
+    /// Reads or waits for the changes of a subject: `Change`.
+    Change(Box<ChangeRequest>),
     /// Counts the shards: `Shards`.
     CountShards,
     /// Reclaims unused space: `Done`.
@@ -74,8 +61,6 @@ pub enum Request {
     Aggregate(Box<Query>, Aggregation),
     /// Executes a query by filter, for its documents or for aggregates, and describes the execution: `Explanation`.
     Explain(Box<Query>, Option<Aggregation>),
-    /// Waits for a change of the documents that match a filter: `Number`, their version.
-    Watch(Box<WatchRequest>),
     /// Reads the documents of a query, and those that they refer to: `Included`.
     Include(Box<Query>, Vec<Include>),
     /// Reads the greatest id that a collection with sequential ids ever had: `Id`.
@@ -117,8 +102,6 @@ impl Request {
     pub fn needs(&self) -> Needs<'_> {
         let key_value =
             |resource| Needs::action(KeyValue(KeyValueAction::ExecuteOperation), resource);
-        let transactions =
-            |action, resource| Needs::action(DatabaseAction::Transaction(action), resource);
         match self {
             Self::Transaction(transaction) => Needs::Transaction(transaction),
             Self::TransactionWithKeys(transaction, keys) => {
@@ -155,20 +138,7 @@ impl Request {
             Self::KeyExpiration(namespace, key) => {
                 key_value(Resource::KeyNamed(namespace.as_deref(), key))
             }
-            Self::ListTransactions(..) => {
-                transactions(TransactionAction::ListExecuted, Resource::Changes(None))
-            }
-            Self::FollowTransactions { collection, .. } => transactions(
-                TransactionAction::ListExecuted,
-                Resource::Changes(collection.as_ref()),
-            ),
-            Self::LastTransactionId => {
-                transactions(TransactionAction::GetLastId, Resource::Database)
-            }
-            Self::Watch(watch) => Needs::action(
-                Document(DocumentAction::List),
-                Resource::Collection(&watch.collection),
-            ),
+            Self::Change(request) => request.subject.needs(),
             Self::Include(query, includes) => Needs::Include(&query.collection, includes),
             Self::IdCounter(collection) => Needs::action(
                 Document(DocumentAction::List),
@@ -194,6 +164,12 @@ impl Request {
     /// Returns the node of a cluster that executes the request.
     pub const fn scope(&self) -> Scope {
         self.class().2
+    }
+
+    /// Whether the request may wait for a change.
+    #[inline]
+    pub const fn is_long_poll(&self) -> bool {
+        matches!(self, Self::Change(request) if request.is_long_poll())
     }
 
     /// Returns the name of the operation in spans, metrics and logs.
@@ -230,11 +206,8 @@ impl Request {
             Self::DeleteSelected(_) => ("delete_docs", Write, Leader),
             Self::ListKeys(_) => ("list_keys", Read, Replica),
             Self::KeyExpiration(..) => ("key_expiration", Read, Replica),
-            Self::ListTransactions(..) => ("list_executed_transactions", Read, Replica),
-            Self::FollowTransactions { .. } => ("follow_transactions", Read, Replica),
-            Self::LastTransactionId => ("last_transaction_id", Read, Replica),
+            Self::Change(request) => (request.subject.operation_name(), Read, Replica),
             Self::IdCounter(_) => ("id_counter", Read, Replica),
-            Self::Watch(_) => ("watch", Read, Replica),
             Self::CountShards => ("count_shards", Read, Node),
             Self::Compact(_) => ("compact", Idempotent, Replica),
         }

@@ -4,8 +4,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::catalog::{Database, SchemaSummary};
-use crate::request::change::Executed;
-use crate::request::change::TransactionsAfter;
+use crate::request::change::Change;
 use crate::request::keyvalue::{AppliedWithKeys, Output};
 use crate::request::page::Page;
 use crate::request::query::include::Included;
@@ -72,12 +71,8 @@ responses! {
     Keys(Vec<String>),
     /// The expiration time of an entry, or `None` if it has none or does not exist.
     Expiration(Option<Timestamp>),
-    /// Executed transactions by ascending id.
-    Executed(Vec<Executed>),
-    /// A page of the change feed.
-    Changes(TransactionsAfter),
-    /// The id of the newest transaction, if there has been one.
-    TransactionId(Option<u64>),
+    /// The position of a subject, and what has changed up to it.
+    Change(Change),
     /// The number of shards; 1 if the database is not sharded.
     Shards(u16),
     /// The databases of a storage.

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use bonsaidb_core::field::{Fields, root};
 use bonsaidb_core::internal::expr::evaluate::Evaluator;
-use bonsaidb_core::internal::expr::syntax::{Change, Edit, Literal, Update};
+use bonsaidb_core::internal::expr::syntax::{Edit, Literal, Update, UpdateStep};
 use bonsaidb_core::schema::Collection;
 use jiff::Timestamp;
 use rust_decimal::Decimal;
@@ -125,7 +125,7 @@ fn orders_and_updates_are_checked_too() {
         let mut update = Update::default();
         update
             .changes
-            .push(Change::Field(path, Edit::Set(Literal::of(&1))));
+            .push(UpdateStep::Field(path, Edit::Set(Literal::of(&1))));
         assert_refused(evaluator.update(&update), "derive `Fields`");
     }
 }
@@ -188,7 +188,7 @@ fn checked_names_and_dynamic_data_stay_usable() {
 #[test]
 fn a_misspelt_field_in_the_constant_of_an_update_is_refused() {
     let set = |value: Value| {
-        let changes = vec![Change::Field(
+        let changes = vec![UpdateStep::Field(
             vec!["line".into()],
             Edit::Set(Literal::of(&value)),
         )];

@@ -1,7 +1,7 @@
 //! Tests of field updates: each equals a change in Rust, or fails.
 
 use bonsaidb_core::Result;
-use bonsaidb_core::field::{Changes, root};
+use bonsaidb_core::field::{FieldUpdate, root};
 use bonsaidb_core::internal::expr::evaluate::Evaluator;
 use bonsaidb_core::internal::expr::syntax::{Edit, Literal, Update};
 use bonsaidb_core::schema::SerializedCollection;
@@ -12,20 +12,20 @@ use super::typed::{Bug, Line, Shape, Status, bugs, day};
 
 pub fn apply<C: SerializedCollection<Contents = C> + 'static>(
     document: &C,
-    changes: Changes<C>,
+    changes: FieldUpdate<C>,
 ) -> Result<C> {
     let updater = Evaluator::of::<C>().update(&changes.into_update())?;
     C::deserialize(&updater.apply(&C::serialize(document)?)?)
 }
 
-fn untyped(name: &str, edit: Edit) -> Changes<Bug> {
+fn untyped(name: &str, edit: Edit) -> FieldUpdate<Bug> {
     Update::field(vec![name.into()], edit).into()
 }
 
 #[test]
 fn each_edit_changes_its_field_alone() {
     let (b, [_, before, _]) = (root::<Bug>(), bugs());
-    let check = |changes: Changes<Bug>, change: fn(&mut Bug)| {
+    let check = |changes: FieldUpdate<Bug>, change: fn(&mut Bug)| {
         let mut expected = before.clone();
         change(&mut expected);
         assert_eq!(

@@ -39,9 +39,8 @@ pub fn schematic(name: SchemaName, snapshot: &Snapshot) -> Result<Schematic> {
     let mut schematic = Schematic::described(name, collections, views.collect());
     #[cfg(feature = "search")]
     for (collection, _) in stored_collections(snapshot) {
-        if let Some(definition) = crate::search::stored_definition(snapshot, &collection) {
-            schematic.add_search_definition(collection, definition);
-        }
+        let definition = crate::search::stored_definition(snapshot, &collection);
+        schematic.collection_mut(&collection)?.search = definition;
     }
     Ok(schematic)
 }

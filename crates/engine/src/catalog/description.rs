@@ -5,6 +5,7 @@
 
 use bonsaidb_core as core;
 use bonsaidb_core::document::KeyId;
+use bonsaidb_core::internal::catalog::CollectionDefinition;
 use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::schema::reductions::Shape;
 use bonsaidb_core::schema::{CollectionName, Qualified, Schematic, view};
@@ -46,7 +47,10 @@ impl Description {
         Self {
             key: view.key_layout(),
             format: view.value_format().map(str::to_owned),
-            document_version: nondefault_version(schematic, &view.collection()),
+            document_version: schematic
+                .collection(&view.collection())
+                .ok()
+                .and_then(nondefault_version),
             newest: None,
             shape: Some(view.value_shape()).filter(|shape| *shape != Shape::Plain),
             is_encrypted: false,
@@ -106,27 +110,24 @@ fn collection_row(collection: &CollectionName) -> Vec<u8> {
 }
 
 fn descriptions(schematic: &Schematic) -> impl Iterator<Item = (&CollectionName, Description)> {
-    schematic.collections().filter_map(|name| {
-        let key = schematic.collection_key_layout(name)?.clone();
-        let format = schematic.collection_format_name(name).map(str::to_owned);
-        let document_version = nondefault_version(schematic, name);
+    schematic.definitions().map(|collection| {
         let description = Description {
-            key,
-            format,
-            document_version,
+            key: collection.layout.clone(),
+            format: collection.format.map(str::to_owned),
+            document_version: nondefault_version(collection),
             newest: None,
             shape: None,
-            is_encrypted: schematic
-                .encryption_key_for_collection(name)
+            is_encrypted: collection
+                .encryption_key
+                .as_ref()
                 .is_some_and(|key| *key != KeyId::None),
         };
-        Some((name, description))
+        (&collection.name, description)
     })
 }
 
-fn nondefault_version(schematic: &Schematic, collection: &CollectionName) -> Option<u16> {
-    let version = schematic.collection_version(collection);
-    version.filter(|version| *version > 1)
+fn nondefault_version(collection: &CollectionDefinition) -> Option<u16> {
+    (collection.version > 1).then_some(collection.version)
 }
 
 /// Fails if stored documents have another key type than the schema.

@@ -12,7 +12,10 @@ use crate::index::{IndexKind, StoredIndex, TableUpdate};
 use crate::search::FullText;
 use crate::views::MapReduce;
 
-/// All kinds of index in this build. A new kind needs only a line here.
+/// All kinds of index in this build. With a line here, a kind is migrated, built, trimmed, replicated, verified and repaired.
+///
+/// That does not make it usable. It also needs a declaration in the schema, a clause in `Query`, an access path in the planner, and a
+/// merge of its results across shards. Full-text search shows each of them.
 pub(crate) const KINDS: &[&dyn IndexKind] = &[
     &MapReduce,
     &FullText,

@@ -56,10 +56,10 @@ pub(crate) fn find(
 ) -> Result<Vec<UnknownItem>> {
     let mut items = Vec::new();
     for (collection, documents) in stored_collections(snapshot) {
-        if let Some(known) = schematic.collection_version(&collection) {
+        if let Ok(known) = schematic.collection(&collection) {
             let version = Description::of_collection(snapshot, &collection)?
                 .map_or(1, |stored| stored.newest_version());
-            items.extend((version > known).then_some(UnknownItem::Version {
+            items.extend((version > known.version).then_some(UnknownItem::Version {
                 collection,
                 version,
             }));

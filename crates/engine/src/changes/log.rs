@@ -2,10 +2,9 @@
 //! the change feed. It is separate from the WAL.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use bonsaidb_core::document::DocumentId;
-use bonsaidb_core::internal::request::change::TransactionsAfter;
+use bonsaidb_core::internal::request::change::{Change, Discontinuity};
 use bonsaidb_core::internal::request::page::SnapshotId;
 use bonsaidb_core::limits::{
     LIST_TRANSACTIONS_DEFAULT_RESULT_COUNT, LIST_TRANSACTIONS_MAX_RESULTS,
@@ -14,7 +13,6 @@ use bonsaidb_core::schema::{CollectionName, Schematic};
 use bonsaidb_core::transaction::{Changes, Executed};
 use bonsaidb_store::{Plan, Read, Snapshot, TableId};
 
-use super::notifier::Notifier;
 use super::record::{
     KEYS, OVERHEAD_BYTES, TRANSACTIONS_TABLE, changes, collections, damaged, decode_documents,
     next_record,
@@ -41,17 +39,11 @@ pub struct TransactionLog {
     /// Present if the schema has access rules.
     #[cfg(feature = "access")]
     cipher: Option<SnapshotCipher>,
-    /// Notified after each commit.
-    pub commits: Arc<Notifier>,
 }
 
 impl TransactionLog {
     #[cfg_attr(not(feature = "access"), allow(unused_variables))]
-    pub(crate) fn open(
-        snapshot: &Snapshot,
-        schematic: &Schematic,
-        commits: Arc<Notifier>,
-    ) -> Result<Self> {
+    pub(crate) fn open(snapshot: &Snapshot, schematic: &Schematic) -> Result<Self> {
         let meta = replicated_table(snapshot, META_TABLE);
         Ok(Self {
             table: replicated_table(snapshot, TRANSACTIONS_TABLE),
@@ -64,7 +56,6 @@ impl TransactionLog {
                 .any(|name| schematic.rules(name).is_some())
                 .then(|| epoch::secret(snapshot, meta).map(SnapshotCipher::new))
                 .transpose()?,
-            commits,
         })
     }
 
@@ -141,46 +132,56 @@ impl TransactionLog {
         Ok((id == newest).then_some(ids))
     }
 
-    /// Lists the transactions after `id`, or from the beginning of the database if it is 0.
+    /// Returns the id of the newest transaction, or 0 if there has been none.
+    pub fn newest(&self, snapshot: &Snapshot) -> u64 {
+        let newest = snapshot.sequence().as_u64();
+        if newest > self.epoch { newest } else { 0 }
+    }
+
+    /// Lists up to `limit` retained transactions after `id`, or from the beginning of the database if it is 0.
     pub fn after(
         &self,
         snapshot: &Snapshot,
         id: u64,
         collection: Option<&CollectionName>,
-    ) -> Result<TransactionsAfter> {
-        let (newest, epoch) = (snapshot.sequence().as_u64(), self.epoch);
-        let id = if id == 0 { epoch } else { id };
-        let mut page = TransactionsAfter {
-            executed: Vec::new(),
-            last_id: id,
-            oldest_retained: 0,
-            newest,
-            epoch,
-            is_other_history: id < epoch,
-        };
-        if !(epoch..=newest).contains(&id) {
-            return Ok(page);
+        limit: u32,
+    ) -> Result<Change> {
+        let newest = snapshot.sequence().as_u64();
+        let mut change = Change::at(if id == 0 { self.epoch } else { id });
+        if id > newest {
+            change.discontinuity = Some(Discontinuity::Ahead(newest));
         }
-        while page.last_id < newest && page.executed.is_empty() {
-            let next = page.last_id + 1;
-            let limit = Some(LIST_TRANSACTIONS_MAX_RESULTS);
-            let mut executed = list(snapshot, self.table, Some(next), limit)?;
+        while change.position < newest
+            && change.executed.is_empty()
+            && change.discontinuity.is_none()
+        {
+            let mut executed = list(snapshot, self.table, Some(change.position + 1), Some(limit))?;
             let first = executed.first().map_or(newest + 1, |first| first.id);
-            page.oldest_retained = page.oldest_retained.max(first);
-            if first != next {
-                let next = gaps::next_id(snapshot, self.meta, page.last_id)?;
-                if next != Some(first) {
-                    page.is_other_history = next.is_none();
-                    return Ok(page);
-                }
-            }
-            page.last_id = executed.last().map_or(newest, |last| last.id);
+            change.discontinuity = self.discontinuity(snapshot, change.position, first)?;
+            change.position = executed.last().map_or(newest, |last| last.id);
             executed
                 .retain(|executed| collection.is_none_or(|wanted| has_changed(executed, wanted)));
-            page.executed = executed;
+            change.executed = executed;
         }
-        page.oldest_retained = page.oldest_retained.min(id + 1);
-        Ok(page)
+        Ok(change)
+    }
+
+    /// Returns the reason why `retained`, the first record after `id`, is not the transaction that followed it.
+    fn discontinuity(
+        &self,
+        snapshot: &Snapshot,
+        id: u64,
+        retained: u64,
+    ) -> Result<Option<Discontinuity>> {
+        if id < self.epoch {
+            return Ok(Some(Discontinuity::OtherHistory));
+        } else if retained == id + 1 {
+            return Ok(None);
+        }
+        Ok(match gaps::next_id(snapshot, self.meta, id)? {
+            None => Some(Discontinuity::OtherHistory),
+            Some(next) => (next != retained).then_some(Discontinuity::Trimmed(retained)),
+        })
     }
 }
 

@@ -21,7 +21,7 @@ use crate::catalog::table_setup::{
 };
 use crate::catalog::unknown_schema::{self, UnknownItem};
 use crate::changes::live::Dispatcher;
-use crate::changes::{TransactionLog, history};
+use crate::changes::{Topic, TransactionLog, history};
 use crate::context::Context;
 use crate::documents::{self, Collection};
 use crate::housekeeping::Housekeeper;
@@ -49,7 +49,7 @@ pub struct Engine {
     /// The write path.
     pub writer: Writer,
     /// The live queries.
-    pub live: Arc<Dispatcher>,
+    pub(crate) live: Arc<Dispatcher>,
     /// The background work.
     pub housekeeper: Arc<Housekeeper>,
     /// The current engine of the database, shared with all predecessors and successors.
@@ -139,14 +139,14 @@ impl Engine {
             )?;
             collections.insert(name.clone(), collection);
         }
-        let commits = outdated.map_or_else(Arc::default, |old| old.transaction_log.commits.clone());
-        let transaction_log = TransactionLog::open(&snapshot, &schematic, commits)?;
+        let transaction_log = TransactionLog::open(&snapshot, &schematic)?;
         let context = Context {
             name: name.to_owned(),
             schematic,
             store,
             options,
             transaction_log,
+            waiters: outdated.map_or_else(Arc::default, |old| Arc::clone(&old.waiters)),
             meta: table(META_TABLE),
             idempotency_table: table(IDEMPOTENCY_TABLE),
             collections,
@@ -223,11 +223,11 @@ impl Engine {
             let engine = lock(&current).upgrade();
             engine.inspect(|engine| engine.indexes.release_before(u64::MAX));
         });
-        let commits = Arc::clone(&self.transaction_log.commits);
+        let waiters = Arc::clone(&self.waiters);
         let live = Arc::clone(&self.live);
         self.store.on_commit(move || {
             on_commit(); // First, so that the long polls see changed permissions.
-            commits.notify();
+            waiters.wake(Topic::Commits);
             live.on_commit();
         });
         let (current, jobs) = (Arc::clone(&self.current), Arc::clone(&self.options.jobs));
@@ -271,12 +271,6 @@ impl Engine {
             return Err(crate::query::search_disabled(&query));
         }
         Prepared::new(&self.context, &self.views, query, aggregation)
-    }
-
-    /// Makes all long polls repeat their request, after an event that is no local commit.
-    pub fn wake_long_polls(&self) {
-        self.transaction_log.commits.notify();
-        self.live.waiters.wake_all();
     }
 
     /// Returns all views, by name.

@@ -117,6 +117,7 @@ impl Collection {
         memory_bytes: usize,
         has_lazy_views: bool,
     ) -> Result<Self> {
+        let definition = schematic.collection(name)?;
         let [greatest_id_key, gap_key, free_id_key] = id_keys(name);
         let table = |name: &str, scope| snapshot.find_table(name, scope).unwrap_or(ABSENT);
         let fields = user_code::call("deserialization", || {
@@ -134,7 +135,7 @@ impl Collection {
             replaced,
             replaced_fields,
             fields,
-            version: schematic.collection_version(name).unwrap_or(1),
+            version: definition.version,
             name: name.clone(),
             documents: table(&table_name(name), Scope::Replicated),
             meta: table(META_TABLE, Scope::Replicated),
@@ -145,19 +146,16 @@ impl Collection {
             batch_bytes: (memory_bytes / 128).clamp(256 << 10, 8 << 20),
             changes: table(&change_log_table(name), Scope::Node),
             has_lazy_views,
-            encryption_key: schematic
-                .encryption_key_for_collection(name)
-                .cloned()
-                .unwrap_or(KeyId::None),
+            encryption_key: definition.encryption_key.clone().unwrap_or(KeyId::None),
             last_change: AtomicU64::new(0),
             expiry: OnceLock::new(),
             greatest_id_key,
             gap_key,
             free_id_key,
-            ids: IdAllocator::new(schematic.next_id_function(name)?).with_filter(id_filter),
-            downgrade_guard: DowngradeGuard::open(snapshot, name, schematic)?,
-            generates_ids: schematic.generates_ids(name),
-            natural_id: schematic.natural_id_function(name),
+            ids: IdAllocator::new(definition.next_id).with_filter(id_filter),
+            downgrade_guard: DowngradeGuard::open(snapshot, definition)?,
+            generates_ids: definition.generates_ids,
+            natural_id: definition.natural_id,
             natural_ids_match: OnceLock::new(),
         })
     }

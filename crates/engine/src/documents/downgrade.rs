@@ -4,9 +4,10 @@
 //! server.
 
 use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::internal::catalog::CollectionDefinition;
 use bonsaidb_core::internal::catalog::unknown_fields::FindUnknownFields;
 use bonsaidb_core::internal::catalog::versions;
-use bonsaidb_core::schema::{CollectionName, Schematic};
+use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::{self as core, NewerDocument};
 use bonsaidb_store::{Plan, Snapshot};
 
@@ -27,16 +28,15 @@ impl DowngradeGuard {
     /// Returns `None` for a collection of raw bytes, which may begin like a version by chance.
     pub(super) fn open(
         snapshot: &Snapshot,
-        collection: &CollectionName,
-        schematic: &Schematic,
+        collection: &CollectionDefinition,
     ) -> Result<Option<Self>> {
-        let has_versions = schematic.collection_format_name(collection).is_some()
-            || Description::of_collection(snapshot, collection)?
+        let has_versions = collection.format.is_some()
+            || Description::of_collection(snapshot, &collection.name)?
                 .is_some_and(|stored| stored.newest_version() > 1);
         Ok(has_versions.then(|| Self {
-            collection: collection.clone(),
-            version: schematic.collection_version(collection).unwrap_or(1),
-            unknown_fields: schematic.unknown_fields_function(collection),
+            collection: collection.name.clone(),
+            version: collection.version,
+            unknown_fields: collection.protected_fields,
         }))
     }
 

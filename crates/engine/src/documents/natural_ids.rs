@@ -21,7 +21,7 @@ fn row_value(schematic: &Schematic, collection: &CollectionName) -> Option<Vec<u
         format!(
             "{} {}",
             DisplayPath(&field),
-            schematic.collection_version(collection)?
+            schematic.collection(collection).ok()?.version
         )
         .into_bytes(),
     )

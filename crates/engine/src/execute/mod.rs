@@ -1,6 +1,7 @@
 //! The entry point for executing a request on one open database. It dispatches reads, transactions and deletions by
 //! query to the documents, the indexes and the key-value store.
 
+mod change;
 #[cfg(feature = "access")]
 mod restricted;
 
@@ -8,9 +9,6 @@ use std::sync::Arc;
 
 use bonsaidb_core as core;
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
-use bonsaidb_core::internal::expr::syntax::Filter;
-use bonsaidb_core::internal::request::change::TransactionsAfter;
-use bonsaidb_core::internal::request::change::WatchRequest;
 use bonsaidb_core::internal::request::page::{Page, Selection};
 use bonsaidb_core::internal::request::query::{Aggregation, Group, GroupLevel, Query, ViewQuery};
 use bonsaidb_core::internal::request::write::WriteToken;
@@ -23,7 +21,6 @@ use bonsaidb_store::Snapshot;
 
 #[cfg(feature = "access")]
 use self::restricted::Restricted;
-use crate::changes::live::FilterHash;
 use crate::cursor::{distinct, documents};
 use crate::database::Engine;
 use crate::limits::{Budget, PageCapacity};
@@ -34,7 +31,7 @@ use crate::sync::WaitPolicy;
 use crate::tables::{META_TABLE, greatest_id_key, read_row};
 use crate::views::{Expired, Reads};
 use crate::write::{PendingWrite, Submitted, Write};
-use crate::{Cursor, Error, Fold, Result, changes};
+use crate::{Cursor, Error, Fold, Result};
 
 /// The limits of a caller that can be applied only while a request runs.
 pub trait Policy {
@@ -127,7 +124,7 @@ impl<'a> Access<'a> {
 
     fn dispatch(&self, mut request: Request) -> Result<Response> {
         let engine = self.engine;
-        let (kv, log) = (&engine.key_value, &engine.transaction_log);
+        let kv = &engine.key_value;
         Ok(match request {
             Request::Transaction(transaction) => self.submit(&transaction)?.wait()?.into(),
             Request::KeyOperation(mut operation) => kv.execute(&mut operation, self.wait)?.into(),
@@ -170,28 +167,7 @@ impl<'a> Access<'a> {
             Request::PinSearch(query, _) => return Err(crate::query::search_disabled(&query)),
             Request::Reduce(query, level) => self.reduce(query, level)?.into(),
             Request::DeleteSelected(query) => self.delete_selected(&query)?.into(),
-            Request::ListTransactions(first, limit) => {
-                changes::list(&engine.store.snapshot()?, log.table, first, limit)?.into()
-            }
-            Request::FollowTransactions {
-                after,
-                collection,
-                wait,
-            } => self.follow(after, collection.as_ref(), wait)?.into(),
-            // The caller does the waiting.
-            Request::Watch(watch) => engine
-                .live
-                .poll(
-                    &engine.newest(),
-                    &watch,
-                    self.watch_key(&watch)?,
-                    &Filter::TRUE,
-                )?
-                .into(),
-            Request::LastTransactionId => {
-                let last = engine.store.snapshot()?.sequence().as_u64();
-                Response::TransactionId((last > log.epoch).then_some(last))
-            }
+            Request::Change(request) => self.change(&request)?.into(),
             Request::Compact(target) => self.compact(&target)?.into(),
             Request::Publish(..) | Request::CountShards => {
                 let text = format!("`{}` is not an operation of the engine", request.name());
@@ -273,16 +249,6 @@ impl<'a> Access<'a> {
         }
         let mut prepared = engine.prepare(query, Some(aggregation))?;
         prepared.current_groups(engine)
-    }
-
-    /// Returns the key under which the caller waits for a change. Under access rules, each user has its own.
-    pub fn watch_key(&self, request: &WatchRequest) -> Result<FilterHash> {
-        let key = FilterHash::of(request)?;
-        #[cfg(feature = "access")]
-        if let Some(user) = self.restricted_actor().and_then(|actor| actor.user()) {
-            return Ok(key.of_user(user));
-        }
-        Ok(key)
     }
 
     /// Plans a transaction, and enqueues its commit.
@@ -455,22 +421,6 @@ impl<'a> Access<'a> {
             return Ok(entry.and_then(|entry| entry.expiration));
         }
         self.engine.key_value.expiration(&get, self.wait)
-    }
-
-    fn follow(
-        &self,
-        after: u64,
-        collection: Option<&CollectionName>,
-        wait: bool,
-    ) -> Result<TransactionsAfter> {
-        let log = &self.engine.transaction_log;
-        let commit = wait.then(|| log.commits.next());
-        let page = log.after(&self.engine.store.snapshot()?, after, collection)?;
-        if let Some(commit) = commit.filter(|_| page.newest == after) {
-            // The caller then sends another request, which is authorized again.
-            let _ = commit.recv();
-        }
-        Ok(page)
     }
 
     /// All targets share the file of the database, so each compacts all of it.

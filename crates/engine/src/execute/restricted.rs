@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use bonsaidb_core as core;
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
 use bonsaidb_core::internal::expr::syntax::{Comparison, Filter, Literal, Segment, Test};
-use bonsaidb_core::internal::request::change::WatchRequest;
+use bonsaidb_core::internal::request::change::{Change, ChangeRequest, Matching, Subject};
 use bonsaidb_core::internal::request::page::{Binding, Page, Selection};
 use bonsaidb_core::internal::request::query::ViewQuery;
 use bonsaidb_core::internal::request::query::{Query, Scopes};
@@ -18,10 +18,11 @@ use bonsaidb_core::schema::CollectionName;
 use bonsaidb_store::Snapshot;
 
 use super::{Access, Policy};
+use crate::changes::Topic;
 use crate::limits::{Budget, PageCapacity};
 use crate::query::scope::unknown_scope;
 use crate::rules::{Actor, Rights, confine_view_query};
-use crate::{Cursor, Error, Result, redact_changes};
+use crate::{Cursor, Error, Result};
 
 pub(super) struct Restricted<'a> {
     access: &'a Access<'a>,
@@ -48,7 +49,7 @@ impl<'a> Restricted<'a> {
             Request::Aggregate(query, aggregation) => return find(query, &|query| Request::Aggregate(query, aggregation.clone())),
             Request::Include(query, fields) => return find(query, &|query| Request::Include(query, fields.clone())),
             Request::PinSearch(query, pin) => return find(query, &|query| Request::PinSearch(query, *pin)),
-            Request::Watch(watch) => return Ok(self.watch(watch)?.into()),
+            Request::Change(request) => return Ok(self.change(request)?.into()),
             Request::GetMultiple(collection, _) => {
                 self.rights.check_read(collection, DocumentAction::Get)?;
                 return inner.dispatch(request);
@@ -57,21 +58,11 @@ impl<'a> Restricted<'a> {
             Request::Explain(query, _) if query.search.is_some() => self.require_whole(&query.collection, "explain a search of")?,
             Request::Explain(query, aggregation) => return find(query, &|query| Request::Explain(query, aggregation.clone())),
             Request::IdCounter(collection) => self.require_whole(collection, "read the id counter of")?,
-            Request::FollowTransactions { collection: Some(collection), .. } => {
-                self.require_whole(collection, "follow the changes of")?;
-                let mut feed = self.access.dispatch(request)?;
-                redact_changes(&mut feed, &|name| self.rights.read_rules(name).is_none());
-                return Ok(feed);
-            }
-            Request::FollowTransactions { .. } | Request::ListTransactions(..) => {
-                let mut all = self.access.engine.schematic.collections();
-                all.try_for_each(|collection| self.require_whole(collection, "follow the changes of"))?;
-            }
             // Their own entry points apply the rules.
             Request::Get(..) | Request::Select(_) | Request::Transaction(_) | Request::TransactionWithKeys(..) | Request::DeleteSelected(_)
             // These read no hidden document.
             | Request::KeyOperation(_) | Request::KeyTransaction(_) | Request::ListKeys(_) | Request::KeyExpiration(..)
-            | Request::Publish(..) | Request::LastTransactionId | Request::CountShards | Request::Compact(_) => {}
+            | Request::Publish(..) | Request::CountShards | Request::Compact(_) => {}
         }
         self.access.dispatch(request)
     }
@@ -141,17 +132,40 @@ impl<'a> Restricted<'a> {
         }
     }
 
+    /// Reads changes. The transaction log names documents of all scopes, so it is only for collections without rules.
+    fn change(&self, request: &ChangeRequest) -> Result<Change> {
+        let require_whole = |collection| self.require_whole(collection, "follow the changes of");
+        match &request.subject {
+            Subject::Documents(documents) => {
+                let topic = self.access.topic(&request.subject)?;
+                return self.watch(documents, topic).map(Change::at);
+            }
+            Subject::Transactions { collection, .. } => match collection {
+                Some(collection) => require_whole(collection)?,
+                None => self
+                    .access
+                    .engine
+                    .schematic
+                    .collections()
+                    .try_for_each(require_whole)?,
+            },
+            Subject::Database | Subject::Keys => {}
+        }
+        let mut change = self.access.change(request)?;
+        change.redact(&|name| self.rights.read_rules(name).is_none());
+        Ok(change)
+    }
+
     /// Subscribes to the matching documents in the user's scopes, and to the user's memberships.
-    fn watch(&self, request: &WatchRequest) -> Result<u64> {
+    fn watch(&self, request: &Matching, topic: Topic) -> Result<u64> {
         let engine = self.access.engine;
-        let waiter = self.access.watch_key(request)?;
         let poll = |collection: &CollectionName, scope: Filter, filter| {
-            let part = WatchRequest {
+            let part = Matching {
                 collection: collection.clone(),
                 filter: scope.clone() & filter,
                 ..*request
             };
-            engine.live.poll(&engine.newest(), &part, waiter, &scope)
+            engine.live.poll(&engine.newest(), &part, topic, &scope)
         };
         let mut version = 0;
         if let Some((rules, user)) = self

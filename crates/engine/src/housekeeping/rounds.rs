@@ -18,7 +18,7 @@ impl Housekeeper {
         for (collection, backlog) in &self.backlogs {
             for index in self.followers(collection) {
                 let snapshot = self.context.store.snapshot()?;
-                if backlog.raise_to(index.documents_behind(&snapshot, ROUND_CHANGES_MIN)?) {
+                if backlog.raise_to(index.backlog(&snapshot, ROUND_CHANGES_MIN)?) {
                     self.start_rounds(collection.clone());
                 }
             }

@@ -189,7 +189,7 @@ mod tests {
 
     #[test]
     fn every_part_of_a_modification_but_its_budget_affects_the_checksum() {
-        use bonsaidb_core::internal::expr::syntax::{Change, Edit, Filter, Literal, Update};
+        use bonsaidb_core::internal::expr::syntax::{Edit, Filter, Literal, Update, UpdateStep};
         use bonsaidb_core::internal::request::query::Query;
         use bonsaidb_core::internal::request::write::Mutation;
 
@@ -202,7 +202,7 @@ mod tests {
         let ids = |last, filter| Target::Ids([1, last].map(DocumentId::from_u64).into(), filter);
         let add = |amount: u8| {
             Mutation::Update(Update {
-                changes: vec![Change::Field(
+                changes: vec![UpdateStep::Field(
                     vec!["votes".into()],
                     Edit::Increment(Literal::of(&amount)),
                 )],
@@ -246,14 +246,14 @@ mod tests {
 
     #[test]
     fn every_part_of_a_kv_transaction_affects_the_checksum() {
-        type Change = fn(&mut KeyTransaction);
+        type Mutate = fn(&mut KeyTransaction);
         fn set(keys: &mut KeyTransaction) -> &mut SetCommand {
             match &mut keys.operations[0].command {
                 keyvalue::Command::Set(set) => set,
                 other => panic!("{other:?}"),
             }
         }
-        let changes: [Change; 12] = [
+        let changes: [Mutate; 12] = [
             |_| {},
             |keys| keys.conditions.clear(),
             |keys| keys.conditions[0].value = None,

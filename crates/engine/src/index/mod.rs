@@ -3,7 +3,7 @@
 //!
 //! A kind implements three traits: [`IndexKind`] creates and opens tables, [`Index`] is one open index, and [`StoredIndex`] is one as a
 //! snapshot shows it without the schema. The engine then builds, trims, replicates and verifies its indexes. Queries are specific to the
-//! kind, and find their index by [`Indexes::of_type`].
+//! kind: the planner in [`query`](crate::query) finds their index by [`Indexes::of_type`].
 //!
 //! A lazy index stores an [`IndexPosition`], its *cursor*. It catches up by reading a [`Batch`], and committing the
 //! batch's effects together with the next cursor. It rebuilds by [restarting](IndexPosition::restart) the cursor. Only
@@ -95,8 +95,15 @@ pub trait Index: Any + Send + Sync {
     /// Returns the first change that the change log must retain for this index. An index that is far behind may restart its cursor instead.
     fn first_change_needed(&self, context: &Context) -> Result<Option<ChangePosition>>;
 
-    /// Counts the documents and changes that are not indexed yet, up to `limit`.
-    fn documents_behind(&self, snapshot: &Snapshot, limit: u64) -> Result<u64>;
+    /// Returns the position that the index has reached in a snapshot, or `None` if it has no tables there.
+    fn position(&self, snapshot: &Snapshot) -> Result<Option<IndexPosition>>;
+
+    /// Counts the documents and changes after that position, up to `limit`.
+    fn backlog(&self, snapshot: &Snapshot, limit: u64) -> Result<u64> {
+        self.position(snapshot)?.map_or(Ok(0), |position| {
+            position.documents_behind(snapshot, &self.name().collection, !self.is_eager(), limit)
+        })
+    }
 
     /// Returns the counters. There is no snapshot while the file of the database is closed.
     fn statistics(&self, snapshot: Option<&Snapshot>) -> ViewStatistics;

@@ -184,7 +184,7 @@ pub(super) struct BatchEntry {
 }
 
 /// Row keys and their entries; `None` means absent.
-pub type Changes = BTreeMap<Key, Option<Entry>>;
+pub type ChangedEntries = BTreeMap<Key, Option<Entry>>;
 
 impl CacheEntry {
     fn bytes(&self) -> usize {
@@ -378,7 +378,7 @@ impl Cache {
     /// [admitted](Self::on_admitted) or [rejected](Self::on_rejected).
     ///
     /// A partial flush could tear a transaction.
-    pub fn take_batch(&mut self, changes: &Changes, now: Timestamp) -> Batch {
+    pub fn take_batch(&mut self, changes: &ChangedEntries, now: Timestamp) -> Batch {
         self.batches += 1;
         let number = self.batches;
         let slots = std::mem::take(&mut self.dirty);
@@ -447,7 +447,7 @@ impl Cache {
     }
 
     /// Records that a batch is durable, and applies the `changes` of locked keys.
-    pub fn on_committed(&mut self, batch: &Batch, changes: Changes) {
+    pub fn on_committed(&mut self, batch: &Batch, changes: ChangedEntries) {
         if let Some((journal, number)) = self.journal.as_mut().zip(batch.journaled) {
             journal.set_committed(number);
         }

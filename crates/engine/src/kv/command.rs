@@ -11,13 +11,13 @@ use crate::{Error, Result};
 
 /// The effect of a command on an entry.
 #[derive(Debug, PartialEq)]
-pub(super) enum Change {
+pub(super) enum EntryChange {
     None,
     Remove,
     Put(Entry),
 }
 
-impl Change {
+impl EntryChange {
     /// The entry that the key has afterwards.
     pub fn into_entry(self) -> Option<Entry> {
         match self {
@@ -32,7 +32,7 @@ pub(super) fn execute(
     before: Option<&Entry>,
     command: Command,
     now: impl FnOnce() -> Timestamp,
-) -> Result<(Output, Change)> {
+) -> Result<(Output, EntryChange)> {
     Ok(match command {
         Command::Set(set) => execute_set(before, set)?,
         Command::SetExpiringIn(mut set, duration) => {
@@ -42,8 +42,8 @@ pub(super) fn execute(
         Command::Get { delete } => {
             let value = before.map(|entry| entry.value.clone());
             let change = match before {
-                Some(_) if delete => Change::Remove,
-                _ => Change::None,
+                Some(_) if delete => EntryChange::Remove,
+                _ => EntryChange::None,
             };
             (Output::Value(value), change)
         }
@@ -53,13 +53,15 @@ pub(super) fn execute(
         Command::Decrement { amount, saturating } => {
             update_counter(before, |number| number.decremented_by(&amount, saturating))?
         }
-        Command::Delete if before.is_some() => (Output::Status(KeyStatus::Deleted), Change::Remove),
-        Command::Delete => (Output::Status(KeyStatus::NotChanged), Change::None),
+        Command::Delete if before.is_some() => {
+            (Output::Status(KeyStatus::Deleted), EntryChange::Remove)
+        }
+        Command::Delete => (Output::Status(KeyStatus::NotChanged), EntryChange::None),
     })
 }
 
 #[inline]
-fn execute_set(before: Option<&Entry>, set: SetCommand) -> Result<(Output, Change)> {
+fn execute_set(before: Option<&Entry>, set: SetCommand) -> Result<(Output, EntryChange)> {
     let value = set.value.validate()?;
     if let Value::Bytes(bytes) = &value
         && bytes.len() > VALUE_BYTES_MAX
@@ -72,7 +74,7 @@ fn execute_set(before: Option<&Entry>, set: SetCommand) -> Result<(Output, Chang
         Some(KeyCheck::OnlyIfVacant) => before.is_some(),
     };
     if is_refused {
-        return Ok((Output::Status(KeyStatus::NotChanged), Change::None));
+        return Ok((Output::Status(KeyStatus::NotChanged), EntryChange::None));
     }
     let expiration = match before {
         Some(entry) if set.keep_existing_expiration => entry.expiration,
@@ -85,7 +87,7 @@ fn execute_set(before: Option<&Entry>, set: SetCommand) -> Result<(Output, Chang
         Some(_) => Output::Status(KeyStatus::Updated),
         None => Output::Status(KeyStatus::Inserted),
     };
-    Ok((output, Change::Put(Entry { value, expiration })))
+    Ok((output, EntryChange::Put(Entry { value, expiration })))
 }
 
 /// Carries excess nanoseconds into seconds, because timestamps are compared field by field.
@@ -100,7 +102,7 @@ fn normalize(time: Timestamp) -> Timestamp {
 fn update_counter(
     before: Option<&Entry>,
     change: impl FnOnce(&Numeric) -> core::Result<Numeric>,
-) -> Result<(Output, Change)> {
+) -> Result<(Output, EntryChange)> {
     let number = match before.map(|entry| &entry.value) {
         None => change(&Numeric::UnsignedInteger(0))?,
         Some(Value::Numeric(number)) => change(number)?,
@@ -111,5 +113,5 @@ fn update_counter(
         value: value.clone(),
         expiration: before.and_then(|entry| entry.expiration),
     };
-    Ok((Output::Value(Some(value)), Change::Put(after)))
+    Ok((Output::Value(Some(value)), EntryChange::Put(after)))
 }

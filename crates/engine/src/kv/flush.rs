@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use bonsaidb_core::keyvalue::Timestamp;
 use bonsaidb_store::{self as store, Plan};
 
-use super::cache::{Batch, Changes, STEP};
+use super::cache::{Batch, ChangedEntries, STEP};
 use super::entry::Entry;
 use super::store::{KeyValueStore, damaged, now};
 use super::tables::{EXPIRY_BATCH, Row};
@@ -34,7 +34,7 @@ pub struct PlannedBatch<'a> {
 /// A batch whose commit is in flight.
 pub struct SubmittedBatch {
     batch: Batch,
-    changes: Changes,
+    changes: ChangedEntries,
 }
 
 impl PlannedBatch<'_> {
@@ -64,7 +64,7 @@ impl KeyValueStore {
             return Ok(());
         }
         let store = &self.context.store;
-        let pending = store.submit(|plan| self.plan_batch(plan, Changes::new()))?;
+        let pending = store.submit(|plan| self.plan_batch(plan, ChangedEntries::new()))?;
         let mut batch = None;
         let pending = pending.map(|planned| planned.map(|(one, _)| batch = one.admitted()));
         let result = pending.wait();
@@ -97,7 +97,7 @@ impl KeyValueStore {
     /// Refuses further operations, without flushing.
     pub fn abandon(&self) {
         self.cache.lock().is_closed = true;
-        self.changes.notify();
+        self.end_version();
     }
 
     /// Flushes and disables the cache, once the database is replicated.
@@ -158,7 +158,7 @@ impl KeyValueStore {
     pub fn plan_batch<'a>(
         &'a self,
         plan: &mut Plan<'_>,
-        changes: Changes,
+        changes: ChangedEntries,
     ) -> Result<PlannedBatch<'a>> {
         let planning = lock(&self.planning);
         let rollbacks = self.context.store.rollbacks();
@@ -210,7 +210,7 @@ impl KeyValueStore {
         }
         self.released.notify_all();
         // Locked keys have changed, and others may have expired.
-        self.changes.notify();
+        self.end_version();
         let bytes_max = self.cache.lock().clean_bytes_max();
         self.evict(bytes_max);
         self.context.count_writes(batch.entries.len() as u64);
@@ -266,7 +266,7 @@ impl KeyValueStore {
             if !orphans.is_empty() {
                 self.tables.remove_orphans(&orphans)?;
             }
-            self.changes.notify();
+            self.end_version();
             if is_last {
                 return Ok(next.and_then(due_at));
             }

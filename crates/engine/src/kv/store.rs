@@ -2,21 +2,20 @@
 //! write-back cache.
 
 use std::ops::{Bound, ControlFlow};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Condvar, Mutex};
 use std::time::Instant;
 
-#[cfg(feature = "async")]
-use bonsaidb_core::circulate::flume;
 use bonsaidb_core::keyvalue::{Command, KeyOperation, KeyRange, Output, Timestamp};
 use bonsaidb_store::environment;
 use bonsaidb_store::{self as store, Snapshot};
 
 use super::cache::{Cache, Key, Lookup, STEP, Slot};
-use super::command::{self, Change};
+use super::command::{self, EntryChange};
 use super::entry::{Entry, SHORT_KEY_BYTES, row_key, row_key_of, short_row_key};
 use super::snapshot::KvSnapshot;
 use super::tables::{EXPIRATIONS_TABLE, KEYS_TABLE, KvTables};
-use crate::changes::notifier::Notifier;
+use crate::changes::Topic;
 use crate::context::Context;
 use crate::sync::{Latch, LatchGuard, WaitPolicy, lock};
 use crate::tables::{ABSENT, continue_if, has_rows, replicated_table, split_row_key};
@@ -31,14 +30,12 @@ pub struct KeyValueStore {
     pub(super) cache: Latch<Cache>,
     /// Notified when a key is loaded or unlocked, or a batch ends.
     pub(super) released: Condvar,
-    /// Notified when keys are unlocked, for async callers.
-    pub unlocked: Notifier,
     /// Held during a flush.
     pub(super) flushing: Mutex<()>,
     /// Held from taking a batch until its admission, so that batches commit in order.
     pub(super) planning: Mutex<()>,
-    /// Notified after each change.
-    pub(super) changes: Notifier,
+    /// The [version](Self::version), or 0 if nobody has asked for it since the last change.
+    version: AtomicU64,
 }
 
 /// The time that expirations are compared with. Before 1970, nothing has expired.
@@ -64,10 +61,9 @@ impl KeyValueStore {
             },
             cache: Latch::new(Cache::new(reservation)),
             released: Condvar::new(),
-            unlocked: Notifier::default(),
             flushing: Mutex::default(),
             planning: Mutex::default(),
-            changes: Notifier::default(),
+            version: AtomicU64::new(0),
         }
     }
 
@@ -108,7 +104,7 @@ impl KeyValueStore {
         let command = std::mem::replace(&mut operation.command, Command::Get { delete: false });
         let (output, change) = command::execute(before, command, now)?;
         // An expired entry is deleted, so that it does not reappear if the clock is set back.
-        let only_expires = matches!(change, Change::None);
+        let only_expires = matches!(change, EntryChange::None);
         if only_expires && !has_expired {
             return Ok(output);
         }
@@ -151,25 +147,38 @@ impl KeyValueStore {
         }
     }
 
-    /// Returns a receiver that fires at the next change, or when the database closes. Subscribe first and then read, to
-    /// miss no change.
-    #[cfg(feature = "async")]
-    pub fn next_change(&self) -> flume::Receiver<()> {
+    /// Returns a number that differs after each change. Take it first and then read, to miss none.
+    pub fn version(&self) -> Result<u64> {
         if self.context.store.is_replicated() {
-            return self.context.transaction_log.commits.next();
+            return Ok(self.context.store.snapshot()?.sequence().as_u64());
         }
-        let next = self.changes.next();
-        if self.cache.lock().is_closed {
-            self.changes.notify();
+        self.context.store.snapshot_if_open()?;
+        // The latch orders this with each change.
+        let cache = self.cache.lock();
+        if cache.is_closed {
+            return Err(store::Error::Closed.into());
         }
-        next
+        let new = environment::random() | 1;
+        let known = self
+            .version
+            .compare_exchange(0, new, Ordering::SeqCst, Ordering::SeqCst);
+        Ok(known.err().unwrap_or(new))
+    }
+
+    /// Ends the current version, after a change has become visible.
+    #[inline]
+    pub(super) fn end_version(&self) {
+        if self.version.load(Ordering::SeqCst) != 0 {
+            self.version.store(0, Ordering::SeqCst);
+            self.context.waiters.wake(Topic::Keys);
+        }
     }
 
     /// Notifies waiters of a change, and schedules its flush.
     pub(super) fn on_change(self: &Arc<Self>, cache: LatchGuard<'_, Cache>) {
         let due = self.next_flush(&cache);
         drop(cache);
-        self.changes.notify();
+        self.end_version();
         if let Some(due) = due {
             self.schedule(due);
         }

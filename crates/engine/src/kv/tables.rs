@@ -10,7 +10,7 @@ use std::sync::Arc;
 use bonsaidb_core::keyvalue::{KeyTransaction, Output, Timestamp};
 use bonsaidb_store::{Plan, Read, Snapshot, TableId};
 
-use super::cache::{Changes, Key};
+use super::cache::{ChangedEntries, Key};
 use super::entry::{Entry, decode_time, encode_time};
 use super::store::{damaged, now};
 use super::transaction::{evaluate, row_keys};
@@ -151,7 +151,7 @@ impl KvTables {
         plan: &mut Plan<'_>,
         transaction: &KeyTransaction,
     ) -> Result<Option<Vec<Output>>> {
-        let mut stored = Changes::new();
+        let mut stored = ChangedEntries::new();
         for key in row_keys(transaction)? {
             let entry = self.read_guarded(plan, &key)?;
             stored.insert(Key::from(key), entry);
@@ -173,8 +173,8 @@ impl KvTables {
     fn plan_changes(
         &self,
         plan: &mut Plan<'_>,
-        stored: &Changes,
-        changes: &Changes,
+        stored: &ChangedEntries,
+        changes: &ChangedEntries,
         now: Timestamp,
     ) -> Result<()> {
         let rows = stored.iter().filter_map(|(key, before)| {
@@ -202,12 +202,12 @@ impl KvTables {
             && !rows.is_empty()
         {
             self.context.store.transact(|plan| {
-                let mut stored = Changes::new();
+                let mut stored = ChangedEntries::new();
                 for (time, key) in &rows {
                     plan.delete(self.expirations, expiration_row(*time, key));
                     stored.insert(Key::from(&key[..]), self.read_guarded(plan, key)?);
                 }
-                self.plan_changes(plan, &stored, &Changes::new(), now)
+                self.plan_changes(plan, &stored, &ChangedEntries::new(), now)
             })?;
             self.context.count_writes(rows.len() as u64);
         }

@@ -11,11 +11,12 @@ use bonsaidb_core::keyvalue::Command;
 use bonsaidb_core::keyvalue::{KeyTransaction, Output, Timestamp, Value};
 use bonsaidb_store::{self as store, Plan};
 
-use super::cache::{Changes, Key, Lookup};
-use super::command::{self, Change};
+use super::cache::{ChangedEntries, Key, Lookup};
+use super::command::{self, EntryChange};
 use super::entry::{Entry, VALUE_BYTES_MAX, row_key, row_key_of};
 use super::flush::PlannedBatch;
 use super::store::{KeyValueStore, now};
+use crate::changes::Topic;
 use crate::limits::Budget;
 use crate::sync::WaitPolicy;
 use crate::{Error, Result};
@@ -23,7 +24,7 @@ use crate::{Error, Result};
 /// The locked keys of a transaction, with their entries.
 struct KeyLocks {
     store: Arc<KeyValueStore>,
-    entries: Changes,
+    entries: ChangedEntries,
 }
 
 impl Drop for KeyLocks {
@@ -34,7 +35,7 @@ impl Drop for KeyLocks {
         }
         drop(cache);
         self.store.released.notify_all();
-        self.store.unlocked.notify();
+        self.store.context.waiters.wake(Topic::KeyLocks);
     }
 }
 
@@ -120,7 +121,7 @@ impl KeyValueStore {
         let keys = row_keys(kv)?;
         let mut locks = KeyLocks {
             store: Arc::clone(self),
-            entries: Changes::new(),
+            entries: ChangedEntries::new(),
         };
         for key in keys {
             let (mut cache, slot) = self.load_entry(&key, wait)?;
@@ -134,7 +135,10 @@ impl KeyValueStore {
 
 impl KeyLocks {
     /// Computes the outputs and changes, without applying them.
-    pub fn execute(&self, transaction: &KeyTransaction) -> Result<Option<(Vec<Output>, Changes)>> {
+    pub fn execute(
+        &self,
+        transaction: &KeyTransaction,
+    ) -> Result<Option<(Vec<Output>, ChangedEntries)>> {
         let Some((outputs, changes)) = evaluate(&self.entries, transaction, now())? else {
             return Ok(None);
         };
@@ -159,12 +163,12 @@ pub(super) fn row_keys(transaction: &KeyTransaction) -> Result<Vec<Vec<u8>>> {
 /// Computes the outputs and changes of a transaction from the entries of its keys. Returns `None` if a condition does
 /// not hold.
 pub(super) fn evaluate(
-    entries: &Changes,
+    entries: &ChangedEntries,
     transaction: &KeyTransaction,
     now: Timestamp,
-) -> Result<Option<(Vec<Output>, Changes)>> {
-    let mut changes = Changes::new();
-    let current = |changes: &Changes, key: &[u8]| -> Option<Entry> {
+) -> Result<Option<(Vec<Output>, ChangedEntries)>> {
+    let mut changes = ChangedEntries::new();
+    let current = |changes: &ChangedEntries, key: &[u8]| -> Option<Entry> {
         let entry = changes.get(key).or_else(|| entries.get(key));
         let entry = entry.and_then(Option::as_ref);
         entry.filter(|entry| !entry.has_expired(now)).cloned()
@@ -191,7 +195,7 @@ pub(super) fn evaluate(
         let (output, change) =
             command::execute(before.as_ref(), operation.command.clone(), || now)?;
         outputs.push(output);
-        if !matches!(change, Change::None) {
+        if !matches!(change, EntryChange::None) {
             changes.insert(Key::from(key), change.into_entry());
         }
     }

@@ -2,18 +2,17 @@
 
 mod tracker;
 
+use std::collections::VecDeque;
 use std::fmt::Debug;
 use std::ops::ControlFlow;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::Arc;
-use std::sync::mpsc::{self, Sender};
-use std::thread::JoinHandle;
+use std::sync::{Arc, Mutex};
 
 use bonsaidb_core::schema::ViewName;
 use bonsaidb_store as store;
 
 pub use self::tracker::{ProgressPosition, ProgressTracker};
-use crate::jobs::Job;
+use crate::sync::lock;
 use crate::{Result, jobs};
 
 /// The progress of building a new or changed view.
@@ -136,7 +135,8 @@ pub struct ProgressReporter<P> {
     listener: ProgressListener<P>,
     /// The tracker of this operation.
     tracker: Option<ProgressTracker>,
-    thread: Option<(Sender<Job>, JoinHandle<()>)>,
+    /// The events that the listener has not got yet, and the worker that passes them on. Most operations have no listener.
+    delivery: Option<(Arc<Mutex<VecDeque<P>>>, store::Worker)>,
 }
 
 impl<P> Default for ProgressListener<P> {
@@ -156,7 +156,7 @@ impl<P: Progress> ProgressListener<P> {
         ProgressReporter {
             listener: self.clone(),
             tracker: tracker::current(),
-            thread: None,
+            delivery: None,
         }
     }
 }
@@ -189,35 +189,27 @@ impl<P: Progress> ProgressReporter<P> {
         let Some(listener) = self.listener.0.clone() else {
             return;
         };
-        if self.thread.is_none() {
-            self.thread = spawn_listener_thread();
-        }
-        if let Some((sender, _)) = &self.thread {
-            // The thread lives until this reporter is dropped.
-            let _ = sender.send(Box::new(move || {
+        let start = || (Arc::default(), store::Worker::new(jobs::THREAD_NAME));
+        let (events, worker) = self.delivery.get_or_insert_with(start);
+        lock(events).push_back(progress);
+        let events = Arc::clone(events);
+        let has_started = worker.start(move || {
+            for progress in std::iter::from_fn(|| lock(&events).pop_front()) {
                 if catch_unwind(AssertUnwindSafe(|| listener(&progress))).is_err() {
                     tracing::error!(?progress, "the progress listener panicked");
                 }
-            }));
+            }
+        });
+        if !has_started {
+            tracing::warn!("failed to spawn the progress listener's thread");
         }
     }
 }
 
 impl<P> Drop for ProgressReporter<P> {
     fn drop(&mut self) {
-        if let Some((sender, thread)) = self.thread.take() {
-            drop(sender);
-            let _ = thread.join(); // The thread does not panic.
+        if let Some((_, worker)) = &self.delivery {
+            worker.join();
         }
     }
-}
-
-/// Starts a thread that runs the calls it is sent, in order.
-fn spawn_listener_thread() -> Option<(Sender<Job>, JoinHandle<()>)> {
-    let (sender, calls) = mpsc::channel::<Job>();
-    let thread = jobs::spawn_thread(Box::new(move || calls.into_iter().for_each(|call| call())));
-    let thread = thread.inspect_err(
-        |error| tracing::warn!(%error, "failed to spawn the progress listener's thread"),
-    );
-    Some((sender, thread.ok()?))
 }

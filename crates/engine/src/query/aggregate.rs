@@ -11,7 +11,7 @@ use bonsaidb_store::{Reservation, Usage};
 
 use super::bind::BoundAggregation;
 use super::matches::Matches;
-use super::parallel::consume;
+use super::parallel_scan::consume;
 use super::prepared::Execution;
 use super::rows::{Counters, Extracted, Label, Wanted};
 use crate::tables::continue_if;

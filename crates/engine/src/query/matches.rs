@@ -7,7 +7,7 @@ use bonsaidb_core::document::DocumentId;
 use bonsaidb_store::{self as store, Read};
 
 use super::entries::{IndexScan, Run, direction};
-use super::parallel::{RangeQueue, consume};
+use super::parallel_scan::{RangeQueue, consume};
 use super::plan::Strategy;
 use super::prepared::Execution;
 use super::rows::{Extracted, RowReader, SCORE_BYTES, Stored, Wanted};

@@ -23,7 +23,7 @@ mod explain;
 mod id_scan;
 mod matches;
 mod order;
-mod parallel;
+mod parallel_scan;
 mod plan;
 mod prepared;
 mod reduce;

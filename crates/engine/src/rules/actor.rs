@@ -93,9 +93,10 @@ impl Actor {
 
     /// Fails if the sender relies on rules that this program lacks, or on validators for these operations.
     pub fn check_program(&self, schematic: &Schematic, operations: &[Operation]) -> Result<()> {
-        let open = self.ruled.iter().filter(|name| {
-            schematic.rules(name).is_none() && schematic.collection_version(name).is_some()
-        });
+        let open = self
+            .ruled
+            .iter()
+            .filter(|name| schematic.rules(name).is_none() && schematic.collection(name).is_ok());
         let unvalidated = self.validated.iter().filter(|name| {
             schematic.validators(name).is_none()
                 && operations.iter().any(|one| one.collection == **name)

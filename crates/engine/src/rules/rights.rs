@@ -174,8 +174,8 @@ impl<'a> Rights<'a> {
         let decoded = self.decoded_key(collection, &field.column, document);
         // The conversion from another version may change the scope, so that one decides only whose request fails.
         let is_certain = decoded.is_some()
-            || self.context.schematic.collection_version(collection)
-                == Some(versions::split(document.1).0);
+            || self.context.schematic.collection(collection)?.version
+                == versions::split(document.1).0;
         let scope = decoded
             .or_else(|| self.key(collection, &field.column, document))
             .ok_or_else(|| unknown_scope(collection))?;
@@ -282,7 +282,8 @@ impl<'a> Rights<'a> {
         user_code::call("deserialization", || {
             self.context
                 .schematic
-                .field_key(collection, column, contents)
+                .collection(collection)?
+                .field_key(column, contents)
         })
         .ok()
     }

@@ -52,7 +52,7 @@ impl Index for SearchIndex {
     }
 
     fn needs_long_build(&self, context: &Context) -> Result<bool> {
-        Ok(self.documents_behind(&context.store.snapshot()?, LONG_BACKLOG)? == LONG_BACKLOG)
+        Ok(self.backlog(&context.store.snapshot()?, LONG_BACKLOG)? == LONG_BACKLOG)
     }
 
     fn first_change_needed(&self, context: &Context) -> Result<Option<ChangePosition>> {
@@ -85,15 +85,14 @@ impl Index for SearchIndex {
         Ok(Some(first))
     }
 
-    fn documents_behind(&self, snapshot: &Snapshot, limit: u64) -> Result<u64> {
-        self.progress(snapshot)?
-            .documents_behind(snapshot, &self.name.collection, true, limit)
+    fn position(&self, snapshot: &Snapshot) -> Result<Option<IndexPosition>> {
+        self.progress(snapshot).map(Some)
     }
 
     fn statistics(&self, snapshot: Option<&Snapshot>) -> ViewStatistics {
         self.counters.statistics(
             &self.name,
-            snapshot.and_then(|snapshot| self.documents_behind(snapshot, BEHIND_MAX).ok()),
+            snapshot.and_then(|snapshot| self.backlog(snapshot, BEHIND_MAX).ok()),
         )
     }
 
@@ -134,7 +133,7 @@ impl Index for SearchIndex {
             return Ok(false);
         };
         let many = (Manifest::read(&snapshot, table)?.live_documents() / 4).clamp(1, LONG_BACKLOG);
-        Ok(self.documents_behind(&snapshot, many)? == many || self.is_merge_due(context))
+        Ok(self.backlog(&snapshot, many)? == many || self.is_merge_due(context))
     }
 
     fn follows_writes(&self) -> bool {

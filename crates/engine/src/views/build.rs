@@ -9,7 +9,6 @@
 //! 3. No bulk load happens while a reduce tree tracks dirty entries.
 
 use std::sync::atomic::Ordering::Relaxed;
-use std::thread;
 
 use bonsaidb_core::document::{DocumentId, Header};
 use bonsaidb_core::find::SortMethod;
@@ -25,7 +24,7 @@ use crate::views::mapping::{Emissions, map_all, map_chunks};
 use crate::views::update::Indexer;
 use crate::views::write::EntryWriter;
 use crate::views::{State, ViewIndex, emitted, skipped};
-use crate::{Error, Result};
+use crate::{Error, Result, parallel};
 
 /// The fewest documents that justify the syncs of a bulk load.
 pub(super) const BULK_LOAD_MIN: usize = 1_024;
@@ -177,17 +176,14 @@ impl<'a> Indexer<'a> {
                 push_rows(rows, index, &id, &emissions);
             })
         };
+        if threads == 1 {
+            return Ok((map()?, read().transpose()?));
+        }
         // This thread reads, because cached pages outlive the map threads and should not be in their allocator arenas.
-        let (chunks, next_batch) = thread::scope(|scope| {
-            if threads == 1 {
-                return (map(), read());
-            }
-            let (mapping, next_batch) = (scope.spawn(map), read());
-            (
-                mapping.join().unwrap_or(Err(Error::InternalCommunication)),
-                next_batch,
-            )
-        });
+        let (mut chunks, mut next_batch) = (Ok(Vec::new()), None);
+        let steps: [&mut (dyn FnMut() + Send); 2] =
+            [&mut || next_batch = read(), &mut || chunks = map()];
+        parallel::map(steps, |step| step());
         Ok((chunks?, next_batch.transpose()?))
     }
 

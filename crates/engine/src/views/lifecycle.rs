@@ -10,7 +10,7 @@ use bonsaidb_store::{DamagedPage, Snapshot, TableId};
 
 use crate::context::Context;
 use crate::documents::change_log::ChangePosition;
-use crate::index::{Index, fits_round};
+use crate::index::{Index, IndexPosition, fits_round};
 use crate::statistics::{BEHIND_MAX, ViewStatistics};
 use crate::tables::{count_rows, has_at_most};
 use crate::views::build::BULK_LOAD_MIN;
@@ -126,18 +126,13 @@ impl Index for ViewIndex {
         !self.is_eager() || (successor as &dyn Any).downcast_ref().map(tables) == Some(tables(self))
     }
 
-    fn documents_behind(&self, snapshot: &Snapshot, limit: u64) -> Result<u64> {
-        let (collection, is_lazy) = (&self.name.collection, !self.is_eager());
-        self.state(snapshot)?.map_or(Ok(0), |state| {
-            state
-                .cursor
-                .documents_behind(snapshot, collection, is_lazy, limit)
-        })
+    fn position(&self, snapshot: &Snapshot) -> Result<Option<IndexPosition>> {
+        Ok(self.state(snapshot)?.map(|state| state.cursor))
     }
 
     fn statistics(&self, snapshot: Option<&Snapshot>) -> ViewStatistics {
         // Queries report read errors.
-        let behind = snapshot.and_then(|snapshot| self.documents_behind(snapshot, BEHIND_MAX).ok());
+        let behind = snapshot.and_then(|snapshot| self.backlog(snapshot, BEHIND_MAX).ok());
         self.counters.statistics(&self.name, behind)
     }
 }

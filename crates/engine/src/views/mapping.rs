@@ -1,8 +1,6 @@
 //! The map step of indexing: it runs a view's map function on documents to produce index entries, in parallel for
 //! batches.
 
-use std::thread;
-
 use bonsaidb_core::document::{BorrowedDocument, DocumentId, OwnedDocument, Revision};
 use bonsaidb_core::internal::catalog::ViewKind;
 use bonsaidb_core::internal::error::display;
@@ -17,7 +15,7 @@ use crate::index::Changed;
 use crate::user_code;
 use crate::views::ViewIndex;
 use crate::views::entry::Layout;
-use crate::{Error, Result};
+use crate::{Error, Result, parallel};
 
 /// A key up to this length fits, whatever its escaping and document id.
 const LONG_KEY_BYTES: usize = KEY_BYTES_MAX / 4;
@@ -160,14 +158,9 @@ pub fn map_chunks<T: Default + Send>(
         return Ok(vec![map_chunk(documents)?]);
     }
     let chunk = documents.len().div_ceil(threads);
-    thread::scope(|scope| {
-        let spawn = |chunk| scope.spawn(move || map_chunk(chunk));
-        let running = documents.chunks(chunk).map(spawn).collect::<Vec<_>>();
-        let join = |chunk: thread::ScopedJoinHandle<'_, _>| {
-            chunk.join().map_err(|_| Error::InternalCommunication)?
-        };
-        running.into_iter().map(join).collect()
-    })
+    parallel::map(documents.chunks(chunk), map_chunk)
+        .into_iter()
+        .collect()
 }
 
 fn map_changed(

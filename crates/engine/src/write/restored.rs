@@ -40,11 +40,9 @@ pub(super) fn record_versions(
         // Raw bytes, which have no format, may begin like a version by chance.
         if let Command::Insert { contents, .. } = command
             && let (version @ 2.., _) = versions::split(contents)
-            && context.schematic.collection_version(collection) < Some(version)
-            && context
-                .schematic
-                .collection_format_name(collection)
-                .is_some()
+            && let Ok(known) = context.schematic.collection(collection)
+            && known.version < version
+            && known.format.is_some()
         {
             raise_version(plan, context.meta, collection, version)?;
         }
@@ -72,14 +70,12 @@ impl IdCounters {
             row => row,
         };
         let mut counters = Vec::new();
-        for collection in schematic.collections() {
-            let [greatest, longest_gap, last_free] = id_keys(collection).map(row);
-            if let Some(greatest) = greatest?
-                && let Some(layout) = schematic.collection_key_layout(collection)
-            {
+        for collection in schematic.definitions() {
+            let [greatest, longest_gap, last_free] = id_keys(&collection.name).map(row);
+            if let Some(greatest) = greatest? {
                 counters.push(Self {
-                    collection: collection.clone(),
-                    layout: layout.clone(),
+                    collection: collection.name.clone(),
+                    layout: collection.layout.clone(),
                     greatest,
                     longest_gap: longest_gap?,
                     last_free: last_free?,
@@ -92,8 +88,8 @@ impl IdCounters {
     /// Whether the schema has the collection, with the same ids.
     pub fn fits(&self, schematic: &Schematic) -> bool {
         schematic
-            .collection_key_layout(&self.collection)
-            .is_some_and(|layout| layout.reads(&self.layout))
+            .collection(&self.collection)
+            .is_ok_and(|known| known.layout.reads(&self.layout))
     }
 
     /// Returns the greatest id alone. Gaps do not apply to a database that holds other documents.

@@ -65,13 +65,14 @@ impl RewriteGuard {
         // The conversion of an earlier version drops fields on purpose.
         if !IS_ENABLED
             || !context.store.is_replicated()
-            || schematic.collection_version(name) != Some(versions::split(&document.contents).0)
+            || schematic.collection(name)?.version != versions::split(&document.contents).0
         {
             return Ok(());
         }
         let unknown = user_code::call("deserialization", || {
             schematic
-                .unknown_fields(name, &document.contents)
+                .collection(name)?
+                .unknown_fields(&document.contents)
                 .transpose()
         })?;
         let Some(mut paths) = unknown.filter(|paths| !paths.is_empty()) else {

@@ -187,7 +187,8 @@ impl Cascade<'_> {
         let unknown = self
             .database
             .schematic()
-            .unknown_fields(collection, &contents)
+            .collection(collection)?
+            .unknown_fields(&contents)
             .transpose()?;
         Ok(if unknown.is_none_or(|fields| fields.is_empty()) {
             Operation::update(collection.clone(), header, edit(&contents)?)

@@ -79,7 +79,10 @@ impl EndUsers {
         policy::check_permissions(storage.as_blocking().authenticated_permissions(), database)?;
         let profiles = storage.database_by_name(database).await?;
         if let Some(name) = &settings.profile
-            && profiles.schematic().json_documents(name).is_none()
+            && !profiles
+                .schematic()
+                .collection(name)
+                .is_ok_and(|known| known.json.is_some())
         {
             return Err(Error::invalid_request(format!(
                 "the database `{database}` has no collection `{name}` with serde's traits for the \

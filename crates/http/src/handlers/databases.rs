@@ -188,7 +188,7 @@ pub async fn describe(context: RequestContext<'_>, query: &mut Query) -> Result<
             "name": short_name(name),
             "id": collection.layout.to_string(),
             "documents": documents,
-            "version": schematic.collection_version(name),
+            "version": schematic.collection(name)?.version,
             "references": bonsaidb_transfer::internal::referenced_collections(schematic, name),
             "foreign_keys": foreign_keys(schematic, name),
             "views": views.collect::<Vec<_>>(),

@@ -4,12 +4,14 @@
 
 use std::future::{Future, pending, ready};
 use std::pin::Pin;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use bonsaidb_core::Error;
 use bonsaidb_core::circulate::Message;
 use bonsaidb_core::connection::{AsyncConnection, HasSession};
-use bonsaidb_core::internal::request::change::TransactionsAfter;
+use bonsaidb_core::internal::request::AsyncService;
+use bonsaidb_core::internal::request::change::{Change, ChangeRequest};
 use bonsaidb_core::internal::value::json::Json;
 use bonsaidb_core::permissions::bonsai::{
     BonsaiAction, DatabaseAction, TransactionAction, database_resource_name,
@@ -59,7 +61,7 @@ pub async fn follow(context: RequestContext<'_>, query: &mut Query) -> Result<Re
         ));
     }
     let after = last_event_id(context.request)?.or(after);
-    let changes = ChangeFeed::begin(database, collections, after).await?;
+    let changes = CollectionFeed::begin(database, collections, after).await?;
     let is_sse = context.request.accepts_events();
     let stream = EventStream {
         subscriber,
@@ -85,10 +87,10 @@ fn last_event_id(request: &Request) -> Result<Option<u64>> {
     id.transpose().map_err(invalid)
 }
 
-type PendingRead = Pin<Box<dyn Future<Output = Result<TransactionsAfter, Error>> + Send>>;
+type PendingRead = Pin<Box<dyn Future<Output = Result<Change, Error>> + Send>>;
 
 /// The changes of some collections.
-struct ChangeFeed {
+struct CollectionFeed {
     database: AsyncDatabase,
     collections: Vec<Collection>,
     /// The last transaction that was read.
@@ -97,7 +99,7 @@ struct ChangeFeed {
     pending_read: PendingRead,
 }
 
-impl ChangeFeed {
+impl CollectionFeed {
     async fn begin(
         database: AsyncDatabase,
         collections: Vec<Collection>,
@@ -117,23 +119,24 @@ impl ChangeFeed {
             changes.last = last.unwrap_or_default();
         }
         // Read now, so that an error can still set the status.
-        let first = changes.read_next(false).await?;
+        let first = changes.read_next(Duration::ZERO).await?;
         changes.check(&first)?;
         changes.pending_read = Box::pin(ready(Ok(first)));
         Ok(changes)
     }
 
-    fn read_next(&self, wait: bool) -> PendingRead {
-        let (database, last) = (self.database.clone(), self.last);
+    fn read_next(&self, wait: Duration) -> PendingRead {
+        let database = self.database.clone();
         let only = match self.collections.as_slice() {
             [only] => Some(only.name.clone()),
             _ => None,
         };
-        Box::pin(async move { database.follow_transactions(last, only, wait).await })
+        let request = ChangeRequest::transactions(self.last, only).waiting(wait);
+        Box::pin(async move { database.call(request.into()).await?.try_into() })
     }
 
     /// Fails if transactions are missing before these.
-    fn check(&self, after: &TransactionsAfter) -> Result<()> {
+    fn check(&self, after: &Change) -> Result<()> {
         let Err(error) = after.check(self.last) else {
             return Ok(());
         };
@@ -143,11 +146,11 @@ impl ChangeFeed {
     }
 
     /// Advances past these transactions, and returns their changes.
-    fn take(&mut self, after: Result<TransactionsAfter, Error>) -> Result<Vec<Item>> {
+    fn take(&mut self, after: Result<Change, Error>) -> Result<Vec<Item>> {
         let after = after?;
         self.check(&after)?;
-        self.last = after.last_id;
-        self.pending_read = self.read_next(true);
+        self.last = after.position;
+        self.pending_read = self.read_next(Duration::MAX);
         let executed = after.executed.iter();
         Ok(executed.filter_map(|one| self.item(one)).collect())
     }
@@ -178,7 +181,7 @@ type Item = (Option<u64>, Value);
 struct EventStream {
     subscriber: Subscriber,
     topics: Vec<String>,
-    changes: ChangeFeed,
+    changes: CollectionFeed,
     /// The number of lost messages that were reported to the client.
     lost: u64,
     /// Whether the format is server-sent events rather than NDJSON.

@@ -3,7 +3,7 @@
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::HasSchema;
 use bonsaidb_core::internal::expr::syntax::{
-    CHANGES_MAX, Change, Edit, Literal, Path, Update, parse_paths,
+    CHANGES_MAX, Edit, Literal, Path, Update, UpdateStep, parse_paths,
 };
 use bonsaidb_core::internal::request::write::Mutation;
 use bonsaidb_core::internal::value::json::Json;
@@ -44,10 +44,10 @@ fn operator(name: &str) -> Option<fn(Literal) -> Edit> {
     })
 }
 
-fn changes(body: Json<'_>) -> Result<Vec<Change>, Error> {
+fn changes(body: Json<'_>) -> Result<Vec<UpdateStep>, Error> {
     let fields = body.fields().unwrap_or_default();
     if fields.iter().all(|(name, _)| operator(name).is_none()) {
-        return Ok(vec![Change::MergePatch(body.as_str().to_owned())]);
+        return Ok(vec![UpdateStep::MergePatch(body.as_str().to_owned())]);
     }
     let (mut plain, mut changes) = (Vec::new(), Vec::new());
     for (name, value) in fields {
@@ -70,11 +70,14 @@ fn changes(body: Json<'_>) -> Result<Vec<Change>, Error> {
                     "a patch is limited to {CHANGES_MAX} operations"
                 )));
             }
-            changes.push(Change::Field(path, edit(Literal::of(&operand))));
+            changes.push(UpdateStep::Field(path, edit(Literal::of(&operand))));
         }
     }
     if !plain.is_empty() {
-        changes.insert(0, Change::MergePatch(format!("{{{}}}", plain.join(","))));
+        changes.insert(
+            0,
+            UpdateStep::MergePatch(format!("{{{}}}", plain.join(","))),
+        );
     }
     Ok(changes)
 }

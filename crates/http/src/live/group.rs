@@ -79,12 +79,8 @@ impl Group {
     pub async fn run(self) {
         let live = &self.live.0;
         // Subscribe before evaluating, so that no change is missed.
-        while let Ok(watch) = self
-            .source
-            .watch_changes(&live.storage, &self.client, &live.feeds)
-            .await
-        {
-            let mut changed = pin!(async { tokio::join!(self.refresh(), watch.changed()) });
+        while let Ok(subscriptions) = self.source.subscribe(&live.storage, &self.client).await {
+            let mut changed = pin!(async { tokio::join!(self.refresh(), subscriptions.changed()) });
             loop {
                 tokio::select! {
                     _ = &mut changed => break,

@@ -5,7 +5,6 @@
 //! Under access rules the result depends on the user, so a group has only the listeners of one session.
 
 mod budget;
-mod feeds;
 mod group;
 mod listener;
 mod source;
@@ -25,7 +24,6 @@ use bonsaidb_server::internal::lock;
 use tokio::sync::{Semaphore, watch};
 
 use self::budget::{Budget, Limits};
-use self::feeds::Feeds;
 use self::group::{Group, Latest};
 pub use self::listener::listen;
 use self::source::Source;
@@ -58,7 +56,6 @@ struct Registry {
     spawn: Box<Spawner>,
     groups: Mutex<Groups>,
     budget: Mutex<Budget>,
-    feeds: Feeds,
     permits: Semaphore,
     evaluations: AtomicU64,
 }
@@ -102,7 +99,6 @@ impl Live {
             spawn: Box::new(spawn),
             groups: Mutex::default(),
             budget: Mutex::default(),
-            feeds: Feeds::default(),
             permits: Semaphore::new(EVALUATIONS_MAX),
             evaluations: AtomicU64::new(0),
         }))

@@ -1,20 +1,12 @@
-//! Dependency tracking for live queries: it derives from a query's URL the data that it reads, and waits until that
-//! changes.
+//! Dependency tracking for live queries: it derives from a query's URL the data that it reads, and subscribes to that.
 
 use bonsaidb_core::Result;
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
-use bonsaidb_core::circulate::flume;
 use bonsaidb_core::connection::{AsyncConnection, AsyncStorageConnection};
-use bonsaidb_core::document::DocumentId;
-use bonsaidb_core::schema::CollectionName;
-use bonsaidb_core::transaction::Executed;
-use bonsaidb_local::{AsyncDatabase, AsyncStorage};
-use tokio::sync::broadcast;
-use tokio::time::sleep;
+use bonsaidb_core::internal::request::change::Subject;
+use bonsaidb_local::AsyncStorage;
 
-use super::feeds::{Feeds, Page};
-use super::subscriptions::{Documents, POLL_INTERVAL, Subscriptions};
-use crate::lookup::Collection;
+use super::subscriptions::{Documents, Subscriptions};
 use crate::query::Query;
 use crate::restriction::is_restricted;
 
@@ -79,55 +71,46 @@ impl Source {
         database.map_or(true, |database| is_restricted(database.as_blocking()))
     }
 
-    /// Starts watching for changes after the current state.
+    /// Subscribes to the changes after the current state.
     ///
     /// # Errors
     ///
     /// The storage is closed.
-    pub async fn watch_changes(
+    pub async fn subscribe(
         &self,
         storage: &AsyncStorage,
         client: &AsyncStorage,
-        feeds: &Feeds,
-    ) -> Result<ChangeWatch> {
+    ) -> Result<Subscriptions> {
         let name = match self {
             Self::Documents(Documents { database, .. }) | Self::KeyValue { database } => database,
-            Self::Polled => return Ok(ChangeWatch::Polled),
+            Self::Polled => return Ok(Subscriptions::POLLED),
         };
         let Ok(database) = storage.database_by_name(name).await else {
-            // Watch for its creation.
-            let list = storage.admin().await;
-            let list = ChangeWatch::after_now(&list, feeds, None, None).await?;
+            // Wait for its creation.
+            let list = Subscriptions::to(&storage.admin().await, Subject::Database).await?;
             let exists = storage.database_by_name(name).await.is_ok();
-            return Ok(if exists { ChangeWatch::Changed } else { list });
+            return Ok(if exists { Subscriptions::NONE } else { list });
         };
         let Self::Documents(source) = self else {
-            return Ok(ChangeWatch::KeyValue(database.next_key_change()));
+            let keys = Subscriptions::to(&database, Subject::Keys).await;
+            return Ok(keys.unwrap_or(Subscriptions::POLLED));
         };
         let Ok(client) = client.database_by_name(name).await else {
-            return Ok(ChangeWatch::Changed);
+            return Ok(Subscriptions::NONE);
         };
         let is_scoped = source.reads_attachments || is_restricted(client.as_blocking());
-        if is_scoped || source.filter.is_some() {
-            let subscriptions = Subscriptions::new(source, &client, &database).await;
-            // For other clients every write counts, if a subscription is refused.
-            if is_scoped || !subscriptions.is_incomplete {
-                return Ok(ChangeWatch::Matching(subscriptions));
-            }
+        // A client pays for its filter. Without one, it may lack the permission to list the collection.
+        let subscriber = if is_scoped || source.filter.is_some() {
+            &client
+        } else {
+            &database
+        };
+        let subscriptions = Subscriptions::to_documents(source, subscriber, &database).await;
+        if is_scoped || !subscriptions.is_polled || database.count_shards().await? > 1 {
+            return Ok(subscriptions);
         }
-        // Included documents may be in any collection. The evaluation reports an unknown one.
-        let collection = source
-            .collection
-            .as_ref()
-            .filter(|_| source.include.is_none());
-        let collection = collection.and_then(|name| Collection::find(&database, name).ok());
-        if database.count_shards().await? > 1 {
-            return Ok(ChangeWatch::Polled); // Shards have no common transaction log.
-        }
-        let id = collection.as_ref().zip(source.id.as_ref());
-        let id = id.and_then(|(collection, id)| collection.id(id).ok());
-        let collection = collection.map(|found| found.name);
-        ChangeWatch::after_now(&database, feeds, collection, id).await
+        // For other clients every write counts, if there is no collection or a subscription is refused.
+        Subscriptions::to(&database, Subject::Database).await
     }
 }
 
@@ -135,86 +118,6 @@ impl Source {
 pub fn is_live(pattern: &str) -> bool {
     let params = pattern.split('/').map(str::to_owned);
     Source::of(pattern, &params.collect::<Vec<_>>()).is_some()
-}
-
-/// A watch for the next change of a source.
-#[derive(Debug)]
-pub enum ChangeWatch {
-    Documents {
-        transactions: broadcast::Receiver<Page>,
-        /// The last transaction before the watch started.
-        last: u64,
-        collection: Option<CollectionName>,
-        id: Option<DocumentId>,
-    },
-    /// Documents that match a filter, before or after their change.
-    Matching(Subscriptions),
-    KeyValue(flume::Receiver<()>),
-    Polled,
-    /// The source has already changed.
-    Changed,
-}
-
-impl ChangeWatch {
-    async fn after_now(
-        database: &AsyncDatabase,
-        feeds: &Feeds,
-        collection: Option<CollectionName>,
-        id: Option<DocumentId>,
-    ) -> Result<Self> {
-        // Subscribe first, so that no transaction falls in between.
-        let transactions = feeds.follow(database).await?;
-        let last = database.last_transaction_id().await?.unwrap_or_default();
-        Ok(Self::Documents {
-            transactions,
-            last,
-            collection,
-            id,
-        })
-    }
-
-    /// Waits for the next change, or for the deletion of the database.
-    pub async fn changed(self) {
-        match self {
-            Self::Changed => {}
-            Self::Matching(subscriptions) => subscriptions.changed().await,
-            Self::Polled => sleep(POLL_INTERVAL).await,
-            Self::KeyValue(change) => drop(change.recv_async().await),
-            Self::Documents {
-                mut transactions,
-                last,
-                collection,
-                id,
-            } => {
-                let is_irrelevant = |executed: &Executed| {
-                    executed.id <= last || !touches(executed, collection.as_ref(), id.as_ref())
-                };
-                // A gap in the feed counts as a change.
-                while let Ok(Some(page)) = transactions.recv().await
-                    && page.iter().all(is_irrelevant)
-                {}
-            }
-        }
-    }
-}
-
-/// Whether a transaction has changed this document, or any if it is not given.
-fn touches(
-    executed: &Executed,
-    collection: Option<&CollectionName>,
-    id: Option<&DocumentId>,
-) -> bool {
-    let Some(collection) = collection else {
-        return true;
-    };
-    let Some(changes) = executed.changes.documents() else {
-        return false;
-    };
-    changes.collections.contains(collection)
-        && id.is_none_or(|id| {
-            let mut changes = changes.iter();
-            changes.any(|(name, changed)| changed.id == *id && name == collection)
-        })
 }
 
 #[cfg(test)]

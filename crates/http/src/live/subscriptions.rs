@@ -1,13 +1,15 @@
-//! The filter subscriptions of a live query. They belong to the client's session, so under access rules the engine wakes
-//! the query only for that user's scopes and memberships.
+//! The subscriptions of a live query. Under access rules they belong to the client's session, so the engine wakes the query only
+//! for that user's scopes and memberships.
 
 use std::time::Duration;
 
+use bonsaidb_core::Result;
 use bonsaidb_core::connection::HasSchema;
 use bonsaidb_core::internal::expr::syntax::{
     Comparison, Filter, Literal, Segment, Test, parse_paths,
 };
-use bonsaidb_core::internal::typed::FilterWatch;
+use bonsaidb_core::internal::request::AsyncService;
+use bonsaidb_core::internal::request::change::{Change, ChangeRequest, Subject};
 use bonsaidb_core::schema::{CollectionName, Schematic};
 use bonsaidb_local::AsyncDatabase;
 use futures_util::StreamExt;
@@ -17,7 +19,7 @@ use tokio::time::sleep;
 use crate::lookup::Collection;
 
 /// The polling interval for sources without change notifications.
-pub const POLL_INTERVAL: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Documents of a database: all, those of a collection, or one.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -33,30 +35,45 @@ pub struct Documents {
 }
 
 /// The subscriptions of one evaluation.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct Subscriptions {
-    watches: Vec<(AsyncDatabase, FilterWatch)>,
-    /// Whether a subscription was refused, so that the query must be polled.
-    pub is_incomplete: bool,
+    /// The long polls, each from the position before the evaluation.
+    polls: Vec<(AsyncDatabase, ChangeRequest)>,
+    /// Whether these do not cover all that the query reads, so that it also runs at intervals.
+    pub is_polled: bool,
 }
 
 impl Subscriptions {
+    /// No subscription: the query runs again at once.
+    pub const NONE: Self = Self {
+        polls: Vec::new(),
+        is_polled: false,
+    };
+    /// No subscription: the query runs again after an interval.
+    pub const POLLED: Self = Self {
+        polls: Vec::new(),
+        is_polled: true,
+    };
+
+    /// Subscribes to one subject.
+    pub async fn to(database: &AsyncDatabase, subject: Subject) -> Result<Self> {
+        let mut one = Self::NONE;
+        one.add(database, subject).await.map(|()| one)
+    }
+
     /// Subscribes to all that `source` reads, with the handle of its `client`.
-    pub async fn new(
+    pub async fn to_documents(
         source: &Documents,
         client: &AsyncDatabase,
         unrestricted: &AsyncDatabase,
     ) -> Self {
-        let (mut all, schematic) = (Self::default(), client.schematic());
+        let (mut all, schematic) = (Self::NONE, client.schematic());
         let Some(Ok(collection)) = source
             .collection
             .as_ref()
             .map(|name| Collection::find(client, name))
         else {
-            return Self {
-                is_incomplete: true,
-                ..all
-            };
+            return Self::POLLED;
         };
         // The evaluation reports invalid parameters.
         let id = source.id.as_ref().and_then(|id| collection.id(id).ok());
@@ -68,14 +85,14 @@ impl Subscriptions {
                 .and_then(|text| text.parse().ok())
                 .unwrap_or_default(),
         };
-        all.add(client, &collection.name, filter).await;
+        all.add_filter(client, &collection.name, filter).await;
         for target in source
             .include
             .as_ref()
             .and_then(|fields| included(schematic, &collection.name, fields))
             .unwrap_or_default()
         {
-            all.add(client, target, Filter::TRUE).await;
+            all.add_filter(client, target, Filter::TRUE).await;
         }
         let attachments = schematic
             .attachments()
@@ -83,30 +100,40 @@ impl Subscriptions {
             .find(|one| one.documents == collection.name);
         if let (true, Some(attachments), Some(id)) = (source.reads_attachments, attachments, id) {
             let filter = equals(Segment::Name("document".into()), Literal::of(&id));
-            all.add(unrestricted, &attachments.entries, filter).await;
+            all.add_filter(unrestricted, &attachments.entries, filter)
+                .await;
         }
         all
     }
 
-    async fn add(&mut self, database: &AsyncDatabase, collection: &CollectionName, filter: Filter) {
-        let mut watch = FilterWatch::new(collection.clone(), filter);
-        match watch.changed_async(database, Duration::MAX).await {
-            Ok(_) => self.watches.push((database.clone(), watch)),
-            Err(_) => self.is_incomplete = true,
+    async fn add_filter(
+        &mut self,
+        database: &AsyncDatabase,
+        collection: &CollectionName,
+        filter: Filter,
+    ) {
+        let subject = Subject::documents(collection.clone(), filter);
+        if self.add(database, subject).await.is_err() {
+            self.is_polled = true;
         }
+    }
+
+    async fn add(&mut self, database: &AsyncDatabase, subject: Subject) -> Result<()> {
+        let mut poll = ChangeRequest::new(subject).waiting(Duration::MAX);
+        poll.after = Some(Change::try_from(database.call(poll.clone().into()).await?)?.position);
+        self.polls.push((database.clone(), poll));
+        Ok(())
     }
 
     /// Waits until a subscription fires or fails.
     pub async fn changed(self) {
         let mut changes = FuturesUnordered::new();
-        for (database, mut watch) in self.watches {
-            changes.push(async move {
-                while let Ok(false) = watch.changed_async(&database, Duration::MAX).await {}
-            });
+        for (database, poll) in self.polls {
+            changes.push(async move { drop(database.call(poll.into()).await) });
         }
         tokio::select! {
             Some(()) = changes.next() => {}
-            () = sleep(POLL_INTERVAL), if self.is_incomplete => {}
+            () = sleep(POLL_INTERVAL), if self.is_polled => {}
             else => {}
         }
     }

@@ -54,7 +54,8 @@ pub async fn add(
     // Anyone may sign up, so the type of a profile is public.
     if let Some(end_users) = context.access.end_users
         && let Ok(Some((database, profiles))) = end_users.profiles().await
-        && let Some(describe) = database.schematic().json_schema(&profiles.name)
+        && let Ok(definition) = database.schematic().collection(&profiles.name)
+        && let Some(describe) = definition.json_schema
     {
         let form = body(&mut paths["/sign-up"]["post"]["requestBody"]);
         form["properties"]["profile"] = components.input(describe);
@@ -112,10 +113,11 @@ fn add_collection(
     collection: &CollectionName,
 ) {
     let (schematic, name) = (database.schematic(), short_name(collection));
-    let Some(describe) = schematic.json_schema(collection) else {
+    let definition = schematic.collection(collection).ok();
+    let Some(describe) = definition.and_then(|known| known.json_schema) else {
         return;
     };
-    let id = id_schema(schematic.collection_key_layout(collection));
+    let id = id_schema(definition.map(|known| &known.layout));
     for (operation, verb) in OPERATIONS {
         let route = ROUTES
             .iter()

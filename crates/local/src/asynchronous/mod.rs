@@ -8,7 +8,6 @@ mod traits;
 use std::path::Path;
 
 use bonsaidb_core as core;
-use bonsaidb_core::circulate::flume::Receiver;
 #[cfg(feature = "password-hashing")]
 use bonsaidb_core::connection::SensitiveString;
 use bonsaidb_core::connection::{HasSchema, HasSession, Session};
@@ -333,14 +332,6 @@ impl AsyncDatabase {
     pub async fn unknown_schema(&self) -> Result<Vec<crate::UnknownItem>> {
         let database = self.database.clone();
         offload(&self.runtime, move || database.unknown_schema()).await
-    }
-
-    /// Returns a receiver that fires at the next key-value change, or when the database closes. Subscribe first and
-    /// then read, to miss no change.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn next_key_change(&self) -> Receiver<()> {
-        self.database.state.key_value.next_change()
     }
 
     /// Returns a handle for one idempotent transaction. See [`Database::with_token`].

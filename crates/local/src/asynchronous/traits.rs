@@ -15,7 +15,7 @@ use bonsaidb_core::internal::typed::handle::{
 use super::{AsyncDatabase, AsyncStorage};
 use crate::Subscriber;
 use crate::database::Routing;
-use crate::service::successor::{LongPoll, Step};
+use crate::service::long_poll::long_poll_async;
 use crate::service::{Inline, LocalService, Stack};
 
 impl AsyncDatabase {
@@ -27,7 +27,7 @@ impl AsyncDatabase {
     }
 
     /// Returns the service of this database, or of the one that a restore has put in its place.
-    async fn latest(&self) -> Result<LocalService> {
+    pub(crate) async fn latest(&self) -> Result<LocalService> {
         let (mut service, database) = (self.service(), &self.database);
         if database.state.is_superseded() {
             let slots = &database.storage.registry().slots;
@@ -40,19 +40,7 @@ impl AsyncDatabase {
     }
 
     async fn execute(&self, request: Request) -> Result<Response> {
-        let (name, service) = (request.name(), self.latest().await?);
-        crate::span::instrument(name, &service.state.name, Stack(&service).call(request)).await
-    }
-
-    async fn long_poll(&self, request: Request) -> Result<Response> {
-        let mut poll = LongPoll::new(request);
-        loop {
-            let result = self.execute(poll.request.clone()).await;
-            match poll.step(&self.database, result) {
-                Step::Break(result) => return result,
-                Step::Continue(pause) => _ = pause.recv_async().await,
-            }
-        }
+        Stack(&self.latest().await?).execute(request).await
     }
 
     /// Returns a handle that must execute only `request`, which a cluster node then forwards as the client's `encoded` bytes.
@@ -102,14 +90,7 @@ impl AsyncDatabase {
         if let Some(replica) = replica {
             let result = match replica.try_inline(request.clone()) {
                 Inline::Executed(result, _) => result,
-                Inline::Declined(request) => {
-                    crate::span::instrument(
-                        request.name(),
-                        &replica.state.name,
-                        Stack(&replica).call(request),
-                    )
-                    .await
-                }
+                Inline::Declined(request) => Stack(&replica).execute(request).await,
             };
             // The router recovers from missing tables and from a replaced file.
             if !result
@@ -139,7 +120,6 @@ const fn is_single_step(request: &Request) -> bool {
             | Request::Reduce(..)
             | Request::ListKeys(..)
             | Request::KeyExpiration(..)
-            | Request::ListTransactions(..)
     )
 }
 
@@ -149,8 +129,8 @@ impl AsyncService for AsyncDatabase {
         match self.database.try_inline(request) {
             Inline::Executed(result, None) => result,
             Inline::Executed(result, Some(commit)) => commit.await.map(|()| result)?,
-            Inline::Declined(request) if LongPoll::is_one(&request) => {
-                Box::pin(self.long_poll(request)).await
+            Inline::Declined(Request::Change(poll)) if poll.is_long_poll() => {
+                Box::pin(long_poll_async(self, *poll)).await
             }
             Inline::Declined(request) => self
                 .execute(request)

@@ -174,9 +174,7 @@ impl DatabaseReader<'_> {
             .filter(|name| !upgraded.contains(name))
         {
             let encoded = collection.encoded();
-            let Some(layout) = self.schematic.collection_key_layout(collection) else {
-                continue;
-            };
+            let layout = &self.schematic.collection(collection)?.layout;
             let parse = |name: &str| compat_v05::document_id(layout, name);
             let has_secrets =
                 self.backup.is_v05 && *collection == AuthenticationToken::collection_name();
@@ -209,7 +207,7 @@ impl DatabaseReader<'_> {
     fn unknown_collections(&self) -> Result<Vec<CollectionName>> {
         let unknown = |container: &str| {
             container.parse().ok().filter(|name: &CollectionName| {
-                name.encoded() == container && self.schematic.collection_key_layout(name).is_none()
+                name.encoded() == container && self.schematic.collection(name).is_err()
             })
         };
         if self.backup.inventories.contains_key(self.name) && !self.backup.is_unchecked {
@@ -243,7 +241,10 @@ impl DatabaseReader<'_> {
             else {
                 continue;
             };
-            if let Some(wanted) = self.schematic.collection_key_layout(&collection)
+            if let Ok(wanted) = self
+                .schematic
+                .collection(&collection)
+                .map(|known| &known.layout)
                 && !wanted.reads(&stored)
             {
                 return Err(Error::ChangedPrimaryKey {

@@ -5,9 +5,10 @@ use std::ops::{Bound, ControlFlow};
 use bonsaidb_core as core;
 use bonsaidb_core::connection::{Range, Sort};
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
-use bonsaidb_core::internal::request::change::TransactionsAfter;
+use bonsaidb_core::internal::request::change::Change;
 use bonsaidb_core::internal::request::page::Page;
 use bonsaidb_core::keyvalue::Timestamp;
+use bonsaidb_core::limits::LIST_TRANSACTIONS_MAX_RESULTS;
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_engine::changes::history;
 use bonsaidb_engine::limits::PageCapacity;
@@ -48,7 +49,10 @@ impl LocalSnapshot {
         let schematics = [&*engine.schematic, &unknown.schematic];
         let collections = schematics.iter().flat_map(|schematic| {
             schematic.collections().filter_map(|name| {
-                Some((name.clone(), schematic.collection_key_layout(name)?.clone()))
+                Some((
+                    name.clone(),
+                    schematic.collection(name).ok()?.layout.clone(),
+                ))
             })
         });
         let mut counters = Vec::new();
@@ -168,9 +172,9 @@ impl SnapshotReader for LocalSnapshot {
         })
     }
 
-    fn transactions_after(&self, id: u64) -> Result<TransactionsAfter> {
+    fn transactions_after(&self, id: u64) -> Result<Change> {
         let log = &self.database.state.transaction_log;
-        log.after(&self.kv.snapshot, id, None)
+        log.after(&self.kv.snapshot, id, None, LIST_TRANSACTIONS_MAX_RESULTS)
     }
 
     fn marks(&self, repository: &str) -> Result<Vec<u8>> {

@@ -18,8 +18,7 @@ pub(super) struct UnknownCollections {
 impl UnknownCollections {
     pub fn read(known: &Schematic, snapshot: &Snapshot) -> Result<Self> {
         let unknown = stored_collections(snapshot).filter(|(name, table)| {
-            known.collection_key_layout(name).is_none()
-                && has_rows(snapshot, *table).unwrap_or(true)
+            known.collection(name).is_err() && has_rows(snapshot, *table).unwrap_or(true)
         });
         let unknown = unknown.map(|(name, _)| described::collection(name, snapshot));
         let schematic = Schematic::described(

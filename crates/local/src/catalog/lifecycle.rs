@@ -157,7 +157,7 @@ impl<H: Host> Catalog<'_, H> {
             }
             open.key_value.abandon();
             open.indexes.close();
-            open.wake_long_polls(); // Change feeds and live queries end, or wait for the restore.
+            open.waiters.wake_all(); // Change feeds and live queries end, or wait for the restore.
         }
         Ok(())
     }

@@ -48,7 +48,7 @@ impl Storage {
         let schematic =
             stored_schema(snapshot, database)?.and_then(|name| self.registry().schema(&name).ok());
         let key = match &schematic {
-            Some(schematic) if schematic.collection_version(collection).is_some() => {
+            Some(schematic) if schematic.collection(collection).is_ok() => {
                 schematic.encryption_key_for_collection(collection)
             }
             _ => Description::of_collection(snapshot, collection)?
@@ -69,9 +69,9 @@ impl Storage {
         action: EncryptionKeyAction,
     ) -> Result<()> {
         collections.try_for_each(|collection| {
-            let key = match schematic.collection_version(collection) {
-                Some(_) => schematic.encryption_key_for_collection(collection),
-                None => is_encrypted.then_some(&KeyId::Master),
+            let key = match schematic.collection(collection) {
+                Ok(known) => known.encryption_key.as_ref(),
+                Err(_) => is_encrypted.then_some(&KeyId::Master),
             };
             self.check_key(database, key, action)
         })

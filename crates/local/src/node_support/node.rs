@@ -80,7 +80,7 @@ impl Storage {
     /// Those of opening the database.
     #[doc(hidden)]
     pub fn wake_readers(&self, database: &str) -> Result<()> {
-        self.open_local(database)?.state.wake_long_polls();
+        self.open_local(database)?.state.waiters.wake_all();
         Ok(())
     }
 

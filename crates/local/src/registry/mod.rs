@@ -209,7 +209,7 @@ impl Registry {
                 encrypted => encrypted?,
             }
         }
-        open.wake_long_polls(); // A Raft snapshot may have brought changes.
+        open.waiters.wake_all(); // A Raft snapshot may have brought changes.
         open.housekeeper.start();
         Ok(open)
     }
@@ -271,7 +271,7 @@ impl Registry {
         let closed = self.store.close();
         for database in &open {
             // Only now, or readers of the change feed would wait again.
-            database.wake_long_polls();
+            database.waiters.wake_all();
         }
         flushed.and(closed.map_err(Error::from))
     }

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use async_trait::async_trait;
 use bonsaidb_core::connection::{HasSession, Session};
 use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::internal::request::change::Subject;
 #[cfg(feature = "async")]
 use bonsaidb_core::internal::request::page::AsyncPages;
 use bonsaidb_core::internal::request::page::{Page, Pages, Selection};
@@ -62,10 +63,8 @@ impl AsyncService for AsyncAuthorize<'_> {
         if let (Some(collection), Ok(Response::Page(page))) = (&view_collection, &response) {
             check_documents(database, collection, page)?;
         }
-        if let Ok(feed @ Response::Changes(_)) = &mut response {
-            bonsaidb_engine::redact_changes(feed, &|name| {
-                database.check_keys(DataUse::Read(name)).is_ok()
-            });
+        if let Ok(Response::Change(change)) = &mut response {
+            change.redact(&|name| database.check_keys(DataUse::Read(name)).is_ok());
         }
         response.map_err(|error| redact(database, error))
     }
@@ -139,9 +138,11 @@ fn check(database: &Database, request: &Request) -> Result<()> {
 
 /// Charges a live query to the identity of the session. All anonymous sessions share one quota.
 fn with_owner(database: &Database, mut request: Request) -> Request {
-    if let Request::Watch(watch) = &mut request {
+    if let Request::Change(change) = &mut request
+        && let Subject::Documents(documents) = &mut change.subject
+    {
         let identity = database.session().and_then(Session::identity);
-        watch.owner = Some(BuildHasherDefault::<DefaultHasher>::new().hash_one(identity));
+        documents.owner = Some(BuildHasherDefault::<DefaultHasher>::new().hash_one(identity));
     }
     request
 }

@@ -6,7 +6,9 @@
 use std::collections::BTreeSet;
 
 use bonsaidb_core as core;
+use bonsaidb_core::circulate::flume;
 use bonsaidb_core::internal::request::{Request, Response};
+use bonsaidb_engine::changes::Topic;
 use bonsaidb_engine::sync::WaitPolicy;
 use bonsaidb_engine::write::PendingWrite;
 use tokio::runtime::{Handle, RuntimeFlavor};
@@ -49,7 +51,8 @@ async fn submit_in_order(local: LocalService, mut request: Request) -> Submitted
         heads.push(local.state.scheduler.key_queues[queue].lock().await);
     }
     loop {
-        let unlocked = kv.unlocked.next();
+        let (sender, unlocked) = flume::bounded(1);
+        let _waiting = local.state.waiters.register(Topic::KeyLocks, sender);
         let (returned, submitted) = attempt(&local, request).await?;
         match submitted {
             Err(Error::KeyLocked) => _ = unlocked.recv_async().await,

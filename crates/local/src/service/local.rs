@@ -195,7 +195,7 @@ impl AsyncService for LocalService {
             Request::Transaction(transaction) => return self.apply(transaction).await,
             Request::DeleteSelected(query) => return Box::pin(self.delete_selected(query)).await,
             Request::Publish(..) | Request::CountShards => return Direct(self).call(request),
-            Request::Watch(_) => {
+            Request::Change(ref change) if change.subject.has_versions() => {
                 let poll = self.run_for_watch(|database| database.access().execute(request));
                 return Ok(Box::pin(poll).await?);
             }

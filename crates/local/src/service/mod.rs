@@ -17,14 +17,14 @@ mod inline;
 mod kv;
 #[cfg(feature = "async")]
 mod local;
+pub(crate) mod long_poll;
 mod read_ahead;
 #[cfg(all(feature = "access", feature = "shards"))]
 mod scoped_shards;
 #[cfg(feature = "async")]
 mod stack;
-pub(crate) mod successor;
+mod successor;
 mod validate;
-mod watch;
 
 use bonsaidb_core::Result;
 use bonsaidb_core::connection::HasSession;
@@ -36,7 +36,6 @@ use self::authorize::Authorize;
 use self::direct::Direct;
 #[cfg(feature = "async")]
 pub(crate) use self::stack::Stack;
-use self::successor::{LongPoll, Step};
 #[cfg(feature = "async")]
 pub use self::{
     inline::{Commit, Inline},
@@ -55,29 +54,17 @@ impl Database {
         }
     }
 
-    /// Executes a request that may have to follow a restore.
+    /// Executes a request that may wait, or that may have to follow a restore.
     #[cold]
     fn call_latest(&self, request: Request) -> Result<Response> {
-        let attempt = |request| self.latest()?.execute(request);
-        if !LongPoll::is_one(&request) {
-            return attempt(request);
-        }
-        let mut poll = LongPoll::new(request);
-        loop {
-            match poll.step(self, attempt(poll.request.clone())) {
-                Step::Break(result) => return result,
-                Step::Continue(pause) => _ = pause.recv(),
-            }
+        match request {
+            Request::Change(poll) if poll.is_long_poll() => long_poll::long_poll(self, *poll),
+            request => self.latest()?.execute(request),
         }
     }
 
     #[inline]
     fn execute(&self, request: Request) -> Result<Response> {
-        if let Request::Watch(request) = &request
-            && !request.wait.is_zero()
-        {
-            return watch::long_poll(&Pinned(self), self, &watch::open_shards(self)?, request);
-        }
         enter_operation!(request.name(), self);
         #[cfg(feature = "shards")]
         if self.is_distributed() {
@@ -104,22 +91,9 @@ impl Database {
     }
 }
 
-/// A handle that stays with its database, where its long poll is registered.
-struct Pinned<'a>(&'a Database);
-
-impl Service for Pinned<'_> {
-    fn call(&self, request: Request) -> Result<Response> {
-        self.0.execute(request)
-    }
-
-    fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn Pages>> {
-        self.0.open_pages(selection, page_bytes)
-    }
-}
-
 impl Service for Database {
     fn call(&self, request: Request) -> Result<Response> {
-        let result = if self.state.is_superseded() || LongPoll::is_one(&request) {
+        let result = if self.state.is_superseded() || request.is_long_poll() {
             self.call_latest(request)
         } else {
             self.execute(request)

@@ -3,15 +3,14 @@
 use async_trait::async_trait;
 use bonsaidb_core::Result;
 use bonsaidb_core::connection::{HasSession, ReadLevel};
-use bonsaidb_core::internal::request::change::WatchRequest;
 use bonsaidb_core::internal::request::page::{AsyncPages, Selection};
 use bonsaidb_core::internal::request::{AsyncService, Request, Response, Scope};
 
+use super::LocalService;
 use super::authorize::AsyncAuthorize;
-use super::{LocalService, watch};
 use crate::DatabaseNonBlocking;
 
-/// The entry to the layers. It also serves long polls, so that they hold no thread and are authorized on each attempt.
+/// The entry to the layers. A request passes them once: a [long poll](super::long_poll) waits above them.
 pub(crate) struct Stack<'a>(pub &'a LocalService);
 
 impl Stack<'_> {
@@ -49,16 +48,15 @@ impl Stack<'_> {
         Some(cluster.route(self.0.clone()))
     }
 
-    async fn watch(&self, request: &WatchRequest) -> Result<Response> {
-        let shards = match self.0.shards() {
-            1 => Vec::new(),
-            _ => self.0.run_for_watch(watch::open_shards).await?,
-        };
-        watch::long_poll_async(self, self.0, &shards, request).await
+    /// Calls the layers within the span of the operation.
+    pub(crate) async fn execute(&self, request: Request) -> Result<Response> {
+        crate::span::instrument(request.name(), &self.0.state.name, self.call(request)).await
     }
+}
 
-    /// Passes a request through the layers once: a long poll does not wait.
-    async fn call_once(&self, request: Request) -> Result<Response> {
+#[async_trait]
+impl AsyncService for Stack<'_> {
+    async fn call(&self, request: Request) -> Result<Response> {
         self.await_lease(request.scope()).await?;
         let operator = self.as_operator();
         let stack = Stack(operator.as_deref().unwrap_or(self.0));
@@ -67,34 +65,6 @@ impl Stack<'_> {
         match self.0.session() {
             None => inner.call(request).await,
             Some(_) => AsyncAuthorize(stack.0, inner).call(request).await,
-        }
-    }
-}
-
-#[async_trait]
-impl AsyncService for Stack<'_> {
-    async fn call(&self, mut request: Request) -> Result<Response> {
-        if let Request::Watch(request) = &request
-            && !request.wait.is_zero()
-        {
-            return Box::pin(self.watch(request)).await;
-        }
-        let Request::FollowTransactions {
-            after,
-            wait: ref mut wait @ true,
-            ..
-        } = request
-        else {
-            return self.call_once(request).await;
-        };
-        *wait = false;
-        loop {
-            let commit = self.0.state.transaction_log.commits.next();
-            match self.call_once(request.clone()).await? {
-                Response::Changes(changes) if changes.newest == after => {}
-                response => return Ok(response),
-            }
-            let _ = commit.recv_async().await; // If the database is gone, the next attempt fails.
         }
     }
 

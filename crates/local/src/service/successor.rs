@@ -3,10 +3,7 @@
 
 use std::borrow::Cow;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
-use bonsaidb_core::circulate::flume;
-use bonsaidb_core::internal::request::{Request, Response};
 use bonsaidb_core::internal::support::opaque::Opaque;
 use bonsaidb_core::{Error, Result};
 
@@ -14,9 +11,6 @@ use crate::Database;
 use crate::catalog::check_schema_name;
 use crate::catalog::replacement::being_restored;
 use crate::registry::OpenDatabase;
-
-/// The interval at which a long poll looks for the successor.
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 impl Database {
     /// Returns this handle, or the same for the successor of its database, which it may have to open.
@@ -41,7 +35,7 @@ impl Database {
     }
 
     /// Whether a request has failed only because a restore was replacing the database.
-    fn has_met_restore(&self, error: &Error) -> bool {
+    pub(super) fn has_met_restore(&self, error: &Error) -> bool {
         let (name, catalog) = (&self.state.name, self.storage.catalog());
         // The restore may have finished since the failure.
         let has_successor =
@@ -63,57 +57,5 @@ impl Database {
         } else {
             error
         }
-    }
-}
-
-/// A long poll, which is repeated while a restore replaces its database.
-pub(crate) struct LongPoll {
-    pub request: Request,
-    attempted_at: Instant,
-}
-
-/// The step after an attempt of a [`LongPoll`].
-pub(crate) type Step = std::ops::ControlFlow<Result<Response>, flume::Receiver<()>>;
-
-impl LongPoll {
-    /// Whether a request waits for a change.
-    #[inline]
-    pub fn is_one(request: &Request) -> bool {
-        match request {
-            Request::Watch(watch) => !watch.wait.is_zero(),
-            Request::FollowTransactions { wait, .. } => *wait,
-            _ => false,
-        }
-    }
-
-    pub fn new(request: Request) -> Self {
-        Self {
-            request,
-            attempted_at: Instant::now(),
-        }
-    }
-
-    /// Returns the final result, or a channel that closes when the next attempt is due.
-    pub fn step(&mut self, database: &Database, result: Result<Response>) -> Step {
-        if !result
-            .as_ref()
-            .is_err_and(|error| database.has_met_restore(error))
-        {
-            return Step::Break(result);
-        }
-        let mut due = Instant::now() + POLL_INTERVAL;
-        if let Request::Watch(watch) = &mut self.request {
-            if watch.wait.is_zero() {
-                let unchanged = watch.version.map(Response::from);
-                return Step::Break(unchanged.ok_or_else(|| being_restored(&database.state.name)));
-            }
-            let spent = watch.wait.min(due.duration_since(self.attempted_at));
-            watch.wait = watch.wait.saturating_sub(spent);
-            due = self.attempted_at + spent;
-        }
-        self.attempted_at = due;
-        let (wake, woken) = flume::bounded(1);
-        database.state.options.timers.spawn_at(due, || drop(wake));
-        Step::Continue(woken)
     }
 }

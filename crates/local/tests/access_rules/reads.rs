@@ -117,7 +117,7 @@ fn a_watch_sees_only_its_scopes_and_its_memberships() {
     assert!(watch.changed(&bob, Duration::ZERO).unwrap());
     std::thread::scope(|scope| {
         let waiting = scope.spawn(|| watch.changed(&bob, Duration::MAX).unwrap());
-        while db.access().engine.live.waiters.registrations() == 0 {
+        while db.access().engine.waiters.registrations() == 0 {
             std::thread::yield_now();
         }
         remove(&db, BOB);

@@ -3,7 +3,7 @@
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::Connection;
 use bonsaidb_core::find::{Findable, UpdateFields};
-use bonsaidb_core::internal::expr::syntax::{Change, Update};
+use bonsaidb_core::internal::expr::syntax::{Update, UpdateStep};
 use bonsaidb_core::permissions::bonsai::{BonsaiAction, DatabaseAction, DocumentAction};
 use bonsaidb_core::permissions::{Permissions, Statement};
 use bonsaidb_core::schema::{Collection, SerializedCollection};
@@ -66,7 +66,7 @@ fn every_write_path_refuses() {
     let mut patch = Update::default();
     patch
         .changes
-        .push(Change::MergePatch(r#"{"text":"x"}"#.into()));
+        .push(UpdateStep::MergePatch(r#"{"text":"x"}"#.into()));
     let mut both = Transaction::new();
     old(2).push_in_transaction(&mut both).unwrap();
     both.push(Operation::update(

@@ -80,7 +80,7 @@ fn cross_shard_operations_are_rejected() {
     refused(db.view::<Sum>().delete_docs(), "query the view");
     refused(db.last_transaction_id(), "no single order");
     refused(db.list_executed_transactions(None, None), "no single order");
-    refused(db.follow_transactions(0, None, false), "no single order");
+    refused(db.changes_after(0).next_change(), "no single order");
     expect_filled(&storage, "items", 3);
 }
 

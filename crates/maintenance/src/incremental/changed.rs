@@ -71,10 +71,10 @@ pub(super) fn after(source: &Source, mut id: u64) -> Result<Option<ChangedKeys>>
     let mut changed = ChangedKeys::new(source);
     while id != source.info().transaction {
         let page = source.transactions_after(id)?;
-        if page.last_id <= id {
+        if page.discontinuity.is_some() || page.position <= id {
             return Ok(None);
         }
-        id = page.last_id;
+        id = page.position;
         for executed in &page.executed {
             if !changed.add_changes(&executed.changes)? {
                 return Ok(None);

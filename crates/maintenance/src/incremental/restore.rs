@@ -296,7 +296,10 @@ fn fill(
 /// Refuses a collection whose primary key type has changed incompatibly.
 fn check_key_types(database: &StoredDatabase, schematic: &Schematic) -> Result<()> {
     for collection in schematic.collections() {
-        let wanted = schematic.collection_key_layout(collection);
+        let wanted = schematic
+            .collection(collection)
+            .ok()
+            .map(|known| &known.layout);
         let stored = database.collections.get(&collection.encoded());
         if let (Some(wanted), Some(stored)) = (wanted, stored)
             && !wanted.reads(stored)

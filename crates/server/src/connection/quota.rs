@@ -87,7 +87,7 @@ impl ConnectionQuota {
         self.server.unprivileged.remove(&self.close_signal);
     }
 
-    /// Counts the long poll of a live query, until the result is dropped.
+    /// Counts the long poll of a live query or a change feed, until the result is dropped.
     pub fn admit_watch(&self) -> Result<impl Sized + Send + use<'_>> {
         self.watches.try_acquire().map_err(|_| {
             Error::limit_exceeded(format!("a connection may have {WATCHES_MAX} live queries"))

@@ -11,7 +11,7 @@ use bonsaidb_core::Error;
 use bonsaidb_core::arc_bytes::ArcBytes;
 use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::connection::{HasSession, Session};
-use bonsaidb_core::internal::request::change::WatchRequest;
+use bonsaidb_core::internal::request::change::{Change, ChangeRequest};
 use bonsaidb_core::internal::request::page::{AsyncPages, Page, Selection};
 use bonsaidb_core::internal::request::{
     AsyncService, PAGE_BYTES, Request, RequestContext, Response,
@@ -31,7 +31,7 @@ use crate::quota::Meter;
 enum Begun {
     Done(Vec<u8>),
     Scan(Page, Box<dyn AsyncPages>),
-    Watch(AsyncDatabase, Box<WatchRequest>),
+    LongPoll(AsyncDatabase, Box<ChangeRequest>),
 }
 
 impl Connection {
@@ -102,13 +102,12 @@ impl Connection {
             Operation::Control(Control::Login(_) | Control::EndSession)
         );
         // The duration of these requests does not reflect the server's speed.
-        let may_wait = matches!(
-            operation,
-            Operation::Database(
-                _,
-                Some(Request::FollowTransactions { .. } | Request::Watch(_))
-            ) | Operation::Control(Control::HttpStream(_) | Control::CallApi(..))
-        );
+        let may_wait = match &operation {
+            Operation::Database(_, request) => request.as_ref().is_some_and(Request::is_long_poll),
+            Operation::Control(control) => {
+                matches!(control, Control::HttpStream(_) | Control::CallApi(..))
+            }
+        };
         let (timer, running) = (state.metrics.begin(self.protocol(), name), meter.begin());
         let reply = match operation {
             Operation::Database(_, request) => {
@@ -197,17 +196,9 @@ impl Connection {
             Request::Transaction(_) | Request::KeyOperation(_) | Request::Publish(..) => {
                 database.call(request).await
             }
-            // A long poll returns early at shutdown.
-            Request::FollowTransactions { .. } => tokio::select! {
-                response = database.call(request.clone()) => response,
-                () = self.server.state.shutdown.begun() => {
-                    if let Request::FollowTransactions { wait, .. } = &mut request {
-                        *wait = false;
-                    }
-                    database.call(request).await
-                }
-            },
-            Request::Watch(watch) => Box::pin(self.watch(&database, watch)).await,
+            Request::Change(poll) if poll.is_long_poll() => {
+                Box::pin(self.long_poll(&database, poll)).await
+            }
             // It mostly runs inline, but takes a thread when the disk is slow.
             Request::Get(..) => {
                 let permits = async {
@@ -250,13 +241,15 @@ impl Connection {
                     let mut pages = database.scan(selection, PAGE_BYTES).await?;
                     Begun::Scan(pages.next_page().await?.unwrap_or_default(), pages)
                 }
-                Request::Watch(watch) => Begun::Watch(database, watch),
+                Request::Change(poll) if poll.is_long_poll() => Begun::LongPoll(database, poll),
                 request => Begun::Done(encode(&database.call(request).await?)?),
             })
         });
         let (mut page, mut pages) = match self.quota.on_worker_for(envelope, begun).await? {
             Begun::Done(response) => return Ok(response),
-            Begun::Watch(database, watch) => return encode(&self.watch(&database, watch).await?),
+            Begun::LongPoll(database, poll) => {
+                return encode(&self.long_poll(&database, poll).await?);
+            }
             Begun::Scan(page, pages) => (page, pages),
         };
         while page.has_more {
@@ -269,18 +262,20 @@ impl Connection {
         encode(&Response::Page(page))
     }
 
-    /// Serves the long poll of a live query, which holds no worker. It returns early at shutdown.
-    async fn watch(
+    /// Serves a wait for a change, which holds no worker. It returns early at shutdown.
+    async fn long_poll(
         &self,
         database: &AsyncDatabase,
-        watch: Box<WatchRequest>,
+        poll: Box<ChangeRequest>,
     ) -> Result<Response, Error> {
         let _permit = self.quota.admit_watch()?;
         self.quota.current().await_capacity().await;
-        let seen = watch.version;
+        let seen = poll.after;
         tokio::select! {
-            response = database.call(Request::Watch(watch)) => response,
-            Some(version) = self.server.state.shutdown.begun().map(|()| seen) => Ok(version.into()),
+            response = database.call(Request::Change(poll)) => response,
+            Some(position) = self.server.state.shutdown.begun().map(|()| seen) => {
+                Ok(Change::at(position).into())
+            }
         }
     }
 

@@ -76,9 +76,8 @@ impl<'a> Envelope<'a> {
         collection: &CollectionName,
         read: &dyn Fn(&str) -> Result<FromJson>,
     ) -> Result<FromJson> {
-        let current = schematic
-            .collection_version(collection)
-            .ok_or(Error::CollectionNotFound)?;
+        let definition = schematic.collection(collection)?;
+        let current = definition.version;
         if self.version.is_none() && self.rev.is_some() && current > 1 {
             return Err(Error::invalid_json(format!(
                 "the line has no `version`: add that of the program that listed it, from 1 to \
@@ -97,7 +96,7 @@ impl<'a> Envelope<'a> {
             })
             .transpose()?;
         let stored = stored.filter(|stored| self.doc.is_none_or(|doc| is_unedited(doc, stored)));
-        let contents = match (stored, self.doc, schematic.json_documents(collection)) {
+        let contents = match (stored, self.doc, definition.json) {
             _ if version > current => {
                 return Err(Error::invalid_json(format!(
                     "a newer program wrote it, as version {version}; this program reads versions \
@@ -109,9 +108,7 @@ impl<'a> Envelope<'a> {
             (None, Some(doc), Some(_)) if version == current => {
                 return read(doc.as_str());
             }
-            (None, Some(doc), _)
-                if schematic.collection_format_name(collection) == DEFAULT_FORMAT =>
-            {
+            (None, Some(doc), _) if definition.format == DEFAULT_FORMAT => {
                 versions::join(version, serialization::to_vec(&doc.to_value()?)?)
             }
             (None, Some(_), _) => {
@@ -122,8 +119,8 @@ impl<'a> Envelope<'a> {
             }
         };
         schematic.check_document(collection, None, &contents)?;
-        let id = schematic
-            .natural_id_function(collection)
+        let id = definition
+            .natural_id
             .map_or(Ok(None), |natural_id| natural_id(&contents))?;
         Ok(FromJson {
             contents,
@@ -177,15 +174,13 @@ pub struct EnvelopeWriter {
 
 impl EnvelopeWriter {
     pub fn new(schematic: &Schematic, collection: &CollectionName) -> Result<Self> {
+        let definition = schematic.collection(collection)?;
         Ok(Self {
-            layout: schematic
-                .collection_key_layout(collection)
-                .ok_or(Error::CollectionNotFound)?
-                .clone(),
-            codec: schematic.json_documents(collection),
-            unknown_fields: schematic.unknown_fields_function(collection),
-            version: schematic.collection_version(collection).unwrap_or(1),
-            has_default_format: schematic.collection_format_name(collection) == DEFAULT_FORMAT,
+            layout: definition.layout.clone(),
+            codec: definition.json,
+            unknown_fields: definition.protected_fields,
+            version: definition.version,
+            has_default_format: definition.format == DEFAULT_FORMAT,
             ignored: BTreeSet::new(),
         })
     }

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use bonsaidb_core::Result;
 use bonsaidb_core::key::{KeyKind, KeyLayout};
 use bonsaidb_core::schema::{CollectionName, Schematic};
-use bonsaidb_core::{Error, Result};
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -70,9 +70,8 @@ impl Outline {
         collection: &CollectionName,
         id_counter: Option<String>,
     ) -> Result<Self> {
-        let layout = schematic
-            .collection_key_layout(collection)
-            .ok_or(Error::CollectionNotFound)?;
+        let definition = schematic.collection(collection)?;
+        let layout = &definition.layout;
         let id_parts = match layout {
             KeyLayout::Composite(parts) => &parts[..],
             _ => &[],
@@ -94,7 +93,7 @@ impl Outline {
             });
         Ok(Self {
             name: short_name(collection),
-            version: schematic.collection_version(collection).unwrap_or(1),
+            version: definition.version,
             id: Hint::of(layout),
             id_counter,
             id_parts: id_parts

@@ -18,6 +18,7 @@ use std::time::{Duration, Instant};
 
 use bonsaidb_core::connection::{HasSchema, Range, Sort};
 use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::internal::request::change::{ChangeRequest, Subject};
 use bonsaidb_core::internal::request::page::{Page, Pages, Selection};
 use bonsaidb_core::internal::request::{Request, Response, Service};
 use bonsaidb_core::schema::CollectionName;
@@ -172,8 +173,8 @@ fn open_cursors(
     names: &[CollectionName],
 ) -> Result<(Vec<Box<dyn Pages>>, bool)> {
     // Shards have no common transaction id, and a session may lack the permission to read it.
-    let last_transaction = || match database.call(Request::LastTransactionId) {
-        Ok(Response::TransactionId(id)) => Some(id),
+    let last_transaction = || match database.call(ChangeRequest::new(Subject::Database).into()) {
+        Ok(Response::Change(change)) => Some(change.position),
         _ => None,
     };
     let open = |name| {

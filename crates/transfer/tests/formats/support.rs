@@ -39,11 +39,11 @@ pub struct Untyped<'a>(&'a Database, Schematic);
 impl<'a> Untyped<'a> {
     pub fn new(database: &'a Database) -> Self {
         let typed = database.schematic();
-        let collections = typed.collections().map(|name| DescribedCollection {
-            name: name.clone(),
-            layout: typed.collection_key_layout(name).unwrap().clone(),
-            format: typed.collection_format_name(name),
-            version: typed.collection_version(name).unwrap(),
+        let collections = typed.definitions().map(|collection| DescribedCollection {
+            name: collection.name.clone(),
+            layout: collection.layout.clone(),
+            format: collection.format,
+            version: collection.version,
             is_encrypted: false,
         });
         Self(

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bonsaidb_core as core;
 use bonsaidb_core::arc_bytes::serde::Bytes;
-use bonsaidb_core::internal::request::change::TransactionsAfter;
+use bonsaidb_core::internal::request::change::Change;
 use bonsaidb_core::internal::request::page::Page;
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_engine::Error;
@@ -205,7 +205,7 @@ impl SnapshotReader for RemoteSnapshot {
         })
     }
 
-    fn transactions_after(&self, id: u64) -> Result<TransactionsAfter> {
+    fn transactions_after(&self, id: u64) -> Result<Change> {
         self.get(SnapshotRead::TransactionsAfter(id))
     }
 

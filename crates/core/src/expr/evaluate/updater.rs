@@ -14,7 +14,7 @@ use super::trace::Trace;
 use super::{Column, Source, dynamic};
 use crate::error::display;
 use crate::expr::reflect::{Codec, Format, Shape, Type};
-use crate::expr::syntax::{CHANGES_MAX, Change, Edit, Literal, Number, Path, Segment, Update};
+use crate::expr::syntax::{CHANGES_MAX, Edit, Literal, Number, Path, Segment, Update, UpdateStep};
 use crate::value::key::KeyLayout;
 use crate::value::names::CollectionName;
 use crate::value::record::OwnedDocument;
@@ -71,18 +71,18 @@ impl Updater {
                 "an update has more than {CHANGES_MAX} changes"
             )));
         }
-        if !matches!(&*update.changes, [Change::MergePatch(_)]) {
+        if !matches!(&*update.changes, [UpdateStep::MergePatch(_)]) {
             format(source)?;
         }
         let binder = Binder::new(source);
         let changes = update.changes.iter().map(|change| match change {
-            Change::Field(path, edit) => Ok(BoundChange::Field(Box::new(FieldEdit::bind(
+            UpdateStep::Field(path, edit) => Ok(BoundChange::Field(Box::new(FieldEdit::bind(
                 &binder, path, edit,
             )?))),
-            Change::MergePatch(patch) if source.patch.is_some() => {
+            UpdateStep::MergePatch(patch) if source.patch.is_some() => {
                 Ok(BoundChange::MergePatch(patch.clone()))
             }
-            Change::MergePatch(_) => Err(Error::unsupported(
+            UpdateStep::MergePatch(_) => Err(Error::unsupported(
                 "a merge patch requires the feature `json`, and documents with serde's traits",
             )),
         });

@@ -23,7 +23,7 @@ pub use self::literal::Literal;
 pub use self::number::Number;
 #[cfg(feature = "json")]
 pub use self::parse::{ParseError, parse_paths};
-pub use self::update::{Change, Edit, Update};
+pub use self::update::{Edit, Update, UpdateStep};
 pub use crate::expr::path::{DisplayPath, Path, Segment};
 
 /// A condition on a document that the compiler has not checked. `&`, `|` and `!` combine filters.

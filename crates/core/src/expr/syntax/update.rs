@@ -11,13 +11,13 @@ use super::{Literal, Path, limits};
 pub struct Update {
     /// At most [`CHANGES_MAX`](super::CHANGES_MAX) changes.
     #[serde(deserialize_with = "limits::list")]
-    pub changes: Vec<Change>,
+    pub changes: Vec<UpdateStep>,
 }
 
-/// One change of an [`Update`].
+/// One step of an [`Update`].
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub enum Change {
+pub enum UpdateStep {
     /// An edit of the value at a path.
     Field(#[serde(deserialize_with = "limits::list")] Path, Edit),
     /// A JSON merge patch (RFC 7396). The program that has the data needs the feature `json`.
@@ -46,7 +46,7 @@ impl Update {
     /// Returns the update of one field.
     pub fn field(path: Path, edit: Edit) -> Self {
         Self {
-            changes: vec![Change::Field(path, edit)],
+            changes: vec![UpdateStep::Field(path, edit)],
         }
     }
 }

@@ -1,12 +1,13 @@
-//! The changes that committed transactions have made, and the requests that wait for them.
+//! The one way to learn of changes: a [`ChangeRequest`] names a [`Subject`] and the position that the reader has seen, and a
+//! [`Change`] answers it.
 
-mod batch;
 mod executed;
-mod watch;
+mod request;
+mod response;
 
-pub use batch::{ChangesError, TransactionsAfter};
 pub use executed::{
     ChangedDocument, ChangedKey, Changes, DocumentChanges, DocumentChangesIntoIter,
     DocumentChangesIter, Executed,
 };
-pub use watch::WatchRequest;
+pub use request::{ChangeRequest, Matching, Subject};
+pub use response::{Change, ChangesError, Discontinuity};

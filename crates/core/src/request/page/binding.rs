@@ -79,7 +79,10 @@ struct State(u64);
 
 impl State {
     fn of_collection(name: &CollectionName, schematic: &Schematic) -> Self {
-        let (mut state, ids) = (Self(0), schematic.collection_key_layout(name));
+        let (mut state, ids) = (
+            Self(0),
+            schematic.collection(name).ok().map(|one| &one.layout),
+        );
         (name.authority.as_ref(), name.name.as_ref(), ids).hash(&mut state);
         state
     }

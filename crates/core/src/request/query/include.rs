@@ -83,9 +83,7 @@ impl BoundIncludes {
         let (evaluator, mut columns) = (schematic.evaluator(&query.collection)?, Vec::new());
         for Include { path, target } in includes {
             let column = evaluator.column(&path)?;
-            let layout = schematic
-                .collection_key_layout(&target)
-                .ok_or(Error::CollectionNotFound)?;
+            let layout = &schematic.collection(&target)?.layout;
             if column
                 .element_key()
                 .is_none_or(|key| (key.layout)() != *layout)

@@ -4,16 +4,17 @@
 use async_trait::async_trait;
 use bonsaidb_macros::twin;
 
+use crate::Result;
 use crate::request::change::Executed;
-use crate::request::change::TransactionsAfter;
 #[cfg(feature = "async")]
 use crate::typed::connection::{
-    AsyncChanges, AsyncCollection, AsyncLowLevelConnection, AsyncStorageConnection, AsyncView,
+    AsyncChangeFeed, AsyncCollection, AsyncLowLevelConnection, AsyncStorageConnection, AsyncView,
 };
-use crate::typed::connection::{Changes, Collection, LowLevelConnection, StorageConnection, View};
+use crate::typed::connection::{
+    ChangeFeed, Collection, LowLevelConnection, StorageConnection, View,
+};
 use crate::typed::schema;
-use crate::typed::schema::{CollectionName, SerializedView};
-use crate::{Error, Result};
+use crate::typed::schema::SerializedView;
 
 /// A connection to one database.
 ///
@@ -83,7 +84,7 @@ pub trait AsyncConnection: AsyncLowLevelConnection + Sized + Send + Sync {
     ///
     /// # Errors
     ///
-    /// [`Error::PermissionDenied`].
+    /// [`Error::PermissionDenied`](crate::Error::PermissionDenied).
     async fn list_executed_transactions(
         &self,
         starting_id: Option<u64>,
@@ -94,7 +95,7 @@ pub trait AsyncConnection: AsyncLowLevelConnection + Sized + Send + Sync {
     ///
     /// # Errors
     ///
-    /// [`Error::PermissionDenied`].
+    /// [`Error::PermissionDenied`](crate::Error::PermissionDenied).
     async fn last_transaction_id(&self) -> Result<Option<u64>>;
 
     /// Returns the number of shards: 1 unless the database was [created with
@@ -112,37 +113,19 @@ pub trait AsyncConnection: AsyncLowLevelConnection + Sized + Send + Sync {
     #[only(async)]
     async fn pause_before_retry(&self, _: std::time::Duration) {}
 
-    /// Returns the executed transactions after `id`, optionally only those on one collection. With `wait`, this is a
-    /// long poll: if there are none, it returns an empty batch after the next commit, and the caller repeats the
-    /// request. [`changes`](Self::changes) is more convenient.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::PermissionDenied`].
-    async fn follow_transactions(
-        &self,
-        id: u64,
-        collection: Option<CollectionName>,
-        wait: bool,
-    ) -> Result<TransactionsAfter> {
-        let _ = (id, collection, wait);
-        let missing = "this connection does not support change notifications";
-        Err(Error::unsupported(missing))
-    }
-
     /// Returns the changes from now on.
     ///
     /// # Errors
     ///
-    /// [`Error::PermissionDenied`].
-    async fn changes(&self) -> Result<AsyncChanges<'_, Self>> {
+    /// [`Error::PermissionDenied`](crate::Error::PermissionDenied).
+    async fn changes(&self) -> Result<AsyncChangeFeed<'_, Self>> {
         let last_id = self.last_transaction_id().await?;
         Ok(self.changes_after(last_id.unwrap_or(0)))
     }
 
     /// Returns the changes after the transaction with an id, or all of them after 0.
-    fn changes_after(&self, id: u64) -> AsyncChanges<'_, Self> {
-        AsyncChanges::new(self, id)
+    fn changes_after(&self, id: u64) -> AsyncChangeFeed<'_, Self> {
+        AsyncChangeFeed::new(self, id)
     }
 
     /// Reclaims unused space of the whole database. Reads and writes continue during compaction.
@@ -158,14 +141,14 @@ pub trait AsyncConnection: AsyncLowLevelConnection + Sized + Send + Sync {
     ///
     /// # Errors
     ///
-    /// [`Error::PermissionDenied`].
+    /// [`Error::PermissionDenied`](crate::Error::PermissionDenied).
     async fn compact(&self) -> Result<()>;
 
     /// Reclaims unused space of one collection.
     ///
     /// # Errors
     ///
-    /// [`Error::PermissionDenied`], [`Error::CollectionNotFound`].
+    /// [`Error::PermissionDenied`](crate::Error::PermissionDenied), [`Error::CollectionNotFound`](crate::Error::CollectionNotFound).
     async fn compact_collection<C: schema::Collection>(&self) -> Result<()> {
         self.compact_collection_by_name(C::collection_name()).await
     }
@@ -174,6 +157,6 @@ pub trait AsyncConnection: AsyncLowLevelConnection + Sized + Send + Sync {
     ///
     /// # Errors
     ///
-    /// [`Error::PermissionDenied`].
+    /// [`Error::PermissionDenied`](crate::Error::PermissionDenied).
     async fn compact_key_value_store(&self) -> Result<()>;
 }

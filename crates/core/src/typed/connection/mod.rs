@@ -3,7 +3,7 @@
 //! Every trait and builder has a blocking and an async form (`Connection`, `AsyncConnection`), generated from one
 //! source.
 
-mod changes;
+mod change_feed;
 mod collection;
 #[allow(clippy::module_inception)] // named after its main trait
 mod connection;
@@ -16,7 +16,7 @@ mod view;
 
 #[cfg(feature = "async")]
 pub use self::{
-    changes::AsyncChanges, collection::AsyncCollection, connection::AsyncConnection,
+    change_feed::AsyncChangeFeed, collection::AsyncCollection, connection::AsyncConnection,
     list::AsyncList, low_level::AsyncLowLevelConnection, storage::AsyncStorageConnection,
     view::AsyncView,
 };
@@ -36,7 +36,7 @@ pub use crate::request::page::AsyncStream;
 pub use crate::request::page::{Filtered, Stream};
 pub use crate::request::query::{AccessPolicy, QueryKey, SerializedQueryKey, Sort};
 pub use crate::value::key::range::{Bound, BoundRef, MaybeOwned, Range, RangeRef};
-pub use changes::Changes;
+pub use change_feed::ChangeFeed;
 pub use collection::Collection;
 pub use connection::Connection;
 pub use list::List;

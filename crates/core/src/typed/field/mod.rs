@@ -26,19 +26,19 @@
 //! assert_eq!(good.to_string(), r#"stars >= 4 && address.town == "Bern""#);
 //! ```
 
-mod changes;
 mod columns;
 mod condition;
 mod kinds;
 mod operand;
 mod paths;
+mod update;
 
 pub use bonsaidb_macros::Fields;
 
-pub use self::changes::Changes;
 pub use self::columns::{AsField, Columns, Orders, SortKey};
 pub use self::condition::{Condition, Element};
 pub use self::kinds::{Contains, Elements, Indexed, List, Map, Numeric, Text};
 pub use self::operand::{Constant, Operand};
 pub use self::paths::{Field, Fields, Root, Static, Variant, root};
+pub use self::update::FieldUpdate;
 pub use crate::expr::syntax::{Path, Segment};

@@ -6,8 +6,7 @@ use bonsaidb_macros::twin;
 
 use crate::Result;
 use crate::expr::syntax::Filter;
-use crate::request::Request;
-use crate::request::change::WatchRequest;
+use crate::request::change::{Change, ChangeRequest, Subject};
 #[cfg(feature = "async")]
 use crate::typed::connection::AsyncLowLevelConnection;
 use crate::typed::connection::LowLevelConnection;
@@ -17,25 +16,19 @@ use crate::value::names::CollectionName;
 ///
 /// Read the documents each time that [`changed`](Self::changed) returns true. No change is then missed.
 #[derive(Clone, Debug)]
-pub struct FilterWatch(WatchRequest);
+pub struct FilterWatch(ChangeRequest);
 
 #[twin(methods, optional)]
 impl FilterWatch {
     /// Returns a watch, which subscribes at its first use.
     #[must_use]
     pub const fn new(collection: CollectionName, filter: Filter) -> Self {
-        Self(WatchRequest {
-            collection,
-            filter,
-            version: None,
-            wait: Duration::ZERO,
-            owner: None,
-        })
+        Self(ChangeRequest::new(Subject::documents(collection, filter)))
     }
 
     /// Makes the next call report a change. The version stays `Some`, with which a client waits for its server.
     pub(super) fn forget_version(&mut self) {
-        self.0.version = self.0.version.map(|version| version.wrapping_add(1));
+        self.0.after = self.0.after.map(|version| version.wrapping_add(1));
     }
 
     /// Waits until a document that matches, or that matched, has changed since the previous call. Returns false after
@@ -54,10 +47,11 @@ impl FilterWatch {
         connection: &Cn,
         timeout: Duration,
     ) -> Result<bool> {
-        self.0.filter.check()?;
-        self.0.wait = timeout;
-        let request = Request::Watch(Box::new(self.0.clone()));
-        let version = connection.execute_request(request).await?.try_into()?;
-        Ok(self.0.version.replace(version) != Some(version))
+        if let Subject::Documents(documents) = &self.0.subject {
+            documents.filter.check()?;
+        }
+        let request = self.0.clone().waiting(timeout).into();
+        let version = Change::try_from(connection.execute_request(request).await?)?.position;
+        Ok(self.0.after.replace(version) != Some(version))
     }
 }

@@ -10,7 +10,7 @@ use crate::request::write::{Modification, Modified, Mutation, Operation, Operati
 use crate::typed::connection::{AsyncConnection, AsyncLowLevelConnection};
 use crate::typed::connection::{Connection, LowLevelConnection};
 use crate::typed::document::{CollectionDocument, DocumentId};
-use crate::typed::field::{Changes, Root, root};
+use crate::typed::field::{FieldUpdate, Root, root};
 use crate::typed::schema::{CollectionName, SerializedCollection};
 use crate::value::key::KeyEncoding;
 use crate::{Error, Result};
@@ -43,7 +43,7 @@ impl<Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncFind<'
     /// # Errors
     ///
     /// Those of [`delete`](Self::delete), and the failure of an update, such as an overflow. Then no document changes.
-    pub async fn update(self, changes: impl FnOnce(&Root<C>) -> Changes<C>) -> Result<u64> {
+    pub async fn update(self, changes: impl FnOnce(&Root<C>) -> FieldUpdate<C>) -> Result<u64> {
         Ok(self.modify(mutation(changes), false).await?.count)
     }
 
@@ -54,7 +54,7 @@ impl<Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncFind<'
     /// Those of [`update`](Self::update).
     pub async fn update_returning(
         self,
-        changes: impl FnOnce(&Root<C>) -> Changes<C>,
+        changes: impl FnOnce(&Root<C>) -> FieldUpdate<C>,
     ) -> Result<Vec<CollectionDocument<C>>> {
         decode(&self.modify(mutation(changes), true).await?)
     }
@@ -82,7 +82,7 @@ pub trait UpdateFields: SerializedCollection + Sized + 'static {
     async fn update_fields_async(
         id: &(impl KeyEncoding<Self::PrimaryKey> + ?Sized),
         connection: &impl AsyncConnection,
-        changes: impl FnOnce(&Root<Self>) -> Changes<Self>,
+        changes: impl FnOnce(&Root<Self>) -> FieldUpdate<Self>,
     ) -> Result<CollectionDocument<Self>> {
         let mut modification =
             Modification::new(Target::Id(DocumentId::new(id)?), mutation(changes));
@@ -108,7 +108,7 @@ impl Operation {
     /// [`Error::Other`] of origin `key serialization`, [`Error::DocumentIdTooLong`].
     pub fn update_fields<C: SerializedCollection + 'static>(
         id: &(impl KeyEncoding<C::PrimaryKey> + ?Sized),
-        changes: impl FnOnce(&Root<C>) -> Changes<C>,
+        changes: impl FnOnce(&Root<C>) -> FieldUpdate<C>,
     ) -> Result<Self> {
         let modification = Modification::new(Target::Id(DocumentId::new(id)?), mutation(changes));
         Ok(Self::modify(C::collection_name(), modification))
@@ -143,7 +143,7 @@ impl Modification {
     }
 }
 
-pub(super) fn mutation<C: 'static>(changes: impl FnOnce(&Root<C>) -> Changes<C>) -> Mutation {
+pub(super) fn mutation<C: 'static>(changes: impl FnOnce(&Root<C>) -> FieldUpdate<C>) -> Mutation {
     Mutation::Update(changes(root::<C>()).into_update())
 }
 

@@ -14,7 +14,7 @@ use crate::request::write::{Modification, Mutation, Target};
 use crate::typed::connection::AsyncConnection;
 use crate::typed::connection::Connection;
 use crate::typed::document::DocumentId;
-use crate::typed::field::{Changes, Root};
+use crate::typed::field::{FieldUpdate, Root};
 use crate::{Error, Result};
 
 /// The most documents in one transaction.
@@ -59,7 +59,7 @@ impl<Cn: AsyncConnection, C: 'static> AsyncNonAtomic<'_, Cn, C> {
     /// # Errors
     ///
     /// Those of the query, of the update and of a commit.
-    pub async fn update(self, changes: impl FnOnce(&Root<C>) -> Changes<C>) -> Result<u64> {
+    pub async fn update(self, changes: impl FnOnce(&Root<C>) -> FieldUpdate<C>) -> Result<u64> {
         modify_in_batches_async(self.0.connection, self.0.query?, mutation(changes)).await
     }
 }

@@ -9,8 +9,9 @@ use crate::Result;
 #[cfg(feature = "async")]
 use crate::request::AsyncService;
 use crate::request::change::Executed;
-use crate::request::change::TransactionsAfter;
+use crate::request::change::{Change, ChangeRequest, Subject};
 use crate::request::keyvalue::{AppliedWithKeys, KeyOperation, KeyRange, KeyTransaction, Output};
+use crate::request::limits::LIST_TRANSACTIONS_DEFAULT_RESULT_COUNT;
 #[cfg(feature = "async")]
 use crate::request::page::AsyncPages;
 use crate::request::page::{Page, Pages, Selection};
@@ -219,12 +220,19 @@ impl<S: AsyncDatabaseHandle> AsyncConnection for S {
         starting_id: Option<u64>,
         result_limit: Option<u32>,
     ) -> Result<Vec<Executed>> {
-        let request = Request::ListTransactions(starting_id, result_limit);
-        self.call(request).await?.try_into()
+        let mut request = ChangeRequest::new(Subject::Transactions {
+            collection: None,
+            limit: result_limit.unwrap_or(LIST_TRANSACTIONS_DEFAULT_RESULT_COUNT),
+        });
+        request.after = starting_id.and_then(|id| id.checked_sub(1));
+        // Any id is a valid start, so a discontinuity is no error.
+        Ok(Change::try_from(self.call(request.into()).await?)?.executed)
     }
 
     async fn last_transaction_id(&self) -> Result<Option<u64>> {
-        self.call(Request::LastTransactionId).await?.try_into()
+        let request = ChangeRequest::new(Subject::Database);
+        let newest = Change::try_from(self.call(request.into()).await?)?.position;
+        Ok((newest > 0).then_some(newest))
     }
 
     async fn count_shards(&self) -> Result<u16> {
@@ -234,20 +242,6 @@ impl<S: AsyncDatabaseHandle> AsyncConnection for S {
     #[only(async)]
     async fn pause_before_retry(&self, time: std::time::Duration) {
         self.sleep(time).await;
-    }
-
-    async fn follow_transactions(
-        &self,
-        after: u64,
-        collection: Option<CollectionName>,
-        wait: bool,
-    ) -> Result<TransactionsAfter> {
-        let request = Request::FollowTransactions {
-            after,
-            collection,
-            wait,
-        };
-        self.call(request).await?.try_into()
     }
 
     async fn compact(&self) -> Result<()> {

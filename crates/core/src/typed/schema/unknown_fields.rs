@@ -27,7 +27,8 @@ impl Schematic {
     /// [`Error::CollectionNotFound`] unless `C` is defined, and [`Error::Unsupported`] unless it has the default format.
     pub fn protect_unknown_fields<C: SerializedCollection>(&mut self) -> Result<()> {
         check_format::<C>()?;
-        self.set_unknown_fields_function(&C::collection_name(), find_in::<C>)
+        self.collection_mut(&C::collection_name())?.protected_fields = Some(find_in::<C>);
+        Ok(())
     }
 }
 

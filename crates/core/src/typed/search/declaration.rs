@@ -145,45 +145,45 @@ impl Schematic {
                            with `serialization = ..`";
             return Err(invalid(&collection, problem));
         }
-        self.bind_search(collection, C::version(), declaration.definition)
+        bind_search(self, &collection, C::version(), declaration.definition)
     }
+}
 
-    fn bind_search(
-        &mut self,
-        collection: CollectionName,
-        version: u16,
-        mut definition: SearchDefinition,
-    ) -> Result<()> {
-        if self.search_definition(&collection).is_some() {
-            return Err(Error::ViewAlreadyRegistered(SearchDefinition::index_name(
-                &collection,
-            )));
-        }
-        check_fields(&definition.fields).map_err(|problem| invalid(&collection, &problem))?;
-        let evaluator = self.evaluator(&collection)?;
-        let mut inputs = version.to_le_bytes().to_vec();
-        let mut bind = |path: &mut Path| {
-            let column = evaluator
-                .column(path)
-                .map_err(|error| invalid(&collection, &format!("cannot read a field: {error}")))?;
-            *path = column.path().to_vec();
-            column.append_fingerprint(&mut inputs).map(|()| column)
-        };
-        for field in &mut definition.fields {
-            bind(&mut field.path)?;
-        }
-        if let Some(within) = &mut definition.within
-            && !bind(within)?.is_key()
-        {
-            let problem = "does not know the key type of `within`: derive `Collection`, and \
-                           `Fields` for a nested type";
-            return Err(invalid(&collection, problem));
-        }
-        let hash = Revision::new(&inputs).sha256;
-        definition.fingerprint ^= u64::from_le_bytes(std::array::from_fn(|at| hash[at]));
-        self.add_search_definition(collection, definition);
-        Ok(())
+fn bind_search(
+    schematic: &mut Schematic,
+    collection: &CollectionName,
+    version: u16,
+    mut definition: SearchDefinition,
+) -> Result<()> {
+    if schematic.search_definition(collection).is_some() {
+        return Err(Error::ViewAlreadyRegistered(SearchDefinition::index_name(
+            collection,
+        )));
     }
+    check_fields(&definition.fields).map_err(|problem| invalid(collection, &problem))?;
+    let evaluator = schematic.evaluator(collection)?;
+    let mut inputs = version.to_le_bytes().to_vec();
+    let mut bind = |path: &mut Path| {
+        let column = evaluator
+            .column(path)
+            .map_err(|error| invalid(collection, &format!("cannot read a field: {error}")))?;
+        *path = column.path().to_vec();
+        column.append_fingerprint(&mut inputs).map(|()| column)
+    };
+    for field in &mut definition.fields {
+        bind(&mut field.path)?;
+    }
+    if let Some(within) = &mut definition.within
+        && !bind(within)?.is_key()
+    {
+        let problem = "does not know the key type of `within`: derive `Collection`, and \
+                       `Fields` for a nested type";
+        return Err(invalid(collection, problem));
+    }
+    let hash = Revision::new(&inputs).sha256;
+    definition.fingerprint ^= u64::from_le_bytes(std::array::from_fn(|at| hash[at]));
+    schematic.collection_mut(collection)?.search = Some(definition);
+    Ok(())
 }
 
 fn check_fields(fields: &[SearchField]) -> Result<(), String> {

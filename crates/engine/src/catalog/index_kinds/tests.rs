@@ -173,12 +173,12 @@ impl Index for WordIndex {
         Ok(Some(self.cursor(&context.store.snapshot()?).next_change))
     }
 
-    fn documents_behind(&self, snapshot: &Snapshot, limit: u64) -> Result<u64, Error> {
-        StoredIndex::documents_behind(self, snapshot, limit)
+    fn position(&self, snapshot: &Snapshot) -> Result<Option<IndexPosition>, Error> {
+        Ok(Some(self.cursor(snapshot)))
     }
 
     fn statistics(&self, snapshot: Option<&Snapshot>) -> ViewStatistics {
-        let behind = snapshot.map(|one| Index::documents_behind(self, one, BEHIND_MAX).unwrap());
+        let behind = snapshot.map(|one| self.backlog(one, BEHIND_MAX).unwrap());
         ViewCounters::default().statistics(&self.name, behind)
     }
 

@@ -7,21 +7,20 @@
 //! Invariants:
 //! 1. While there are subscriptions, the store records each commit. Without any it records none, and no snapshot is held.
 //! 2. Each commit after a poll is tested against its subscription. In doubt, the subscription is removed.
-//! 3. Removing a subscription wakes the waiters of its filter. A waiter registers before it polls.
+//! 3. Removing a subscription wakes the waiters of its topic.
 
 mod predicate_index;
 mod subscriptions;
-mod waiters;
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::{Duration, Instant};
 
 use bonsaidb_core::internal::expr::syntax::Filter;
-use bonsaidb_core::internal::request::change::WatchRequest;
+use bonsaidb_core::internal::request::change::Matching;
 
 use self::subscriptions::Subscriptions;
-pub use self::waiters::{FilterHash, Registration, Waiters};
+use super::Topic;
 use crate::Result;
 use crate::context::Context;
 use crate::jobs::Jobs;
@@ -35,8 +34,6 @@ const LEASE: Duration = Duration::from_secs(60);
 /// The live queries of one database. Successive engines share it.
 #[derive(Default)]
 pub struct Dispatcher {
-    /// The long polls.
-    pub waiters: Arc<Waiters>,
     jobs: Arc<Jobs>,
     context: Latch<Weak<Context>>,
     /// Held by the one thread that dispatches. Like the update of a lazy view, it decodes documents meanwhile, and only
@@ -64,19 +61,19 @@ impl Dispatcher {
     }
 
     /// Tests the commits so far, and returns the version of a filter's subscription, which it creates if there is none.
-    /// Its end wakes those who wait under the key `waiter`. `scope` is the part of the filter that access rules have added.
+    /// Its end wakes the waiters of `topic`. `scope` is the part of the filter that access rules have added.
     pub(crate) fn poll(
         self: &Arc<Self>,
         context: &Context,
-        request: &WatchRequest,
-        waiter: FilterHash,
+        documents: &Matching,
+        topic: Topic,
         scope: &Filter,
     ) -> Result<u64> {
         context.check_open()?;
         context.store.snapshot_if_open()?;
-        context.collection(&request.collection)?;
+        context.collection(&documents.collection)?;
         let version = self.dispatch(context, |all| {
-            all.subscribe(context, request, (waiter, scope), &self.waiters)
+            all.subscribe(context, documents, topic, scope)
         })?;
         self.schedule_expiry();
         Ok(version)
@@ -111,7 +108,7 @@ impl Dispatcher {
             |this| &this.is_expiry_scheduled,
             LEASE,
             |this, context| {
-                this.dispatch(context, |all| all.expire(&this.waiters));
+                this.dispatch(context, |all| all.expire(&context.waiters));
                 this.is_expiry_scheduled.store(false, Ordering::SeqCst);
                 if this.is_recording.load(Ordering::SeqCst) {
                     this.schedule_expiry();
@@ -150,8 +147,8 @@ impl Dispatcher {
             .take_commits()
             .filter(|_| !context.is_outdated());
         // The queries report a failure themselves, when they run again.
-        if commits.is_none_or(|commits| all.invalidate(context, commits, &self.waiters).is_err()) {
-            all.clear(&self.waiters);
+        if commits.is_none_or(|commits| all.invalidate(context, commits).is_err()) {
+            all.clear(&context.waiters);
         }
         let output = work(&mut all);
         if all.is_empty() {

@@ -6,14 +6,15 @@ use bonsaidb_core as core;
 use bonsaidb_core::document::OwnedDocument;
 use bonsaidb_core::internal::expr::evaluate::{Contents, Evaluator, Predicate};
 use bonsaidb_core::internal::expr::syntax::Filter;
-use bonsaidb_core::internal::request::change::WatchRequest;
+use bonsaidb_core::internal::request::change::Matching;
+use bonsaidb_core::limits::LIST_TRANSACTIONS_MAX_RESULTS;
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::transaction::DocumentChanges;
 use bonsaidb_store::Snapshot;
 use bonsaidb_store::environment;
 
 use super::predicate_index::{Entry, PredicateIndex};
-use super::{FilterHash, Waiters};
+use crate::changes::{FilterHash, Topic, Waiters};
 use crate::context::Context;
 use crate::documents::Documents;
 use crate::query::scope::is_in_scope;
@@ -32,7 +33,7 @@ type Owner = Option<u64>;
 #[derive(Default)]
 pub(super) struct Subscriptions {
     by_version: BTreeMap<u64, Subscription>,
-    versions: BTreeMap<(Owner, FilterHash, FilterHash), u64>,
+    versions: BTreeMap<(Owner, FilterHash, Topic), u64>,
     collections: BTreeMap<CollectionName, (Evaluator, PredicateIndex)>,
     /// The memory of each owner.
     bytes: BTreeMap<u64, usize>,
@@ -43,8 +44,8 @@ pub(super) struct Subscriptions {
 struct Subscription {
     owner: Owner,
     filter: FilterHash,
-    /// The key of its waiters.
-    waiter: FilterHash,
+    /// The topic of its waiters.
+    topic: Topic,
     collection: CollectionName,
     predicate: Predicate,
     /// The documents that the owner may read. No other one ends the subscription, even beyond its quota.
@@ -81,33 +82,33 @@ impl Subscriptions {
     pub fn subscribe(
         &mut self,
         context: &Context,
-        request: &WatchRequest,
-        (waiter, scope): (FilterHash, &Filter),
-        waiters: &Waiters,
+        documents: &Matching,
+        topic: Topic,
+        scope: &Filter,
     ) -> Result<u64> {
-        let (owner, filter) = (request.owner, FilterHash::of(request)?);
-        if let Some(version) = self.versions.get(&(owner, filter, waiter))
+        let (owner, filter) = (documents.owner, FilterHash::of(documents)?);
+        if let Some(version) = self.versions.get(&(owner, filter, topic))
             && let Some(subscription) = self.by_version.get_mut(version)
         {
             subscription.is_renewed = true;
             return Ok(*version);
         }
-        let collection = request.collection.clone();
+        let collection = documents.collection.clone();
         let evaluator = context.schematic.evaluator(&collection)?;
         let bind = |filter| user_code::call("binding a filter", || evaluator.predicate(filter));
-        let (predicate, scope) = (bind(&request.filter)?, bind(scope)?);
+        let (predicate, scope) = (bind(&documents.filter)?, bind(scope)?);
         if let Some(owner) = owner {
-            self.reserve(owner, memory(filter), waiters)?;
+            self.reserve(owner, memory(filter), &context.waiters)?;
         }
         let version = environment::random();
         let watched = self.collections.entry(collection.clone());
         let (_, index) = watched.or_insert((evaluator, PredicateIndex::default()));
         let entry = index.insert(&predicate, version);
-        self.versions.insert((owner, filter, waiter), version);
+        self.versions.insert((owner, filter, topic), version);
         let subscription = Subscription {
             owner,
             filter,
-            waiter,
+            topic,
             collection,
             predicate,
             scope,
@@ -121,7 +122,7 @@ impl Subscriptions {
     /// Removes the subscriptions that were not used since the last call.
     pub fn expire(&mut self, waiters: &Waiters) {
         self.remove_where(waiters, |one| {
-            let was_renewed = std::mem::replace(&mut one.is_renewed, waiters.contains(one.waiter));
+            let was_renewed = std::mem::replace(&mut one.is_renewed, waiters.contains(one.topic));
             !was_renewed && !one.is_renewed
         });
     }
@@ -131,25 +132,20 @@ impl Subscriptions {
     }
 
     /// Removes the subscriptions that a changed document matches, before or after its commit.
-    pub fn invalidate(
-        &mut self,
-        context: &Context,
-        commits: Vec<[Snapshot; 2]>,
-        waiters: &Waiters,
-    ) -> Result<()> {
+    pub fn invalidate(&mut self, context: &Context, commits: Vec<[Snapshot; 2]>) -> Result<()> {
         self.steps.clear();
+        let log = &context.transaction_log;
         for images in commits {
             let [mut position, end] = images.each_ref().map(|image| image.sequence().as_u64());
             while position < end && !self.is_empty() {
-                let page = context.transaction_log.after(&images[1], position, None)?;
-                page.check(position).map_err(core::Error::from)?;
-                position = page.last_id.max(page.epoch);
-                for changes in page
-                    .executed
-                    .iter()
-                    .filter_map(|executed| executed.changes.documents())
-                {
-                    self.test_changes(context, changes, &images, waiters)?;
+                let change =
+                    log.after(&images[1], position, None, LIST_TRANSACTIONS_MAX_RESULTS)?;
+                change.check(position).map_err(core::Error::from)?;
+                position = change.position;
+                for executed in &change.executed {
+                    if let Some(changes) = executed.changes.documents() {
+                        self.test_changes(context, changes, &images)?;
+                    }
                 }
             }
         }
@@ -161,8 +157,8 @@ impl Subscriptions {
         context: &Context,
         changes: &DocumentChanges,
         images: &[Snapshot; 2],
-        waiters: &Waiters,
     ) -> Result<()> {
+        let waiters = &context.waiters;
         for (name, changed) in changes {
             context.check_open()?;
             if !self.collections.contains_key(name) {
@@ -229,7 +225,7 @@ impl Subscriptions {
         };
         if !fits(&self.bytes) {
             self.remove_where(waiters, |one| {
-                one.owner == Some(owner) && !waiters.contains(one.waiter)
+                one.owner == Some(owner) && !waiters.contains(one.topic)
             });
             if !fits(&self.bytes) {
                 let text = "there are too many different live queries on this database: end some, \
@@ -255,7 +251,7 @@ impl Subscriptions {
             .filter_map(|version| self.by_version.remove(&version))
         {
             self.versions
-                .remove(&(removed.owner, removed.filter, removed.waiter));
+                .remove(&(removed.owner, removed.filter, removed.topic));
             if let Some((_, index)) = self.collections.get_mut(&removed.collection) {
                 index.remove(&removed.entry);
                 if index.is_empty() {
@@ -268,7 +264,7 @@ impl Subscriptions {
             {
                 self.bytes.insert(owner, bytes - memory(removed.filter));
             }
-            waiters.wake(removed.waiter);
+            waiters.wake(removed.topic);
         }
     }
 }

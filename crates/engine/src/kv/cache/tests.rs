@@ -16,7 +16,7 @@ fn entry(value: u64, expiration: Option<Timestamp>) -> Entry {
 }
 
 fn take(cache: &mut Cache) -> Batch {
-    cache.take_batch(&Changes::new(), Timestamp::MIN)
+    cache.take_batch(&ChangedEntries::new(), Timestamp::MIN)
 }
 
 #[test]
@@ -53,7 +53,7 @@ fn a_withdrawn_batch_joins_the_next_one() {
             .eq([1, 3, 4].map(|value| Some(entry(value, None))))
     );
     cache.on_admitted(&mut batch);
-    cache.on_committed(&batch, Changes::new());
+    cache.on_committed(&batch, ChangedEntries::new());
     assert!(cache.is_flushed() && cache.changes() == 0);
 }
 
@@ -87,7 +87,7 @@ fn a_failed_batch_does_not_touch_a_reused_slot() {
     cache.change(slot, Some(entry(2, None)));
     let mut written = take(&mut cache);
     cache.on_admitted(&mut written);
-    cache.on_committed(&written, Changes::new());
+    cache.on_committed(&written, ChangedEntries::new());
     cache.mark_clean(written.number, &written.entries);
     cache.evict(0);
     assert_eq!(cache.lookup(b"before"), Lookup::Missing);

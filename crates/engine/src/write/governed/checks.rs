@@ -81,9 +81,9 @@ impl<'a> Checks<'a> {
                 self.validate(plan, collection, id, |write| validate(contents, old, write))?
             }
             // Only the type's own encoding reads the same for a rule, an index and a later version of the program.
-            _ if rules.is_some() => {
-                user_code::call("serialization", || schematic.reencode(collection, contents))?
-            }
+            _ if rules.is_some() => user_code::call("serialization", || {
+                schematic.collection(collection)?.reencode(contents)
+            })?,
             _ => contents.to_vec(),
         };
         let (Some(rules), new) = (rules, (&id[..], &contents[..])) else {

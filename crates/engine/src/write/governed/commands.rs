@@ -272,7 +272,10 @@ fn rewrite(
     }
     if versions::split(submitted).0 == versions::split(&contents).0 {
         let unknown = user_code::call("deserialization", || {
-            schematic.unknown_fields(name, submitted).transpose()
+            schematic
+                .collection(name)?
+                .unknown_fields(submitted)
+                .transpose()
         })?;
         if let Some(field) = unknown.iter().flatten().next() {
             return Err(refused(

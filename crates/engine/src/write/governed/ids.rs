@@ -23,8 +23,9 @@ impl Checks<'_> {
         let Some(rules) = self.rights.rules(name) else {
             return Ok(());
         };
+        let definition = schematic.collection(name)?;
         // A validator would take it for the id of another document.
-        let is_canonical = || Ok::<_, core::Error>(schematic.is_canonical_id(name, id));
+        let is_canonical = || Ok::<_, core::Error>(definition.is_canonical_id(id));
         if !user_code::call("decoding an id", is_canonical)? {
             return Err(refused(
                 name,
@@ -47,8 +48,8 @@ impl Checks<'_> {
                     .as_ref()
                     .is_some_and(|scope| scope.index.is_none());
         let is_counted = !collection.generates_ids
-            && schematic.natural_id_function(name).is_none()
-            && schematic.collection_key_layout(name) == Some(&<u64 as KeyEncoding>::layout());
+            && definition.natural_id.is_none()
+            && definition.layout == <u64 as KeyEncoding>::layout();
         if is_counted
             && !is_user_id
             && *id >= DocumentId::from_u64(CHOSEN_ID_END)

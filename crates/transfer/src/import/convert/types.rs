@@ -31,11 +31,12 @@ pub(in crate::import) struct Types<'a> {
 impl<'a> Types<'a> {
     /// Returns `None` for an unknown collection.
     pub fn of(schematic: &'a Schematic, name: &'a CollectionName) -> Option<Self> {
+        let definition = schematic.collection(name).ok()?;
         Some(Self {
             schematic,
             name,
-            documents: schematic.json_documents(name),
-            id: schematic.collection_key_layout(name)?,
+            documents: definition.json,
+            id: &definition.layout,
             is_trusted: false,
         })
     }

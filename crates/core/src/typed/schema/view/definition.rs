@@ -151,7 +151,7 @@ impl Schematic {
             <V::Key as KeyEncoding>::layout as _,
             <V::Key as KeyEncoding>::LENGTH,
         );
-        let index = self.bind_index(&view.view_name(), schema.index_declaration(), key)?;
+        let index = bind_index(self, &view.view_name(), schema.index_declaration(), key)?;
         self.add_view(
             TypeId::of::<V>(),
             Box::new(ViewDefinition {
@@ -161,25 +161,23 @@ impl Schematic {
             }),
         )
     }
+}
 
-    fn bind_index(
-        &self,
-        name: &ViewName,
-        declaration: Option<&Declaration>,
-        (layout, length): (fn() -> KeyLayout, Option<usize>),
-    ) -> Result<BoundIndex, crate::Error> {
-        let mut index = BoundIndex::default();
-        if let Some(declaration) = declaration {
-            let bound = declaration.bind(self.evaluator(&name.collection)?, &layout(), length);
-            index = bound.map_err(|error| {
-                crate::Error::invalid_request(format_args!(
-                    "the index `{name}` is invalid: {error}"
-                ))
-            })?;
-        }
-        if const { SYSTEM_TIME_VERSION != 0 } && layout().has_system_time() {
-            index.version ^= SYSTEM_TIME_VERSION;
-        }
-        Ok(index)
+fn bind_index(
+    schematic: &Schematic,
+    name: &ViewName,
+    declaration: Option<&Declaration>,
+    (layout, length): (fn() -> KeyLayout, Option<usize>),
+) -> Result<BoundIndex, crate::Error> {
+    let mut index = BoundIndex::default();
+    if let Some(declaration) = declaration {
+        let bound = declaration.bind(schematic.evaluator(&name.collection)?, &layout(), length);
+        index = bound.map_err(|error| {
+            crate::Error::invalid_request(format_args!("the index `{name}` is invalid: {error}"))
+        })?;
     }
+    if const { SYSTEM_TIME_VERSION != 0 } && layout().has_system_time() {
+        index.version ^= SYSTEM_TIME_VERSION;
+    }
+    Ok(index)
 }

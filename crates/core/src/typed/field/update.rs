@@ -1,4 +1,4 @@
-//! `Changes`: a typed update, and the methods of paths that make one.
+//! `FieldUpdate`: a typed update, and the methods of paths that make one.
 
 use std::marker::PhantomData;
 use std::ops::{BitAnd, BitAndAssign};
@@ -8,11 +8,11 @@ use crate::expr::syntax::{Edit, Segment, Update};
 
 /// Changes to the fields of a document `C`. `&` joins them, and they are applied in order. The default changes nothing.
 #[must_use]
-pub struct Changes<C>(Update, PhantomData<fn(C)>);
+pub struct FieldUpdate<C>(Update, PhantomData<fn(C)>);
 
-crate::support::debug_fields!([C] self => Changes<C> { changes: self.0.changes });
+crate::support::debug_fields!([C] self => FieldUpdate<C> { changes: self.0.changes });
 
-impl<C> Changes<C> {
+impl<C> FieldUpdate<C> {
     /// Returns the untyped update.
     #[doc(hidden)]
     pub fn into_update(self) -> Update {
@@ -21,25 +21,25 @@ impl<C> Changes<C> {
 }
 
 /// The update is checked when it runs.
-impl<C> From<Update> for Changes<C> {
+impl<C> From<Update> for FieldUpdate<C> {
     fn from(update: Update) -> Self {
         Self(update, PhantomData)
     }
 }
 
-impl<C> Default for Changes<C> {
+impl<C> Default for FieldUpdate<C> {
     fn default() -> Self {
         Update::default().into()
     }
 }
 
-impl<C> Clone for Changes<C> {
+impl<C> Clone for FieldUpdate<C> {
     fn clone(&self) -> Self {
         self.0.clone().into()
     }
 }
 
-impl<C> BitAnd for Changes<C> {
+impl<C> BitAnd for FieldUpdate<C> {
     type Output = Self;
 
     fn bitand(self, next: Self) -> Self {
@@ -47,7 +47,7 @@ impl<C> BitAnd for Changes<C> {
     }
 }
 
-impl<C> BitAndAssign for Changes<C> {
+impl<C> BitAndAssign for FieldUpdate<C> {
     fn bitand_assign(&mut self, mut next: Self) {
         self.0.changes.append(&mut next.0.changes);
     }
@@ -55,17 +55,17 @@ impl<C> BitAndAssign for Changes<C> {
 
 #[allow(clippy::needless_pass_by_value)] // References are constants too.
 impl<C, T, P: AsRef<[Segment]>> Field<C, T, P> {
-    fn edit(&self, edit: Edit) -> Changes<C> {
+    fn edit(&self, edit: Edit) -> FieldUpdate<C> {
         Update::field(self.path(), edit).into()
     }
 
     /// Replaces the value, or inserts the entry of a map.
-    pub fn set(&self, value: impl Constant<T>) -> Changes<C> {
+    pub fn set(&self, value: impl Constant<T>) -> FieldUpdate<C> {
         self.edit(Edit::Set(value.to_literal()))
     }
 
     /// Adds to a number. `None` and a missing entry of a map count as 0. The update fails if the result does not fit the type.
-    pub fn increment(&self, amount: impl Constant<T>) -> Changes<C>
+    pub fn increment(&self, amount: impl Constant<T>) -> FieldUpdate<C>
     where
         T: Numeric,
     {
@@ -73,7 +73,7 @@ impl<C, T, P: AsRef<[Segment]>> Field<C, T, P> {
     }
 
     /// Subtracts from a number, like [`increment`](Self::increment).
-    pub fn decrement(&self, amount: impl Constant<T>) -> Changes<C>
+    pub fn decrement(&self, amount: impl Constant<T>) -> FieldUpdate<C>
     where
         T: Numeric,
     {
@@ -81,7 +81,7 @@ impl<C, T, P: AsRef<[Segment]>> Field<C, T, P> {
     }
 
     /// Appends an element to a list, or inserts it into a set.
-    pub fn push(&self, element: impl Constant<T::Part>) -> Changes<C>
+    pub fn push(&self, element: impl Constant<T::Part>) -> FieldUpdate<C>
     where
         T: List,
     {
@@ -89,7 +89,7 @@ impl<C, T, P: AsRef<[Segment]>> Field<C, T, P> {
     }
 
     /// Removes all equal elements from a list or set.
-    pub fn remove(&self, element: impl Constant<T::Part>) -> Changes<C>
+    pub fn remove(&self, element: impl Constant<T::Part>) -> FieldUpdate<C>
     where
         T: List,
     {
@@ -97,7 +97,7 @@ impl<C, T, P: AsRef<[Segment]>> Field<C, T, P> {
     }
 
     /// Removes an entry from a map, if it is there.
-    pub fn remove_key(&self, key: impl Constant<T::Key>) -> Changes<C>
+    pub fn remove_key(&self, key: impl Constant<T::Key>) -> FieldUpdate<C>
     where
         T: Map,
     {

@@ -1,11 +1,11 @@
 //! The change feed: a resumable sequence of a database's committed transactions.
 
 use std::collections::VecDeque;
+use std::time::Duration;
 
 use bonsaidb_macros::twin;
 
-use crate::request::change::ChangesError;
-use crate::request::change::Executed;
+use crate::request::change::{Change, ChangeRequest, ChangesError, Executed};
 #[cfg(feature = "async")]
 use crate::typed::connection::AsyncConnection;
 use crate::typed::connection::Connection;
@@ -48,7 +48,7 @@ use crate::typed::schema::{Collection, CollectionName};
 #[twin(optional)]
 #[derive(Debug)]
 #[must_use]
-pub struct AsyncChanges<'a, Cn> {
+pub struct AsyncChangeFeed<'a, Cn> {
     connection: &'a Cn,
     collection: Option<CollectionName>,
     /// The last id that was returned or filtered out.
@@ -59,7 +59,7 @@ pub struct AsyncChanges<'a, Cn> {
 }
 
 #[twin(optional)]
-impl<'a, Cn: AsyncConnection> AsyncChanges<'a, Cn> {
+impl<'a, Cn: AsyncConnection> AsyncChangeFeed<'a, Cn> {
     pub(super) const fn new(connection: &'a Cn, last_id: u64) -> Self {
         Self {
             connection,
@@ -94,18 +94,17 @@ impl<'a, Cn: AsyncConnection> AsyncChanges<'a, Cn> {
             }
             self.last_id = self.scanned_to;
             let after = self.last_id;
-            let page = self
-                .connection
-                .follow_transactions(after, self.collection.clone(), true)
-                .await?;
-            page.check(after)?;
-            self.scanned_to = page.last_id;
-            self.buffer = page.executed.into();
+            let request = ChangeRequest::transactions(after, self.collection.clone());
+            let request = request.waiting(Duration::MAX).into();
+            let change = Change::try_from(self.connection.execute_request(request).await?)?;
+            change.check(after)?;
+            self.scanned_to = change.position;
+            self.buffer = change.executed.into();
         }
     }
 }
 
-impl<Cn: Connection> Iterator for Changes<'_, Cn> {
+impl<Cn: Connection> Iterator for ChangeFeed<'_, Cn> {
     type Item = Result<Executed, ChangesError>;
 
     fn next(&mut self) -> Option<Self::Item> {

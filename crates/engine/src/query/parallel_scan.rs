@@ -4,7 +4,6 @@
 
 use std::ops::ControlFlow;
 use std::sync::{Arc, Mutex};
-use std::thread;
 
 use bonsaidb_store::Read;
 
@@ -13,7 +12,7 @@ use super::matches::Matches;
 use super::prepared::Execution;
 use crate::sync::lock;
 use crate::views::EntryRange;
-use crate::{Error, Result};
+use crate::{Error, Result, parallel};
 
 /// The number of documents that the calling thread reads alone. They take several times longer than starting a thread.
 const SERIAL_DOCUMENTS: u64 = 8_192;
@@ -49,32 +48,19 @@ pub(super) fn consume<T: Send>(
         [only] => split(execution, only)?,
         several => several.to_vec(),
     }));
-    let parts = Mutex::new(Vec::new());
-    run_on(threads, &|| {
+    let parts = parallel::map(0..threads, |_| {
         let mut own = Matches::sharing(execution, Arc::clone(&queue));
         let part = consumer(&mut own).map(|part| (part, own.reader.counters.documents));
         // After an error, this stops the other threads.
         lock(&queue).clear();
-        lock(&parts).push(part);
+        part
     });
-    for part in std::mem::take(&mut *lock(&parts)) {
+    for part in parts {
         let (part, documents) = part?;
         matches.reader.counters.documents += documents;
         merge(&mut whole, part)?;
     }
     Ok(whole)
-}
-
-/// Runs `work` on this thread, and on as many others as can be started.
-fn run_on(threads: usize, work: &(dyn Fn() + Sync)) {
-    thread::scope(|scope| {
-        for _ in 1..threads {
-            let _ = thread::Builder::new()
-                .name("bonsaidb-scan".to_owned())
-                .spawn_scoped(scope, work);
-        }
-        work();
-    });
 }
 
 /// Splits a range at evenly spaced numbers between its first and its last id.

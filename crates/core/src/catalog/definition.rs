@@ -1,0 +1,250 @@
+//! `CollectionDefinition`: what a program knows of one collection at run time, with its Rust type erased.
+
+use std::borrow::Cow;
+use std::sync::{Arc, OnceLock};
+
+use crate::catalog::ids::{next_id_of, reencode_id};
+use crate::catalog::search::SearchDefinition;
+use crate::catalog::unknown_fields::{self, FindUnknownFields};
+use crate::catalog::{Collection, Decode, JsonDocuments, versions};
+use crate::expr::evaluate::{Evaluator, Source};
+use crate::expr::reflect::Reflection;
+use crate::value::key::{KeyDescription, KeyEncoding, KeyLayout};
+use crate::value::names::CollectionName;
+use crate::value::record::{DocumentId, KeyId};
+use crate::{Error, Result};
+
+/// Returns the id after this one, or the first.
+pub type NextId = fn(Option<DocumentId>) -> Result<DocumentId>;
+
+/// The types and options of a collection. Its views and constraints may involve others, and belong to the schema.
+#[derive(Clone)]
+pub struct CollectionDefinition {
+    /// The name.
+    pub name: CollectionName,
+    /// The type of its ids.
+    pub layout: KeyLayout,
+    /// The name of its serialization format, if it declares one.
+    pub format: Option<&'static str>,
+    /// The version of its documents.
+    pub version: u16,
+    /// The key that it is encrypted with.
+    pub encryption_key: Option<KeyId>,
+    /// The source of new ids.
+    pub next_id: NextId,
+    /// Whether it has an [id generator](Collection::id_generator), so that a new id ignores the last.
+    pub generates_ids: bool,
+    /// Finds the natural id in contents, if it has one.
+    pub natural_id: Option<Decode>,
+    /// Its JSON codec.
+    pub json: Option<JsonDocuments>,
+    /// The JSON Schema of its contents.
+    #[cfg(feature = "schemars")]
+    pub json_schema: Option<crate::catalog::Describe>,
+    /// Finds unknown fields, if it protects them.
+    pub protected_fields: Option<FindUnknownFields>,
+    /// Its [full-text index](crate::search).
+    pub search: Option<SearchDefinition>,
+    pub(super) key: KeyDescription,
+    source: Arc<Source>,
+    decode: Option<Decode>,
+    reencode_id: fn(&DocumentId) -> Result<DocumentId>,
+}
+
+crate::support::debug_fields!(self => CollectionDefinition { name: self.name, version: self.version });
+
+/// The functions of a collection's type. As constant data, they cost a program less build time than calls do.
+pub(super) struct CollectionFunctions {
+    name: fn() -> CollectionName,
+    key: fn() -> KeyDescription,
+    layout: fn() -> KeyLayout,
+    format: fn() -> Option<&'static str>,
+    version: fn() -> u16,
+    encryption_key: fn() -> Option<KeyId>,
+    next_id: NextId,
+    json: fn() -> Option<JsonDocuments>,
+    #[cfg(feature = "schemars")]
+    json_schema: fn() -> Option<crate::catalog::Describe>,
+    reflection: fn() -> Option<&'static Reflection>,
+    decode: fn() -> Option<Decode>,
+    reencode_id: fn(&DocumentId) -> Result<DocumentId>,
+    has_natural_id: fn() -> bool,
+}
+
+impl CollectionFunctions {
+    pub const fn of<C: Collection + 'static>() -> Self {
+        Self {
+            name: C::collection_name,
+            key: KeyDescription::for_key::<C::PrimaryKey>,
+            layout: C::PrimaryKey::layout,
+            format: C::format_name,
+            version: C::version,
+            encryption_key: C::encryption_key,
+            next_id: next_id_of::<C>,
+            json: C::json_documents,
+            #[cfg(feature = "schemars")]
+            json_schema: C::contents_schema,
+            reflection: C::reflection,
+            decode: C::decoder,
+            reencode_id: reencode_id::<C::PrimaryKey>,
+            has_natural_id: C::has_natural_id,
+        }
+    }
+}
+
+/// The stored description of a collection, for a program without its type.
+#[derive(Clone, Debug)]
+pub struct DescribedCollection {
+    /// The name.
+    pub name: CollectionName,
+    /// The type of its ids.
+    pub layout: KeyLayout,
+    /// The name of its serialization format.
+    pub format: Option<&'static str>,
+    /// The version of its documents.
+    pub version: u16,
+    /// Whether its type names an encryption key.
+    pub is_encrypted: bool,
+}
+
+impl CollectionDefinition {
+    pub(super) fn typed(of: &CollectionFunctions, generates_ids: bool) -> Self {
+        let (layout, version, json, decode) =
+            ((of.layout)(), (of.version)(), (of.json)(), (of.decode)());
+        Self {
+            name: (of.name)(),
+            key: (of.key)(),
+            source: source((of.reflection)(), layout.clone(), version, json),
+            layout,
+            format: (of.format)(),
+            version,
+            encryption_key: (of.encryption_key)(),
+            next_id: of.next_id,
+            generates_ids,
+            natural_id: decode.filter(|_| (of.has_natural_id)()),
+            json,
+            #[cfg(feature = "schemars")]
+            json_schema: (of.json_schema)(),
+            protected_fields: None,
+            search: None,
+            decode,
+            reencode_id: of.reencode_id,
+        }
+    }
+
+    pub(super) fn described(described: DescribedCollection) -> Self {
+        Self {
+            name: described.name,
+            key: KeyDescription::Other(Cow::Owned(described.layout.to_string())),
+            source: source(None, described.layout.clone(), described.version, None),
+            layout: described.layout,
+            format: described.format,
+            version: described.version,
+            encryption_key: described.is_encrypted.then_some(KeyId::Master),
+            next_id: |_| {
+                Err(Error::unsupported(
+                    "assigning new ids requires the application's types",
+                ))
+            },
+            generates_ids: false,
+            natural_id: None,
+            json: None,
+            #[cfg(feature = "schemars")]
+            json_schema: None,
+            protected_fields: None,
+            search: None,
+            decode: None,
+            reencode_id: |id| Ok(id.clone()),
+        }
+    }
+
+    pub(super) fn evaluator(&self) -> Evaluator {
+        Evaluator::new(Arc::clone(&self.source))
+    }
+
+    /// Fails if `id` or `contents` do not decode. Returns false if the type of the contents is unknown.
+    pub(super) fn check_document(&self, id: Option<&DocumentId>, contents: &[u8]) -> Result<bool> {
+        id.map(self.reencode_id).transpose()?;
+        match (self.decode, self.source.format()) {
+            (Some(decode), _) => decode(contents).map(|_| true),
+            (None, Some(format)) => (format.deserialize)(contents).map(|_| true),
+            (None, None) => Ok(false),
+        }
+    }
+
+    /// Returns the paths of the fields in `contents` that the type ignores. Returns `None` if there is no type with the default format.
+    #[inline] // The default build does not use it.
+    pub fn unknown_fields(&self, contents: &[u8]) -> Option<Result<Vec<String>>> {
+        if self.format != Some("pot") {
+            return None;
+        }
+        #[cfg(feature = "json")]
+        if let Some(json) = self.json {
+            return Some(json.unknown_fields(contents));
+        }
+        let format = self.source.format()?;
+        Some(unknown_fields::find(contents, &|contents| {
+            (format.serialize)(&*(format.deserialize)(contents)?)
+        }))
+    }
+}
+
+#[cfg(feature = "access")]
+#[allow(clippy::missing_errors_doc)] // those of decoding
+impl CollectionDefinition {
+    /// Returns whether the key type encodes an id like this. Some types also read other encodings.
+    pub fn is_canonical_id(&self, id: &DocumentId) -> bool {
+        (self.reencode_id)(id).is_ok_and(|canonical| canonical == *id)
+    }
+
+    /// Returns the key of one field of a rule, at less cost than an evaluator.
+    pub fn field_key(
+        &self,
+        column: &crate::expr::evaluate::Column,
+        contents: &[u8],
+    ) -> Result<Vec<u8>> {
+        self.source.field_key(column, contents)
+    }
+
+    /// Returns contents as the type writes them. Without a type, they stay as they are.
+    pub fn reencode(&self, contents: &[u8]) -> Result<Vec<u8>> {
+        match self.source.format() {
+            Some(format) => (format.serialize)(&*(format.deserialize)(contents)?),
+            None => Ok(contents.to_vec()),
+        }
+    }
+}
+
+impl Evaluator {
+    /// Returns the evaluator of a collection, without a schema.
+    pub fn of<C: Collection + 'static>() -> Self {
+        Self::new(source(
+            C::reflection(),
+            C::PrimaryKey::layout(),
+            C::version(),
+            C::json_documents(),
+        ))
+    }
+}
+
+#[cfg_attr(not(feature = "json"), allow(unused_variables))]
+fn source(
+    reflection: Option<&'static Reflection>,
+    id_layout: KeyLayout,
+    version: u16,
+    json: Option<JsonDocuments>,
+) -> Arc<Source> {
+    Arc::new(Source {
+        reflection,
+        id_layout,
+        version,
+        split_version: versions::split,
+        is_plain: OnceLock::new(),
+        #[cfg(feature = "json")]
+        patch: json.map(|json| {
+            Box::new(move |contents: &[u8], patch: &[u8]| json.patch(contents, patch)) as _
+        }),
+        #[cfg(not(feature = "json"))]
+        patch: None,
+    })
+}
