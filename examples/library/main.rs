@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Display};
 use std::process::ExitCode;
 
+use bonsaidb::app::App;
 use bonsaidb::core::api::Api;
 use bonsaidb::core::async_trait::async_trait;
 use bonsaidb::core::key::time::TimestampAsMilliseconds;
@@ -93,7 +94,7 @@ impl Handler<Borrow> for Library {
 }
 
 fn main() -> ExitCode {
-    bonsaidb::cli::main_with::<Library>("library", |configuration| {
-        Ok(configuration.with_api::<Library, Borrow>()?)
-    })
+    App::<Library>::new("library")
+        .api::<Library, Borrow>()
+        .run()
 }

@@ -93,7 +93,6 @@
 //! | `cluster` | `server::cluster`: replication, failover and placement. Turns on `server` |
 //! | `files` | the module `files`: large files in a database |
 //! | `cli` | with `server` and `client`, the module `cli` and the binary `bonsaidb` |
-//! | `app` | the module `app`: a program with routes, pages and background tasks of its own. Turns on `cli`, `client`, `files` and `http` |
 //! | `keystorage-s3` | `keystorage::s3`: vault keys and backups on S3 |
 //! | `async` | the async traits, and async handles of `local` and `files`, on Tokio |
 //! | `backup` | `Storage::backup` and `restore`: full backups |
@@ -108,10 +107,10 @@
 //! | `encryption` | encryption at rest |
 //! | `password-hashing`, `token-authentication` | logins by password, and by token |
 //! | `instrument` | a `tracing` span, at the level `TRACE`, around each operation of `local`, with the database in the field `db.namespace` |
-//! | `json` | parsing a [`Filter`](core::find::Filter) from text. `http` and `transfer` include it |
+//! | `json` | parsing a [`Filter`](core::find::Filter) from text, and `maintenance::inspect`. `http` includes it |
 //! | `uuid`, `jiff`, `time`, `chrono`, `rust_decimal` | the types of these crates as keys; `uuid` also generates ids |
 //! | `websockets` | WebSockets for `server` and `client` |
-//! | `http` | the module `http`: the JSON API, the console and metrics. Turns on `server` |
+//! | `http` | the module `http`: the JSON API, the console and metrics. With `cli` and `client`, the module `app`. Turns on `server` |
 //! | `smtp` | with `http`: mail to end users by SMTP |
 //! | `hyper` | with `server` and `websockets`: `upgrade_websocket` for your own HTTP server |
 //! | `acme`, `pem` | with `server`: certificates by ACME, and from PEM files |
@@ -130,7 +129,7 @@ pub mod prelude;
 
 #[cfg(all(feature = "client", feature = "server"))]
 pub use any::{AnyDatabase, AnyServerConnection};
-#[cfg(feature = "app")]
+#[cfg(all(feature = "cli", feature = "client", feature = "http"))]
 pub use bonsaidb_cli::app;
 #[cfg(feature = "client")]
 pub use bonsaidb_client as client;
@@ -156,6 +155,6 @@ pub mod keystorage {
     pub use bonsaidb_keystorage_s3 as s3;
 }
 
-#[cfg(all(doctest, feature = "cli", feature = "client", feature = "server"))]
+#[cfg(all(doctest, feature = "cli", feature = "client", feature = "http"))]
 #[doc = include_str!("../../../docs/operations/command-line.md")]
 struct OnTheCommandLine;

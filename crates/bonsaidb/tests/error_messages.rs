@@ -184,7 +184,7 @@ fn the_error_reference_matches_the_messages() {
     networks(&mut page);
     rare_errors(&mut page);
     clusters(&mut page);
-    let all = (1..=48).collect::<BTreeSet<_>>();
+    let all = (1..=50).collect::<BTreeSet<_>>();
     assert_eq!(
         page.codes, all,
         "errors that are not on the page, or new ones"
@@ -644,6 +644,17 @@ fn rare_errors(page: &mut Page) {
         (
             "JSON does not match the type of a collection.",
             Error::invalid_json("colour: there is no such field"),
+        ),
+        (
+            "A filter names a field that the type does not have.",
+            Error::UnknownField("there is no field `colour`".to_owned()),
+        ),
+        (
+            "A function of the program panics.",
+            Error::Panicked {
+                function: "the validator of `private.plants`".to_owned(),
+                message: "attempt to divide by zero".to_owned(),
+            },
         ),
         (
             "A stream is no longer valid.",

@@ -6,7 +6,7 @@
 // Cargo cannot make a dependency conditional on three features of `bonsaidb`, so this crate is empty without these two.
 #![cfg(all(feature = "client", feature = "server"))]
 
-#[cfg(feature = "app")]
+#[cfg(feature = "http")]
 pub mod app;
 mod backups;
 #[cfg(feature = "cluster")]
@@ -28,7 +28,7 @@ mod target;
 pub use backups::BackupsCommand;
 pub use command::Command;
 pub use failure::exit_code;
-pub use program::{main, main_with, run_binary};
+pub use program::{main, run_binary};
 
 /// What BonsaiDb's own crates need. It is not part of the API, and may change in any release.
 #[doc(hidden)]

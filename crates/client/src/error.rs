@@ -10,8 +10,6 @@ type WebSocketError = std::sync::Arc<tokio_tungstenite::tungstenite::Error>;
 #[cfg(target_family = "wasm")]
 type WebSocketError = String;
 
-const REJECTION_ORIGIN: &str = "server";
-
 /// An error of a client.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum Error {
@@ -71,17 +69,19 @@ impl Error {
             }
             #[cfg(target_family = "wasm")]
             Self::WebSocket(_) => true,
-            Self::Network(error) | Self::Core(core::Error::Networking(error)) => match error {
-                networking::Error::Connect(text) => !text.starts_with(REJECTION_ORIGIN),
-                error => matches!(error, networking::Error::Disconnected),
-            },
+            Self::Network(error) | Self::Core(core::Error::Networking(error)) => matches!(
+                error,
+                networking::Error::Connect(_) | networking::Error::Disconnected
+            ),
             _ => false,
         }
     }
 
     /// The server's rejection of this client.
     pub(crate) fn rejected(reason: &str) -> Self {
-        Self::transport(REJECTION_ORIGIN, reason)
+        Self::Core(core::Error::Networking(networking::Error::Rejected(
+            reason.to_owned(),
+        )))
     }
 
     /// A failure of QUIC. The API of 0.5 prescribes its form.
@@ -96,7 +96,7 @@ impl From<Error> for core::Error {
         match error {
             Error::Core(error) => error,
             Error::Network(error) => Self::Networking(error),
-            other => Self::other("bonsaidb-client", other),
+            other => Self::client(other),
         }
     }
 }

@@ -29,7 +29,6 @@ pub mod idempotency;
 mod include;
 pub mod index;
 pub mod jobs;
-pub mod json;
 pub mod kv;
 pub mod limits;
 mod options;

@@ -31,10 +31,10 @@ pub fn call<T, E: Into<core::Error>>(
         Ok(result) => {
             result.map_err(|error| Error::Core(error.into().context(|| label.to_string())))
         }
-        Err(panic) => Err(Error::Core(core::Error::user_code(format!(
-            "{label} panicked: {}",
-            message(&*panic)
-        )))),
+        Err(panic) => Err(Error::Core(core::Error::Panicked {
+            function: label.to_string(),
+            message: message(&*panic).to_owned(),
+        })),
     }
 }
 

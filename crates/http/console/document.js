@@ -196,8 +196,8 @@ export default function documentEditor(saved) {
 
   /** Shows an error at its field, or selects the offending value. */
   function refuse(error, at) {
-    const [, named, reason = error.message] = /^(\S+): (.*)/s.exec(error.message) ?? [];
-    const path = error.field ?? named;
+    const path = error.field;
+    const reason = error.message.replace(`${path}: `, "");
     if (text.hidden && path && showAtField(fields, path, reason)) return;
     fill(trouble, problem(error));
     const [start, end] = at ? [Number(at), Number(at) + 1] : (path && !text.hidden && spanOf(text.value, path)) || [];

@@ -29,8 +29,8 @@ async function discover(database, collection) {
   let found = {};
   for (let tries = 0; tries < TRIES; tries++) {
     const changes = [{ insert: collection, doc: found }, {}];
-    const response = await post(target(["db", database, "transaction"]), changes).catch((error) => error.message);
-    const fixed = fixField(found, /^change 1: (.*)/s.exec(response)?.[1] ?? "");
+    const error = await post(target(["db", database, "transaction"]), changes).catch((error) => error);
+    const fixed = error?.line === 1 ? fixField(found, steps(error.field), error.message) : undefined;
     if (fixed === undefined) break;
     found = fixed;
   }
@@ -38,14 +38,13 @@ async function discover(database, collection) {
 }
 
 /** Adds the field that is missing, or gives one a value of the type that is expected. */
-function fixField(found, detail) {
-  const [, missingIn, missing] = /^(?:(\S+): )?missing field `(.+)`/.exec(detail) ?? [];
-  if (missing) return put(found, [...steps(missingIn), missing], "");
-  const [, wrong, expected] = /^(?:(\S+): )?(?:invalid|unknown) .*expected (.*)/s.exec(detail) ?? [];
+function fixField(found, path, detail) {
+  const missing = /: missing field `(.+)`/.exec(detail)?.[1];
+  if (missing) return put(found, [...path, missing], "");
+  const expected = /: (?:invalid|unknown) .*expected (.*)/s.exec(detail)?.[1];
   const value = expected && valueOf(expected);
-  const fixed = value === undefined ? undefined : put(found, steps(wrong), value);
+  const fixed = value === undefined ? undefined : put(found, path, value);
   if (fixed !== undefined) return fixed;
-  const path = steps(/^(\S+): /.exec(detail)?.[1]);
   const tried = SAMPLES.indexOf(path.reduce((parent, step) => parent?.[step], found));
   return tried < 0 ? undefined : put(found, path, SAMPLES[tried + 1]);
 }

@@ -19,6 +19,8 @@ import { exportDocuments, importDocuments } from "./transfer.js";
 const LIMIT = 100;
 const SNIPPET_WORDS = 24;
 /** The URL parameters that select documents. The others belong to the editor. */
+/** The types of the problems that an unreadable document causes. */
+const UNREADABLE = ["incomplete-view", "other", "storage"];
 const FILTERING = ["key", "prefix", "from", "to", "where", "search", "skip_unreadable"];
 const SORTING = ["order", "desc"];
 const CHOOSING = [...FILTERING, ...SORTING, "after"];
@@ -158,11 +160,11 @@ export default function documentList(changed) {
     const link = (text, query) => h("a", { href: address(names(), query) }, text);
     list.bar.querySelector("[name=where]").setAttribute("aria-invalid", isInFilter);
     list.show(h("div", { class: "middle", role: "alert" },
-      problem({ message: error.message.replace(/^(where|order): /, "") }),
+      problem({ message: ["where", "order"].includes(error.parameter) ? error.message.replace(`${error.parameter}: `, "") : error.message }),
       isInFilter && at >= 0 && h("code", { class: "fault" }, filter.slice(0, at).join(""), h("mark", {}, filter.slice(at).join("") || " ")),
       isInFilter && h("p", { class: "faint" }, "Filters look like ", h("code", {}, 'total > 10 && status == "Open"'), " or ", h("code", {}, 'title.contains("tree")'), "."),
       isInFilter && !box.element.hidden && /^[\p{L}\d ]+$/u.test(filter.join("")) && link("Search for this text", { search: filter.join("") }),
-      error.message.includes("skip_unreadable") && link("Skip unreadable documents", [...only(CHOOSING), ["skip_unreadable", ""]]),
+      UNREADABLE.includes(error.kind) && !place.query.has("skip_unreadable") && link("Skip unreadable documents", [...only(CHOOSING), ["skip_unreadable", ""]]),
       !isInFilter && place.query.has("order") && link(isSearch() ? "Sort by score" : "Sort by id", only(FILTERING)),
       place.query.has("after") && link("First page", only([...FILTERING, ...SORTING]))));
   }

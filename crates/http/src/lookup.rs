@@ -5,18 +5,17 @@ use bonsaidb_core::connection::HasSchema;
 use bonsaidb_core::document::{DocumentId, Revision};
 
 use bonsaidb_core::internal::catalog::{FromJson, JsonDocuments, versions};
-use bonsaidb_core::internal::value::json::Json;
+use bonsaidb_core::internal::value::json::{Json, decode, id_json, write_portable};
 use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::schema::reductions::Shape;
 use bonsaidb_core::schema::{CollectionName, Qualified, Schematic, ViewName};
 use bonsaidb_core::{Error, serialization};
 use bonsaidb_local::AsyncDatabase;
-use bonsaidb_maintenance::inspect::{Contents, id_json};
 pub use bonsaidb_transfer::internal::short_name;
 use serde_json::Value;
 
 use crate::block_in_place::run_cpu_bound;
-use crate::problem::{Problem, Result};
+use crate::problem::{Problem, Result, not_found};
 
 /// A collection.
 #[derive(Clone, Debug)]
@@ -30,23 +29,6 @@ pub struct Collection {
 /// Returns whether `text` is this name. The authority `private` is optional.
 fn matches_name(name: &CollectionName, text: &str) -> bool {
     name.to_string() == text || (*name == CollectionName::private(text.to_owned()))
-}
-
-/// The maximum number of alternatives that a 404 lists.
-pub const ALTERNATIVES_MAX: u32 = 20;
-
-/// Returns a 404 that lists the existing `names`.
-pub fn not_found(what: &str, text: &str, names: impl Iterator<Item = String>) -> Problem {
-    let mut names = names.map(|name| format!("`{name}`")).collect::<Vec<_>>();
-    names.sort();
-    let shown = names.len().min(ALTERNATIVES_MAX as usize);
-    let rest = if shown < names.len() { ", .." } else { "" };
-    let others = match &names[..shown] {
-        [] => "there are none".to_owned(),
-        names => format!("there are {}{rest}", names.join(", ")),
-    };
-    let kind = format!("{what}-not-found");
-    Problem::new(404, &kind, format!("there is no {what} `{text}`: {others}"))
 }
 
 impl Collection {
@@ -95,8 +77,7 @@ impl Collection {
                 return codec.write(contents, json);
             }
             let (_, contents) = versions::split(contents);
-            let value = Contents::read(contents).json();
-            serde_json::to_writer(json, &value).map_err(Error::internal)
+            write_portable(&decode(contents), json)
         })
     }
 

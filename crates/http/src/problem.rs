@@ -25,7 +25,7 @@ pub struct Problem {
     /// The document's current revision, after a conflict.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub revision: Option<Box<str>>,
-    /// The 1-based number of the offending line in an NDJSON body.
+    /// The 1-based number of the offending line in an NDJSON body, or of the offending change of a transaction.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub line: Option<u32>,
     /// The query parameter at fault, such as `where`.
@@ -34,7 +34,7 @@ pub struct Problem {
     /// The 1-based position of a syntax error in that parameter, in characters.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub column: Option<u16>,
-    /// The field that a validator has refused.
+    /// The field that a validator has refused, or the path of one that does not fit its type.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub field: Option<Box<str>>,
     /// The error value of a custom API.
@@ -92,9 +92,8 @@ impl Problem {
     /// Returns the problem of an invalid query parameter.
     pub(crate) fn of_parameter(name: &str, error: impl Into<Self>) -> Self {
         let problem = error.into();
-        let detail = problem.detail.trim_start_matches("invalid request: ");
         Self {
-            detail: format!("{name}: {detail}"),
+            detail: format!("{name}: {}", problem.detail),
             parameter: Some(name.into()),
             ..problem
         }
@@ -115,7 +114,7 @@ impl From<Error> for Problem {
         };
         let detail = match &error {
             // Omit the prefix that names JSON.
-            Error::InvalidJson(message) => message.clone(),
+            Error::InvalidJson { message, .. } => message.clone(),
             // A page shows it to its user, who knows no collections.
             Error::Refused(refusal) => Refusal {
                 collection: None,
@@ -134,6 +133,7 @@ impl From<Error> for Problem {
             Error::Refused(refusal) if !refusal.field.is_empty() => {
                 Some(refusal.field.as_str().into())
             }
+            Error::InvalidJson { field, .. } => field.as_deref().map(Box::from),
             _ => None,
         };
         Self {
@@ -153,18 +153,29 @@ impl<T> From<InsertError<T>> for Problem {
 
 impl From<ParseError> for Problem {
     fn from(error: ParseError) -> Self {
-        // The same parser reads filters and lists of fields.
-        let detail = error.to_string().replacen(" of the filter", "", 1);
         Self {
             column: error.column.try_into().ok(),
-            ..Self::invalid(detail)
+            ..Self::invalid(error.in_any_text())
         }
     }
 }
 
 impl From<local::Error> for Problem {
     fn from(error: local::Error) -> Self {
-        Error::from(error).into()
+        match error {
+            local::Error::NameNotFound {
+                kind,
+                name,
+                existing,
+            } => not_found(kind, &name, existing.into_iter()),
+            local::Error::NameTaken { .. } => {
+                Self::new(409, "unique-key-violation", error.to_string())
+            }
+            local::Error::InvalidAccountName { .. } => {
+                Self::new(422, "invalid-name", error.to_string())
+            }
+            error => Error::from(error).into(),
+        }
     }
 }
 
@@ -178,6 +189,23 @@ impl From<transfer::Error> for Problem {
             error => Self::new(422, "invalid-body", error.to_string()),
         }
     }
+}
+
+/// The maximum number of alternatives that a 404 lists.
+const ALTERNATIVES_MAX: usize = 20;
+
+/// Returns a 404 that lists the existing `names`.
+pub(crate) fn not_found(what: &str, text: &str, names: impl Iterator<Item = String>) -> Problem {
+    let mut names = names.map(|name| format!("`{name}`")).collect::<Vec<_>>();
+    names.sort();
+    let shown = names.len().min(ALTERNATIVES_MAX);
+    let rest = if shown < names.len() { ", .." } else { "" };
+    let others = match &names[..shown] {
+        [] => "there are none".to_owned(),
+        names => format!("there are {}{rest}", names.join(", ")),
+    };
+    let kind = format!("{what}-not-found");
+    Problem::new(404, &kind, format!("there is no {what} `{text}`: {others}"))
 }
 
 /// Truncates a detail, which may echo long input.
@@ -205,7 +233,7 @@ const fn classify(error: &Error) -> (u16, &'static str) {
         Error::NotANumber => (400, "not-a-number"),
         Error::Time(_) => (400, "time"),
         Error::Unsupported(_) => (400, "unsupported"),
-        Error::InvalidRequest(_) => (400, "invalid-request"),
+        Error::InvalidRequest(_) | Error::UnknownField(_) => (400, "invalid-request"),
         Error::LimitExceeded(_) => (400, "limit-exceeded"),
         Error::InvalidCredentials => (401, "invalid-credentials"),
         Error::PermissionDenied(_) => (403, "permission-denied"),
@@ -229,13 +257,13 @@ const fn classify(error: &Error) -> (u16, &'static str) {
         Error::Expired(_) => (410, "expired"),
         Error::NaturalIdMismatch { .. } => (422, "natural-id-mismatch"),
         Error::InvalidDocument { .. } => (422, "invalid-document"),
-        Error::InvalidJson(_) => (422, "invalid-body"),
+        Error::InvalidJson { .. } => (422, "invalid-body"),
         Error::Refused(_) => (422, "refused"),
         Error::TooManyLogins => (429, "too-many-failures"),
         Error::Internal(_) => (500, "internal"),
         Error::Other { .. } => (500, "other"),
         Error::Storage { .. } => (500, "storage"),
-        Error::UserCode(_) => (500, "user-code"),
+        Error::UserCode(_) | Error::Panicked { .. } => (500, "user-code"),
         Error::Protocol(_) => (502, "protocol"),
         Error::Overloaded { .. } => (503, "overloaded"),
         Error::Unavailable(_) => (503, "unavailable"),

@@ -17,6 +17,9 @@
 extern crate self as bonsaidb_local;
 
 #[cfg(feature = "async")]
+#[doc(hidden)] // for servers
+pub mod accounts;
+#[cfg(feature = "async")]
 mod asynchronous;
 #[cfg(feature = "backup")]
 mod backup;
@@ -43,6 +46,8 @@ mod folder;
 mod host;
 #[cfg(feature = "encryption")]
 mod key_rotation;
+#[cfg(feature = "password-hashing")]
+mod limiter;
 #[doc(hidden)]
 pub mod node_support;
 #[cfg(feature = "password-hashing")]
@@ -103,6 +108,9 @@ pub mod vfs {
     pub use bonsaidb_store::{DATA_FILE, DiskFolder, Folder, OpenMode, platform};
 }
 pub use database::{Database, DatabaseNonBlocking, Subscriber};
+#[cfg(feature = "password-hashing")]
+#[doc(hidden)] // for servers
+pub use limiter::Limiter;
 #[cfg(feature = "async")]
 #[doc(hidden)] // for servers
 pub use offload::{CpuMeter, run_blocking, with_cpu_meter};
@@ -110,13 +118,13 @@ pub use offload::{CpuMeter, run_blocking, with_cpu_meter};
 #[doc(hidden)] // for servers
 pub use service::{Commit, Inline};
 
+#[cfg(feature = "async")]
+#[doc(hidden)]
+pub use auth::staff::staff_async;
 #[doc(hidden)]
 pub use auth::staff::{END_USER_IDS, end_users_resource_name, list_end_users_action};
 #[doc(hidden)]
 pub use auth::{Proof, references::delete_with_references};
-#[cfg(feature = "async")]
-#[doc(hidden)]
-pub use auth::{references::delete_with_references_async, staff::staff_async};
 pub use storage::{Storage, StorageNonBlocking};
 pub use storage_id::StorageId;
 pub use unreadable::UnreadableDocument;

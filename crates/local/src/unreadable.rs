@@ -6,11 +6,12 @@ use std::fmt::{self, Display};
 use bonsaidb_core::connection::HasSession;
 use bonsaidb_core::document::Header;
 use bonsaidb_core::internal::request::{Needs, Resource};
+use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::permissions::bonsai::{DatabaseAction, DocumentAction};
 use bonsaidb_core::schema::ViewName;
-use bonsaidb_engine::{json, sort};
+use bonsaidb_core::serialization::Value;
+use bonsaidb_engine::sort;
 use bonsaidb_store::Snapshot;
-use serde_json::Value;
 
 use crate::description::Description;
 use crate::{Database, DatabaseNonBlocking, Error, Result, Storage};
@@ -33,7 +34,7 @@ impl Display for UnreadableDocument {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "document {} of collection `{}` is left out by view `{}`: {}",
+            "document {:#} of collection `{}` is left out by view `{}`: {}",
             self.id, self.view.collection, self.view, self.reason
         )
     }
@@ -63,7 +64,7 @@ pub fn unreadable_documents(
             let skipped = skipped.into_iter();
             documents.extend(skipped.map(|(header, reason)| UnreadableDocument {
                 view: view.name().clone(),
-                id: json::from_id(key.as_ref(), &header.id),
+                id: KeyLayout::decode_or_bytes(key.as_ref(), &header.id),
                 header,
                 reason,
             }));

@@ -210,7 +210,9 @@ fn a_view_over_damaged_documents<const VIEW: u8>() {
     };
     let left_out = || {
         let documents = db.unreadable_documents().unwrap();
-        let ids = documents.iter().map(|one| one.id.as_u64().unwrap());
+        let ids = documents
+            .iter()
+            .map(|one| one.id.deserialize_as::<u64>().unwrap());
         ids.collect::<Vec<_>>()
     };
     assert_eq!(keys(), whole());

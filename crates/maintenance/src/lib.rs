@@ -3,12 +3,13 @@
 //!
 //! - [`IncrementalBackups`]: incremental backups, and point-in-time restore.
 //! - [`recover_database`]: salvages the readable data of a damaged database.
-//! - [`inspect`]: reads a database without the application's types.
+//! - `inspect`, with the feature `json`: reads a database without the application's types.
 //!
 //! All calls block. Full backups and the integrity check are methods of [`bonsaidb_local::Storage`].
 
 mod command;
 mod incremental;
+#[cfg(feature = "json")]
 pub mod inspect;
 mod recovery;
 

@@ -150,17 +150,24 @@ impl Serialize for Value {
     }
 }
 
+/// The alternate form, `{:#}`, quotes texts and gives each float a fraction or an exponent.
 impl Display for Value {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let comma = |index| if index == 0 { "" } else { ", " };
         match self {
             Self::None => f.write_str("None"),
             Self::Unit => f.write_str("()"),
-            Self::Some(inner) => write!(f, "Some({inner})"),
+            Self::Some(inner) => {
+                f.write_str("Some(")?;
+                inner.fmt(f)?;
+                f.write_str(")")
+            }
             Self::Bool(value) => value.fmt(f),
             Self::Unsigned(number) => number.fmt(f),
             Self::Negative(number) => number.fmt(f),
+            Self::Float(number) if f.alternate() => write!(f, "{number:?}"),
             Self::Float(number) => number.fmt(f),
+            Self::Text(text) if f.alternate() => write!(f, "{text:?}"),
             Self::Text(text) => f.write_str(text),
             Self::Bytes(bytes) => {
                 f.write_str("0x")?;
@@ -169,14 +176,18 @@ impl Display for Value {
             Self::List(elements) => {
                 f.write_str("[")?;
                 for (index, element) in elements.iter().enumerate() {
-                    write!(f, "{}{element}", comma(index))?;
+                    f.write_str(comma(index))?;
+                    element.fmt(f)?;
                 }
                 f.write_str("]")
             }
             Self::Map(entries) => {
                 f.write_str("{")?;
                 for (index, (key, value)) in entries.iter().enumerate() {
-                    write!(f, "{}{key}: {value}", comma(index))?;
+                    f.write_str(comma(index))?;
+                    key.fmt(f)?;
+                    f.write_str(": ")?;
+                    value.fmt(f)?;
                 }
                 f.write_str("}")
             }

@@ -10,11 +10,10 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use bonsaidb_core::connection::{HasSession, Session};
 use bonsaidb_core::permissions::bonsai::{BonsaiAction, ServerAction, bonsaidb_resource_name};
 use bonsaidb_engine::sync::lock;
-use bonsaidb_local::AsyncStorage;
+use bonsaidb_local::{AsyncStorage, Limiter};
 use bonsaidb_wire::Secret;
 use tokio::sync::mpsc;
 
-use crate::login_limiter::{for_address, rate_limit_address};
 use crate::{Error, Result};
 
 /// The capacity of a client's queue of API responses.
@@ -61,7 +60,7 @@ impl Client {
             address,
             transport,
             is_connected: AtomicBool::new(true),
-            anonymous: for_address(anonymous, rate_limit_address(address)),
+            anonymous: anonymous.for_address(Limiter::address_of(address)),
             has_permissions: OnceLock::new(),
             sessions: Mutex::default(),
             last_session: AtomicU64::new(0),

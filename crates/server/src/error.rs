@@ -53,24 +53,15 @@ pub enum Error {
     /// The private key cannot sign, or is that of another certificate.
     #[error("the private key cannot sign for the certificate")]
     TlsSigningError,
+    /// A listener was started after the shutdown had begun.
+    #[error("the server was shut down, and cannot listen any more")]
+    ShutDown,
 }
-
-const SHUT_DOWN: &str = "the server was shut down, and cannot listen any more";
 
 impl Error {
     /// Returns a configuration error, with the origin that BonsaiDb 0.5 documents.
     pub(crate) fn configuration(text: impl std::fmt::Display) -> Self {
         Self::Core(core::Error::other("bonsaidb-server config", text))
-    }
-
-    /// The refusal of a listener that starts after the shutdown has begun.
-    pub(crate) fn shut_down() -> Self {
-        Self::configuration(SHUT_DOWN)
-    }
-
-    #[cfg(feature = "cli")]
-    pub(crate) fn is_shut_down(&self) -> bool {
-        matches!(self, Self::Core(core::Error::Other { error, .. }) if error == SHUT_DOWN)
     }
 
     pub(crate) fn quic(error: impl std::fmt::Display) -> Self {

@@ -16,13 +16,12 @@ use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::connection::{HasSession, Session};
 use bonsaidb_core::internal::boxed;
 use bonsaidb_core::internal::support::opaque::Opaque;
-use bonsaidb_local::AsyncStorage;
+use bonsaidb_local::{AsyncStorage, Limiter};
 use bonsaidb_wire::Fault;
 
 use crate::client::Client;
 use crate::format::Format;
 use crate::gateway::Gateway;
-use crate::login_limiter::rate_limit_address;
 use crate::quota::{Meter, Principal};
 use crate::shutdown::Shutdown;
 use crate::state::{Options, ServerState};
@@ -210,7 +209,7 @@ impl ServerHandle {
         let name = call.name.clone();
         // The handler runs in a task of its own, which the meter of the request does not see.
         let principal = match call.storage.session().and_then(Session::identity) {
-            None => Principal::Address(rate_limit_address(*call.client.address())),
+            None => Principal::Address(Limiter::address_of(*call.client.address())),
             identity => Principal::of(identity),
         };
         let quota = self.state.quotas.of(principal);

@@ -37,7 +37,6 @@ mod half_open;
 mod handle;
 mod hosted;
 mod listen;
-mod login_limiter;
 #[doc(hidden)]
 mod metrics;
 mod pinned_file;
@@ -99,7 +98,6 @@ pub mod internal {
     pub use crate::hosted::HOSTED;
     #[cfg(all(feature = "hyper", feature = "websockets"))]
     pub use crate::listen::upgrade::upgrade;
-    pub use crate::login_limiter::rate_limit_address;
     pub use crate::metrics::{Metrics, Outcome, Protocol, SlowRequest};
     pub use crate::quota::{ConnectionPermit, MemoryPermit, Meter, Principal, Quota, Unsent};
     pub use crate::service::{AnyTcpService, BoxedStream};

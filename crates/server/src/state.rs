@@ -16,7 +16,6 @@ use crate::certificates::Certificates;
 use crate::cluster::{Cluster, Selector};
 use crate::detached::VolatileResults;
 use crate::hosted::{HOSTED, Hosted};
-use crate::login_limiter::LoginLimiter;
 use crate::metrics::Metrics;
 use crate::quota::Quotas;
 use crate::registry::{Clients, UnprivilegedConnections};
@@ -63,7 +62,6 @@ pub struct ServerState {
     pub(crate) clients: Clients,
     pub unprivileged: UnprivilegedConnections,
     pub sessions: SessionStore,
-    pub login_limiter: LoginLimiter,
     pub(crate) idempotency: VolatileResults,
     pub quotas: Quotas,
     pub metrics: Arc<Metrics>,
@@ -148,7 +146,6 @@ impl ServerState {
             clients: Clients::default(),
             unprivileged: UnprivilegedConnections::default(),
             sessions,
-            login_limiter: LoginLimiter::default(),
             idempotency: VolatileResults::default(),
             quotas: Quotas::new(options.request_workers.max(1), cores),
             metrics: Arc::default(),
@@ -257,7 +254,7 @@ impl ServerState {
     /// Fails if the server was shut down.
     pub(crate) fn check_serving(&self) -> Result<()> {
         if self.shutdown.has_begun() {
-            return Err(Error::shut_down());
+            return Err(Error::ShutDown);
         }
         Ok(())
     }

@@ -7,15 +7,15 @@
 //! 2. A partial result equals the result for no mappings, and changes the total. Its shard may have become empty, and
 //!    that result need not be an identity.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use bonsaidb_core::Result;
 use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::schema::view::map::MappedSerializedValue;
 use bonsaidb_core::schema::{Schematic, ViewName, view};
-use bonsaidb_engine::json;
+use bonsaidb_core::serialization::Value;
 use bonsaidb_engine::user_code;
-use serde_json::Value;
 
 /// A partial result, and the first key that it covers.
 pub(crate) type Partial = MappedSerializedValue;
@@ -64,7 +64,7 @@ impl Reducer {
         }
         let commutes = are_equal(&value, &self.rereduce([other, one]).ok()?);
         // Swapping equal lists shows nothing.
-        let [whole, one, other] = [&value, &one.value, &other.value].map(|bytes| json(bytes));
+        let [whole, one, other] = [&value, &one.value, &other.value].map(|bytes| decode(bytes));
         (commutes && !has_concatenation(&whole, &one, &other)).then_some(value)
     }
 
@@ -88,40 +88,58 @@ impl Reducer {
 
 /// Compares two results, ignoring the order of map entries.
 fn are_equal(one: &[u8], other: &[u8]) -> bool {
-    one == other || json(one) == json(other)
+    one == other || decode(one) == decode(other)
 }
 
 /// The value of a result, with the entries of all maps sorted.
-fn json(bytes: &[u8]) -> Value {
+fn decode(bytes: &[u8]) -> Value {
     fn sort_maps(value: &mut Value) {
         match value {
-            Value::Array(items) => items.iter_mut().for_each(sort_maps),
-            Value::Object(fields) => fields.values_mut().for_each(sort_maps),
+            Value::List(items) => items.iter_mut().for_each(sort_maps),
+            Value::Map(entries) => {
+                for (_, value) in &mut *entries {
+                    sort_maps(value);
+                }
+                entries.sort_by_cached_key(|(key, _)| format!("{key:#}"));
+            }
             _ => {}
         }
-        if let Some(Value::Array(entries)) = value.get_mut("$map") {
-            entries.sort_by_cached_key(|entry| entry[0].to_string());
-        }
     }
-    let mut value = json::from_pot(bytes).unwrap_or_else(|| json::bytes(bytes));
+    let mut value = Value::from_slice(bytes).unwrap_or_else(|_| bytes.to_vec().into());
     sort_maps(&mut value);
     value
 }
 
-/// Whether a list or a text in `whole` is that of `one`, followed by that of `other`.
+/// Whether a list, a text or bytes in `whole` are those of `one`, followed by those of `other`.
 fn has_concatenation(whole: &Value, one: &Value, other: &Value) -> bool {
+    fn is_joined<T: PartialEq>(whole: &[T], one: &[T], other: &[T]) -> bool {
+        !one.is_empty() && !other.is_empty() && whole.strip_prefix(one) == Some(other)
+    }
     match (whole, one, other) {
-        (Value::String(whole), Value::String(one), Value::String(other)) => {
-            !one.is_empty() && !other.is_empty() && whole.strip_prefix(one) == Some(other)
+        (Value::Text(whole), Value::Text(one), Value::Text(other)) => {
+            is_joined(whole.as_bytes(), one.as_bytes(), other.as_bytes())
         }
-        (Value::Array(whole), Value::Array(one), Value::Array(other)) => {
+        (Value::Bytes(whole), Value::Bytes(one), Value::Bytes(other)) => {
+            is_joined(whole, one, other)
+        }
+        (Value::List(whole), Value::List(one), Value::List(other)) => {
             let mut elements = whole.iter().zip(one).zip(other);
-            (!one.is_empty() && !other.is_empty() && whole.iter().eq(one.iter().chain(other)))
+            is_joined(whole, one, other)
                 || elements.any(|((whole, one), other)| has_concatenation(whole, one, other))
         }
-        (Value::Object(whole), ..) => whole
-            .iter()
-            .any(|(name, whole)| has_concatenation(whole, &one[name], &other[name])),
+        (Value::Map(whole), Value::Map(one), Value::Map(other)) => {
+            let [one, other] = [one, other].map(|entries| {
+                let named = entries
+                    .iter()
+                    .map(|(key, value)| (format!("{key:#}"), value));
+                named.collect::<HashMap<_, _>>()
+            });
+            whole.iter().any(|(key, whole)| {
+                let key = format!("{key:#}");
+                let parts = one.get(&key).zip(other.get(&key));
+                parts.is_some_and(|(one, other)| has_concatenation(whole, one, other))
+            })
+        }
         _ => false,
     }
 }

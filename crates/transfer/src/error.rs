@@ -4,6 +4,7 @@ use std::fmt::Display;
 use std::io;
 
 use bonsaidb_core as core;
+use bonsaidb_core::internal::error::display;
 
 use crate::report::Report;
 
@@ -31,7 +32,10 @@ pub enum Error {
     #[error("{0}")]
     Checkpoint(String),
     /// All rows are stored, some of them before the targets of their references, and this target has not come.
-    #[error("all rows are stored, but {}. Mend that, and check again with `resume`", without_advice(&core::Error::ReferenceNotFound(.0.clone())))]
+    #[error(
+        "all rows are stored, but {0}, which does not exist. Mend that, and check again with \
+         `resume`"
+    )]
     Dangling(Box<core::BrokenReference>),
     /// The progress callback has stopped the work.
     #[error("the transfer was cancelled")]
@@ -75,27 +79,21 @@ impl Error {
 
 /// Returns the error for a value that does not fit.
 pub(crate) fn invalid(reason: impl Display) -> core::Error {
-    core::Error::InvalidJson(reason.to_string())
+    core::Error::invalid_json(reason)
 }
 
 /// Returns the message of an error, without a prefix that names JSON or a request.
 pub(crate) fn reason(error: &core::Error) -> String {
     match error {
-        core::Error::InvalidJson(message) | core::Error::InvalidRequest(message) => message.clone(),
-        core::Error::DocumentConflict(..) => format!(
-            "{}: the id exists. `resume` continues an earlier import, and `existing` can skip or \
-             replace documents",
-            without_advice(error)
+        core::Error::InvalidJson { message, .. } | core::Error::InvalidRequest(message) => {
+            message.clone()
+        }
+        core::Error::DocumentConflict(collection, stored) => format!(
+            "conflict on {} (stored revision {}): the id exists. `resume` continues an earlier \
+             import, and `existing` can skip or replace documents",
+            display::Document(collection, &stored.id),
+            stored.revision.id
         ),
         error => error.to_string(),
     }
-}
-
-/// Returns a message without its advice for an ordinary write.
-fn without_advice(error: &core::Error) -> String {
-    let message = error.to_string();
-    message
-        .rsplit_once(": ")
-        .map_or(&*message, |(fact, _)| fact)
-        .to_owned()
 }

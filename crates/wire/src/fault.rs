@@ -157,7 +157,7 @@ mod tests {
             Error::Unavailable(text()),
             Error::Unsupported(text()),
             Error::InvalidRequest(text()),
-            Error::InvalidJson(text()),
+            Error::invalid_json(text()),
             Error::LimitExceeded(text()),
             Error::Expired(text()),
             Error::Protocol(text()),
@@ -183,6 +183,11 @@ mod tests {
                 retry_after: std::time::Duration::from_millis(250),
             },
             Error::refused(text(), text()),
+            Error::UnknownField(text()),
+            Error::Panicked {
+                function: text(),
+                message: text(),
+            },
         ]
     }
 

@@ -78,7 +78,7 @@ fn blank(bytes: &mut [u8]) {
 }
 
 /// Returns the length of the comment or literal that `rest` begins with, or 0.
-fn not_code(rest: &str, before: Option<char>) -> usize {
+pub(crate) fn not_code(rest: &str, before: Option<char>) -> usize {
     if rest.starts_with("//") {
         return rest.find('\n').unwrap_or(rest.len());
     }

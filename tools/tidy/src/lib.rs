@@ -6,6 +6,7 @@
 
 mod console;
 mod dependencies;
+mod error_text;
 mod imports;
 mod layers;
 mod lexer;
@@ -82,6 +83,7 @@ pub fn check(workspace: &Workspace) -> io::Result<Vec<Finding>> {
         );
     }
     findings.extend(modules::check(workspace)?);
+    findings.extend(error_text::check(workspace)?);
     findings.extend(links::check(workspace)?);
     findings.extend(console::check(workspace)?);
     findings.sort();

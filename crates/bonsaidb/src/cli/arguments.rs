@@ -148,11 +148,8 @@ impl<Cli: CommandLine> Application for Erased<Cli> {
             .erased())
     }
 
-    async fn open_storage(&mut self, only_reads: bool) -> anyhow::Result<AsyncStorage> {
-        self.0
-            .open_storage(only_reads)
-            .await
-            .map_err(cause::<Cli::Backend>)
+    async fn open_storage(&mut self, _only_reads: bool) -> anyhow::Result<AsyncStorage> {
+        Ok((*self.open_server().await?).clone())
     }
 
     async fn storage_configuration(&mut self) -> anyhow::Result<StorageConfiguration> {

@@ -52,11 +52,8 @@ use std::fmt::Debug;
 
 use anyhow::Context;
 use bonsaidb_cli::internal::{check_not_served, unwrap_backend};
-pub use bonsaidb_cli::{
-    BackupsCommand, Command as BuiltinCommand, exit_code, main, main_with, run_binary,
-};
+pub use bonsaidb_cli::{BackupsCommand, Command as BuiltinCommand, exit_code, main, run_binary};
 use bonsaidb_core::async_trait::async_trait;
-use bonsaidb_local::AsyncStorage;
 use bonsaidb_server::{Backend, CustomServer, NoBackend, ServerConfiguration};
 use clap::{Parser, Subcommand};
 
@@ -93,11 +90,6 @@ pub trait CommandLine: Sized + Send + Sync {
         CustomServer::open(configuration)
             .await
             .map_err(unwrap_backend)
-    }
-
-    /// Opens the storage for a data or storage command, which may be read-only. The default opens the server.
-    async fn open_storage(&mut self, _only_reads: bool) -> anyhow::Result<AsyncStorage> {
-        Ok((*self.open_server().await?).clone())
     }
 
     /// Returns the configuration of the server.

@@ -142,7 +142,9 @@ impl<S: Schema> App<S> {
         self.configure(|configuration| Ok(configuration.with_api::<H, A>()?))
     }
 
-    /// Changes the configuration, as in [`main_with`](crate::main_with). Several changes apply in order.
+    /// Changes the configuration, which has the folder, the schema and the default permissions. Several changes apply in order.
+    ///
+    /// `change` is called when a command needs it. It must keep the path: the command line chooses the folder.
     pub fn configure(
         mut self,
         change: impl Fn(ServerConfiguration) -> Result<ServerConfiguration> + Send + Sync + 'static,

@@ -99,7 +99,7 @@ impl Dialer {
                     });
                 }
                 Err(Error::Core(core::Error::Networking(error)))
-                    if !matches!(error, networking::Error::Connect(_)) && pause < BACKOFF.1 =>
+                    if !matches!(error, networking::Error::Rejected(_)) && pause < BACKOFF.1 =>
                 {
                     sleep(pause).await;
                     pause *= 2;

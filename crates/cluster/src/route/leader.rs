@@ -59,10 +59,10 @@ pub(super) async fn send(
 
 /// Adds to an error about a document's type that the type is the leader's. The caller would take it for this node's.
 fn attribute_to_leader(mut error: core::Error) -> core::Error {
+    let is_serialization = error.is_serialization();
     let message = match &mut error {
-        core::Error::InvalidJson(message) => message,
-        core::Error::InvalidRequest(message) if message.contains("there is no field") => message,
-        core::Error::Other { origin, error } if origin == "serialization" => error,
+        core::Error::InvalidJson { message, .. } | core::Error::UnknownField(message) => message,
+        core::Error::Other { error, .. } if is_serialization => error,
         _ => return error,
     };
     message.push_str(

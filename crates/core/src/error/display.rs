@@ -6,18 +6,6 @@ use crate::support::hex;
 use crate::value::names::CollectionName;
 use crate::value::record::DocumentId;
 
-/// The origin of an error as a prefix. The names of our own crates are omitted.
-pub struct Origin<'a>(pub &'a str);
-
-impl Display for Origin<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.0.starts_with("bonsaidb") {
-            return Ok(());
-        }
-        write!(f, "{}: ", self.0)
-    }
-}
-
 /// The id of a document: a number if it was assigned, text if it is text, a UUID if it has 16 bytes, else its bytes.
 pub struct Id<'a>(pub &'a DocumentId);
 

@@ -6,6 +6,7 @@ mod incomplete_view;
 mod insert;
 pub mod networking;
 mod newer_document;
+mod origin;
 mod refusal;
 
 use std::fmt::Display;
@@ -153,7 +154,7 @@ pub enum Error {
     #[error("{0}")]
     DiskFull(String),
     /// An error of the program's own code, or one that the API of 0.5 reports as text, such as a failed serialization.
-    #[error("{}{error}", display::Origin(origin))]
+    #[error("{}{error}", origin::Prefix(origin))]
     Other {
         /// The part that failed.
         origin: String,
@@ -197,9 +198,14 @@ pub enum Error {
     /// An argument is malformed, or does not apply to its target. The same request will fail again.
     #[error("{0}")]
     InvalidRequest(String),
-    /// JSON input is malformed, or does not match the expected type. The message names the field.
-    #[error("json: {0}")]
-    InvalidJson(String),
+    /// JSON input is malformed, or does not match the expected type.
+    #[error("json: {message}")]
+    InvalidJson {
+        /// The path of the field at fault, such as `address.zip`, if it is known.
+        field: Option<String>,
+        /// The problem. It names that field too.
+        message: String,
+    },
     /// The request exceeds a limit on size, count or duration. The message states the limit.
     #[error("limit: {0}")]
     LimitExceeded(String),
@@ -209,7 +215,7 @@ pub enum Error {
     /// A peer sent a malformed or unexpected message.
     #[error("protocol: {0}")]
     Protocol(String),
-    /// A function of the program, such as `map` or `reduce`, panicked or broke its contract.
+    /// A function of the program, such as `map` or `reduce`, broke its contract.
     #[error("{0}")]
     UserCode(String),
     /// A task panicked, or the operating system failed outside of storage I/O. The request is not at fault.
@@ -261,6 +267,17 @@ pub enum Error {
     /// A validator of the application has refused a write. Nothing was written.
     #[error("{0}")]
     Refused(Box<Refusal>),
+    /// A filter, an order or an update names a field that the type of the collection does not have.
+    #[error("{0}")]
+    UnknownField(String),
+    /// A function of the program, such as `map` or a validator, panicked.
+    #[error("{function} panicked: {message}")]
+    Panicked {
+        /// The function, and what it was called for.
+        function: String,
+        /// The message of the panic.
+        message: String,
+    },
 }
 
 /// The class of an [`Error::Storage`].
@@ -296,12 +313,19 @@ impl Error {
         unavailable => Unavailable,
         unsupported => Unsupported,
         invalid_request => InvalidRequest,
-        invalid_json => InvalidJson,
         limit_exceeded => LimitExceeded,
         expired => Expired,
         protocol => Protocol,
         user_code => UserCode,
         internal => Internal,
+    }
+
+    /// Returns [`Error::InvalidJson`] with this message, and without a field.
+    pub fn invalid_json(message: impl Display) -> Self {
+        Self::InvalidJson {
+            field: None,
+            message: message.to_string(),
+        }
     }
 
     /// Returns [`Error::Refused`], as in `Error::refused("title", "must not be empty")`. The field may be empty.
@@ -326,27 +350,6 @@ impl Error {
     #[doc(hidden)]
     pub fn no_entropy(error: impl Display) -> Self {
         Self::Internal(format!("cannot generate random numbers: {error}"))
-    }
-
-    /// A key could not be encoded or decoded. The API of 0.5 prescribes this origin and the next three.
-    pub(crate) fn key_serialization(error: impl Display) -> Self {
-        Self::other("key serialization", error)
-    }
-
-    /// Contents or a view's value could not be serialized or deserialized.
-    #[doc(hidden)]
-    pub fn serialization(error: impl Display) -> Self {
-        Self::other("serialization", error)
-    }
-
-    /// A key of a view could not be encoded or decoded.
-    pub(crate) fn view(error: impl Display) -> Self {
-        Self::other("view", error)
-    }
-
-    /// A value of the key-value store could not be converted.
-    pub(crate) fn key_value(error: impl Display) -> Self {
-        Self::other("key-value", error)
     }
 
     /// Returns whether this is [`Error::Unavailable`], so that a retry or another node may succeed.
@@ -393,7 +396,7 @@ impl Error {
             Self::Unavailable(..) => 32,
             Self::Unsupported(..) => 33,
             Self::InvalidRequest(..) => 34,
-            Self::InvalidJson(..) => 35,
+            Self::InvalidJson { .. } => 35,
             Self::LimitExceeded(..) => 36,
             Self::Expired(..) => 37,
             Self::Protocol(..) => 38,
@@ -407,6 +410,8 @@ impl Error {
             Self::NewerDocument(..) => 46,
             Self::Overloaded { .. } => 47,
             Self::Refused(..) => 48,
+            Self::UnknownField(..) => 49,
+            Self::Panicked { .. } => 50,
         }
     }
 
@@ -423,11 +428,16 @@ impl Error {
         }
     }
 
-    /// Prefixes the message of [`Error::Other`] or [`Error::UserCode`] with the thing at fault. The other variants name it already.
+    /// Prefixes the message of an error of the program's own code with the thing at fault. The other variants name it already.
     #[doc(hidden)]
     #[must_use]
     pub fn context(mut self, subject: impl FnOnce() -> String) -> Self {
-        if let Self::Other { error: message, .. } | Self::UserCode(message) = &mut self {
+        if let Self::Other { error: message, .. }
+        | Self::UserCode(message)
+        | Self::Panicked {
+            function: message, ..
+        } = &mut self
+        {
             *message = format!("{}: {message}", subject());
         }
         self

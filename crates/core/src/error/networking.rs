@@ -25,4 +25,7 @@ pub enum Error {
     /// No connection could be established: name resolution, the socket or TLS failed.
     #[error("{0}")]
     Connect(String),
+    /// The server has rejected this client, for the reason that it gives.
+    #[error("server: {0}")]
+    Rejected(String),
 }

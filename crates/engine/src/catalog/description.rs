@@ -196,9 +196,9 @@ pub fn format_ids(
     let description = Description::of_collection(snapshot, collection)
         .ok()
         .flatten();
-    let id = crate::json::from_key(description.as_ref().map(|found| &found.key), first);
+    let id = KeyLayout::decode_or_bytes(description.as_ref().map(|found| &found.key), first);
     match count {
-        1 => id.to_string(),
-        _ => format!("{id} (and {} others)", count - 1),
+        1 => format!("{id:#}"),
+        _ => format!("{id:#} (and {} others)", count - 1),
     }
 }

@@ -318,6 +318,14 @@ pub enum Error {
         kind: &'static str,
         /// The name.
         name: String,
+        /// Some of the names that exist, if the session may list them.
+        existing: Vec<String>,
+    },
+    /// A text cannot name a user, a group or a role.
+    #[error("a name must have 1 to {bytes_max} bytes, and no control characters")]
+    InvalidAccountName {
+        /// The length of the longest name.
+        bytes_max: usize,
     },
     /// An entity with this name exists already.
     #[error("there is a {kind} `{name}` already")]

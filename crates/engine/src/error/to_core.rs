@@ -36,6 +36,7 @@ fn to_core(error: &Error) -> core::Error {
         | Error::NotInBackup { .. }
         | Error::StateNotInBackups { .. }
         | Error::NameNotFound { .. }
+        | Error::InvalidAccountName { .. }
         | Error::NameTaken { .. } => return core::Error::InvalidRequest(message),
         Error::Damaged { .. }
         | Error::UnfinishedBackup

@@ -18,8 +18,8 @@ use bonsaidb_server::internal::fingerprint;
 use super::account::Account;
 use super::mail::Outbox;
 use super::policy::{check_email, mailbox};
+use super::rate_limits::Counter;
 use super::record::{ByVerifiedEmail, EndUser, Link, Record, from_now, now};
-use super::throttle::Counter;
 use super::{EndUsers, Mail, MailPurpose, enqueue};
 use crate::problem::{Problem, Result};
 use crate::tickets::random_secret;
@@ -60,8 +60,7 @@ impl EndUsers {
         else {
             return Ok(None);
         };
-        self.throttle
-            .admit(Counter::UnverifiedLogins, id, ATTEMPTS_HOURLY)?;
+        self.admit(Counter::UnverifiedLogins, id, ATTEMPTS_HOURLY)?;
         Ok(self.has_password(&account, password).await?.then_some(id))
     }
 
@@ -69,7 +68,7 @@ impl EndUsers {
     pub(crate) fn admit_mail(&self, address: Option<IpAddr>, email: &str) -> Result<()> {
         self.outbox()?;
         check_email(email)?;
-        self.throttle.admit_address(
+        self.admit_address(
             Counter::MailRequests,
             address,
             self.settings.per_address_hourly,
@@ -83,7 +82,7 @@ impl EndUsers {
             .filter(Account::accepts_links);
         let mut account =
             account.ok_or_else(|| Error::invalid_request("only end users have email addresses"))?;
-        self.throttle.admit(Counter::Claims, id, REQUESTS_HOURLY)?;
+        self.admit(Counter::Claims, id, REQUESTS_HOURLY)?;
         let record = &mut account.record.contents;
         if record.claimed_email.as_ref() != Some(&email) {
             (record.claimed_email, record.verification) = (Some(email), None);
@@ -129,8 +128,7 @@ impl EndUsers {
     /// Verifies the claimed address.
     pub(crate) async fn verify(&self, secret: &str, password: SensitiveString) -> Result<()> {
         let mut account = self.redeem(secret, MailPurpose::Verification).await?;
-        self.throttle
-            .admit(Counter::LinkUses, account.user.header.id, ATTEMPTS_HOURLY)?;
+        self.admit(Counter::LinkUses, account.user.header.id, ATTEMPTS_HOURLY)?;
         if !self.has_password(&account, password).await? {
             return Err(Error::refused("password", "is wrong").into());
         }
@@ -152,8 +150,7 @@ impl EndUsers {
     pub(crate) async fn reset(&self, secret: &str, password: SensitiveString) -> Result<()> {
         let user = self.redeem(secret, MailPurpose::PasswordReset).await?.user;
         self.check_password("password", &password, &user.contents.username)?;
-        self.throttle
-            .admit(Counter::Resets, user.header.id, ATTEMPTS_HOURLY)?;
+        self.admit(Counter::Resets, user.header.id, ATTEMPTS_HOURLY)?;
         let hash = self.hash(password).await?;
         // Hashing takes long, and the account may have changed.
         let mut account = self.redeem(secret, MailPurpose::PasswordReset).await?;
@@ -210,9 +207,9 @@ impl EndUsers {
             MailPurpose::Verification => VERIFICATIONS_HOURLY,
             MailPurpose::PasswordReset => REQUESTS_HOURLY,
         };
-        let (throttle, subject) = (&self.throttle, (purpose, mailbox(to)));
-        throttle.admit(Counter::AccountMails, (user, &subject), share)?;
-        throttle.admit(Counter::Mails, subject, MAILS_HOURLY)
+        let subject = (purpose, mailbox(to));
+        self.admit(Counter::AccountMails, (user, &subject), share)?;
+        self.admit(Counter::Mails, subject, MAILS_HOURLY)
     }
 
     /// Returns the account of a valid link, without that link. Saving the account uses it up.

@@ -9,13 +9,13 @@ mod cascade;
 mod links;
 mod mail;
 mod policy;
+mod rate_limits;
 pub mod record;
 mod recovery;
 mod settings;
 mod sign_up;
 #[cfg(feature = "smtp")]
 mod smtp;
-mod throttle;
 
 use std::collections::HashSet;
 use std::sync::{Arc, Mutex, OnceLock};
@@ -35,7 +35,6 @@ pub use self::settings::{EndUsersExt, SignUp, SignUpStep};
 pub use self::sign_up::NewUser;
 #[cfg(feature = "smtp")]
 pub use self::smtp::Smtp;
-use self::throttle::Throttle;
 use crate::lookup::Collection;
 use crate::problem::{Problem, Result};
 
@@ -54,7 +53,6 @@ pub struct EndUsers {
     database: String,
     settings: SignUp,
     outbox: OnceLock<Outbox>,
-    throttle: Throttle,
     /// The ids whose sign-up is running in this process.
     running: Mutex<HashSet<u64>>,
     hash_queue: Arc<Semaphore>,
@@ -95,7 +93,6 @@ impl EndUsers {
             database: database.to_owned(),
             settings,
             outbox: OnceLock::new(),
-            throttle: Throttle::default(),
             running: Mutex::default(),
             hash_queue: Semaphore::new(QUEUE_MAX).into(),
             mail_queue: Semaphore::new(QUEUE_MAX).into(),

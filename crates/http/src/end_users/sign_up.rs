@@ -32,8 +32,8 @@ use tokio::sync::oneshot;
 
 use super::account::Account;
 use super::policy::{check_email, check_name, is_reserved, skeleton};
+use super::rate_limits::Counter;
 use super::record::{BySkeleton, EndUser, State, from_now, now};
-use super::throttle::Counter;
 use super::{EndUsers, SignUpStep};
 use crate::problem::{Problem, Result};
 
@@ -72,23 +72,17 @@ impl EndUsers {
         if settings.requires_verification && new.email.is_none() {
             return Err(Error::refused("email", "is required").into());
         }
-        self.throttle.admit_address(
+        self.admit_address(
             Counter::NameChecks,
             address,
             settings.per_address_hourly.saturating_mul(10),
         )?;
         let profile = self.check(&new).await?;
-        self.throttle
-            .admit_address(Counter::SignUps, address, settings.per_address_hourly)?;
-        let created = match self
-            .throttle
-            .admit(Counter::SignUps, (), settings.total_hourly)
-        {
-            Ok(()) => self.commit(new, profile).await,
-            Err(problem) => Err(problem),
-        };
+        self.admit_address(Counter::SignUps, address, settings.per_address_hourly)?;
+        self.admit(Counter::SignUps, (), settings.total_hourly)?;
+        let created = self.commit(new, profile).await;
         // A failure counts only for its address, so that it costs other visitors nothing.
-        let id = created.inspect_err(|_| self.throttle.refund(Counter::SignUps, ()))?;
+        let id = created.inspect_err(|_| self.refund(Counter::SignUps, ()))?;
         Ok((id, !settings.requires_verification))
     }
 

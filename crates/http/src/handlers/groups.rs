@@ -4,10 +4,10 @@ use bonsaidb_core::admin::{PermissionGroup, Role};
 use bonsaidb_core::connection::AsyncStorageConnection;
 use bonsaidb_core::permissions::Statement;
 use bonsaidb_core::schema::SerializedCollection;
+use bonsaidb_local::accounts::{named, roles};
 use serde::Deserialize;
 use serde_json::json;
 
-use super::named::{self, Names};
 use super::statement::{self, StatementJson};
 use super::{Query, RequestContext, Response, Result};
 
@@ -31,7 +31,6 @@ struct Group {
 /// Creates a group, or replaces its statements.
 pub async fn put(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     let statements = context.body::<Group>()?.statements.into_iter();
-    named::check(context.param(0))?;
     let group = PermissionGroup::named(context.param(0));
     let mut group = group.with_group_ids(statements.map(Statement::from));
     for resource in group
@@ -41,24 +40,23 @@ pub async fn put(context: RequestContext<'_>, _: &mut Query) -> Result<Response>
     {
         *resource = resource.clone().with_typed_id_async(context.storage).await;
     }
-    named::put(&context.storage.admin().await, group).await
+    named::put_async(group, &context.storage.admin().await).await?;
+    Ok(Response::no_content())
 }
 
 /// Deletes a group.
 pub async fn delete(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
-    named::delete::<PermissionGroup>(&context.storage.admin().await, context.param(0)).await
+    let admin = context.storage.admin().await;
+    named::delete_async::<PermissionGroup>(context.param(0), &admin).await?;
+    Ok(Response::no_content())
 }
 
 /// Lists the roles.
 pub async fn list_roles(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
-    let admin = context.storage.admin().await;
-    let roles = Role::all_async(&admin).query().await?;
-    let groups = roles.iter().flat_map(|role| role.contents.groups.clone());
-    let groups = Names::of::<PermissionGroup>(&admin, groups.collect()).await?;
-    let roles = roles.iter().map(|role| {
-        let Role { name, groups: ids } = &role.contents;
-        json!({ "name": name, "groups": groups.list(ids) })
-    });
+    let roles = roles::list_async(&context.storage.admin().await).await?;
+    let roles = roles
+        .iter()
+        .map(|(name, groups)| json!({ "name": name, "groups": groups }));
     Ok(Response::json(200, &roles.collect::<Vec<_>>())?)
 }
 
@@ -72,13 +70,15 @@ struct Membership {
 pub async fn put_role(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     let admin = context.storage.admin().await;
     let groups = context.body::<Membership>()?.groups;
-    let groups = named::ids::<PermissionGroup>(&admin, &groups).await?;
-    named::check(context.param(0))?;
+    let groups = named::ids_async::<PermissionGroup>(&groups, &admin).await?;
     let role = Role::named(context.param(0)).with_group_ids(groups);
-    named::put(&admin, role).await
+    named::put_async(role, &admin).await?;
+    Ok(Response::no_content())
 }
 
 /// Deletes a role.
 pub async fn delete_role(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
-    named::delete::<Role>(&context.storage.admin().await, context.param(0)).await
+    let admin = context.storage.admin().await;
+    named::delete_async::<Role>(context.param(0), &admin).await?;
+    Ok(Response::no_content())
 }

@@ -16,7 +16,6 @@ mod lists;
 pub mod login;
 pub mod maintenance;
 pub mod modify;
-mod named;
 mod patch;
 pub mod permissions;
 pub mod sign_up;

@@ -28,7 +28,9 @@ pub fn parse(database: &AsyncDatabase, collection: &Collection, body: &[u8]) -> 
             .update(&update)
         {
             Ok(_) => Ok(Mutation::Update(update)),
-            Err(Error::InvalidRequest(message)) => Err(Error::InvalidJson(message).into()),
+            Err(Error::InvalidRequest(message) | Error::UnknownField(message)) => {
+                Err(Error::invalid_json(message).into())
+            }
             Err(error) => Err(error.into()),
         }
     })

@@ -87,7 +87,7 @@ pub async fn apply(context: RequestContext<'_>, _: &mut Query) -> Result<Respons
 fn of_change(index: usize, problem: Problem) -> Problem {
     Problem {
         detail: format!("change {}: {}", index + 1, problem.detail),
-        ..problem
+        ..problem.at_line(index + 1)
     }
 }
 

@@ -6,8 +6,8 @@ use async_trait::async_trait;
 use bonsaidb_core::Error;
 use bonsaidb_core::admin::User;
 use bonsaidb_core::connection::{Authentication, HasSession, Identity, SensitiveString};
-use bonsaidb_local::{AsyncStorage, END_USER_IDS};
-use bonsaidb_server::internal::{BearerSession, ServerState, rate_limit_address};
+use bonsaidb_local::{AsyncStorage, END_USER_IDS, Limiter};
+use bonsaidb_server::internal::{BearerSession, ServerState};
 use hyper::header::{self, HeaderMap};
 
 use super::Http;
@@ -80,7 +80,7 @@ impl<'a> Authenticator<'a> {
             http,
             server: &http.server.state,
             caller,
-            address: rate_limit_address(caller.address(headers)),
+            address: Limiter::address_of(caller.address(headers)),
             cookie,
             is_by_ticket: bearer.is_none() && ticket.is_some(),
             session,
@@ -122,8 +122,7 @@ impl<'a> Authenticator<'a> {
             });
         }
         let password = Authentication::password(username, password)?;
-        let limiter = &self.server.login_limiter;
-        let login = limiter.authenticate(self.address, anonymous, password);
+        let login = anonymous.authenticate_client(self.address, password);
         login.await.map_err(|error| match error {
             Error::InvalidCredentials => {
                 tracing::warn!(address = ?self.address, "a login has failed");

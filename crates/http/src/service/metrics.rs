@@ -4,10 +4,8 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::SystemTime;
 
-use bonsaidb_local::AsyncStorage;
-use bonsaidb_server::internal::{
-    Meter, Outcome, Principal, Protocol, SlowRequest, rate_limit_address,
-};
+use bonsaidb_local::{AsyncStorage, Limiter};
+use bonsaidb_server::internal::{Meter, Outcome, Principal, Protocol, SlowRequest};
 use hyper::header::{self, HeaderMap, HeaderValue};
 use hyper::{Request, Response};
 
@@ -39,7 +37,7 @@ impl Http {
         let metrics = &state.metrics;
         let timer = metrics.begin(Protocol::Http, labels.operation);
         let is_login = request.uri().path().starts_with("/api/login");
-        let address = rate_limit_address(caller.address(request.headers()));
+        let address = Limiter::address_of(caller.address(request.headers()));
         let meter = Arc::<Meter>::default();
         let running = meter.begin();
         let mut response = meter.run(pin!(self.route(caller, &meter, request))).await;

@@ -1,16 +1,53 @@
-//! Access to the password hashers, for servers that store a hash in a transaction of their own.
+//! Access to the password hashers and the limiter, for servers.
 
+use std::net::IpAddr;
 use std::time::Instant;
 
-use bonsaidb_core::connection::{AsyncStorageConnection, SensitiveString};
+use bonsaidb_core::connection::{AsyncStorageConnection, Authentication, SensitiveString};
 use bonsaidb_core::schema::NamedReference;
 
 use crate::auth::login::password::set_password_async;
-use crate::passwords::Account;
+use crate::limiter::{Account, Limiter};
+use crate::passwords::PASSWORD_BYTES_MAX;
 use crate::{AsyncStorage, Error, Result};
 
 #[doc(hidden)]
 impl AsyncStorage {
+    /// Returns the limiter of the storage's clients.
+    #[must_use]
+    pub fn limiter(&self) -> &Limiter {
+        &self.storage.state.auth.passwords.limiter
+    }
+
+    /// Returns the same handle for a client at `address`, by which failed logins are counted.
+    pub fn for_address(&self, address: Option<IpAddr>) -> Self {
+        self.storage.for_address(address).into_async()
+    }
+
+    /// Authenticates a client. A password login first waits for a permit of `address`, unless that is unknown.
+    pub async fn authenticate_client(
+        &self,
+        address: Option<IpAddr>,
+        authentication: Authentication,
+    ) -> bonsaidb_core::Result<Self> {
+        let storage = self.for_address(address);
+        let is_hashed = matches!(
+            &authentication,
+            Authentication::Password { password, .. } if password.len() <= PASSWORD_BYTES_MAX
+        );
+        let Some(address) = address.filter(|_| is_hashed) else {
+            return storage.authenticate(authentication).await;
+        };
+        let permit = self.limiter().login_permits(address).acquire_owned().await;
+        // Cancelling does not release the permit early, since the login stays in the hashing queue.
+        let login = tokio::spawn(async move {
+            let _permit = permit;
+            storage.authenticate(authentication).await
+        });
+        let panicked = |_| Err(bonsaidb_core::Error::internal("the login has panicked"));
+        login.await.unwrap_or_else(panicked)
+    }
+
     /// Hashes a new password.
     pub async fn hash_password(&self, password: SensitiveString) -> Result<SensitiveString> {
         let hash = self.storage.state.auth.passwords.hash(password)?;
@@ -48,7 +85,6 @@ impl AsyncStorage {
 
     /// Ends the delay that failed logins have caused for a user.
     pub fn forget_failed_logins(&self, user: u64) {
-        let passwords = &self.storage.state.auth.passwords;
-        passwords.attempts.reset(Account::User(user));
+        self.limiter().reset(Account::User(user));
     }
 }

@@ -6,10 +6,10 @@ use std::io::Write;
 
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::internal::catalog::versions;
+use bonsaidb_core::internal::value::json;
 use bonsaidb_core::keyvalue::{Numeric, Value as KeyValue};
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::transaction::{ChangedKey, Changes};
-use bonsaidb_engine::json;
 use bonsaidb_engine::tables::{read_row, table_name};
 use bonsaidb_store::{Scope, Snapshot};
 use serde_json::{Value, json};
@@ -81,13 +81,13 @@ impl Storage {
 }
 
 fn contents(bytes: &[u8]) -> Value {
-    json::from_pot(bytes).unwrap_or_else(|| json::bytes(bytes))
+    json::to_tree(&json::decode(bytes))
 }
 
 fn document(snapshot: &Snapshot, collection: &CollectionName, id: &DocumentId) -> Result<Value> {
     let layout = Description::of_collection(snapshot, collection)?.map(|described| described.key);
     let mut line =
-        json!({ "collection": collection.to_string(), "id": json::from_id(layout.as_ref(), id) });
+        json!({ "collection": collection.to_string(), "id": json::id_json(layout.as_ref(), id) });
     if let Some(stored) = read_row(snapshot, &table_name(collection), id)? {
         let packing = Packing::for_reading(snapshot, collection);
         let document = packed::document(snapshot, &packing, &stored, id.clone())?;

@@ -63,9 +63,8 @@ impl Storage {
     pub const PASSWORD_BYTES_MAX: usize = crate::passwords::PASSWORD_BYTES_MAX;
 
     /// Returns the same handle for a client at `address`, by which failed logins are counted. Sessions that it begins keep the address.
-    #[doc(hidden)] // for servers
-    #[cfg(feature = "password-hashing")]
-    pub fn for_address(&self, address: Option<std::net::IpAddr>) -> Self {
+    #[cfg(all(feature = "async", feature = "password-hashing"))]
+    pub(crate) fn for_address(&self, address: Option<std::net::IpAddr>) -> Self {
         Self {
             client_address: address,
             ..self.clone()

@@ -131,7 +131,9 @@ fn numbers<const POLICY: u8>(db: &Database) -> Vec<u64> {
 /// Returns the ids of the documents that views skip.
 fn skipped(db: &Database) -> Vec<u64> {
     let documents = db.unreadable_documents().unwrap();
-    let ids = documents.iter().map(|document| document.id.as_u64());
+    let ids = documents
+        .iter()
+        .map(|document| document.id.deserialize_as::<u64>().ok());
     ids.map(Option::unwrap).collect()
 }
 

@@ -44,6 +44,8 @@ use bonsaidb_core::connection::HasSession;
 use bonsaidb_core::document::{DocumentId, Header};
 use bonsaidb_core::internal::catalog::versions;
 use bonsaidb_core::internal::request::{Needs, Resource};
+use bonsaidb_core::internal::value::json::to_tree;
+pub use bonsaidb_core::internal::value::json::{id_json, key_json};
 use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::permissions::bonsai::{
     DatabaseAction, DocumentAction, ServerAction, ViewAction,
@@ -51,12 +53,12 @@ use bonsaidb_core::permissions::bonsai::{
 use bonsaidb_core::schema::reductions::Shape;
 use bonsaidb_core::schema::view::ViewUpdatePolicy;
 use bonsaidb_core::schema::{CollectionName, SchemaName, ViewName};
+use bonsaidb_core::serialization::Value as Stored;
 use bonsaidb_engine::catalog::description::Description;
 use bonsaidb_engine::documents::{Packing, packed};
-pub use bonsaidb_engine::json::{from_id as id_json, from_key as key_json};
 use bonsaidb_engine::tables::{stored_collections, table_name};
 use bonsaidb_engine::views::{StoredView, stored_views};
-use bonsaidb_engine::{json, stored_indexes, stored_schema};
+use bonsaidb_engine::{stored_indexes, stored_schema};
 use bonsaidb_local::internal;
 use bonsaidb_local::{Error, Storage, UnreadableDocument};
 use bonsaidb_store::{Direction, Read, Scope, Snapshot};
@@ -140,21 +142,45 @@ pub enum Contents {
 impl Contents {
     /// Decodes a value, or document contents without their version prefix.
     pub fn read(bytes: &[u8]) -> Self {
-        json::from_pot(bytes).map_or_else(|| Self::Other(bytes.to_vec()), Self::Pot)
+        Stored::from_slice(bytes).map_or_else(
+            |_| Self::Other(bytes.to_vec()),
+            |value| Self::Pot(to_tree(&value)),
+        )
     }
 
     /// Returns the contents as JSON; bytes of another format are `{"$bytes": ...}`.
     pub fn json(&self) -> Value {
         match self {
             Self::Pot(value) => value.clone(),
-            Self::Other(bytes) => json::bytes(bytes),
+            Self::Other(bytes) => to_tree(&Stored::Bytes(bytes.clone())),
         }
     }
 
     /// Returns the value of a view as JSON: for a reduction its result, such as the mean of an average.
     pub fn result_json(&self, shape: &Shape) -> Value {
-        json::result(shape, self.json())
+        result(shape, self.json())
     }
+}
+
+/// Converts the state of a reduction to its result. A state of another shape is returned unchanged.
+fn result(shape: &Shape, state: Value) -> Value {
+    let found = match (shape, state.as_array().map(Vec::as_slice)) {
+        (Shape::FloatSum, Some([value, _])) | (Shape::Choice, Some([value])) => Some(value.clone()),
+        (Shape::Average, Some([sum, count])) => match (sum[0].as_f64(), count.as_f64()) {
+            (Some(sum), Some(count)) => Some((sum / count).into()), // `null` without values
+            _ => sum.get(0).cloned(),
+        },
+        (Shape::Tuple(shapes), Some(states)) if shapes.len() == states.len() => {
+            let results = shapes.iter().zip(states);
+            Some(
+                results
+                    .map(|(shape, state)| result(shape, state.clone()))
+                    .collect(),
+            )
+        }
+        _ => None,
+    };
+    found.unwrap_or(state)
 }
 
 impl Inspection {

@@ -120,7 +120,7 @@ impl<B: Backend> Serve<B> {
         server.state().check_serving()?;
         match command.run(&server, Arc::new(service)).await {
             // The shutdown began before all listeners had started.
-            Err(error) if error.is_shut_down() => Ok(close_control_socket(&server).await?),
+            Err(crate::Error::ShutDown) => Ok(close_control_socket(&server).await?),
             ended => Ok(ended?),
         }
     }

@@ -12,7 +12,7 @@ use bonsaidb_core::internal::request::{Needs, Response, StorageRequest};
 use bonsaidb_core::internal::typed::handle::AsyncStorageHandle;
 use bonsaidb_core::pubsub::{AsyncPubSub, Receiver, Subscriber};
 use bonsaidb_core::{Error, Result};
-use bonsaidb_local::AsyncStorage;
+use bonsaidb_local::{AsyncStorage, Limiter};
 use bonsaidb_wire::{Control, Envelope, Fault, Login, NewSession, Secret, encode};
 
 use super::channel::{Messages, Reply};
@@ -20,7 +20,6 @@ use super::{Connection, limits};
 use crate::format::Format;
 use crate::handle::ApiCall;
 use crate::hosted::HOSTED;
-use crate::login_limiter::{for_address, rate_limit_address};
 
 impl Connection {
     pub(super) async fn serve_control(
@@ -107,17 +106,15 @@ impl Connection {
         };
         limits::check_handles(self.client.sessions().len(), "sessions")?;
         let (store, node) = (&self.server.state.sessions, self.server.state.node_id());
-        let address = rate_limit_address(*self.client.address());
+        let address = Limiter::address_of(*self.client.address());
         let (storage, secret) = match login {
             Login::AssumeIdentity(identity) => (storage.assumed(identity).await?, None),
             Login::Authenticate(credentials) => {
                 if matches!(credentials, Authentication::Password { .. }) {
                     self.require_confidential()?;
                 }
-
-                let limiter = &self.server.state.login_limiter;
                 (
-                    limiter.authenticate(address, storage, credentials).await?,
+                    storage.authenticate_client(address, credentials).await?,
                     None,
                 )
             }
@@ -140,7 +137,7 @@ impl Connection {
             let mut sessions = self.client.sessions();
             // Concurrent logins may all have passed the first check.
             limits::check_handles(sessions.len(), "sessions")?;
-            sessions.insert(number, (for_address(&storage, address), secret));
+            sessions.insert(number, (storage.for_address(address), secret));
         }
         if session.identity().is_some() {
             self.server

@@ -20,7 +20,7 @@ use std::time::Duration;
 
 use bonsaidb_core::internal::boxed;
 use bonsaidb_engine::sync::lock;
-use bonsaidb_local::Subscriber;
+use bonsaidb_local::{Limiter, Subscriber};
 use bonsaidb_wire::{Connection as WireConnection, Driver, Event, Identity, Limits, Side};
 use tokio::sync::Notify;
 use tokio::task::AbortHandle;
@@ -31,7 +31,6 @@ use self::quota::ConnectionQuota;
 use crate::Transport;
 use crate::client::Client;
 use crate::handle::ServerHandle;
-use crate::login_limiter::rate_limit_address;
 use crate::metrics::Protocol;
 use crate::service::ByteStream;
 
@@ -89,7 +88,7 @@ pub(crate) async fn serve(
         ..Limits::new(Side::Server)
     };
     let client = server.new_client(address, transport);
-    let quota = Arc::new(ConnectionQuota::new(state, rate_limit_address(address)));
+    let quota = Arc::new(ConnectionQuota::new(state, Limiter::address_of(address)));
     let connection = Arc::new(Connection {
         number: LAST.fetch_add(1, Ordering::Relaxed) + 1,
         server: server.for_connection(),

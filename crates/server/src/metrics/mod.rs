@@ -95,6 +95,7 @@ impl Outcome {
             | Error::Internal(_)
             | Error::Networking(_)
             | Error::Other { .. }
+            | Error::Panicked { .. }
             | Error::Storage { .. }
             | Error::Unavailable(_)
             | Error::UserCode(_) => Self::Failed,

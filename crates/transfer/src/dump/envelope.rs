@@ -260,11 +260,8 @@ impl EnvelopeWriter {
 
     /// Returns the JSON of an id.
     pub fn id(&self, id: &DocumentId) -> Result<String> {
-        let mut value = self
-            .layout
-            .decode(id)
-            .unwrap_or_else(|_| id.to_vec().into());
-        quote_large_integers(&mut value);
+        let mut value = KeyLayout::decode_or_bytes(Some(&self.layout), id);
+        json::quote_large_integers(&mut value);
         let text = json::value_to_string(&value)?;
         // To an import, `null` means that the document has no id.
         let is_exact = text != "null"
@@ -275,21 +272,5 @@ impl EnvelopeWriter {
         } else {
             format!(r#"{{"$key":"{}"}}"#, hex::encode(id))
         })
-    }
-}
-
-/// Turns the integers that JavaScript would round into strings.
-fn quote_large_integers(value: &mut Value) {
-    const EXACT_MAX: u128 = 1 << 53;
-    match value {
-        Value::Unsigned(number) if *number > EXACT_MAX => *value = number.to_string().into(),
-        Value::Negative(number) if number.unsigned_abs() > EXACT_MAX => {
-            *value = number.to_string().into();
-        }
-        Value::List(parts) => parts.iter_mut().for_each(quote_large_integers),
-        Value::Map(fields) => fields
-            .iter_mut()
-            .for_each(|(_, part)| quote_large_integers(part)),
-        _ => {}
     }
 }

@@ -312,6 +312,7 @@ impl Committer<'_> {
             Error::InvalidDocument { .. }
             | Error::DocumentPush(..)
             | Error::LimitExceeded(_)
+            | Error::Panicked { .. }
             | Error::UserCode(_) => None,
             _ => return None,
         };

@@ -11,7 +11,13 @@ const MESSAGE_MAX: usize = 1_000;
 /// Returns the error "the field `path` `problem`".
 #[cold]
 pub(super) fn refused(path: &[Segment], problem: &dyn Display) -> Error {
-    invalid(&format!("the field `{}` {problem}", DisplayPath(path)))
+    Error::InvalidRequest(of_field(path, problem))
+}
+
+/// Returns the message "the field `path` `problem`".
+#[cold]
+pub(super) fn of_field(path: &[Segment], problem: &dyn Display) -> String {
+    truncated(&format!("the field `{}` {problem}", DisplayPath(path)))
 }
 
 #[cold]
@@ -28,7 +34,7 @@ pub(super) fn unknown_field(segment: &Segment, known: &[&str]) -> Error {
             known.join("`, `")
         );
     }
-    invalid(&message)
+    Error::UnknownField(truncated(&message))
 }
 
 /// Returns the error for a part of a type that does not tell which parts it has.
@@ -42,8 +48,8 @@ pub(super) fn uncheckable(path: &[Segment]) -> Error {
     ))
 }
 
-fn invalid(message: &str) -> Error {
-    Error::InvalidRequest(message.chars().take(MESSAGE_MAX).collect())
+fn truncated(message: &str) -> String {
+    message.chars().take(MESSAGE_MAX).collect()
 }
 
 /// Returns the number of bytes to insert and delete, ignoring case. Two swapped letters then count as much as one wrong letter.

@@ -159,7 +159,7 @@ impl Evaluator {
     ///
     /// # Errors
     ///
-    /// [`Error::InvalidRequest`] for an unknown field, or a test or constant that does not fit its field. [`Error::LimitExceeded`].
+    /// [`Error::UnknownField`]. [`Error::InvalidRequest`] for a test or constant that does not fit its field. [`Error::LimitExceeded`].
     /// [`Error::Unsupported`] for the equality of a decimal, or a time with an offset, inside of a type that is no key, and for a
     /// field that serde hides, as in an untagged enum without [`Fields`](crate::field::Fields).
     pub fn predicate(&self, filter: &Filter) -> Result<Predicate> {
@@ -172,7 +172,7 @@ impl Evaluator {
     ///
     /// # Errors
     ///
-    /// [`Error::InvalidRequest`] for an unknown field. [`Error::LimitExceeded`].
+    /// [`Error::UnknownField`], [`Error::LimitExceeded`].
     pub fn column(&self, path: &[Segment]) -> Result<Column> {
         let binder = Binder::new(&self.source);
         binder.column(&binder.root(), path)

@@ -109,6 +109,7 @@ impl Updater {
             .map(|contents| (contents, budget.steps))
             .map_err(|error| match error {
                 Error::InvalidRequest(text) => Error::InvalidRequest(format!("{name}: {text}")),
+                Error::UnknownField(text) => Error::UnknownField(format!("{name}: {text}")),
                 Error::LimitExceeded(text) => Error::LimitExceeded(format!("{name}: {text}")),
                 error => error.context(|| name.to_string()),
             })
@@ -253,7 +254,10 @@ impl FieldEdit {
                 let unknown =
                     super::dropped::unknown_name(self.codec, &value, &self.codec.write(location)?);
                 unknown.map_or(Ok(()), |name| {
-                    Err(failed(&format_args!("there is no field `{name}`")))
+                    let problem = format!("cannot be updated: there is no field `{name}`");
+                    Err(Error::UnknownField(super::errors::of_field(
+                        &self.path, &problem,
+                    )))
                 })
             }
             Ok(()) => Ok(()),

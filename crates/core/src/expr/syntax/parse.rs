@@ -47,6 +47,13 @@ fn found(rest: &str) -> String {
 }
 
 impl ParseError {
+    /// Returns the message for a text that need not be a filter, such as a list of fields.
+    #[must_use]
+    pub fn in_any_text(&self) -> String {
+        let (expected, column, found) = (self.expected, self.column, found(&self.rest));
+        format!("expected {expected} at column {column}, {found}")
+    }
+
     pub(super) fn new(text: &str, offset: usize, expected: &'static str) -> Self {
         let (before, rest) = text.split_at(offset);
         Self {

@@ -41,7 +41,8 @@ impl<C: Collection + 'static> Findable for C {}
 ///
 /// Every method that runs the query can fail with:
 ///
-/// - [`Error::InvalidRequest`](crate::Error::InvalidRequest) for an unknown field, a constant of another type, the token of another
+/// - [`Error::UnknownField`](crate::Error::UnknownField) for a field that the type does not have.
+/// - [`Error::InvalidRequest`](crate::Error::InvalidRequest) for a constant of another type, the token of another
 ///   query, or a scan despite [`require_index`](Self::require_index);
 /// - [`Error::Expired`](crate::Error::Expired) for a token from a state that the database has lost;
 /// - [`Error::LimitExceeded`](crate::Error::LimitExceeded) beyond the [scan budget](Self::scan_budget), or for too many groups;

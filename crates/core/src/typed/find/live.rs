@@ -136,7 +136,5 @@ impl State {
 }
 
 fn is_transient(error: &Error) -> bool {
-    // A client reports a WebSocket that does not open as BonsaiDb 0.5 did.
-    let is_of_client = matches!(error, Error::Other { origin, .. } if origin == "bonsaidb-client");
-    is_of_client || matches!(error, Error::Networking(_) | Error::Unavailable(_))
+    error.is_of_client() || matches!(error, Error::Networking(_) | Error::Unavailable(_))
 }

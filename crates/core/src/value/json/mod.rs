@@ -18,6 +18,7 @@ mod read;
 mod slot;
 mod spans;
 mod unknown_fields;
+mod untyped;
 
 #[cfg(test)]
 mod tests;
@@ -36,7 +37,10 @@ use self::patch::Absent;
 use self::read::{Mode, Reading, format_path};
 pub(crate) use self::slot::{Slot, Writable};
 use self::spans::Spans;
-use self::write::Writer;
+pub use self::untyped::{
+    decode, id_json, key_json, quote_large_integers, to_tree, value_to_string, write_portable,
+};
+use self::write::{Style, Writer};
 use crate::{Error, Result};
 
 const LOSSY_FORM: &str = "a field cannot hold its `$number` or `$some`: to store that object \
@@ -96,23 +100,10 @@ pub(crate) fn write_erased(
     };
     if ambiguous > 0 && !comes_back(&json[start..]) {
         json.truncate(start);
-        let mut writer = Writer::new(json).exact();
+        let mut writer = Writer::new(json).with_style(Style::Exact);
         value.write(&mut writer).map_err(invalid)?;
     }
     Ok(())
-}
-
-/// Returns the JSON of a value whose type is unknown. Bytes, and keys that are no text, get their forms.
-///
-/// # Errors
-///
-/// The errors of [`write()`].
-pub fn value_to_string(value: &crate::value::serialization::Value) -> Result<String> {
-    let mut json = Vec::new();
-    value
-        .serialize(&mut Writer::new(&mut json).exact())
-        .map_err(invalid)?;
-    String::from_utf8(json).map_err(invalid)
 }
 
 /// Reads a value, with its forms.
@@ -199,7 +190,7 @@ pub(crate) fn patch_erased(value: &dyn Writable, patch: &[u8], slot: &mut dyn Sl
         unknown = probed.ok().and_then(|(unknown, _)| unknown);
     }
     match unknown {
-        Some(field) => Err(invalid(format_args!("{field}: there is no such field"))),
+        Some(field) => Err(invalid_field(field, "there is no such field")),
         None => Ok(()),
     }
 }
@@ -249,4 +240,11 @@ fn rewrite(slot: &dyn Slot) -> Option<Rewritten> {
 
 fn invalid(error: impl Display) -> Error {
     Error::invalid_json(error)
+}
+
+fn invalid_field(path: String, problem: impl Display) -> Error {
+    Error::InvalidJson {
+        message: format!("{path}: {problem}"),
+        field: Some(path),
+    }
 }

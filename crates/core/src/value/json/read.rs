@@ -78,9 +78,9 @@ impl<'de> Reading<'de> {
 
     /// Adds the path to an error of the deserializer.
     pub fn explain(&self, error: &Error) -> crate::Error {
-        match &*format_path(&self.path.borrow()) {
-            "" => super::invalid(error),
-            path => super::invalid(format_args!("{path}: {error}")),
+        match format_path(&self.path.borrow()) {
+            path if path.is_empty() => super::invalid(error),
+            path => super::invalid_field(path, error),
         }
     }
 
@@ -333,11 +333,14 @@ impl<'de> Deserializer<'de> for Reader<'_, 'de> {
 
     fn deserialize_newtype_struct<V: Visitor<'de>>(
         self,
-        name: &'static str,
+        type_name: &'static str,
         visitor: V,
     ) -> Result<V::Value> {
-        if name.starts_with(VERBATIM) {
-            return visitor.visit_map(MapDeserializer::new(iter::once((name, self.json.as_str()))));
+        if type_name.starts_with(VERBATIM) {
+            return visitor.visit_map(MapDeserializer::new(iter::once((
+                type_name,
+                self.json.as_str(),
+            ))));
         }
         visitor.visit_newtype_struct(self)
     }

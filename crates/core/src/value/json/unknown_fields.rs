@@ -91,10 +91,9 @@ impl<'de> Missing<'de> {
                 }
             }
             (Ok(Node::Number(number)), Ok(Node::Text(text))) if is_rounded(&number, &text) => {
-                let path = format_path(&self.path);
-                return Err(super::invalid(format_args!(
-                    "{path}: the number would be rounded to {text}: write it as a string"
-                )));
+                let problem =
+                    format!("the number would be rounded to {text}: write it as a string");
+                return Err(super::invalid_field(format_path(&self.path), problem));
             }
             _ => {}
         }

@@ -1,21 +1,33 @@
 //! The lossless JSON serializer. It writes the output of `serde_json`, or a [tagged form](super) where that would lose
 //! information.
 
-use crate::support::hex;
+use std::collections::HashSet;
+use std::fmt::Display;
 
 use serde::ser::{self, Serialize, Serializer};
 use serde_json::{Error, Result};
 
 use super::node::needs_map_form;
+use crate::support::hex;
 
 /// The structs by which `serde_json` passes JSON text: a `RawValue`, or a number of arbitrary precision.
 pub(super) const VERBATIM: &str = "$serde_json::private::";
 
+/// The values that get forms, beyond those that always do.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Style {
+    /// None. As with `serde_json`, keys that are numbers or `bool` become names of fields, and bytes become lists.
+    Conventional,
+    /// Those keys, and bytes.
+    Exact,
+    /// Also what other readers lose: integers beyond 64 bits, and maps that repeat a name.
+    Portable,
+}
+
 pub(crate) struct Writer<'a> {
     json: &'a mut Vec<u8>,
-    /// Whether keys that are numbers or `bool` become names of fields, and bytes become lists, as with `serde_json`.
-    is_conventional: bool,
-    /// The number of keys and byte strings written that way. Serde may read them back as another type.
+    style: Style,
+    /// The number of keys and byte strings written conventionally. Serde may read them back as another type.
     pub ambiguous: usize,
     /// The number of `$number` and `$some` forms written.
     pub value_forms: usize,
@@ -25,14 +37,14 @@ impl<'a> Writer<'a> {
     pub const fn new(json: &'a mut Vec<u8>) -> Self {
         Self {
             json,
-            is_conventional: true,
+            style: Style::Conventional,
             ambiguous: 0,
             value_forms: 0,
         }
     }
 
-    pub const fn exact(mut self) -> Self {
-        self.is_conventional = false;
+    pub const fn with_style(mut self, style: Style) -> Self {
+        self.style = style;
         self
     }
 
@@ -40,7 +52,7 @@ impl<'a> Writer<'a> {
         serde_json::to_writer(&mut *self.json, value)
     }
 
-    fn non_finite(&mut self, number: f64) {
+    fn number_form(&mut self, number: &dyn Display) {
         self.value_forms += 1;
         let form = format!(r#"{{"$number":"{number}"}}"#);
         self.json.extend_from_slice(form.as_bytes());
@@ -78,6 +90,12 @@ impl<'a> Writer<'a> {
     }
 }
 
+/// The texts in place of an object's opening brace, colons, commas and closing brace.
+type Punctuation = [&'static str; 4];
+
+const MAP_FORM: Punctuation = [r#"{"$map":[["#, ",", "],[", "]]}"];
+const QUOTED_KEYS: Punctuation = [r#"{""#, r#"":"#, r#",""#, "}"];
+
 /// An unfinished object at the end of the output. Its keys may be any JSON until it is closed.
 pub(super) struct Object {
     start: usize,
@@ -107,9 +125,10 @@ impl Object {
     }
 
     pub fn end(self, json: &mut Vec<u8>) {
-        json.push(b'}');
         if needs_map_form(self.keys(json)) {
-            self.rewrite(json, [r#"{"$map":[["#, ",", "],[", "]]}"]);
+            self.end_as(json, MAP_FORM);
+        } else {
+            json.push(b'}');
         }
     }
 
@@ -119,17 +138,16 @@ impl Object {
         !self.keys.is_empty() && self.keys(json).all(is_scalar)
     }
 
-    fn end_quoted(self, json: &mut Vec<u8>) {
-        json.push(b'}');
-        self.rewrite(json, [r#"{""#, r#"":"#, r#",""#, "}"]);
+    fn repeats_a_key(&self, json: &[u8]) -> bool {
+        self.keys(json).collect::<HashSet<_>>().len() < self.keys.len()
     }
 
     fn keys<'j>(&self, json: &'j [u8]) -> impl ExactSizeIterator<Item = &'j [u8]> {
         self.keys.iter().map(|&(key, colon)| &json[key..colon])
     }
 
-    /// Replaces the punctuation of the whole object: its opening brace, colons, commas and closing brace.
-    fn rewrite(self, json: &mut Vec<u8>, [open, colon, comma, close]: [&str; 4]) {
+    /// Ends the object, and replaces all its punctuation.
+    fn end_as(self, json: &mut Vec<u8>, [open, colon, comma, close]: Punctuation) {
         let (start, text) = (self.start, json.split_off(self.start));
         let mut copied = 0;
         for (place, &(key, key_end)) in self.keys.iter().enumerate() {
@@ -140,7 +158,7 @@ impl Object {
                 copied = at + 1;
             }
         }
-        json.extend_from_slice(text.get(copied..text.len() - 1).unwrap_or_default());
+        json.extend_from_slice(&text[copied..]);
         json.extend_from_slice(close.as_bytes());
     }
 }
@@ -166,8 +184,24 @@ impl<'w, 'a> Serializer for &'w mut Writer<'a> {
 
     plain! {
         serialize_bool bool; serialize_char char; serialize_str &str;
-        serialize_i8 i8; serialize_i16 i16; serialize_i32 i32; serialize_i64 i64; serialize_i128 i128;
-        serialize_u8 u8; serialize_u16 u16; serialize_u32 u32; serialize_u64 u64; serialize_u128 u128;
+        serialize_i8 i8; serialize_i16 i16; serialize_i32 i32; serialize_i64 i64;
+        serialize_u8 u8; serialize_u16 u16; serialize_u32 u32; serialize_u64 u64;
+    }
+
+    fn serialize_i128(self, value: i128) -> Result<()> {
+        if self.style != Style::Portable || i64::try_from(value).is_ok() {
+            return self.plain(&value);
+        }
+        self.number_form(&value);
+        Ok(())
+    }
+
+    fn serialize_u128(self, value: u128) -> Result<()> {
+        if self.style != Style::Portable || u64::try_from(value).is_ok() {
+            return self.plain(&value);
+        }
+        self.number_form(&value);
+        Ok(())
     }
 
     fn serialize_f32(self, value: f32) -> Result<()> {
@@ -182,12 +216,12 @@ impl<'w, 'a> Serializer for &'w mut Writer<'a> {
         if value.is_finite() {
             return self.plain(&value);
         }
-        self.non_finite(value);
+        self.number_form(&value);
         Ok(())
     }
 
     fn serialize_bytes(self, bytes: &[u8]) -> Result<()> {
-        if self.is_conventional {
+        if self.style == Style::Conventional {
             self.ambiguous += 1;
             return self.plain(bytes);
         }
@@ -263,8 +297,8 @@ impl<'w, 'a> Serializer for &'w mut Writer<'a> {
         Ok(self.map(None))
     }
 
-    fn serialize_struct(self, name: &str, _: usize) -> Result<Map<'w, 'a>> {
-        let is_verbatim = name.starts_with(VERBATIM);
+    fn serialize_struct(self, type_name: &str, _: usize) -> Result<Map<'w, 'a>> {
+        let is_verbatim = type_name.starts_with(VERBATIM);
         Ok(Map {
             is_verbatim,
             ..self.map(None)
@@ -370,9 +404,11 @@ impl ser::SerializeMap for Map<'_, '_> {
             writer.json.truncate(object.start);
             // A document is one line. Within strings, line ends are escaped.
             writer.json.extend(text.replace(['\r', '\n'], " ").bytes());
-        } else if writer.is_conventional && object.has_scalar_keys(writer.json) {
+        } else if writer.style == Style::Conventional && object.has_scalar_keys(writer.json) {
             writer.ambiguous += object.keys.len();
-            object.end_quoted(writer.json);
+            object.end_as(writer.json, QUOTED_KEYS);
+        } else if writer.style == Style::Portable && object.repeats_a_key(writer.json) {
+            object.end_as(writer.json, MAP_FORM);
         } else {
             object.end(writer.json);
         }

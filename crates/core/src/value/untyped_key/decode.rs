@@ -15,6 +15,14 @@ use crate::value::time_text;
 use crate::{Error, Result};
 
 impl KeyLayout {
+    /// Decodes a key for display. Without a layout that matches, the value is its bytes.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn decode_or_bytes(layout: Option<&Self>, key: &[u8]) -> Value {
+        let value = layout.and_then(|layout| layout.decode(key).ok());
+        value.unwrap_or_else(|| Value::Bytes(key.to_vec()))
+    }
+
     /// Returns the value of an encoded key.
     ///
     /// # Errors

@@ -4,11 +4,9 @@
 //! Different bytes may mean the same value: float sums round differently, and sets and maps serialize in any order.
 //! Unknown formats are compared by heuristics that err toward equality.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
-use serde_json::{Number, Value};
-
-use crate::json;
+use bonsaidb_core::serialization::Value;
 
 /// The tolerance for floats, relative to the greatest input: a few roundings of an `f32`.
 const RELATIVE_TOLERANCE: f64 = 1e-5;
@@ -40,33 +38,42 @@ pub(in crate::views) fn approx_eq(
     }
 }
 
-/// The JSON of a value, if it is Pot or JSON.
+/// Decodes a value, if it is Pot or JSON.
 pub(super) fn read(bytes: &[u8]) -> Option<Value> {
-    json::from_pot(bytes).or_else(|| serde_json::from_slice(bytes).ok())
+    let json =
+        || Value::from_serialize(&serde_json::from_slice::<serde_json::Value>(bytes).ok()?).ok();
+    Value::from_slice(bytes).ok().or_else(json)
 }
 
 /// Compares two values. `parts` and `orders` hold the values at the same path.
 fn values_eq(one: &Value, other: &Value, parts: &[&Value], orders: &[&Value]) -> bool {
     match (one, other) {
-        (Value::Number(one), Value::Number(other)) if one.is_f64() || other.is_f64() => {
-            let numbers = parts.iter().filter_map(|part| part.as_f64());
+        (Value::Float(one), Value::Float(other))
+            if one.to_bits() == other.to_bits() || (one.is_nan() && other.is_nan()) =>
+        {
+            true
+        }
+        (Value::Float(_), _) | (_, Value::Float(_)) => {
+            let numbers = parts.iter().filter_map(|part| finite(part));
             let greatest = numbers.map(f64::abs).fold(0.0, f64::max);
-            let [one, other] = [one, other].map(Number::as_f64);
-            one.zip(other).is_some_and(|(one, other)| {
-                let orders = orders.iter().filter_map(|order| order.as_f64());
+            finite(one).zip(finite(other)).is_some_and(|(one, other)| {
+                let orders = orders.iter().filter_map(|order| finite(order));
                 let spread = orders.map(|order| (order - one).abs()).fold(0.0, f64::max);
                 is_close(one, other, greatest) || (one - other).abs() <= spread * SPREAD_FACTOR
             })
         }
-        (Value::Array(one), Value::Array(other)) => elements_eq(one, other, parts, orders),
-        (Value::Object(one), Value::Object(other)) => {
+        (Value::List(one), Value::List(other)) => elements_eq(one, other, parts, orders),
+        (Value::Map(_), Value::Map(_)) => {
+            let [one, other] = [one, other].map(entries);
+            let [parts, orders] = [parts, orders]
+                .map(|values| values.iter().copied().map(entries).collect::<Vec<_>>());
             one.len() == other.len()
-                && one.iter().all(|(name, value)| {
-                    let [parts, orders] = [parts, orders].map(|values| {
-                        let values = values.iter().filter_map(|value| value.get(name));
+                && one.iter().all(|(key, value)| {
+                    let [parts, orders] = [&parts, &orders].map(|maps| {
+                        let values = maps.iter().filter_map(|map| map.get(key).copied());
                         values.collect::<Vec<_>>()
                     });
-                    let other = other.get(name);
+                    let other = other.get(key);
                     other.is_some_and(|other| values_eq(value, other, &parts, &orders))
                 })
         }
@@ -74,14 +81,44 @@ fn values_eq(one: &Value, other: &Value, parts: &[&Value], orders: &[&Value]) ->
     }
 }
 
+#[allow(clippy::cast_precision_loss)] // The comparison is approximate.
+fn finite(value: &Value) -> Option<f64> {
+    match *value {
+        Value::Unsigned(number) => Some(number as f64),
+        Value::Negative(number) => Some(number as f64),
+        Value::Float(number) if number.is_finite() => Some(number),
+        _ => None,
+    }
+}
+
+fn elements(value: &Value) -> &[Value] {
+    match value {
+        Value::List(elements) => elements,
+        _ => &[],
+    }
+}
+
+/// Returns the values of a map by the text of their keys.
+fn entries(value: &Value) -> BTreeMap<String, &Value> {
+    let mut by_key = BTreeMap::new();
+    if let Value::Map(entries) = value {
+        by_key.extend(
+            entries
+                .iter()
+                .map(|(key, value)| (format!("{key:#}"), value)),
+        );
+    }
+    by_key
+}
+
 /// Compares elements in order, then as multisets, because a set serializes like a list.
 fn elements_eq(one: &[Value], other: &[Value], parts: &[&Value], orders: &[&Value]) -> bool {
-    let parts = parts.iter().filter_map(|part| part.as_array()).flatten();
+    let parts = parts.iter().flat_map(|part| elements(part));
     let parts = parts.collect::<Vec<_>>();
     let mut pairs = one.iter().zip(other).enumerate();
     if one.len() == other.len()
         && pairs.all(|(index, (one, other))| {
-            let orders = orders.iter().filter_map(|order| order.get(index));
+            let orders = orders.iter().filter_map(|order| elements(order).get(index));
             values_eq(one, other, &parts, &orders.collect::<Vec<_>>())
         })
     {
@@ -155,7 +192,7 @@ fn rounded_end(one: &[u8], other: &[u8], start: usize) -> Option<usize> {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::{BTreeMap, HashMap, HashSet};
+    use std::collections::{HashMap, HashSet};
 
     use serde::Serialize;
 

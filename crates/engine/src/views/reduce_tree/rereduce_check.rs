@@ -13,7 +13,6 @@ use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use bonsaidb_core as core;
 use bonsaidb_store::Read;
 
-use crate::json;
 use crate::views::entry::after;
 use crate::views::reduce_tree::approx_eq::{approx_eq, read};
 use crate::views::reduce_tree::maintain::TreeMaintainer;
@@ -213,8 +212,8 @@ fn violation(reducer: Reducer<'_>, results: Results) -> Error {
 /// Formats a value for a message.
 fn format_value(bytes: &[u8]) -> String {
     const CHARACTERS_MAX: usize = 200;
-    let value = read(bytes).unwrap_or_else(|| json::bytes(bytes));
-    let text = value.to_string();
+    let value = read(bytes).unwrap_or_else(|| bytes.to_vec().into());
+    let text = format!("{value:#}");
     match text.char_indices().nth(CHARACTERS_MAX) {
         Some((end, _)) => format!("{}...", &text[..end]),
         None => text,

@@ -26,16 +26,12 @@ impl Checks<'_> {
     }
 
     /// Logs the message of a panic, and removes it for a restricted session, since it may quote hidden data.
-    pub fn hide_panic(&self, error: Error) -> Error {
-        if let Error::Core(core::Error::UserCode(text)) = &error
-            && let Some((label, _)) = text.split_once(" panicked: ")
-        {
-            tracing::error!(db.namespace = %self.writer.context.name, "{text}");
+    pub fn hide_panic(&self, mut error: Error) -> Error {
+        if let Error::Core(core::Error::Panicked { function, message }) = &mut error {
+            let database = &self.writer.context.name;
+            tracing::error!(db.namespace = %database, "{function} panicked: {message}");
             if !self.rights.actor.is_operator {
-                return core::Error::user_code(format_args!(
-                    "{label} panicked: see the log of the server"
-                ))
-                .into();
+                "see the log of the server".clone_into(message);
             }
         }
         error

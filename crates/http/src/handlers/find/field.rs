@@ -6,10 +6,10 @@ use bonsaidb_core::Error;
 use bonsaidb_core::internal::expr::evaluate::Column;
 use bonsaidb_core::internal::expr::syntax::{DisplayPath, Path, Segment, parse_paths};
 use bonsaidb_core::internal::value::json::Json;
+use bonsaidb_core::internal::value::json::{id_json, write_portable};
 use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::limits::QUERY_COLUMNS_MAX;
-use bonsaidb_core::serialization::{Value, to_vec};
-use bonsaidb_maintenance::inspect::{Contents, id_json};
+use bonsaidb_core::serialization::Value;
 
 use super::CollectionQuery;
 use crate::handlers::{Problem, Query, Result};
@@ -105,10 +105,9 @@ const INSTANT_BYTES: usize = 12;
 
 /// Returns the JSON of a value by itself.
 pub fn untyped_json(value: &Value) -> Result<Vec<u8>, Error> {
-    Ok(Contents::read(&to_vec(value)?)
-        .json()
-        .to_string()
-        .into_bytes())
+    let mut json = Vec::new();
+    write_portable(value, &mut json)?;
+    Ok(json)
 }
 
 /// Appends an object with these names and JSON values, in their order.

@@ -12,7 +12,8 @@ use axum::extract::ConnectInfo;
 use axum::response::IntoResponse;
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::HasSession;
-use bonsaidb_server::internal::{Meter, Principal, rate_limit_address};
+use bonsaidb_local::Limiter;
+use bonsaidb_server::internal::{Meter, Principal};
 use futures_util::{FutureExt, TryStreamExt};
 use http_body_util::BodyExt;
 use hyper::header::{self, HeaderMap, HeaderValue};
@@ -95,7 +96,7 @@ impl Http {
         let (state, peer) = (&self.server.state, caller.address(&head.headers));
         head.extensions.insert(ConnectInfo(peer));
 
-        let address = rate_limit_address(peer);
+        let address = Limiter::address_of(peer);
         let login = session.as_ref().and_then(|login| login.storage.session());
         let principal = login.map_or(Principal::Address(address), |login| {
             Principal::of(login.identity())

@@ -29,7 +29,8 @@ use bonsaidb_core::permissions::bonsai::{BonsaiAction, bonsaidb_resource_name};
 use bonsaidb_core::permissions::{Permissions, Statement};
 use bonsaidb_core::schema::{NamedCollection, NamedReference};
 
-use crate::passwords::{Account, PASSWORD_BYTES_MAX, Passwords, Verification};
+use crate::limiter::Account;
+use crate::passwords::{PASSWORD_BYTES_MAX, Passwords, Verification};
 
 /// The name of the group with all permissions.
 const ADMINISTRATORS: &str = "administrators";
@@ -54,8 +55,7 @@ struct Attempt {
 
 impl Drop for Attempt {
     fn drop(&mut self) {
-        let attempts = &self.passwords.attempts;
-        attempts.end(
+        self.passwords.limiter.end_login(
             self.account,
             self.address,
             self.has_succeeded,
@@ -89,8 +89,8 @@ pub fn begin(
     };
     let passwords = &accounts.auth.passwords;
     let due = passwords
-        .attempts
-        .begin(account, accounts.client_address, Instant::now())?;
+        .limiter
+        .begin_login(account, accounts.client_address, Instant::now())?;
     let attempt = Attempt {
         passwords: Arc::clone(passwords),
         account,
@@ -226,6 +226,6 @@ pub async fn set_password_async(
             updated => break updated?,
         }
     }
-    accounts.auth.passwords.attempts.reset(Account::User(id));
+    accounts.auth.passwords.limiter.reset(Account::User(id));
     Ok(())
 }

@@ -1,10 +1,8 @@
 //! The spelling check of an action name in a new permission. It only warns, since programs have actions of their own.
 
-use bonsaidb_core::permissions::bonsai::BonsaiAction;
-use bonsaidb_core::permissions::bonsai::EncryptionKeyAction::{Decrypt, Encrypt};
-use bonsaidb_core::permissions::{Action, ActionName};
+use bonsaidb_core::permissions::ActionName;
 
-use crate::auth::staff::list_end_users_action;
+use crate::accounts::permissions::builtin_actions;
 
 /// Warns if an action is nearly a built-in one.
 pub(super) fn check_spelling(action: &ActionName) {
@@ -14,14 +12,7 @@ pub(super) fn check_spelling(action: &ActionName) {
 }
 
 fn suggestion(action: &ActionName) -> Option<String> {
-    let bypass = ActionName(vec!["Access".into(), "Bypass".into()]);
-    let builtins = BonsaiAction::EVERY.iter().map(Action::name).chain([
-        bypass,
-        list_end_users_action(),
-        Encrypt.name(),
-        Decrypt.name(),
-    ]);
-    let prefixes = builtins.map(|mut name| {
+    let prefixes = builtin_actions().map(|mut name| {
         name.0.truncate(action.0.len());
         name.to_string()
     });

@@ -1,13 +1,13 @@
 //! The `admin can` command: checks a user's permission, and lists the statements that grant it.
 
-use bonsaidb_core::admin::User;
-use bonsaidb_core::connection::{AsyncStorageConnection, HasSession, StorageConnection};
+use bonsaidb_core::connection::{AsyncStorageConnection, StorageConnection};
 use bonsaidb_core::permissions::bonsai::{parse_action_name, parse_resource_name};
 use bonsaidb_core::permissions::{ActionName, ResourceName};
 use bonsaidb_macros::twin;
 use clap::Args;
 
 use crate::Result;
+use crate::accounts::permissions;
 
 /// Checks a user's permission.
 #[derive(Args, Debug)]
@@ -28,20 +28,13 @@ impl Can {
     ///
     /// # Errors
     ///
-    /// [`bonsaidb_core::Error::PermissionDenied`] if there are none, [`bonsaidb_core::Error::UserNotFound`].
+    /// [`bonsaidb_core::Error::PermissionDenied`] if there are none, [`Error::NameNotFound`](crate::Error::NameNotFound).
     pub async fn execute_async<SC: AsyncStorageConnection>(self, storage: &SC) -> Result<()> {
-        let (action, resource) = (
-            &self.action,
-            &self.resource.with_typed_id_async(storage).await,
-        );
-        let admin = storage.admin().await;
-        let user = super::find_async::<User>("user", &self.username, &admin);
-        let user = user.await?.contents;
-        // A real session decides. The statements only explain.
-        let session = User::assume_identity_async(&self.username, storage).await?;
-        session.check_permission(resource, action)?;
+        let verdict =
+            permissions::check_async(&self.username, &self.action, self.resource, storage).await?;
+        verdict.decision?;
         println!("yes");
-        for grant in user.grants_async(resource, action, &admin).await? {
+        for grant in verdict.grants {
             let (group, allowed) = (&grant.group, &grant.statement);
             let by_role = grant.role.map(|role| format!(", by the role `{role}`"));
             let by_role = by_role.unwrap_or_default();

@@ -10,8 +10,8 @@ use clap::{ArgGroup, Subcommand};
 
 use super::action::check_spelling;
 use super::resource::{resolve, resolve_async};
-use super::{find, find_async, name_taken};
 use crate::Result;
+use crate::accounts::named;
 
 /// Commands for groups.
 #[derive(Subcommand, Debug)]
@@ -86,8 +86,7 @@ impl GroupCommand {
                 }
                 let allowed = statement.to_string();
                 let group = PermissionGroup::named(&name).with_group_ids([statement]);
-                let created = group.push_into_async(&admin).await;
-                created.map_err(|error| name_taken(error.error, "group", &name))?;
+                named::create_async(group, &admin).await?;
                 println!("created group `{name}`, whose members may do {allowed}");
             }
             Self::Allow {
@@ -96,7 +95,7 @@ impl GroupCommand {
                 resource,
             } => {
                 check_spelling(&action);
-                let mut group = find_async::<PermissionGroup>("group", &name, &admin).await?;
+                let mut group = named::find_async::<PermissionGroup>(&name, &admin).await?;
                 let statement = Statement::for_resource(resolve_async(resource, storage).await)
                     .allowing(&action);
                 let allowed = statement.to_string();
@@ -105,8 +104,7 @@ impl GroupCommand {
                 println!("members of `{name}` may do {allowed}");
             }
             Self::Delete { name } => {
-                let group = find_async::<PermissionGroup>("group", &name, &admin).await?;
-                crate::delete_with_references_async(&group, &admin).await?;
+                named::delete_async::<PermissionGroup>(&name, &admin).await?;
                 println!("deleted group `{name}`");
             }
         }

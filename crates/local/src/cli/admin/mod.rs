@@ -9,12 +9,7 @@ mod role;
 mod token;
 mod user;
 
-use bonsaidb_core as core;
-use bonsaidb_core::connection::{
-    AsyncConnection, AsyncStorageConnection, Connection, StorageConnection,
-};
-use bonsaidb_core::document::CollectionDocument;
-use bonsaidb_core::schema::{NamedCollection, SerializedCollection};
+use bonsaidb_core::connection::{AsyncStorageConnection, StorageConnection};
 use bonsaidb_macros::twin;
 use clap::Subcommand;
 
@@ -24,7 +19,7 @@ pub use self::role::RoleCommand;
 #[cfg(feature = "token-authentication")]
 pub use self::token::TokenCommand;
 pub use self::user::UserCommand;
-use crate::{Error, Result};
+use crate::Result;
 
 /// Commands for accounts and permissions.
 #[derive(Subcommand, Debug)]
@@ -77,36 +72,4 @@ impl Command {
             Self::Can(can) => can.execute_async(storage).await,
         }
     }
-}
-
-/// Turns a unique-key violation into [`Error::NameTaken`].
-fn name_taken(error: core::Error, kind: &'static str, name: &str) -> Error {
-    match error {
-        core::Error::UniqueKeyViolation { .. } => Error::NameTaken {
-            kind,
-            name: name.to_owned(),
-        },
-        error => error.into(),
-    }
-}
-
-fn not_found(kind: &'static str, name: &str) -> Error {
-    Error::NameNotFound {
-        kind,
-        name: name.to_owned(),
-    }
-}
-
-/// Loads a user, group or role by name. `kind` is the word for it in the error.
-#[twin]
-async fn find_async<C>(
-    kind: &'static str,
-    name: &str,
-    admin: &impl AsyncConnection,
-) -> Result<CollectionDocument<C>>
-where
-    C: NamedCollection + SerializedCollection + 'static,
-{
-    let found = C::load_async(name, admin).await?;
-    found.ok_or_else(|| not_found(kind, name))
 }

@@ -1,15 +1,14 @@
 //! The `admin user` commands, which list, create and delete users, and set their passwords, groups and roles.
 
-use bonsaidb_core::admin::{PermissionGroup, Role, User};
 use bonsaidb_core::connection::{AsyncStorageConnection, StorageConnection};
-use bonsaidb_core::schema::{NamedCollection, SerializedCollection};
 use bonsaidb_macros::twin;
 use clap::Subcommand;
 
-use super::{name_taken, not_found};
+use crate::Result;
+use crate::accounts::users::Membership::{Group, Role};
+use crate::accounts::users::{self, Settings};
 #[cfg(feature = "password-hashing")]
 use crate::cli::read_password_from_stdin;
-use crate::{Error, Result, core};
 
 /// Commands for users.
 #[derive(Subcommand, Debug)]
@@ -74,48 +73,11 @@ impl UserCommand {
     ///
     /// Those of the connection, and of reading a password.
     pub async fn execute_async<SC: AsyncStorageConnection>(self, storage: &SC) -> Result<()> {
-        let result = self.run_async(storage).await;
-        if !matches!(result, Err(Error::Core(core::Error::UserNotFound))) {
-            return result;
-        }
-        // That error does not say which name is unknown.
-        let (username, kind, name) = match &self {
-            Self::AddRole { username, role } | Self::RemoveRole { username, role } => {
-                (username, "role", role)
-            }
-            Self::AddGroup { username, group } | Self::RemoveGroup { username, group } => {
-                (username, "group", group)
-            }
-            #[cfg(feature = "password-hashing")]
-            Self::SetPassword { username } => return Err(not_found("user", username)),
-            Self::Delete { username } => return Err(not_found("user", username)),
-            Self::List | Self::Create { .. } => return result,
-        };
-        match User::load_async(username, &storage.admin().await).await {
-            Ok(Some(_)) => Err(not_found(kind, name)),
-            Ok(None) => Err(not_found("user", username)),
-            Err(_) => result, // The session may not read users.
-        }
-    }
-
-    async fn run_async<SC: AsyncStorageConnection>(&self, storage: &SC) -> Result<()> {
-        match self {
+        match &self {
             Self::List => {
-                let admin = storage.admin().await;
-                for user in crate::auth::staff::staff_async(&admin, u32::MAX).await? {
-                    let User {
-                        username,
-                        groups,
-                        roles,
-                        ..
-                    } = &user.contents;
-                    let groups = PermissionGroup::get_multiple_async(groups, &admin).await?;
-                    let groups = groups.into_iter().map(|group| group.contents.name);
-                    let roles = Role::get_multiple_async(roles, &admin).await?;
-                    let roles = roles.into_iter().map(|role| role.contents.name);
-                    let list = |names: Vec<String>| names.join(", ");
-                    let (groups, roles) = (list(groups.collect()), list(roles.collect()));
-                    println!("{username}  groups: {groups}  roles: {roles}");
+                for user in users::list_async(&storage.admin().await).await? {
+                    let (groups, roles) = (user.groups.join(", "), user.roles.join(", "));
+                    println!("{}  groups: {groups}  roles: {roles}", user.name);
                 }
             }
             #[cfg(feature = "password-hashing")]
@@ -123,49 +85,47 @@ impl UserCommand {
                 username,
                 password: true,
             } => {
-                // Prompt first, so that cancelling creates no user.
-                let password = read_password_from_stdin(true)?;
-                let id = storage.create_user(username).await;
-                let id = id.map_err(|error| name_taken(error, "user", username))?;
-                storage.set_user_password(id, password).await?;
+                let id = users::create_async(username, prompt_password()?, storage).await?;
                 println!("created user `{username}` with the password; its id is {id}");
             }
             Self::Create { username, .. } => {
-                let id = storage.create_user(username).await;
-                let id = id.map_err(|error| name_taken(error, "user", username))?;
+                let id = users::create_async(username, Settings::default(), storage).await?;
                 println!("created user `{username}`; its id is {id}");
             }
             #[cfg(feature = "password-hashing")]
             Self::SetPassword { username } => {
-                let password = read_password_from_stdin(true)?;
-                storage.set_user_password(username, password).await?;
+                users::change_async(username, None, prompt_password()?, storage).await?;
                 println!("user `{username}` has a new password");
             }
             Self::AddRole { username, role } => {
-                storage.add_role_to_user(username, role).await?;
+                users::set_membership_async(username, Role(role), true, storage).await?;
                 println!("user `{username}` has the role `{role}`");
             }
             Self::RemoveRole { username, role } => {
-                storage.remove_role_from_user(username, role).await?;
+                users::set_membership_async(username, Role(role), false, storage).await?;
                 println!("user `{username}` does not have the role `{role}`");
             }
             Self::AddGroup { username, group } => {
-                storage
-                    .add_permission_group_to_user(username, group)
-                    .await?;
+                users::set_membership_async(username, Group(group), true, storage).await?;
                 println!("user `{username}` is in the group `{group}`");
             }
             Self::RemoveGroup { username, group } => {
-                storage
-                    .remove_permission_group_from_user(username, group)
-                    .await?;
+                users::set_membership_async(username, Group(group), false, storage).await?;
                 println!("user `{username}` is not in the group `{group}`");
             }
             Self::Delete { username } => {
-                storage.delete_user(username).await?;
+                users::delete_async(username, storage).await?;
                 println!("deleted user `{username}`");
             }
         }
         Ok(())
     }
+}
+
+#[cfg(feature = "password-hashing")]
+fn prompt_password() -> Result<Settings> {
+    Ok(Settings {
+        password: Some(read_password_from_stdin(true)?),
+        ..Settings::default()
+    })
 }

@@ -170,7 +170,7 @@ impl<'a> Search<'a> {
         let mut is_settled = Vec::new();
         loop {
             let error = match self.attempt(cells) {
-                Err(error @ Error::InvalidJson(_)) => error,
+                Err(error @ Error::InvalidJson { .. }) => error,
                 result => return result,
             };
             is_settled.resize(self.fields.len(), false);

@@ -34,7 +34,7 @@ impl Trace {
             // A struct with `flatten` takes no list. It reads its flattened fields last, if it gets that far.
             _ if expected.contains("expected struct ") => {
                 match self.search(vec![Vec::new()], segment, &key, fuel) {
-                    Err(Error::InvalidRequest(_))
+                    Err(Error::UnknownField(_))
                         if !self.may_be_list() && !expected.contains("struct variant") =>
                     {
                         return Err(uncheckable(path));
@@ -160,7 +160,7 @@ impl Trace {
         }
         if found.is_empty() {
             let unknown = unknown_field(segment, &[]);
-            return Err(Error::invalid_request(format_args!(
+            return Err(Error::UnknownField(format!(
                 "{unknown} in any variant of the enum, as far as serde tells: derive `Fields` for \
                  it to list them"
             )));

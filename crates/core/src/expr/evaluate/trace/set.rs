@@ -102,7 +102,7 @@ impl Traces {
         fuel.spend(self.all.iter().map(|trace| 1 + trace.frames.len()).sum())?;
         for trace in self.take_typed() {
             match trace.enter(segment, fuel) {
-                Err(error @ Error::InvalidRequest(_)) => failure = failure.and(Err(error)),
+                Err(error @ Error::UnknownField(_)) => failure = failure.and(Err(error)),
                 found => self.all.append(&mut found?),
             }
         }

@@ -1,7 +1,5 @@
 //! Password hashing and verification, on a small low-priority thread pool so that logins cannot starve requests.
 
-mod limiter;
-
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -13,9 +11,9 @@ use argon2::{Argon2, Params, Version};
 use bonsaidb_core::circulate::flume::{self, Receiver};
 use bonsaidb_core::connection::SensitiveString;
 
-pub(crate) use self::limiter::{Account, LoginLimiter};
 use crate::config::{ArgonConfiguration, ArgonParams, TimedArgonParams};
 use crate::jobs::Jobs;
+use crate::limiter::Limiter;
 use crate::{Error, Result};
 
 /// The longest password, in bytes.
@@ -45,7 +43,7 @@ pub struct Passwords {
     /// The calibrated parameters.
     calibrated: OnceLock<Params>,
     is_prepared: AtomicBool,
-    pub attempts: LoginLimiter,
+    pub limiter: Limiter,
 }
 
 /// The result of verifying a password.
@@ -65,7 +63,7 @@ impl Passwords {
             configuration,
             calibrated: OnceLock::new(),
             is_prepared: AtomicBool::new(false),
-            attempts: LoginLimiter::default(),
+            limiter: Limiter::default(),
         }
     }
 
@@ -137,7 +135,7 @@ impl Passwords {
                 TOLERATED_FAILURES
             };
             let is_suspect =
-                address.is_some_and(|address| this.attempts.failures_of(address) > tolerated);
+                address.is_some_and(|address| this.limiter.failures_of(address) > tolerated);
             let passwords = Arc::clone(&this);
             let job = move || {
                 bonsaidb_store::platform::machine::lower_thread_priority(if is_suspect {
