@@ -86,6 +86,7 @@ mod tests {
 
     use super::*;
 
+    #[allow(clippy::too_many_lines)] // a table
     fn every_error() -> Vec<Error> {
         let text = || "text".to_owned();
         let (schema, collection) = (SchemaName::private("s"), CollectionName::private("c"));
