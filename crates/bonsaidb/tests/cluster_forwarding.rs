@@ -56,10 +56,8 @@ async fn a_node_without_a_replica_relays_the_bytes_of_its_clients() {
             .unwrap()
     };
     let insert = |id: u64| {
-        Request::Transaction(
-            Operation::insert_serialized::<Note>(Some(&id), &Note(String::new()))
-                .unwrap()
-                .into(),
+        Request::write(
+            Operation::insert_serialized::<Note>(Some(&id), &Note(String::new())).unwrap(),
         )
     };
     let get = |id| Request::Get(Note::collection_name(), DocumentId::from_u64(id));

@@ -120,9 +120,8 @@ fn round_trip(url: &Url, folder: &Path) {
     );
 
     // The deferred check finds an egg without a hen.
-    let mut stray = Transaction::from(Operation::skip_reference_checks(Egg::collection_name()));
-    stray.push(Operation::push_serialized::<Egg>(&Egg { origin: 0 }).unwrap());
-    stray.apply(&third).unwrap();
+    let stray = Transaction::from(Operation::push_serialized::<Egg>(&Egg { origin: 0 }).unwrap());
+    stray.apply_without_reference_checks(&third).unwrap();
     let (status, messages) = run(
         url,
         folder,

@@ -94,9 +94,9 @@ impl Service for Guarded {
     fn call(&self, request: Request) -> Result<Response, Error> {
         request.needs().check(self.session.as_ref(), "db")?;
         Ok(match request {
-            Request::KeyOperation(_) => Output::Value(None).into(),
+            Request::GetKey(..) => Response::Value(None),
             Request::ListKeys(_) => Response::Keys(Vec::new()),
-            _ => Response::KeyOutputs(None),
+            _ => Response::Applied(None),
         })
     }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use bonsaidb_core::connection::{AccessPolicy, Sort};
 use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::internal::request::Request;
 use bonsaidb_core::internal::request::query::ViewQuery;
 use bonsaidb_core::key::{ByteSource, Key};
 use bonsaidb_core::schema::{Schema, SerializedCollection, SerializedView, View};
@@ -83,9 +84,7 @@ impl TestDatabase {
     pub fn apply(&self, operations: impl IntoIterator<Item = Operation>) {
         let operations = operations.into_iter().collect();
         self.access()
-            .execute(bonsaidb_core::internal::request::Request::Transaction(
-                Transaction { operations },
-            ))
+            .execute(Request::write(Transaction { operations }))
             .unwrap();
     }
 

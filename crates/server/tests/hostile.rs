@@ -8,6 +8,7 @@ use std::time::Duration;
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::{AsyncStorageConnection, HasSession};
 use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::internal::request::write::Write;
 use bonsaidb_core::internal::request::{Request, StorageRequest};
 use bonsaidb_core::keyvalue::KeyTransaction;
 use bonsaidb_core::permissions::bonsai::{BonsaiAction, ServerAction};
@@ -57,7 +58,7 @@ impl RawClient {
         let mut raw = Self::connect(server);
         let sizes = [16_u32 << 20, 100, 0].map(u32::to_le_bytes).concat();
         let identity = [LAST.fetch_add(1, Ordering::Relaxed).to_le_bytes(), [7; 8]].concat();
-        let hello = [b"bonsaidb.4", &identity[..], &sizes].concat();
+        let hello = [b"bonsaidb.5", &identity[..], &sizes].concat();
         raw.send(HELLO, 0, &hello).await;
         assert_eq!(raw.receive().await.unwrap().0, HELLO);
         raw
@@ -295,7 +296,7 @@ fn only_connect() -> Permissions {
 async fn without_rights_malformed_and_empty_requests_are_refused_like_others() {
     let server = server(only_connect()).await;
     let mut raw = RawClient::handshake(&server).await;
-    let empty = Request::TransactionWithKeys(Transaction::new(), KeyTransaction::new());
+    let empty = Request::Write(Write::with_keys(Transaction::new(), KeyTransaction::new()));
     for operation in [vec![0xff; 9], encode(&empty).unwrap()] {
         let request = Envelope::new(Some("_admin"), &operation);
         raw.send(REQUEST, 1, &encode(&request).unwrap()).await;
@@ -360,7 +361,7 @@ async fn assert_panic_fails_one_request(length: usize) {
         Panicking("x".repeat(length))
             .push_in_transaction(&mut transaction)
             .unwrap();
-        let operation = encode(&Request::Transaction(transaction)).unwrap();
+        let operation = encode(&Request::write(transaction)).unwrap();
         let request = encode(&Envelope::new(Some("a"), &operation)).unwrap();
         raw.send(REQUEST, 1, &request).await;
         let (kind, _, body) = raw.receive().await.expect("the connection stays open");

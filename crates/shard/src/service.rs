@@ -10,10 +10,10 @@ use bonsaidb_core::internal::request::change::{Change, Subject};
 use bonsaidb_core::internal::request::page::{AsyncPages, Selection};
 use bonsaidb_core::internal::request::query::include::{BoundIncludes, Include};
 use bonsaidb_core::internal::request::query::{Projection, Query};
+use bonsaidb_core::internal::request::write::{KeyWrite, Write, checkpoint_namespace};
 use bonsaidb_core::internal::request::{AsyncService, CompactionTarget, Request, Response};
-use bonsaidb_core::keyvalue::KeyTransaction;
 use bonsaidb_core::schema::CollectionName;
-use bonsaidb_core::transaction::{Command, Operation, Transaction};
+use bonsaidb_core::transaction::{Command, Operation};
 use bonsaidb_core::{Error, Result};
 use bonsaidb_engine::user_code;
 
@@ -29,21 +29,20 @@ impl AsyncService for Sharded<'_> {
     async fn call(&self, request: Request) -> Result<Response> {
         let (shards, name) = (self.0, self.0.name());
         match request {
-            Request::Transaction(_) if matches!(request.operations(), [one] if matches!(one.command, Command::RaiseIdCounter(_))) => {
-                Ok(shards
-                    .scatter(shards.all(), |_| request.clone())
-                    .await?
-                    .swap_remove(0))
-            }
+            Request::Write(ref write) => match self.part_of(write)? {
+                Some(part) => shards.call(part, request).await,
+                None => {
+                    let responses = shards.scatter(shards.all(), |_| request.clone());
+                    Ok(responses.await?.swap_remove(0))
+                }
+            },
+            Request::ClosureRead(_) => Err(self.refuse_closure()),
             Request::IdCounter(_) => {
                 let mut greatest = None;
                 for response in shards.scatter(shards.all(), |_| request.clone()).await? {
                     greatest = greatest.max(response.try_into()?);
                 }
                 Ok(Response::Id(greatest))
-            }
-            Request::Transaction(ref transaction) => {
-                shards.call(self.shard_of(transaction)?, request).await
             }
             Request::Get(_, ref id) => shards.call(id.shard(shards.count()), request).await,
             Request::GetMultiple(collection, ids) => self.get_multiple(collection, ids).await,
@@ -67,13 +66,7 @@ impl AsyncService for Sharded<'_> {
             }
             Request::Include(query, includes) => self.include(*query, includes).await,
             Request::CountShards => Ok(shards.count().into()),
-            Request::TransactionWithKeys(ref documents, ref keys) => {
-                shards
-                    .call(self.shard_with_keys(documents, keys)?, request)
-                    .await
-            }
-            Request::KeyOperation(_)
-            | Request::KeyTransaction(_)
+            Request::GetKey(..)
             | Request::ListKeys(_)
             | Request::KeyExpiration(..)
             | Request::Publish(..)
@@ -86,10 +79,6 @@ impl AsyncService for Sharded<'_> {
                 let rest = Request::Compact(CompactionTarget::KeyValue);
                 shards.call(0, rest).await
             }
-            Request::DeleteSelected(_) => Err(Error::unsupported(format!(
-                "deleting through a view is one transaction, and the shards of database `{name}` \
-                 cannot commit together: query the view, and delete the documents that it returns"
-            ))),
             Request::Change(ref change) => self.change(&change.subject, &request).await,
         }
     }
@@ -100,24 +89,52 @@ impl AsyncService for Sharded<'_> {
 }
 
 impl Sharded<'_> {
-    /// Returns the one shard that all documents of a transaction belong to.
-    fn shard_of(&self, transaction: &Transaction) -> Result<u16> {
-        let (name, mut ids) = (self.0.name(), Vec::new());
-        for operation in &transaction.operations {
+    /// Returns the part that executes a write, or `None` for all shards. Key-value entries are in part 0, except for import checkpoints.
+    fn part_of(&self, write: &Write) -> Result<Option<u16>> {
+        let name = self.0.name();
+        if write.view_deletion.is_some() {
+            return Err(Error::unsupported(format!(
+                "deleting through a view is one transaction, and the shards of database `{name}` \
+                 cannot commit together: query the view, and delete the documents that it returns"
+            )));
+        }
+        if !write.reads.is_empty() {
+            return Err(self.refuse_closure());
+        }
+        if let Some(shard) = write.shard.filter(|shard| self.belongs_to(write, *shard)) {
+            return Ok(Some(shard));
+        }
+        match &write.keys {
+            Some(_) if write.has_documents() => Err(Error::unsupported(format!(
+                "database `{name}` keeps its key-value entries apart from its shards, so they \
+                 cannot commit together with documents: use two transactions"
+            ))),
+            Some(_) => Ok(Some(0)),
+            None if write.operations.is_empty() && !write.id_counters.is_empty() => Ok(None),
+            None => self.shard_of(write).map(Some),
+        }
+    }
+
+    fn refuse_closure(&self) -> Error {
+        Error::unsupported(format!(
+            "`transact` needs one order of transactions, and each shard of database `{}` has its \
+             own: use `update_fields`, or a `Transaction` on documents of one shard",
+            self.0.name()
+        ))
+    }
+
+    /// Returns the one shard that all documents of a write belong to.
+    fn shard_of(&self, write: &Write) -> Result<u16> {
+        if write.count_queries() > 0 {
+            return Err(Error::unsupported(format!(
+                "deleting or updating by filter is one transaction, and the shards of database \
+                 `{}` cannot commit together: use `non_atomic()`",
+                self.0.name()
+            )));
+        }
+        let mut ids = Vec::new();
+        for operation in &write.operations {
             match &operation.command {
-                Command::Validate(_) | Command::Read(_) => {
-                    return Err(Error::unsupported(format!(
-                        "`transact` needs one order of transactions, and each shard of database \
-                         `{name}` has its own: use `update_fields`, or a `Transaction` on \
-                         documents of one shard"
-                    )));
-                }
-                command if command.count_queries() > 0 => {
-                    return Err(Error::unsupported(format!(
-                        "deleting or updating by filter is one transaction, and the shards of \
-                         database `{name}` cannot commit together: use `non_atomic()`"
-                    )));
-                }
                 Command::Modify(modification) => ids.extend(modification.target.ids()),
                 _ => ids.extend(operation.document_id()),
             }
@@ -138,33 +155,17 @@ impl Sharded<'_> {
             })
     }
 
-    /// Returns the part that executes a transaction with key-value entries. These are in part 0, except for import checkpoints.
-    fn shard_with_keys(&self, documents: &Transaction, keys: &KeyTransaction) -> Result<u16> {
-        let (name, count) = (self.0.name(), self.0.count());
-        let belongs_to = |shard, operation: &Operation| match &operation.command {
-            Command::Insert { id: None, .. } | Command::SkipReferenceChecks => true,
-            _ => operation
-                .document_id()
-                .is_some_and(|id| id.shard(count) == shard),
+    /// Whether a shard can have all documents and keys of a write.
+    fn belongs_to(&self, write: &Write, shard: u16) -> bool {
+        let (count, checkpoints) = (self.0.count(), checkpoint_namespace(shard));
+        let has_document = |operation: &Operation| match operation.document_id() {
+            Some(id) => id.shard(count) == shard,
+            None => matches!(operation.command, Command::Insert { .. }),
         };
-        match keys
-            .checkpoint_shard()
-            .filter(|shard| (1..=count).contains(shard))
-        {
-            Some(shard)
-                if documents
-                    .operations
-                    .iter()
-                    .all(|operation| belongs_to(shard, operation)) =>
-            {
-                Ok(shard)
-            }
-            _ if documents.operations.is_empty() => Ok(0),
-            _ => Err(Error::unsupported(format!(
-                "database `{name}` keeps its key-value entries apart from its shards, so they \
-                 cannot commit together with documents: use two transactions"
-            ))),
-        }
+        let mut keys = write.keys.iter().flat_map(KeyWrite::names);
+        (1..=count).contains(&shard)
+            && write.operations.iter().all(has_document)
+            && keys.all(|(namespace, _)| namespace == Some(&checkpoints))
     }
 
     /// Returns an id that picks the shard for a transaction without ids. Only one shard records the idempotency token,

@@ -29,7 +29,7 @@ fn hello_bytes_are_stable() {
         let mut sent = Vec::new();
         connection.transmit(&mut sent);
         let identity = ["07"; 16].join(" ");
-        let version = "62 6f 6e 73 61 69 64 62 2e 34";
+        let version = "62 6f 6e 73 61 69 64 62 2e 35";
         let expected =
             format!("26 00 00 00 00 00 00 00 {version} {identity} {limit} 00 04 00 00 00 00 10 00");
         assert_eq!(hex(&sent), expected);
@@ -58,6 +58,27 @@ fn request_bytes_are_stable() {
     assert_eq!(
         hex(&encode(&request).unwrap()),
         "01 e0 d4 03 01 03 04 00 00 04 03 02 64 62"
+    );
+}
+
+#[test]
+fn write_bytes_are_stable() {
+    use bonsaidb_core::keyvalue::{Command, KeyOperation};
+    use bonsaidb_core::transaction::Operation;
+
+    let insert = Operation::insert(CollectionName::private("notes"), None, b"a".to_vec());
+    assert_eq!(
+        hex(&encode(&Request::write(insert)).unwrap()),
+        "00 01 07 70 72 69 76 61 74 65 05 6e 6f 74 65 73 00 00 01 61 00 00 00 00 00 00 00 00"
+    );
+    let deletion = KeyOperation {
+        namespace: None,
+        key: "k".to_owned(),
+        command: Command::Delete,
+    };
+    assert_eq!(
+        hex(&encode(&Request::write(deletion)).unwrap()),
+        "00 00 01 00 01 00 01 6b 04 00 00 00 00 00 00 01"
     );
 }
 

@@ -1,17 +1,18 @@
 //! The steps of a random history: single requests, exchanges with noise in between, and comparisons with the model.
 
-use std::sync::Arc;
-
 use bonsaidb::core::Error;
 use bonsaidb::core::document::OwnedDocument;
 use bonsaidb::core::internal::expr::syntax::Filter;
 use bonsaidb::core::internal::request::change::Change;
 use bonsaidb::core::internal::request::page::Page;
 use bonsaidb::core::internal::request::query::{Aggregate, GroupLevel, Projection, Query};
-use bonsaidb::core::internal::request::write::reads::{Output, QueryRead, Read, ReadSet};
+use bonsaidb::core::internal::request::write::Write;
+use bonsaidb::core::internal::request::write::reads::{
+    ClosureRead, Output, QueryRead, Read, ReadSet, ReadSets,
+};
 use bonsaidb::core::internal::request::{Request, Response, Service};
 use bonsaidb::core::serialization::from_slice;
-use bonsaidb::core::transaction::{Command, Operation, OperationResult, Transaction};
+use bonsaidb::core::transaction::Operation;
 use bonsaidb_testkit::seeds::effort;
 
 use super::generate::Generator;
@@ -41,7 +42,7 @@ impl World<'_> {
                 drop(self.call(&request));
             }
             let mut g = self.generate();
-            let (kind, transaction) = (g.kind(), Request::Transaction(g.transaction()));
+            let (kind, transaction) = (g.kind(), Request::Write(g.transaction()));
             match g.below(10) {
                 0 => self.write_shared(Kind::Member),
                 1 | 2 => self.write_shared(kind),
@@ -132,17 +133,8 @@ impl World<'_> {
     /// Speaks the protocol of `transact`. Noise between the read and the commit must cause no conflict.
     fn run_closure(&mut self, kind: Kind) {
         let read = self.generate().read(kind);
-        let operation = |command| Operation {
-            collection: kind.name(),
-            command,
-        };
-        let Ok(Response::Applied(results)) = self.call(&Request::Transaction(
-            operation(Command::Read(read.clone())).into(),
-        )) else {
+        let Ok(Response::ClosureRead(result)) = self.call(&first_read(kind, read.clone())) else {
             return;
-        };
-        let [OperationResult::Read(result)] = &results[..] else {
-            panic!("{results:?}")
         };
         let mut reads = ReadSet {
             version: result.version,
@@ -176,9 +168,12 @@ impl World<'_> {
         if self.generate().chance(30) {
             self.write_shared(kind);
         }
-        let mut operations = vec![operation(Command::Validate(Arc::new(reads)))];
-        operations.extend(self.generate().maybe(50, Generator::operation));
-        drop(self.call(&Request::Transaction(Transaction { operations })));
+        let commit = Write {
+            reads: ReadSets::of(kind.name(), reads),
+            operations: Vec::from_iter(self.generate().maybe(50, Generator::operation)),
+            ..Write::default()
+        };
+        drop(self.call(&Request::Write(commit)));
     }
 
     fn watch(&mut self, kind: Kind) {
@@ -227,7 +222,7 @@ impl World<'_> {
                 )
             }
         };
-        let request = Request::Transaction(operation.into());
+        let request = Request::write(operation);
         let result = self.call(&request);
         assert_eq!(result.is_ok(), is_allowed, "{request:?}: {result:?}");
     }
@@ -264,14 +259,9 @@ impl World<'_> {
                 output: Output::Rows(Projection::Documents),
                 writes: Vec::new(),
             };
-            let read = Operation {
-                collection: kind.name(),
-                command: Command::Read(Read::Query(Box::new(read))),
-            };
-            let results =
-                Vec::<OperationResult>::try_from(call(Request::Transaction(read.into()))).unwrap();
-            let [OperationResult::Read(result)] = &results[..] else {
-                panic!("{results:?}")
+            let response = call(first_read(kind, Read::Query(Box::new(read))));
+            let Response::ClosureRead(result) = response else {
+                panic!("{response:?}")
             };
             assert_eq!(
                 from_slice::<Page>(&result.output).unwrap().documents.len(),
@@ -299,4 +289,8 @@ impl World<'_> {
             );
         }
     }
+}
+
+fn first_read(kind: Kind, read: Read) -> Request {
+    Request::ClosureRead(Box::new(ClosureRead::first(kind.name(), read)))
 }

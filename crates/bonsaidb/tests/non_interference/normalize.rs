@@ -8,8 +8,8 @@ use bonsaidb::core::Error;
 use bonsaidb::core::document::DocumentId;
 use bonsaidb::core::internal::request::Response;
 use bonsaidb::core::internal::request::page::Page;
+use bonsaidb::core::internal::request::write::reads::ReadResult;
 use bonsaidb::core::serialization::from_slice;
-use bonsaidb::core::transaction::OperationResult;
 
 pub fn describe(response: &Response) -> String {
     match response {
@@ -24,12 +24,7 @@ pub fn describe(response: &Response) -> String {
                 .map(|one| &one.changes)
                 .collect::<Vec<_>>()
         ),
-        Response::Applied(results) => describe_results(results),
-        Response::AppliedWithKeys(Some(applied)) => format!(
-            "{} {:?}",
-            describe_results(&applied.documents),
-            applied.keys
-        ),
+        Response::ClosureRead(read) => describe_read(read),
         other => format!("{other:?}"),
     }
 }
@@ -51,15 +46,11 @@ pub fn describe_page(page: &Page) -> String {
     format!("{page:?}")
 }
 
-fn describe_results(results: &[OperationResult]) -> String {
-    let mut results = results.to_vec();
-    for result in &mut results {
-        if let OperationResult::Read(read) = result {
-            if let Ok(page) = from_slice::<Page>(&read.output) {
-                read.output = describe_page(&page).into_bytes().into();
-            }
-            read.ids.fill(DocumentId::default());
-        }
+fn describe_read(read: &ReadResult) -> String {
+    let mut read = read.clone();
+    if let Ok(page) = from_slice::<Page>(&read.output) {
+        read.output = describe_page(&page).into_bytes().into();
     }
-    format!("{results:?}")
+    read.ids.fill(DocumentId::default());
+    format!("{read:?}")
 }

@@ -2,7 +2,6 @@
 
 #![deny(clippy::wildcard_enum_match_arm)]
 
-use std::sync::Arc;
 
 use bonsaidb::core::arc_bytes::serde::Bytes;
 use bonsaidb::core::document::{DocumentId, Header, OwnedDocument, Revision};
@@ -10,10 +9,12 @@ use bonsaidb::core::internal::expr::syntax::{Edit, Filter, Literal, Update, Upda
 use bonsaidb::core::internal::request::change::{ChangeRequest, Subject};
 use bonsaidb::core::internal::request::query::GroupLevel;
 use bonsaidb::core::internal::request::query::include::Include;
-use bonsaidb::core::internal::request::write::reads::{Output, QueryRead, Read, ReadSet};
-use bonsaidb::core::internal::request::write::{Modification, Mutation, Target};
+use bonsaidb::core::internal::request::write::reads::{
+    ClosureRead, Output, QueryRead, Read, ReadSet, ReadSets,
+};
+use bonsaidb::core::internal::request::write::{Modification, Mutation, Target, Write};
 use bonsaidb::core::internal::request::{CompactionTarget, Request};
-use bonsaidb::core::keyvalue::{self, KeyOperation, KeyRange, KeyTransaction};
+use bonsaidb::core::keyvalue::{KeyRange, KeyTransaction};
 use bonsaidb::core::transaction::{Command, Operation, Transaction};
 
 use super::generate::{Generator, IDS};
@@ -24,22 +25,17 @@ impl Generator<'_> {
         use Request as R;
         let kind = self.kind();
         let (name, mut query) = (kind.name(), Box::new(self.query(kind)));
-        let key = KeyOperation {
-            namespace: None,
-            key: "key".to_owned(),
-            command: keyvalue::Command::Delete,
-        };
-        let keys = KeyTransaction {
-            namespace: None,
-            conditions: Vec::new(),
-            operations: vec![key.clone()],
-        };
+        let key = "key".to_owned();
         match previous {
-            R::PinSearch(..) => R::Transaction(self.transaction()),
-            R::Transaction(_) => R::TransactionWithKeys(self.transaction(), keys),
-            R::TransactionWithKeys(..) => R::KeyOperation(key),
-            R::KeyOperation(_) => R::KeyTransaction(keys),
-            R::KeyTransaction(_) => R::Publish(vec![vec![1]], Bytes::default()),
+            R::PinSearch(..) => R::Write(self.write()),
+            R::Write(_) if self.chance(75) => R::Write(self.write()),
+            R::Write(_) => R::ClosureRead(Box::new(ClosureRead {
+                earlier: self.maybe(30, Self::guessed_reads).unwrap_or_default(),
+                collection: name,
+                read: self.read(kind),
+            })),
+            R::ClosureRead(_) => R::GetKey(None, key),
+            R::GetKey(..) => R::Publish(vec![vec![1]], Bytes::default()),
             R::Publish(..) => R::Get(name, self.id(kind)),
             R::Get(..) => R::GetMultiple(name, self.ids(kind)),
             R::GetMultiple(..) => R::Select(self.selection(kind)),
@@ -49,9 +45,8 @@ impl Generator<'_> {
                 let level = GroupLevel::FirstFields(self.pick(&[0, 1, 2]));
                 R::Reduce(self.view_query(), level)
             }
-            R::Reduce(_, GroupLevel::FirstFields(_)) => R::DeleteSelected(self.view_query()),
-            R::DeleteSelected(_) => R::ListKeys(KeyRange::default()),
-            R::ListKeys(_) => R::KeyExpiration(None, key.key),
+            R::Reduce(_, GroupLevel::FirstFields(_)) => R::ListKeys(KeyRange::default()),
+            R::ListKeys(_) => R::KeyExpiration(None, key),
             R::KeyExpiration(..) => ChangeRequest::new(Subject::Database).into(),
             R::Change(change) => match change.subject {
                 Subject::Database => {
@@ -89,14 +84,48 @@ impl Generator<'_> {
         }
     }
 
-    pub fn transaction(&mut self) -> Transaction {
+    fn write(&mut self) -> Write {
+        let keys = KeyTransaction::new().delete("key");
+        match self.below(5) {
+            0 => keys.into(),
+            1 => Write::delete_selected(self.view_query()),
+            2 => Write {
+                keys: Some(keys.into()),
+                ..self.transaction()
+            },
+            _ => self.transaction(),
+        }
+    }
+
+    /// Returns a write of documents, with any of the options.
+    pub fn transaction(&mut self) -> Write {
         let mut operations = vec![self.operation()];
         operations.extend(self.maybe(20, Self::operation));
-        Transaction { operations }
+        let kind = self.kind();
+        let is_modification = matches!(operations[0].command, Command::Modify(_));
+        Write {
+            reads: self.maybe(10, Self::guessed_reads).unwrap_or_default(),
+            id_counters: Vec::from_iter(self.maybe(5, |g| (kind.name(), g.id(kind)))),
+            unchecked_references: Vec::from_iter(self.maybe(5, |_| kind.name())),
+            dry_run: is_modification && self.chance(20),
+            ..Transaction { operations }.into()
+        }
+    }
+
+    /// Returns the claim that a document was read.
+    fn guessed_reads(&mut self) -> ReadSets {
+        let kind = self.kind();
+        let Header { id, revision } = self.document(kind).header;
+        let reads = ReadSet {
+            documents: [(id, self.maybe(30, |_| revision))].into(),
+            ..ReadSet::default()
+        };
+        ReadSets::of(kind.name(), reads)
     }
 
     pub fn operation(&mut self) -> Operation {
-        let (kind, mut command) = (self.kind(), Command::SkipReferenceChecks);
+        let kind = self.kind();
+        let mut command = Command::Modify(Box::new(self.modification(kind)));
         for _ in 0..self.below(20) {
             command = self.command_after(&command, kind);
         }
@@ -112,7 +141,7 @@ impl Generator<'_> {
         let chosen = DocumentId::from_u64(self.number(kind) & !1);
         let OwnedDocument { header, contents } = self.document(kind);
         match previous {
-            C::RaiseIdCounter(_) => C::Insert {
+            C::Modify(_) if self.chance(30) => C::Insert {
                 id: Some(chosen),
                 contents,
             },
@@ -126,14 +155,7 @@ impl Generator<'_> {
                 id: header.id,
                 revision: self.maybe(50, |_| header.revision),
             },
-            C::Modify(_) if self.chance(30) => C::Validate(Arc::new(ReadSet {
-                documents: [(header.id, self.maybe(30, |_| header.revision))].into(),
-                ..ReadSet::default()
-            })),
             C::Check { .. } | C::Modify(_) => C::Modify(Box::new(self.modification(kind))),
-            C::Validate(_) => C::Read(self.read(kind)),
-            C::Read(_) => C::SkipReferenceChecks,
-            C::SkipReferenceChecks => C::RaiseIdCounter(header.id),
         }
     }
 
@@ -188,7 +210,7 @@ impl Generator<'_> {
             }),
         };
         let mut modification = Modification::new(target, mutation);
-        (modification.returning, modification.dry_run) = (self.chance(50), self.chance(20));
+        modification.returning = self.chance(50);
         modification
     }
 

@@ -227,7 +227,7 @@ impl World<'_> {
 
     fn apply(&self, operation: Operation) {
         use Error::{DocumentNotFound, ReferenceNotFound, UniqueKeyViolation};
-        match self.operator.call(Request::Transaction(operation.into())) {
+        match self.operator.call(Request::write(operation)) {
             Ok(_)
             | Err(DocumentNotFound(..) | ReferenceNotFound(_) | UniqueKeyViolation { .. }) => {}
             Err(error) => panic!("a write of the operator has failed: {error:?}"),

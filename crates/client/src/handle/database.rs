@@ -137,10 +137,7 @@ impl AsyncService for AsyncRemoteDatabase {
         };
         let mut call = self.prepare(Some(&self.name), &request, request.effect())?;
         // A failed condition is a response, and the retry may have committed since.
-        call.may_hedge &= !matches!(
-            request,
-            Request::TransactionWithKeys(..) | Request::KeyTransaction(_)
-        );
+        call.may_hedge &= !matches!(&request, Request::Write(write) if write.keys.is_some());
         drop(request);
         let response = self.link.call(&call).await?;
         if response.pages.is_empty() {

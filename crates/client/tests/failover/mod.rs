@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use bonsaidb_client::AsyncClient;
 use bonsaidb_core::connection::AsyncStorageConnection;
+use bonsaidb_core::internal::request::write::Write;
 use bonsaidb_core::internal::request::{AsyncService, Request};
 use bonsaidb_core::keyvalue::KeyTransaction;
 use bonsaidb_core::pubsub::{AsyncPubSub, AsyncSubscriber};
@@ -28,7 +29,7 @@ async fn send(client: &AsyncClient, request: Request) -> Result<(u64, u64)> {
 }
 
 async fn write(client: &AsyncClient) -> Result<(u64, u64)> {
-    send(client, Request::Transaction(Transaction::new())).await
+    send(client, Request::write(Transaction::new())).await
 }
 
 async fn after(seconds: u32, change: impl FnOnce()) {
@@ -94,7 +95,7 @@ async fn a_long_request_survives_a_stall_of_its_node() {
 async fn a_conditional_write_takes_the_response_of_its_retry() {
     let ([first, second], client) = cluster();
     (first.script().delay, second.script().delay) = (SECOND * 20, SECOND * 20);
-    let request = Request::TransactionWithKeys(Transaction::new(), KeyTransaction::new());
+    let request = Request::Write(Write::with_keys(Transaction::new(), KeyTransaction::new()));
     let (written, (), ()) = join!(
         send(&client, request),
         after(10, || first.script().is_frozen = true),

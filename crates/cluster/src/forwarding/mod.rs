@@ -17,7 +17,7 @@ use async_trait::async_trait;
 use bonsaidb_core as core;
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::connection::ReadLevel;
-use bonsaidb_core::internal::request::RequestContext;
+use bonsaidb_core::internal::request::{RequestContext, Response};
 use bonsaidb_core::keyvalue::Timestamp;
 use bonsaidb_local::node_support::Cluster;
 use tokio::sync::Semaphore;
@@ -37,9 +37,7 @@ use crate::protocol::PeerRequest;
 use crate::pubsub::PubSub;
 use crate::read_index::ReadIndex;
 use crate::registry::{GroupRegistry, RunningGroup};
-use crate::route::{
-    ForwardedRead, LEADER_TIMEOUT, LeaderRequest, Peers, ReadOutput, Tokens, WriteResult,
-};
+use crate::route::{ForwardedRead, LEADER_TIMEOUT, LeaderRequest, Peers, ReadOutput, Tokens};
 use crate::tasks::RETRY_INTERVAL;
 use crate::{Error, Result};
 
@@ -272,7 +270,11 @@ impl Peers for Forwarder {
         }
     }
 
-    async fn forward(&self, database: &str, request: &LeaderRequest) -> WriteResult {
+    async fn forward(
+        &self,
+        database: &str,
+        request: &LeaderRequest,
+    ) -> Result<Response, core::Error> {
         let catalog = self.groups.catalog();
         // Until the catalog is applied, the handle may belong to a deleted database of this name.
         let is_current =

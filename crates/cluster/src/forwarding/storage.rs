@@ -7,6 +7,7 @@ use async_trait::async_trait;
 use bonsaidb_core as core;
 use bonsaidb_core::connection::ReadLevel;
 use bonsaidb_core::internal::request::{AsyncService, Bookmark, Request};
+use bonsaidb_core::internal::request::write::Write;
 use bonsaidb_core::keyvalue::KeyTransaction;
 use bonsaidb_core::transaction::Transaction;
 use bonsaidb_engine::write::Restored;
@@ -107,7 +108,8 @@ impl Cluster for Forwarder {
         restored: Restored,
     ) -> Result<(), core::Error> {
         let (peers, local) = (self, &database.into());
-        block_on(Writer { peers, local }.write(documents, Some(keys), Some(restored))).map(drop)
+        let write = Write::with_keys(documents, keys);
+        block_on(Writer { peers, local }.commit(write, Some(restored))).map(drop)
     }
 
     fn bookmark(&self, database: &str) -> Bookmark {

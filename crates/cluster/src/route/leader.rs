@@ -12,27 +12,25 @@ use std::sync::Arc;
 use bonsaidb_core as core;
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::connection::ReadLevel;
-use bonsaidb_core::internal::request::RequestContext;
-use bonsaidb_core::internal::request::write::reads::is_confirmation;
+use bonsaidb_core::internal::request::write::Applied;
+use bonsaidb_core::internal::request::{RequestContext, Response};
+use bonsaidb_engine::Error;
 use bonsaidb_engine::sync::WaitPolicy;
-use bonsaidb_engine::{Error, write};
+use bonsaidb_engine::write::{PendingWrite, Submission};
 use bonsaidb_local::node_support::LocalService;
 use bonsaidb_local::{Database, DatabaseNonBlocking};
 use tokio::time::Instant;
 
 use super::backoff::Backoff;
-use super::peers::{LeaderRequest, Peers, WriteResult};
-use super::transaction::Write;
-
-/// The most key-value operations that are planned in the calling task.
-const INLINE_KEYS_MAX: usize = 16;
+use super::peers::{LeaderRequest, Peers};
+use super::transaction::{RoutedRead, RoutedWrite};
 
 /// Executes a request on the current leader, local or remote, and retries across elections.
 pub(super) async fn send(
     peers: &dyn Peers,
     local: &LocalService,
     mut request: LeaderRequest,
-) -> WriteResult {
+) -> core::Result<Response> {
     let (mut until, mut backoff) = (None, Backoff::new());
     loop {
         let replica = current_replica(local).await?;
@@ -87,14 +85,15 @@ pub(crate) async fn execute_as_leader(
     peers: &dyn Peers,
     local: &LocalService,
     request: &LeaderRequest,
-) -> WriteResult {
+) -> core::Result<Response> {
     let replica = prepared(local).await.map_err(retryable)?;
-    let LeaderRequest::Write(write, is_retry) = request else {
-        return replica
-            .run(build_eager_views)
-            .await
-            .map(|()| None)
-            .map_err(retryable);
+    let (write, is_retry) = match request {
+        LeaderRequest::Write(write, is_retry) => (write, is_retry),
+        LeaderRequest::Read(read) => return Box::pin(read_head(peers, &replica, read)).await,
+        LeaderRequest::Prepare => {
+            let built = replica.run(build_eager_views).await;
+            return built.map(Response::Done).map_err(retryable);
+        }
     };
     let result = commit_write(peers, &replica, write, *is_retry).await;
     if matches!(result, Ok(Some(_))) && peers.is_provisional() && write.is_of_client(replica.name())
@@ -107,7 +106,7 @@ pub(crate) async fn execute_as_leader(
     {
         peers.await_admin_applied().await?;
     }
-    result
+    result.map(Response::Applied)
 }
 
 async fn prepared(local: &LocalService) -> Result<LocalService, Error> {
@@ -145,19 +144,14 @@ fn build_eager_views(replica: &Database) -> Result<(), Error> {
 async fn commit_write(
     peers: &dyn Peers,
     replica: &LocalService,
-    write: &Arc<Write>,
+    write: &Arc<RoutedWrite>,
     is_retry: bool,
-) -> WriteResult {
-    let engine = replica.access().engine;
-    let foreign_writes = engine.store.foreign_writes();
-    let keys = write
-        .keys
-        .as_ref()
-        .map_or(0, |keys| keys.conditions.len() + keys.operations.len());
-    let is_quick = keys <= INLINE_KEYS_MAX && replica.is_quick_to_plan(&write.documents.operations);
+) -> core::Result<Option<Applied>> {
+    let foreign_writes = replica.access().engine.store.foreign_writes();
+    let is_quick = replica.is_quick_to_plan(&write.write);
     let (planned, refused) = (Arc::clone(write), Arc::clone(write));
     let committed = replica.commit(is_quick, move |access| {
-        let (writer, write) = (&access.engine.writer, planned.borrowed(access.wait));
+        let (writer, write) = (&access.engine.writer, planned.submission(access.wait));
         access
             .engine
             .housekeeper
@@ -169,52 +163,86 @@ async fn commit_write(
                 )
             })
     });
-    let is_read = is_confirmation(&write.documents.operations);
+    let is_read = write.write.is_confirmation();
     let refusal = match committed.await.map_err(retryable) {
         Ok(Some(applied)) if !is_read => return Ok(Some(applied)),
         Err(error) if error.is_unavailable() => return Err(error),
         refusal => refusal,
     };
-    if is_retry && !is_read && write.borrowed(WaitPolicy::Block).needs_outcome() {
+    if is_retry && !is_read && write.submission(WaitPolicy::Block).needs_outcome() {
         // Committing the refusal also confirms the leadership (invariants 2 and 3).
         let recorded = replica.commit(false, move |access| {
             let writer = &access.engine.writer;
             writer.submit_refusal(
-                refused.borrowed(access.wait),
+                refused.submission(access.wait),
                 refusal.as_ref().err().cloned(),
             )
         });
         return recorded.await.map_err(retryable);
     }
+    confirm_leadership(peers, replica, foreign_writes).await?;
+    refusal
+}
+
+/// Executes the read of a closure. Its result is speculative, so only an error needs a quorum (invariant 2).
+async fn read_head(
+    peers: &dyn Peers,
+    replica: &LocalService,
+    routed: &Arc<RoutedRead>,
+) -> core::Result<Response> {
+    let foreign_writes = replica.access().engine.store.foreign_writes();
+    let (is_quick, routed) = (replica.is_quick_to_read(&routed.read), Arc::clone(routed));
+    let read = replica.commit(is_quick, move |access| {
+        let (engine, RoutedRead { read, actor }) = (access.engine, &*routed);
+        engine.housekeeper.repairer.retry_write(access.wait, || {
+            let result = match actor {
+                Some(actor) => engine.writer.read_as(actor, read),
+                None => engine.writer.read(read),
+            };
+            Ok(PendingWrite::Done(Some(Box::new(result?))))
+        })
+    });
+    let result = read.await.map_err(retryable);
+    if result.as_ref().is_err_and(|error| !error.is_unavailable()) {
+        confirm_leadership(peers, replica, foreign_writes).await?;
+    }
+    result.map(Response::ClosureRead)
+}
+
+/// Fails unless a quorum confirms that no other node has written since the replica had this number of `foreign_writes`.
+async fn confirm_leadership(
+    peers: &dyn Peers,
+    replica: &LocalService,
+    foreign_writes: u64,
+) -> core::Result<()> {
+    let store = &replica.access().engine.store;
     let current = RequestContext::at(ReadLevel::Current);
     if peers
         .catch_up(replica.name(), &current, peers.deadline())
         .await?
-        && engine.store.foreign_writes() == foreign_writes
-        && !engine.store.is_replaced()
+        && store.foreign_writes() == foreign_writes
+        && !store.is_replaced()
     {
-        return refusal;
+        return Ok(());
     }
     Err(core::Error::unavailable("the leader has changed"))
 }
 
-impl Write {
+impl RoutedWrite {
     /// False for what a server also writes when no client reaches it: by background tasks, and to its sessions.
     fn is_of_client(&self, database: &str) -> bool {
         self.fencing_token.is_none()
             && (database == ADMIN_DATABASE_NAME || !database.starts_with('_'))
-            && !is_confirmation(&self.documents.operations)
+            && !self.write.is_confirmation()
     }
 
-    fn borrowed(&self, wait: WaitPolicy) -> write::Write<'_> {
-        write::Write {
-            operations: &self.documents.operations,
-            kv: self.keys.as_ref(),
+    const fn submission(&self, wait: WaitPolicy) -> Submission<'_> {
+        Submission {
+            write: &self.write,
             token: Some(&self.token),
             restored: self.restored.as_ref(),
             fencing_token: self.fencing_token.as_ref(),
             wait,
-            actor: None,
         }
     }
 }

@@ -28,7 +28,6 @@ use bonsaidb_local::node_support::LocalService;
 pub(crate) use leader::{execute_as_leader, retryable};
 pub(crate) use peers::{
     ForwardedRead, LEADER_TIMEOUT, LeaderRequest, Peers, ReadBody, ReadOutput, ReplicaRead,
-    WriteResult,
 };
 pub(crate) use read::Reader;
 use read::read_internal;
@@ -62,7 +61,7 @@ impl AsyncService for Route {
                         Ok(Change::at(change.position.wrapping_add(switches)).into())
                     }
                     ReadOutput::Response(response) => Ok(response),
-                    ReadOutput::NeedsLeader(request) => Writer { peers, local }.call(request).await,
+                    ReadOutput::NeedsLeader(get) => Writer { peers, local }.get_key(get).await,
                     ReadOutput::Pages(_) => Err(peers::unexpected_output()),
                 }
             }

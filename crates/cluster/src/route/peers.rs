@@ -9,14 +9,15 @@ use bonsaidb_core::arc_bytes::OwnedBytes;
 use bonsaidb_core::connection::ReadLevel;
 use bonsaidb_core::internal::request::page::{AsyncPages, Selection};
 use bonsaidb_core::internal::request::query::ViewQuery;
+use bonsaidb_core::internal::request::write::Write;
 use bonsaidb_core::internal::request::{Request, RequestContext, Response};
-use bonsaidb_core::keyvalue::{AppliedWithKeys, Timestamp};
+use bonsaidb_core::keyvalue::Timestamp;
 use bonsaidb_core::{Error, Result};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use super::tokens::Tokens;
-use super::transaction::Write;
+use super::transaction::{RoutedRead, RoutedWrite};
 use crate::admission::Admission;
 use crate::outbox::PubSubMessage;
 
@@ -50,7 +51,7 @@ pub(crate) trait Peers: Send + Sync {
     async fn forward_read(&self, database: &str, read: ForwardedRead) -> Result<ReadOutput>;
 
     /// Sends a request to the leader, once. Fails if no other node is known to lead.
-    async fn forward(&self, database: &str, request: &LeaderRequest) -> WriteResult;
+    async fn forward(&self, database: &str, request: &LeaderRequest) -> Result<Response>;
 
     /// The end of a [`LEADER_TIMEOUT`] that begins now. It is later on a slow network.
     fn deadline(&self) -> Instant;
@@ -75,17 +76,16 @@ pub(crate) trait Peers: Send + Sync {
     fn admission(&self) -> &Admission;
 }
 
-/// A request that only the leader of a database executes.
+/// A request that only the leader of a database executes. Each variant names its [`Response`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum LeaderRequest {
-    /// Commits a write. The flag says whether an earlier attempt may still be in flight.
-    Write(Arc<Write>, bool),
-    /// Creates the tables of the schema, and builds its eager views.
+    /// Commits a write. The flag says whether an earlier attempt may still be in flight: `Applied`.
+    Write(Arc<RoutedWrite>, bool),
+    /// Creates the tables of the schema, and builds its eager views: `Done`.
     Prepare,
+    /// Reads for a closure: `ClosureRead`.
+    Read(Arc<RoutedRead>),
 }
-
-/// The result of a [`LeaderRequest`]: `None` if a key-value condition does not hold, or if it was no write.
-pub(crate) type WriteResult = Result<Option<AppliedWithKeys>>;
 
 /// A read that any replica can execute. New variants go to the end.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -137,7 +137,7 @@ impl ReadBody {
 pub(crate) enum ReadOutput {
     Response(Response),
     /// The write that completes the request.
-    NeedsLeader(Request),
+    NeedsLeader(Write),
     /// Between nodes, the pages follow separately.
     Pages(#[serde(skip)] Option<Box<dyn AsyncPages>>),
 }

@@ -4,8 +4,7 @@
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::arc_bytes::OwnedBytes;
 use bonsaidb_core::connection::{HasSession, ReadLevel};
-use bonsaidb_core::internal::request::{AsyncService, Request, RequestContext};
-use bonsaidb_core::keyvalue::Output;
+use bonsaidb_core::internal::request::{AsyncService, Request, RequestContext, Response};
 use bonsaidb_core::{Error, Result};
 use bonsaidb_engine::tables::ABSENT;
 use bonsaidb_local::node_support::LocalService;
@@ -15,6 +14,7 @@ use tokio::time::Instant;
 use super::backoff::Backoff;
 use super::leader;
 use super::peers::{ForwardedRead, LeaderRequest, Peers, ReadBody, ReadOutput, ReplicaRead};
+use super::transaction::get_on_leader;
 use crate::worker::{keep_worker, without_worker};
 
 /// One routed read. The caller has acquired the lease.
@@ -132,18 +132,19 @@ impl<'a> Reader<'a> {
 
     async fn execute(&self, replica: &LocalService, read: ReplicaRead) -> Result<ReadOutput> {
         Ok(match read {
-            ReplicaRead::Request(Request::KeyOperation(get)) => {
+            ReplicaRead::Request(Request::GetKey(namespace, key)) => {
                 let now = self.peers.now(); // Entries expire by the leader's clock.
 
                 let read = move |replica: &Database| {
-                    Ok::<_, Error>(match replica.access().engine.key_value.committed(&get)? {
+                    let kv = &replica.access().engine.key_value;
+                    Ok::<_, Error>(match kv.committed(namespace.as_deref(), &key)? {
                         // Only the leader may decide that an entry has expired, which takes a write.
                         Some(entry) if entry.expires_soon(now) => {
-                            ReadOutput::NeedsLeader(Request::KeyOperation(get))
+                            ReadOutput::NeedsLeader(get_on_leader(namespace, key))
                         }
-                        entry => ReadOutput::Response(
-                            Output::Value(entry.map(|entry| entry.value)).into(),
-                        ),
+                        entry => {
+                            ReadOutput::Response(Response::Value(entry.map(|entry| entry.value)))
+                        }
                     })
                 };
                 // Entries from before the database was replicated. The read would block for them.
@@ -162,7 +163,7 @@ impl<'a> Reader<'a> {
             }
             ReplicaRead::Deletions(query) => {
                 let deletions = replica.run(move |replica| replica.access().deletions(&query));
-                ReadOutput::NeedsLeader(Request::Transaction(deletions.await?))
+                ReadOutput::NeedsLeader(deletions.await?.into())
             }
         })
     }

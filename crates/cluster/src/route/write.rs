@@ -1,15 +1,16 @@
-//! The routing of writes in a cluster: each write request becomes one idempotent transaction, which is sent to the
-//! database's Raft leader.
+//! The routing of writes in a cluster: each is sent to the database's Raft leader under an idempotency token. So are the reads of
+//! closures, without one.
 
 use std::pin::pin;
 use std::sync::Arc;
 
 use bonsaidb_core::admin::{self, ADMIN_DATABASE_NAME};
 use bonsaidb_core::internal::request::query::ViewQuery;
+use bonsaidb_core::internal::request::write::reads::ClosureRead;
+use bonsaidb_core::internal::request::write::{Applied, Write};
 use bonsaidb_core::internal::request::{Needs, Request, Response};
-use bonsaidb_core::keyvalue::KeyTransaction;
+use bonsaidb_core::keyvalue::Output;
 use bonsaidb_core::schema::Collection;
-use bonsaidb_core::transaction::{OperationResult, Transaction};
 use bonsaidb_core::{Error, Result};
 use bonsaidb_engine::DeletionRetries;
 use bonsaidb_engine::write::Restored;
@@ -18,9 +19,9 @@ use bonsaidb_local::{Database, DatabaseNonBlocking};
 use postcard::experimental::serialized_size;
 
 use super::leader;
-use super::peers::{LeaderRequest, Peers, ReadOutput, ReplicaRead, WriteResult, unexpected_output};
+use super::peers::{LeaderRequest, Peers, ReadOutput, ReplicaRead, unexpected_output};
 use super::read::Reader;
-use super::transaction::{Write, parts};
+use super::transaction::{RoutedRead, RoutedWrite};
 use crate::worker::{keep_worker, without_worker};
 
 /// One routed write. The caller has acquired the lease.
@@ -32,86 +33,82 @@ pub(crate) struct Writer<'a> {
 impl Writer<'_> {
     /// Executes a request whose scope is the leader.
     pub async fn call(&self, request: Request) -> Result<Response> {
-        Ok(match request {
-            Request::Transaction(documents) => self.apply(documents).await?.into(),
-            Request::TransactionWithKeys(..) => self.commit(request).await?.into(),
-            Request::KeyTransaction(_) => self
-                .commit(request)
-                .await?
-                .map(|applied| applied.keys)
-                .into(),
-            Request::KeyOperation(_) => {
-                let applied = self.commit(request).await?;
-                let output = applied.and_then(|mut applied| applied.keys.pop());
-                output.ok_or_else(unexpected_output)?.into()
-            }
-            Request::DeleteSelected(query) => Box::pin(self.delete_selected(query)).await?.into(),
-            // No wildcard, so that a new write does not compile without its route.
-            Request::Publish(..)
-            | Request::Get(..)
-            | Request::GetMultiple(..)
-            | Request::Select(_)
-            | Request::IdCounter(_)
-            | Request::Aggregate(..)
-            | Request::Include(..)
-            | Request::Explain(..)
-            | Request::PinSearch(..)
-            | Request::Reduce(..)
-            | Request::ListKeys(_)
-            | Request::KeyExpiration(..)
-            | Request::Change(_)
-            | Request::CountShards
-            | Request::Compact(_) => return Err(Error::internal("a read was routed as a write")),
-        })
+        match request {
+            Request::Write(write) => self.write(write).await,
+            Request::ClosureRead(read) => Box::pin(self.read(*read)).await,
+            _ => Err(Error::internal("a read was routed as a write")),
+        }
     }
 
-    /// Commits a transaction under the caller's token, or under one of this node.
-    pub async fn write(
-        &self,
-        documents: Transaction,
-        keys: Option<KeyTransaction>,
-        restored: Option<Restored>,
-    ) -> WriteResult {
+    /// Answers [`Request::GetKey`] by the write that reads its key.
+    pub async fn get_key(&self, get: Write) -> Result<Response> {
+        match self
+            .commit(get, None)
+            .await?
+            .into_applied()?
+            .keys
+            .into_last()
+        {
+            Some(Output::Value(value)) => Ok(value.into()),
+            _ => Err(unexpected_output()),
+        }
+    }
+
+    async fn write(&self, write: Write) -> Result<Response> {
+        write.check_form()?;
+        let Some(query) = write.view_deletion else {
+            return self.commit(write, None).await;
+        };
+        let count = Box::pin(self.delete_selected(*query)).await?;
+        Ok(Some(Applied::deleted(count)).into())
+    }
+
+    /// Commits a write without a view deletion, under the caller's token or under one of this node.
+    pub async fn commit(&self, write: Write, restored: Option<Restored>) -> Result<Response> {
+        if write.is_empty() {
+            return Ok(Some(Applied::default()).into());
+        }
         // A direct write to the catalog would make all nodes create or delete files.
         let catalog = admin::Database::collection_name();
         if self.local.name() == ADMIN_DATABASE_NAME
             && !self.local.is_internal()
-            && documents
-                .operations
-                .iter()
-                .any(|one| one.collection == catalog)
+            && (write.operations.iter().map(|one| &one.collection))
+                .chain(write.collections_of_options())
+                .any(|collection| *collection == catalog)
         {
             return Err(Error::invalid_request(
                 "the list of databases changes only by `create_database` and `delete_database`",
             ));
         }
         // The workers limit scans, and the planning of a query is one.
-        let has_queries = documents
-            .operations
-            .iter()
-            .any(|one| one.command.count_queries() > 0);
-        let _kept = has_queries.then(keep_worker);
-        without_worker(pin!(self.send(documents, keys, restored))).await
+        let _kept = (write.count_queries() > 0).then(keep_worker);
+        without_worker(pin!(self.send(write, restored))).await
     }
 
-    async fn send(
-        &self,
-        documents: Transaction,
-        keys: Option<KeyTransaction>,
-        restored: Option<Restored>,
-    ) -> WriteResult {
+    async fn read(&self, read: ClosureRead) -> Result<Response> {
+        let bytes = serialized_size(&read).map_err(Error::protocol)?;
+        let _kept = (read.count_queries() > 0).then(keep_worker);
+        let send = async {
+            let _permit = self.peers.admission().enter(self.local.name(), bytes).await;
+            let actor = self.local.actor_for_peer();
+            let request = LeaderRequest::Read(Arc::new(RoutedRead { read, actor }));
+            leader::send(self.peers, self.local, request).await
+        };
+        without_worker(pin!(send)).await
+    }
+
+    async fn send(&self, write: Write, restored: Option<Restored>) -> Result<Response> {
         let encoded = self.local.encoded_request().cloned();
         let bytes = match &encoded {
             Some(encoded) => encoded.len(),
-            None => serialized_size(&(&documents, &keys)).map_err(Error::protocol)?,
+            None => serialized_size(&write).map_err(Error::protocol)?,
         };
         let _permit = self.peers.admission().enter(self.local.name(), bytes).await;
         let context = self.local.context();
         let slot = self.peers.tokens().take(context.token)?;
-        let write = Arc::new(Write {
+        let write = Arc::new(RoutedWrite {
             token: slot.token,
-            documents,
-            keys,
+            write,
             restored,
             actor: self.local.actor_for_peer(),
             fencing_token: self.local.fencing_token(),
@@ -126,19 +123,6 @@ impl Writer<'_> {
         .await
     }
 
-    async fn commit(&self, request: Request) -> WriteResult {
-        let (documents, keys) = parts(request)?;
-        self.write(documents, keys, None).await
-    }
-
-    async fn apply(&self, documents: Transaction) -> Result<Vec<OperationResult>> {
-        if documents.operations.is_empty() {
-            return Ok(Vec::new());
-        }
-        let applied = self.write(documents, None, None).await?;
-        Ok(applied.ok_or_else(unexpected_output)?.documents)
-    }
-
     /// Finds the documents on a replica, and has the leader delete them unless one has changed since.
     async fn delete_selected(&self, query: ViewQuery) -> Result<u64> {
         // Each attempt is another transaction, and needs its own token.
@@ -149,18 +133,18 @@ impl Writer<'_> {
         let mut retries = DeletionRetries::default();
         loop {
             let found = reader.read(ReplicaRead::Deletions(query.clone())).await?;
-            let ReadOutput::NeedsLeader(Request::Transaction(deletions)) = found else {
+            let ReadOutput::NeedsLeader(deletions) = found else {
                 return Err(unexpected_output());
             };
             // Authorize here, since the leader does not know the session.
-            let authorized = local.run(|database| {
-                database
-                    .check(Needs::Transaction(&deletions))
-                    .map(|()| deletions)
-            });
-            match (Writer { local, ..*self }).apply(authorized.await?).await {
+            let authorized =
+                local.run(|database| database.check(Needs::Write(&deletions)).map(|()| deletions));
+            match (Writer { local, ..*self })
+                .commit(authorized.await?, None)
+                .await
+            {
                 Err(error) if retries.allows(&error) => {}
-                deleted => return Ok(deleted?.len() as u64),
+                deleted => return Ok(deleted?.into_applied()?.count()),
             }
         }
     }

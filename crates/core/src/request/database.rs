@@ -12,12 +12,13 @@ use super::{Effect, Needs, Resource};
 use crate::auth::builtin::DatabaseAction;
 use crate::auth::builtin::DatabaseAction::{Document, KeyValue, View};
 use crate::auth::builtin::{DocumentAction, KeyValueAction, PubSubAction, ViewAction};
-use crate::request::keyvalue::{Command, KeyOperation, KeyRange, KeyTransaction};
+use crate::request::keyvalue::KeyRange;
 use crate::request::page::Selection;
 use crate::request::query::ViewQuery;
 use crate::request::query::include::Include;
 use crate::request::query::{Aggregate, Aggregation, GroupLevel, Projection, Query, Sort};
-use crate::request::write::{Operation, Transaction};
+use crate::request::write::reads::ClosureRead;
+use crate::request::write::{Operation, Write};
 use crate::value::key::range::Range;
 use crate::value::names::CollectionName;
 use crate::value::record::DocumentId;
@@ -27,16 +28,16 @@ use crate::value::record::DocumentId;
 /// The order of the variants is part of the protocol: new ones go to the end.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Request {
-    /// Applies all operations, or none: `Applied`.
-    Transaction(Transaction),
-    /// Applies changes of documents and of key-value entries atomically: `AppliedWithKeys`.
-    TransactionWithKeys(Transaction, KeyTransaction),
-    /// Executes one key-value operation: `KeyOutput`.
-    KeyOperation(KeyOperation),
-    /// Executes key-value operations atomically: `KeyOutputs`.
-    KeyTransaction(KeyTransaction),
+    /// Applies all changes of documents and key-value entries, or none: `Applied`.
+    Write(Write),
+    /// Reads for a closure transaction, on the leader: `ClosureRead`.
+    ClosureRead(Box<ClosureRead>),
     /// Publishes a payload to each of the topics: `Done`.
     Publish(Vec<Vec<u8>>, Bytes),
+    /// Reads the value of the entry with this namespace and key: `Value`.
+    GetKey(Option<String>, String),
+    /// Reads the expiration time of the entry with this namespace and key: `Expiration`.
+    KeyExpiration(Option<String>, String),
     /// Reads a document by id: `Document`.
     Get(CollectionName, DocumentId),
     /// Reads documents by id, and skips absent ones: `Documents`, by ascending id.
@@ -45,12 +46,8 @@ pub enum Request {
     Select(Selection),
     /// Reduces each group of the selected mappings: `Groups`.
     Reduce(ViewQuery, GroupLevel),
-    /// Deletes the documents of the selected mappings in one transaction: `Number`.
-    DeleteSelected(ViewQuery),
     /// Lists the keys of key-value entries: `Keys`.
     ListKeys(KeyRange),
-    /// Reads the expiration time of the entry with this namespace and key: `Expiration`.
-    KeyExpiration(Option<String>, String),
     /// Reads or waits for the changes of a subject: `Change`.
     Change(Box<ChangeRequest>),
     /// Counts the shards: `Shards`.
@@ -98,17 +95,19 @@ impl Request {
         Self::Aggregate(Box::new(query), Aggregate::Count.into())
     }
 
+    /// Returns the request of a [`Write`], a transaction or an operation.
+    #[inline]
+    pub fn write(write: impl Into<Write>) -> Self {
+        Self::Write(write.into())
+    }
+
     /// Returns the permissions that the request needs before it runs. Documents that it finds through a view are checked later.
     pub fn needs(&self) -> Needs<'_> {
         let key_value =
             |resource| Needs::action(KeyValue(KeyValueAction::ExecuteOperation), resource);
         match self {
-            Self::Transaction(transaction) => Needs::Transaction(transaction),
-            Self::TransactionWithKeys(transaction, keys) => {
-                Needs::TransactionWithKeys(transaction, keys)
-            }
-            Self::KeyOperation(operation) => key_value(Resource::Key(operation)),
-            Self::KeyTransaction(keys) => Needs::Keys(keys),
+            Self::Write(write) => Needs::Write(write),
+            Self::ClosureRead(read) => Needs::ClosureRead(read),
             Self::Publish(topics, _) => Needs::Topics(PubSubAction::Publish, topics),
             Self::Get(collection, id) => Needs::action(
                 Document(DocumentAction::Get),
@@ -131,12 +130,9 @@ impl Request {
             Self::Reduce(query, _) => {
                 Needs::action(View(ViewAction::Reduce), Resource::View(&query.view))
             }
-            Self::DeleteSelected(query) => {
-                Needs::action(View(ViewAction::DeleteDocs), Resource::View(&query.view))
-            }
             Self::ListKeys(range) => key_value(Resource::KeyNamespace(range.namespace.as_deref())),
-            Self::KeyExpiration(namespace, key) => {
-                key_value(Resource::KeyNamed(namespace.as_deref(), key))
+            Self::GetKey(namespace, key) | Self::KeyExpiration(namespace, key) => {
+                key_value(Resource::Key(namespace.as_deref(), key))
             }
             Self::Change(request) => request.subject.needs(),
             Self::Include(query, includes) => Needs::Include(&query.collection, includes),
@@ -157,12 +153,12 @@ impl Request {
     }
 
     /// Returns whether the request reads, writes or is idempotent.
-    pub const fn effect(&self) -> Effect {
+    pub fn effect(&self) -> Effect {
         self.class().1
     }
 
     /// Returns the node of a cluster that executes the request.
-    pub const fn scope(&self) -> Scope {
+    pub fn scope(&self) -> Scope {
         self.class().2
     }
 
@@ -173,23 +169,21 @@ impl Request {
     }
 
     /// Returns the name of the operation in spans, metrics and logs.
-    pub const fn name(&self) -> &'static str {
+    pub fn name(&self) -> &'static str {
         self.class().0
     }
 
     #[inline]
-    const fn class(&self) -> (&'static str, Effect, Scope) {
-        use Effect::{BufferedWrite, Idempotent, Read, Transaction, Write};
+    fn class(&self) -> (&'static str, Effect, Scope) {
+        use Effect::{BufferedWrite, Idempotent, Read};
         use Scope::{Leader, Node, Replica};
         match self {
-            Self::Transaction(_) => ("apply_transaction", Transaction, Leader),
-            Self::TransactionWithKeys(..) => ("apply_transaction_with_keys", Transaction, Leader),
-            Self::KeyOperation(KeyOperation {
-                command: Command::Get { delete: false },
-                ..
-            }) => ("get_key", Read, Replica),
-            Self::KeyOperation(_) => ("execute_key_operation", BufferedWrite, Leader),
-            Self::KeyTransaction(_) => ("execute_key_transaction", BufferedWrite, Leader),
+            Self::Write(write) => {
+                let (name, effect) = write.class();
+                (name, effect, Leader)
+            }
+            Self::ClosureRead(_) => ("closure_read", Read, Leader),
+            Self::GetKey(..) => ("get_key", Read, Replica),
             Self::Publish(..) => ("publish", BufferedWrite, Node),
             Self::Get(..) => ("get", Read, Replica),
             Self::GetMultiple(..) => ("get_multiple", Read, Replica),
@@ -203,7 +197,6 @@ impl Request {
             Self::PinSearch(..) => ("pin_search", Read, Replica),
             Self::Reduce(_, GroupLevel::None) => ("reduce", Read, Replica),
             Self::Reduce(..) => ("reduce_grouped", Read, Replica),
-            Self::DeleteSelected(_) => ("delete_docs", Write, Leader),
             Self::ListKeys(_) => ("list_keys", Read, Replica),
             Self::KeyExpiration(..) => ("key_expiration", Read, Replica),
             Self::Change(request) => (request.subject.operation_name(), Read, Replica),
@@ -232,19 +225,19 @@ impl Request {
         {
             return vec![query];
         }
-        let mut queries = Vec::new();
-        if let Self::Transaction(transaction) | Self::TransactionWithKeys(transaction, _) = self {
-            for operation in &mut transaction.operations {
-                operation.command.add_queries(&mut queries);
-            }
+        if let Self::ClosureRead(read) = self {
+            return read.queries_mut();
         }
-        queries
+        if let Self::Write(write) = self {
+            return write.queries_mut();
+        }
+        Vec::new()
     }
 
-    /// Returns the operations on documents, if the request is a transaction.
+    /// Returns the operations on documents, if the request is a write.
     pub fn operations(&self) -> &[Operation] {
-        if let Self::Transaction(transaction) | Self::TransactionWithKeys(transaction, _) = self {
-            return &transaction.operations;
+        if let Self::Write(write) = self {
+            return &write.operations;
         }
         &[]
     }

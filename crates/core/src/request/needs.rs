@@ -10,10 +10,9 @@ use crate::auth::builtin::{
 };
 use crate::auth::login::Session;
 use crate::auth::statements::{Identifier, ResourceName};
-use crate::request::keyvalue::{KeyOperation, KeyTransaction};
 use crate::request::query::include::Include;
-use crate::request::write::reads::Read;
-use crate::request::write::{Command, Mutation, Operation, Target, Transaction};
+use crate::request::write::reads::{ClosureRead, Read, ReadSets};
+use crate::request::write::{Command, Mutation, Operation, Target, Write};
 use crate::value::names::{CollectionName, ViewName};
 use crate::value::record::{DocumentId, NamedReference};
 
@@ -30,14 +29,14 @@ pub enum Needs<'a> {
     Include(&'a CollectionName, &'a [Include]),
     /// One action on each of several documents.
     Documents(DocumentAction, &'a CollectionName, &'a [DocumentId]),
-    /// The permissions of each operation of a transaction.
-    Transaction(&'a Transaction),
+    /// The permissions of each operation on documents.
+    Operations(&'a [Operation]),
+    /// The permissions of each part of a write.
+    Write(&'a Write),
+    /// The permissions of a closure's read, and of its earlier ones.
+    ClosureRead(&'a ClosureRead),
     /// One action on each of several topics.
     Topics(PubSubAction, &'a [Vec<u8>]),
-    /// The permissions of each operation and condition of a key-value transaction.
-    Keys(&'a KeyTransaction),
-    /// The permissions of a document transaction and of a key-value transaction.
-    TransactionWithKeys(&'a Transaction, &'a KeyTransaction),
     /// One action on a user. The storage resolves the id first, and checks [`Resource::User`]. An unresolved reference
     /// requires the action on all users.
     User(ServerAction, &'a NamedReference<'a, u64>),
@@ -68,12 +67,10 @@ pub enum Resource<'a> {
     KeyValue,
     /// A topic of the database.
     Topic(&'a [u8]),
-    /// The key of an operation.
-    Key(&'a KeyOperation),
     /// All keys of a namespace.
     KeyNamespace(Option<&'a str>),
     /// A key of a namespace.
-    KeyNamed(Option<&'a str>, &'a str),
+    Key(Option<&'a str>, &'a str),
 }
 
 /// The use that an operation makes of stored documents, including their ids and index entries.
@@ -133,11 +130,10 @@ impl<'a> Resource<'a> {
             Self::View(view) => view_resource_name(database, view),
             Self::KeyValue => kv_resource_name(database),
             Self::Topic(topic) => pubsub_topic_resource_name(database, topic),
-            Self::Key(op) => keyvalue_key_resource_name(database, op.namespace.as_deref(), &op.key),
             Self::KeyNamespace(namespace) => {
                 kv_resource_name(database).and(namespace.unwrap_or_default())
             }
-            Self::KeyNamed(namespace, key) => keyvalue_key_resource_name(database, namespace, key),
+            Self::Key(namespace, key) => keyvalue_key_resource_name(database, namespace, key),
         }
     }
 }
@@ -165,15 +161,9 @@ impl<'a> Needs<'a> {
             Self::Documents(_, _, ids) => ids.len(),
             Self::Include(_, includes) => 1 + includes.len(),
             Self::Topics(_, topics) => topics.len(),
-            Self::Transaction(transaction) => transaction
-                .operations
-                .iter()
-                .map(|one| one.command.count_items())
-                .sum(),
-            Self::Keys(keys) => keys.conditions.len() + keys.operations.len(),
-            Self::TransactionWithKeys(documents, keys) => {
-                Self::Transaction(documents).count() + Self::Keys(keys).count()
-            }
+            Self::Operations(operations) => operations.len(),
+            Self::Write(write) => write.count_items(),
+            Self::ClosureRead(read) => read.count_items(),
             Self::Anything | Self::Action(..) | Self::QueryAndReduce(_) | Self::User(..) => 1,
         }
     }
@@ -202,6 +192,8 @@ impl<'a> Needs<'a> {
             session.check_permission(resource.name(database), &action)?;
             check_use.map_or(Ok(()), |check| resource.check_uses(action, check))
         };
+        let in_database =
+            |action, resource: Resource<'_>| check(BonsaiAction::Database(action), resource);
         let document = |action| BonsaiAction::Database(DatabaseAction::Document(action));
         match self {
             // An empty request needs any permission in the database.
@@ -236,33 +228,80 @@ impl<'a> Needs<'a> {
                 let mut topics = topics.iter();
                 topics.try_for_each(|topic| check(action, Resource::Topic(topic)))
             }
-            Self::Keys(keys) => {
-                let action = BonsaiAction::Database(DatabaseAction::KeyValue(
-                    KeyValueAction::ExecuteOperation,
-                ));
-                let conditions = keys.conditions.iter();
-                let conditions = conditions.map(|one| (&one.namespace, &one.key));
-                let operations = keys.operations.iter();
-                let operations = operations.map(|one| (&one.namespace, &one.key));
-                conditions
-                    .chain(operations)
-                    .try_for_each(|(namespace, key)| {
-                        check(action, Resource::KeyNamed(namespace.as_deref(), key))
-                    })
-            }
-            Self::TransactionWithKeys(transaction, keys) => {
-                Self::Transaction(transaction).check_with(session, database, check_use)?;
-                Self::Keys(keys).check(Some(session), database)
-            }
-            Self::Transaction(transaction) => {
-                transaction.operations.iter().try_for_each(|operation| {
-                    check_operation(operation, &|action, resource| {
-                        check(BonsaiAction::Database(action), resource)
-                    })
-                })
-            }
+            Self::Operations(operations) => operations
+                .iter()
+                .try_for_each(|operation| check_operation(operation, &in_database)),
+            Self::Write(write) => check_write(write, &in_database),
+            Self::ClosureRead(read) => check_closure_read(read, &in_database),
         }
     }
+}
+
+type CheckAction<'a> = &'a dyn Fn(DatabaseAction, Resource<'_>) -> Result<()>;
+
+/// Passes each permission that a write needs to `check`.
+fn check_write(write: &Write, check: CheckAction<'_>) -> Result<()> {
+    use DatabaseAction::{Compact, Document, KeyValue, View};
+    check_read_sets(&write.reads, check)?;
+    for (collection, _) in &write.id_counters {
+        check(
+            Document(DocumentAction::Insert),
+            Resource::Collection(collection),
+        )?;
+    }
+    for operation in &write.operations {
+        check_operation(operation, check)?;
+    }
+    if let Some(query) = &write.view_deletion {
+        check(View(ViewAction::DeleteDocs), Resource::View(&query.view))?;
+    }
+    // As `verify` does, which lists the references that remain dangling.
+    if !write.unchecked_references.is_empty() {
+        check(Compact, Resource::Database)?;
+    }
+    let Some(keys) = &write.keys else {
+        return Ok(());
+    };
+    let execute = KeyValue(KeyValueAction::ExecuteOperation);
+    keys.names()
+        .try_for_each(|(namespace, key)| check(execute, Resource::Key(namespace, key)))
+}
+
+/// Passes each permission that a closure's read needs to `check`.
+fn check_closure_read(read: &ClosureRead, check: CheckAction<'_>) -> Result<()> {
+    use DatabaseAction::Document;
+    use DocumentAction::{Get, Insert, List};
+    check_read_sets(&read.earlier, check)?;
+    let collection = &read.collection;
+    match &read.read {
+        Read::NewIds(_) => check(Document(Insert), Resource::Collection(collection)),
+        Read::Documents(ids) if !ids.is_empty() => ids
+            .iter()
+            .try_for_each(|id| check(Document(Get), Resource::Document(collection, id))),
+        Read::Documents(_) | Read::Query(_) => {
+            check(Document(List), Resource::Collection(collection))
+        }
+    }
+}
+
+/// Passes the permissions of the reads to `check`: their validation reveals what they would.
+fn check_read_sets(reads: &ReadSets, check: CheckAction<'_>) -> Result<()> {
+    use DatabaseAction::Document;
+    for (collection, reads) in &reads.0 {
+        if !reads.queries.is_empty() || reads.documents.is_empty() {
+            check(
+                Document(DocumentAction::List),
+                Resource::Collection(collection),
+            )?;
+        }
+        for id in reads.documents.keys() {
+            check(
+                Document(DocumentAction::Get),
+                Resource::Document(collection, id),
+            )?;
+        }
+    }
+    Ok(())
 }
 
 /// Passes each permission that an operation needs to `check_any`.
@@ -271,7 +310,7 @@ fn check_operation(
         collection,
         command,
     }: &Operation,
-    check_any: &dyn Fn(DatabaseAction, Resource<'_>) -> Result<()>,
+    check_any: CheckAction<'_>,
 ) -> Result<()> {
     use DocumentAction::{Delete, Get, Insert, List, Overwrite, Update};
     let check =
@@ -279,27 +318,11 @@ fn check_operation(
     let on_document = |action, id| check(action, Resource::Document(collection, id));
     let on_collection = |action| check(action, Resource::Collection(collection));
     match command {
-        Command::Insert { .. } | Command::RaiseIdCounter(_) | Command::Read(Read::NewIds(_)) => {
-            on_collection(Insert)
-        }
+        Command::Insert { .. } => on_collection(Insert),
         Command::Update { header, .. } => on_document(Update, &header.id),
         Command::Overwrite { id, .. } => on_document(Overwrite, id),
         Command::Delete { header } => on_document(Delete, &header.id),
         Command::Check { id, .. } => on_document(Get, id),
-        Command::Read(Read::Documents(ids)) if !ids.is_empty() => {
-            ids.iter().try_for_each(|id| on_document(Get, id))
-        }
-        Command::Read(_) => on_collection(List),
-        Command::SkipReferenceChecks => check_any(DatabaseAction::Compact, Resource::Database),
-        Command::Validate(reads) => {
-            if !reads.queries.is_empty() || reads.documents.is_empty() {
-                on_collection(List)?;
-            }
-            reads
-                .documents
-                .keys()
-                .try_for_each(|id| on_document(Get, id))
-        }
         Command::Modify(modification) => {
             let action = match modification.mutation {
                 Mutation::Delete => Delete,

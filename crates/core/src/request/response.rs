@@ -5,11 +5,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::catalog::{Database, SchemaSummary};
 use crate::request::change::Change;
-use crate::request::keyvalue::{AppliedWithKeys, Output};
+use crate::request::keyvalue::Value;
 use crate::request::page::Page;
 use crate::request::query::include::Included;
 use crate::request::query::{Explanation, Group, Partial, SearchStatistics};
-use crate::request::write::OperationResult;
+use crate::request::write::Applied;
+use crate::request::write::reads::ReadResult;
 use crate::value::key::timestamp::Timestamp;
 use crate::value::mapping::MappedSerializedValue;
 use crate::value::record::{DocumentId, OwnedDocument};
@@ -49,14 +50,14 @@ macro_rules! responses {
 responses! {
     /// Success without a value.
     Done(()),
-    /// One result for each operation of a transaction.
-    Applied(Vec<OperationResult>),
-    /// The results for documents and entries, or `None` if a condition does not hold.
-    AppliedWithKeys(Option<AppliedWithKeys>),
-    /// The output of a key-value operation.
-    KeyOutput(Output),
-    /// One output for each key-value operation, or `None` if a condition does not hold.
-    KeyOutputs(Option<Vec<Output>>),
+    /// The result of a write, or `None` if a key-value condition does not hold.
+    Applied(Option<Applied>),
+    /// The result of a closure's read.
+    ClosureRead(Box<ReadResult>),
+    /// The value of an entry, if it exists.
+    Value(Option<Value>),
+    /// The expiration time of an entry, or `None` if it has none or does not exist.
+    Expiration(Option<Timestamp>),
     /// A document, if it exists.
     Document(Option<OwnedDocument>),
     /// Documents by ascending id.
@@ -69,8 +70,6 @@ responses! {
     Groups(Vec<MappedSerializedValue>),
     /// Keys of key-value entries, ascending.
     Keys(Vec<String>),
-    /// The expiration time of an entry, or `None` if it has none or does not exist.
-    Expiration(Option<Timestamp>),
     /// The position of a subject, and what has changed up to it.
     Change(Change),
     /// The number of shards; 1 if the database is not sharded.
@@ -102,6 +101,19 @@ impl Response {
         match groups.first().and_then(|group| group.results.first()) {
             Some(Partial::Count(count)) => Ok(*count),
             _ => Err(Error::protocol("the response is no count")),
+        }
+    }
+
+    /// Returns the result of a write without conditions.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Protocol`] for any other response.
+    #[inline]
+    pub fn into_applied(self) -> Result<Applied> {
+        match self {
+            Self::Applied(Some(applied)) => Ok(applied),
+            other => Err(mismatch(other, "Applied")),
         }
     }
 }

@@ -9,6 +9,7 @@ mod debug_fields;
 pub mod hex;
 mod if_async;
 mod impl_from;
+pub mod one_or_many;
 pub mod opaque;
 pub(crate) mod platform;
 mod setters;

@@ -4,6 +4,7 @@
 mod change;
 #[cfg(feature = "access")]
 mod restricted;
+mod writes;
 
 use std::sync::Arc;
 
@@ -13,15 +14,14 @@ use bonsaidb_core::internal::request::page::{Page, Selection};
 use bonsaidb_core::internal::request::query::{Aggregation, Group, GroupLevel, Query, ViewQuery};
 use bonsaidb_core::internal::request::write::WriteToken;
 use bonsaidb_core::internal::request::{CompactionTarget, PAGE_BYTES, Request, Response};
-use bonsaidb_core::keyvalue::{Command, KeyOperation, Timestamp};
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::schema::view::map::MappedSerializedValue;
-use bonsaidb_core::transaction::{Operation, OperationResult, Transaction};
 use bonsaidb_store::Snapshot;
 
 #[cfg(feature = "access")]
 use self::restricted::Restricted;
-use crate::cursor::{distinct, documents};
+pub use self::writes::DeletionRetries;
+use crate::cursor::documents;
 use crate::database::Engine;
 use crate::limits::{Budget, PageCapacity};
 use crate::query::IdScan;
@@ -29,9 +29,8 @@ use crate::query::IdScan;
 use crate::rules::Actor;
 use crate::sync::WaitPolicy;
 use crate::tables::{META_TABLE, greatest_id_key, read_row};
-use crate::views::{Expired, Reads};
-use crate::write::{PendingWrite, Submitted, Write};
-use crate::{Cursor, Error, Fold, Result};
+use crate::views::Expired;
+use crate::{Cursor, Fold, Result};
 
 /// The limits of a caller that can be applied only while a request runs.
 pub trait Policy {
@@ -66,21 +65,6 @@ pub trait Policy {
 pub struct Unrestricted;
 
 impl Policy for Unrestricted {}
-
-/// The optimistic retries of a deletion by query: if a selected document has changed, the query runs again.
-#[derive(Default)]
-pub struct DeletionRetries(u32);
-
-impl DeletionRetries {
-    const MAX: u32 = 64;
-
-    /// Counts a failed attempt, and returns whether to make another.
-    pub fn allows(&mut self, error: &core::Error) -> bool {
-        use core::Error::{DocumentConflict, DocumentNotFound};
-        self.0 += 1;
-        self.0 < Self::MAX && matches!(error, DocumentConflict(..) | DocumentNotFound(..))
-    }
-}
 
 /// An engine, with the policy and the idempotency token of its caller.
 pub struct Access<'a> {
@@ -122,15 +106,18 @@ impl<'a> Access<'a> {
         })
     }
 
-    fn dispatch(&self, mut request: Request) -> Result<Response> {
+    fn dispatch(&self, request: Request) -> Result<Response> {
         let engine = self.engine;
         let kv = &engine.key_value;
         Ok(match request {
-            Request::Transaction(transaction) => self.submit(&transaction)?.wait()?.into(),
-            Request::KeyOperation(mut operation) => kv.execute(&mut operation, self.wait)?.into(),
-            Request::TransactionWithKeys(..)
-            | Request::KeyTransaction(_)
-            | Request::KeyExpiration(..) => self.submit_kv(&mut request)?.wait()?,
+            Request::Write(mut write) => self.write(&mut write)?.into(),
+            Request::ClosureRead(read) => self.submit_read(&read)?.wait()?.into(),
+            Request::GetKey(namespace, key) => {
+                kv.get(namespace.as_deref(), &key, self.wait)?.into()
+            }
+            Request::KeyExpiration(namespace, key) => {
+                self.expiration(namespace.as_deref(), &key)?.into()
+            }
             Request::ListKeys(range) => kv.list(&range)?.into(),
             Request::Get(collection, id) => self.get(&collection, &id)?.into(),
             Request::GetMultiple(collection, ids) => self.get_multiple(&collection, ids)?.into(),
@@ -166,7 +153,6 @@ impl<'a> Access<'a> {
             #[cfg(not(feature = "search"))]
             Request::PinSearch(query, _) => return Err(crate::query::search_disabled(&query)),
             Request::Reduce(query, level) => self.reduce(query, level)?.into(),
-            Request::DeleteSelected(query) => self.delete_selected(&query)?.into(),
             Request::Change(request) => self.change(&request)?.into(),
             Request::Compact(target) => self.compact(&target)?.into(),
             Request::Publish(..) | Request::CountShards => {
@@ -251,71 +237,6 @@ impl<'a> Access<'a> {
         prepared.current_groups(engine)
     }
 
-    /// Plans a transaction, and enqueues its commit.
-    #[inline]
-    pub fn submit(&self, transaction: &Transaction) -> Result<PendingWrite<Vec<OperationResult>>> {
-        if transaction.operations.is_empty() {
-            return Ok(PendingWrite::Done(Some(Vec::new())));
-        }
-        let pending = self.submit_write(self.write(transaction))?;
-        Ok(pending.map(|applied| applied.map_or_else(Vec::new, |applied| applied.documents)))
-    }
-
-    /// Executes a request that names key-value entries, up to its commit. The request stays intact if the wait policy refuses it.
-    pub fn submit_kv(&self, request: &mut Request) -> Result<PendingWrite<Response>> {
-        let kv = &self.engine.key_value;
-        if let Request::TransactionWithKeys(_, keys) | Request::KeyTransaction(keys) = request
-            && self.wait != WaitPolicy::Block
-        {
-            kv.check_unlocked(keys)?;
-        }
-        Ok(PendingWrite::Done(Some(match request {
-            Request::TransactionWithKeys(transaction, keys) => {
-                let mut write = self.write(transaction);
-                write.kv = Some(keys);
-                return Ok(self.submit_write(write)?.map(Response::from));
-            }
-            Request::KeyOperation(operation) => kv.execute(operation, self.wait)?.into(),
-            Request::KeyTransaction(keys) => kv.execute_all(keys, self.wait)?.into(),
-            Request::KeyExpiration(namespace, key) => {
-                self.expiration(namespace.clone(), key.clone())?.into()
-            }
-            _ => return Err(Error::InternalCommunication),
-        })))
-    }
-
-    /// Makes one attempt to delete the documents of a query. See [`DeletionRetries`].
-    pub fn submit_deletions(&self, query: &ViewQuery) -> Result<PendingWrite<u64>> {
-        #[cfg(feature = "access")]
-        if self
-            .actor()
-            .is_some_and(|actor| self.engine.writer.concerns(&actor, &query.view.collection))
-        {
-            // Each attempt is another transaction, so the token does not apply.
-            let pending = Self {
-                token: None,
-                ..*self
-            }
-            .submit(&self.deletions(query)?)?;
-            return Ok(pending.map(|results| results.len() as u64));
-        }
-        let ((ids, snapshot), writer) = (self.select_deletions(query)?, &self.engine.writer);
-        writer.submit_deletions(&query.view.collection, &ids, &snapshot)
-    }
-
-    /// Returns the transaction that deletes the documents of a query.
-    pub fn deletions(&self, query: &ViewQuery) -> Result<Transaction> {
-        let ((ids, snapshot), collection) = (self.select_deletions(query)?, &query.view.collection);
-        let documents = documents(self.engine, &snapshot, collection)?;
-        let mut transaction = Transaction::new();
-        for id in ids {
-            if let Some((header, _)) = documents.header_and_size(&id)? {
-                transaction.push(Operation::delete(collection.clone(), header));
-            }
-        }
-        Ok(transaction)
-    }
-
     #[cfg(feature = "access")]
     #[inline]
     fn actor(&self) -> Option<Actor> {
@@ -329,53 +250,6 @@ impl<'a> Access<'a> {
     #[inline]
     fn restricted_actor(&self) -> Option<Actor> {
         self.actor().filter(|actor| !actor.is_operator)
-    }
-
-    #[inline]
-    fn submit_write(&self, write: Write<'_>) -> Result<Submitted> {
-        self.engine.housekeeper.repairer.retry_write(self.wait, || {
-            #[cfg(feature = "access")]
-            if let Some(actor) = self.actor() {
-                return self.engine.writer.submit_as(&actor, write);
-            }
-            self.engine.writer.submit(write)
-        })
-    }
-
-    #[inline]
-    fn write(&self, transaction: &'a Transaction) -> Write<'a> {
-        Write {
-            operations: &transaction.operations,
-            token: self.token,
-            wait: self.wait,
-            ..Write::default()
-        }
-    }
-
-    pub(crate) fn delete_selected(&self, query: &ViewQuery) -> Result<u64> {
-        let mut retries = DeletionRetries::default();
-        loop {
-            match self.submit_deletions(query).and_then(PendingWrite::wait) {
-                Err(Error::Core(error)) if retries.allows(&error) => {}
-                deleted => return deleted,
-            }
-        }
-    }
-
-    /// Returns the documents of a query's mappings, if the policy allows their deletion, and their snapshot.
-    fn select_deletions(&self, query: &ViewQuery) -> Result<(Vec<DocumentId>, Snapshot)> {
-        #[cfg(feature = "access")]
-        if let Some(actor) = self.restricted_actor() {
-            Restricted::new(self, &actor)?
-                .require_whole(&query.view.collection, "delete through a view of")?;
-        }
-        let view = self.engine.view(&query.view)?;
-        view.with_snapshot(self.engine, query, Reads::Mappings, |snapshot| {
-            let selected = view.select_query(self.engine, snapshot, query)?;
-            let ids = distinct(view.sources(&snapshot.index, selected)?);
-            self.policy.check_deletions(&view.name.collection, &ids)?;
-            Ok((ids, snapshot.documents.clone()))
-        })
     }
 
     fn reduce(&self, query: ViewQuery, level: GroupLevel) -> Result<Vec<MappedSerializedValue>> {
@@ -410,19 +284,6 @@ impl<'a> Access<'a> {
         fold.finish(view)
     }
 
-    fn expiration(&self, namespace: Option<String>, key: String) -> Result<Option<Timestamp>> {
-        let get = KeyOperation {
-            namespace,
-            key,
-            command: Command::Get { delete: false },
-        };
-        if self.engine.store.is_replicated() {
-            let entry = self.engine.newest().key_value.committed(&get)?;
-            return Ok(entry.and_then(|entry| entry.expiration));
-        }
-        self.engine.key_value.expiration(&get, self.wait)
-    }
-
     /// All targets share the file of the database, so each compacts all of it.
     fn compact(&self, target: &CompactionTarget) -> Result<()> {
         match target {
@@ -432,63 +293,5 @@ impl<'a> Access<'a> {
         }
         let housekeeper = &self.engine.housekeeper;
         housekeeper.repairer.retry(|| housekeeper.compact())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use bonsaidb_core::document::{CollectionDocument, Emit};
-    use bonsaidb_core::schema::{Collection, CollectionMapReduce, View, ViewMapResult, ViewSchema};
-    use serde::{Deserialize, Serialize};
-
-    use super::*;
-    use crate::testing::TestDatabase;
-    use bonsaidb_core::connection::AccessPolicy;
-    /// A release of the program without the view.
-    #[derive(Debug, Serialize, Deserialize, Collection)]
-    #[collection(name = "items", primary_key = String)]
-    struct Former(u32);
-
-    #[derive(Debug, Serialize, Deserialize, Collection)]
-    #[collection(name = "items", primary_key = String, views = [ByNumber])]
-    struct Item(u32);
-
-    #[derive(Clone, Debug, View, ViewSchema)]
-    #[view(collection = Item, key = u32)]
-    #[view_schema(policy = Unique)]
-    struct ByNumber;
-
-    impl CollectionMapReduce for ByNumber {
-        fn map<'doc>(&self, item: CollectionDocument<Item>) -> ViewMapResult<'doc, Self> {
-            item.header.emit_key(item.contents.0)
-        }
-    }
-
-    /// Regression: a unique view was built while deletions were admitted but not yet durable, and indexed the deleted
-    /// documents.
-    #[test]
-    fn an_eager_build_waits_for_admitted_deletions() {
-        let db = TestDatabase::open::<Former>();
-        // The ids are so long that the two deletions need separate group commits.
-        let mut ids = vec!["a".to_owned(), "b".to_owned()];
-        ids.extend((0..20).map(|number| format!("c{number:060000}")));
-        for (number, id) in (0..).zip(&ids) {
-            db.overwrite([(id.clone(), Former(u32::max(number, 1)))]);
-        }
-
-        let db = db.reopen::<Item>();
-        let delete = |ids: &[String]| {
-            let operations = ids
-                .iter()
-                .map(|id| db.deletion::<Item>(id).unwrap())
-                .collect();
-            db.access().submit(&Transaction { operations }).unwrap()
-        };
-        let (duplicate, others) = (delete(&ids[1..2]), delete(&ids[2..]));
-        duplicate.wait().unwrap();
-        db.keys(&ByNumber, AccessPolicy::UpdateBefore);
-        others.wait().unwrap();
-        assert_eq!(db.keys(&ByNumber, AccessPolicy::UpdateBefore).len(), 1);
-        db.overwrite([("d".to_owned(), Item(5))]);
     }
 }

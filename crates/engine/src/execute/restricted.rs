@@ -59,9 +59,9 @@ impl<'a> Restricted<'a> {
             Request::Explain(query, aggregation) => return find(query, &|query| Request::Explain(query, aggregation.clone())),
             Request::IdCounter(collection) => self.require_whole(collection, "read the id counter of")?,
             // Their own entry points apply the rules.
-            Request::Get(..) | Request::Select(_) | Request::Transaction(_) | Request::TransactionWithKeys(..) | Request::DeleteSelected(_)
+            Request::Get(..) | Request::Select(_) | Request::Write(_) | Request::ClosureRead(_)
             // These read no hidden document.
-            | Request::KeyOperation(_) | Request::KeyTransaction(_) | Request::ListKeys(_) | Request::KeyExpiration(..)
+            | Request::GetKey(..) | Request::ListKeys(_) | Request::KeyExpiration(..)
             | Request::Publish(..) | Request::CountShards | Request::Compact(_) => {}
         }
         self.access.dispatch(request)

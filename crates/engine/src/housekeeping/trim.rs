@@ -279,7 +279,7 @@ mod tests {
                 ..db.access()
             };
             access
-                .submit(&Transaction { operations })
+                .submit(&Transaction { operations }.into())
                 .unwrap()
                 .wait()
                 .unwrap();

@@ -3,28 +3,41 @@
 //! It is stored, so it must be stable across builds. It hashes the fields directly, because Pot's output depends on the
 //! addresses of field names.
 
-use bonsaidb_core::internal::request::write::{Modification, Target};
-use bonsaidb_core::keyvalue::{self, KeyCheck, KeyTransaction, SetCommand, Timestamp, Value};
-use bonsaidb_core::schema::Qualified;
+use bonsaidb_core::arc_bytes::serde::Bytes;
+use bonsaidb_core::document::{DocumentId, Revision};
+use bonsaidb_core::internal::request::write::reads::ReadSet;
+use bonsaidb_core::internal::request::write::{KeyWrite, Modification, Target, Write};
+use bonsaidb_core::keyvalue::{self, KeyCheck, SetCommand, Timestamp, Value};
+use bonsaidb_core::schema::{CollectionName, Qualified};
 use bonsaidb_core::transaction::{Command, Operation};
 use crc32fast::Hasher;
 
 use crate::kv::Entry;
 
-/// The CRC-32 of a transaction, as `docs/internals/format.md` specifies.
-pub(super) fn checksum(operations: &[Operation], keys: Option<&KeyTransaction>) -> u32 {
+/// The CRC-32 of a write, as `docs/internals/format.md` specifies.
+pub(super) fn checksum(write: &Write) -> u32 {
     let mut hasher = Hasher::new();
-    for operation in operations {
+    for (collection, reads) in &write.reads.0 {
+        add_item(&mut hasher, collection, (13, None, None, None));
+        add_reads(&mut hasher, reads);
+    }
+    for (collection, id) in &write.id_counters {
+        add_item(&mut hasher, collection, (15, Some(id), None, None));
+    }
+    for operation in &write.operations {
         add_operation(&mut hasher, operation);
     }
-    if let Some(keys) = keys {
+    for collection in &write.unchecked_references {
+        add_item(&mut hasher, collection, (14, None, None, None));
+    }
+    if let Some(keys) = &write.keys {
         add_keys(&mut hasher, keys);
     }
     hasher.finalize()
 }
 
 fn add_operation(hasher: &mut Hasher, operation: &Operation) {
-    let (kind, id, revision, contents) = match &operation.command {
+    let item = match &operation.command {
         Command::Insert { id, contents } => (0, id.as_ref(), None, Some(contents)),
         Command::Update { header, contents } => {
             (1, Some(&header.id), Some(&header.revision), Some(contents))
@@ -33,33 +46,43 @@ fn add_operation(hasher: &mut Hasher, operation: &Operation) {
         Command::Delete { header } => (3, Some(&header.id), Some(&header.revision), None),
         Command::Check { id, revision } => (4, Some(id), revision.as_ref(), None),
         Command::Modify(_) => (12, None, None, None),
-        Command::Validate(_) | Command::Read(_) => (13, None, None, None),
-        Command::SkipReferenceChecks => (14, None, None, None),
-        Command::RaiseIdCounter(id) => (15, Some(id), None, None),
     };
+    add_item(hasher, &operation.collection, item);
+    if let Command::Modify(modification) = &operation.command {
+        add_modification(hasher, modification);
+    }
+}
+
+/// The kind of an item of a write, and its id, revision and contents.
+type Item<'a> = (
+    u8,
+    Option<&'a DocumentId>,
+    Option<&'a Revision>,
+    Option<&'a Bytes>,
+);
+
+fn add_item(hasher: &mut Hasher, collection: &CollectionName, item: Item<'_>) {
+    let (kind, id, revision, contents) = item;
     hasher.update(&[kind, u8::from(id.is_some()), u8::from(revision.is_some())]);
     if let Some(revision) = revision {
         hasher.update(&revision.id.to_le_bytes());
         hasher.update(&revision.sha256);
     }
-    let collection = operation.collection.encoded();
+    let collection = collection.encoded();
     let id = id.map_or(&[][..], |id| id);
     let contents = contents.map_or(&[][..], |contents| contents);
     add_parts(hasher, [collection.as_bytes(), id, contents]);
-    match &operation.command {
-        Command::Modify(modification) => add_modification(hasher, modification),
-        Command::Validate(reads) => {
-            for (id, revision) in &reads.documents {
-                add_parts(
-                    hasher,
-                    [id, revision.as_ref().map_or(&[], |one| &one.sha256), &[]],
-                );
-            }
-            for (_, digest) in &reads.queries {
-                hasher.update(digest);
-            }
-        }
-        _ => {}
+}
+
+fn add_reads(hasher: &mut Hasher, reads: &ReadSet) {
+    for (id, revision) in &reads.documents {
+        add_parts(
+            hasher,
+            [id, revision.as_ref().map_or(&[], |one| &one.sha256), &[]],
+        );
+    }
+    for (_, digest) in &reads.queries {
+        hasher.update(digest);
     }
 }
 
@@ -87,14 +110,14 @@ fn add_modification(hasher: &mut Hasher, modification: &Modification) {
         window,
         &modification.mutation,
         modification.returning,
-        modification.dry_run,
+        false, // A dry run has no record.
     );
     hasher.update(
         &serde_json::to_vec(&parts).expect("expression trees have no maps, and so are valid JSON"),
     );
 }
 
-fn add_keys(hasher: &mut Hasher, keys: &KeyTransaction) {
+fn add_keys(hasher: &mut Hasher, keys: &KeyWrite) {
     let mut add = |kind, setting, namespace: &Option<String>, key: &str, value: &[u8]| {
         hasher.update(&[kind, setting]);
         let namespace = namespace.as_deref().unwrap_or_default();
@@ -150,11 +173,18 @@ fn add_parts(hasher: &mut Hasher, parts: [&[u8]; 3]) {
 mod tests {
     use std::time::Duration;
 
-    use bonsaidb_core::document::{DocumentId, Header, Revision};
-    use bonsaidb_core::keyvalue::Timestamp;
-    use bonsaidb_core::schema::CollectionName;
+    use bonsaidb_core::document::Header;
+    use bonsaidb_core::keyvalue::KeyTransaction;
 
     use super::*;
+
+    fn checksum(operations: &[Operation], keys: Option<&KeyTransaction>) -> u32 {
+        super::checksum(&Write {
+            operations: operations.to_vec(),
+            keys: keys.cloned().map(KeyWrite::from),
+            ..Write::default()
+        })
+    }
 
     fn operations() -> [Operation; 4] {
         let collection = CollectionName::private("notes");

@@ -17,8 +17,9 @@
 use std::ops::{Bound, ControlFlow};
 
 use bonsaidb_core::document::{Header, Revision};
-use bonsaidb_core::internal::request::write::WriteToken;
-use bonsaidb_core::keyvalue::{AppliedWithKeys, KeyTransaction, Output};
+use bonsaidb_core::internal::request::write::{Applied, Write, WriteToken};
+use bonsaidb_core::internal::support::one_or_many::OneOrMany;
+use bonsaidb_core::keyvalue::Output;
 use bonsaidb_core::serialization;
 use bonsaidb_core::transaction::{Command, Operation, OperationResult};
 use bonsaidb_store::{Direction, Plan, Read, Snapshot, TableId};
@@ -46,8 +47,7 @@ pub(crate) struct IdempotentWrite<'t> {
     table: TableId,
     key: SlotKey,
     token: &'t WriteToken,
-    operations: &'t [Operation],
-    keys: Option<&'t KeyTransaction>,
+    write: &'t Write,
     checksum: u32,
     /// The overflow length of the slot's previous outcome.
     previous_overflow: usize,
@@ -56,26 +56,20 @@ pub(crate) struct IdempotentWrite<'t> {
 }
 
 impl<'t> IdempotentWrite<'t> {
-    pub fn new(
-        table: TableId,
-        token: &'t WriteToken,
-        operations: &'t [Operation],
-        keys: Option<&'t KeyTransaction>,
-    ) -> Self {
+    pub fn new(table: TableId, token: &'t WriteToken, write: &'t Write) -> Self {
         Self {
             table,
             key: slot_key(token),
             token,
-            operations,
-            keys,
-            checksum: checksum(operations, keys),
+            write,
+            checksum: checksum(write),
             previous_overflow: 0,
             is_rewritten: false,
         }
     }
 
     /// Returns the recorded result or error of an earlier attempt, if there is one.
-    pub fn find(&mut self, plan: &mut Plan<'_>) -> Result<Option<AppliedWithKeys>> {
+    pub fn find(&mut self, plan: &mut Plan<'_>) -> Result<Option<Applied>> {
         let WriteToken { slot, number, .. } = *self.token;
         self.previous_overflow = 0;
         let Some(row) = plan.get_guarded(self.table, &self.key)? else {
@@ -103,7 +97,7 @@ impl<'t> IdempotentWrite<'t> {
             return Err(Error::Core(serialization::from_slice(&outcome)?));
         }
         let mut rest = &outcome[..];
-        let mut documents = decode(self.operations, &mut rest).ok_or_else(damaged)?;
+        let mut documents = decode(&self.write.operations, &mut rest).ok_or_else(damaged)?;
         if let [HASHES, hashes @ ..] = rest {
             rest = hashes;
             for result in &mut documents {
@@ -113,11 +107,11 @@ impl<'t> IdempotentWrite<'t> {
                 }
             }
         }
-        let keys = match self.keys {
+        let keys = match self.write.keys {
             Some(_) => serialization::from_slice(rest)?,
-            None => Vec::new(),
+            None => OneOrMany::default(),
         };
-        Ok(Some(AppliedWithKeys { documents, keys }))
+        Ok(Some(Applied { documents, keys }))
     }
 
     /// Adds the outcome to the transaction.
@@ -127,7 +121,7 @@ impl<'t> IdempotentWrite<'t> {
         results: &[OperationResult],
         outputs: &[Output],
     ) -> Result<()> {
-        let mut outcome = encode(self.operations, results)?;
+        let mut outcome = encode(&self.write.operations, results)?;
         if self.is_rewritten {
             outcome.push(HASHES);
             for result in results {
@@ -136,7 +130,7 @@ impl<'t> IdempotentWrite<'t> {
                 }
             }
         }
-        if self.keys.is_some() {
+        if self.write.keys.is_some() {
             outcome.extend(serialization::to_vec(&outputs)?);
         }
         self.put(plan, self.checksum, &outcome);
@@ -307,13 +301,7 @@ fn decode(operations: &[Operation], outcome: &mut &[u8]) -> Option<Vec<Operation
             Command::Modify(_) => {
                 return serialization::from_slice(varint::split_bytes(outcome)?).ok();
             }
-            Command::Check { .. }
-            | Command::Validate(_)
-            | Command::SkipReferenceChecks
-            | Command::RaiseIdCounter(_)
-            | Command::Read(_) => {
-                return Some(OperationResult::Success);
-            }
+            Command::Check { .. } => return Some(OperationResult::Success),
         };
         let header = Header { id, revision };
         Some(OperationResult::DocumentUpdated { collection, header })

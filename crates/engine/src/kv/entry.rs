@@ -42,19 +42,17 @@ pub(super) const SHORT_KEY_BYTES: usize = 96;
 
 /// Builds the row key of an operation in `buffer`, if it fits.
 pub(super) fn short_row_key<'a>(
-    operation: &KeyOperation,
+    namespace: Option<&str>,
+    key: &str,
     buffer: &'a mut [u8; SHORT_KEY_BYTES],
 ) -> Option<&'a [u8]> {
-    let namespace = operation.namespace.as_deref().unwrap_or_default();
-    let (start, end) = (
-        1 + namespace.len(),
-        1 + namespace.len() + operation.key.len(),
-    );
+    let namespace = namespace.unwrap_or_default();
+    let (start, end) = (1 + namespace.len(), 1 + namespace.len() + key.len());
     let row = buffer.get_mut(..end)?;
     // A varint of one byte: namespaces that fit are shorter than 128.
     row[0] = u8::try_from(namespace.len()).ok()?;
     row[1..start].copy_from_slice(namespace.as_bytes());
-    row[start..].copy_from_slice(operation.key.as_bytes());
+    row[start..].copy_from_slice(key.as_bytes());
     Some(row)
 }
 
@@ -253,7 +251,10 @@ mod tests {
             };
             let row = row_key(&operation).unwrap();
             let mut buffer = [0; SHORT_KEY_BYTES];
-            assert_eq!(short_row_key(&operation, &mut buffer), Some(&row[..]));
+            assert_eq!(
+                short_row_key(Some(namespace), key, &mut buffer),
+                Some(&row[..])
+            );
             assert_eq!(split_row_key(&row), Some((namespace, key)));
             rows.push(row);
         }

@@ -21,4 +21,5 @@ pub(crate) use repair::repair;
 pub use snapshot::KvSnapshot;
 pub use store::KeyValueStore;
 pub use tables::{EXPIRATIONS_TABLE, KEYS_TABLE};
+pub(crate) use transaction::LockedWrite;
 pub use verify::{expiration, verify};

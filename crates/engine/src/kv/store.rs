@@ -6,13 +6,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Condvar, Mutex};
 use std::time::Instant;
 
-use bonsaidb_core::keyvalue::{Command, KeyOperation, KeyRange, Output, Timestamp};
+use bonsaidb_core::keyvalue::{Command, KeyOperation, KeyRange, Output, Timestamp, Value};
 use bonsaidb_store::environment;
 use bonsaidb_store::{self as store, Snapshot};
 
 use super::cache::{Cache, Key, Lookup, STEP, Slot};
 use super::command::{self, EntryChange};
-use super::entry::{Entry, SHORT_KEY_BYTES, row_key, row_key_of, short_row_key};
+use super::entry::{Entry, SHORT_KEY_BYTES, row_key_of, short_row_key};
 use super::snapshot::KvSnapshot;
 use super::tables::{EXPIRATIONS_TABLE, KEYS_TABLE, KvTables};
 use crate::changes::Topic;
@@ -44,9 +44,14 @@ pub(super) fn now() -> Timestamp {
 }
 
 impl KeyValueStore {
-    /// Returns the expiration time of the key of `get`.
-    pub fn expiration(&self, get: &KeyOperation, wait: WaitPolicy) -> Result<Option<Timestamp>> {
-        let (mut cache, slot) = self.load_entry(&row_key(get)?, wait)?;
+    /// Returns the expiration time of a key.
+    pub fn expiration(
+        &self,
+        namespace: Option<&str>,
+        key: &str,
+        wait: WaitPolicy,
+    ) -> Result<Option<Timestamp>> {
+        let (mut cache, slot) = self.load_entry(&row_key_of(namespace, key)?, wait)?;
         Ok(cache.get(slot).and_then(|entry| entry.expiration))
     }
 
@@ -79,21 +84,47 @@ impl KeyValueStore {
         Ok(())
     }
 
+    /// Reads the value of a key.
+    #[inline]
+    pub fn get(
+        self: &Arc<Self>,
+        namespace: Option<&str>,
+        key: &str,
+        wait: WaitPolicy,
+    ) -> Result<Option<Value>> {
+        match self.execute_command(namespace, key, &mut Command::Get { delete: false }, wait)? {
+            Output::Value(value) => Ok(value),
+            Output::Status(_) => Err(Error::InternalCommunication),
+        }
+    }
+
     /// Executes one operation. It consumes the command, unless `wait` refuses the operation.
+    #[inline]
     pub fn execute(
         self: &Arc<Self>,
         operation: &mut KeyOperation,
         wait: WaitPolicy,
     ) -> Result<Output> {
+        let namespace = operation.namespace.as_deref();
+        self.execute_command(namespace, &operation.key, &mut operation.command, wait)
+    }
+
+    fn execute_command(
+        self: &Arc<Self>,
+        namespace: Option<&str>,
+        key: &str,
+        command: &mut Command,
+        wait: WaitPolicy,
+    ) -> Result<Output> {
         let long;
         let mut buffer = [0; SHORT_KEY_BYTES];
-        let key = if let Some(short) = short_row_key(operation, &mut buffer) {
+        let key = if let Some(short) = short_row_key(namespace, key, &mut buffer) {
             short
         } else {
-            long = row_key(operation)?;
+            long = row_key_of(namespace, key)?;
             &long
         };
-        if !matches!(operation.command, Command::Get { delete: false }) {
+        if !matches!(command, Command::Get { delete: false }) {
             self.apply_back_pressure(wait)?;
         }
         let (mut cache, slot) = self.load_entry(key, wait)?;
@@ -101,7 +132,7 @@ impl KeyValueStore {
         // Most entries never expire, which saves reading the clock.
         let before = stored.filter(|one| one.expiration.is_none() || !one.has_expired(now()));
         let has_expired = stored.is_some() && before.is_none();
-        let command = std::mem::replace(&mut operation.command, Command::Get { delete: false });
+        let command = std::mem::replace(command, Command::Get { delete: false });
         let (output, change) = command::execute(before, command, now)?;
         // An expired entry is deleted, so that it does not reappear if the clock is set back.
         let only_expires = matches!(change, EntryChange::None);
@@ -259,10 +290,14 @@ impl KeyValueStore {
         }
     }
 
-    /// Returns the committed entry for the key of `operation`, even if it has expired.
-    pub fn committed(self: &Arc<Self>, operation: &KeyOperation) -> Result<Option<Entry>> {
+    /// Returns the committed entry of a key, even if it has expired.
+    pub fn committed(
+        self: &Arc<Self>,
+        namespace: Option<&str>,
+        key: &str,
+    ) -> Result<Option<Entry>> {
         self.flush()?; // A no-op, except just after replication was enabled.
-        self.tables.read(&row_key(operation)?)
+        self.tables.read(&row_key_of(namespace, key)?)
     }
 
     /// Lists keys in the order of their bytes.

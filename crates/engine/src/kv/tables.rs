@@ -7,7 +7,8 @@
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use bonsaidb_core::keyvalue::{KeyTransaction, Output, Timestamp};
+use bonsaidb_core::internal::request::write::KeyWrite;
+use bonsaidb_core::keyvalue::{Output, Timestamp};
 use bonsaidb_store::{Plan, Read, Snapshot, TableId};
 
 use super::cache::{ChangedEntries, Key};
@@ -149,7 +150,7 @@ impl KvTables {
     pub fn plan(
         &self,
         plan: &mut Plan<'_>,
-        transaction: &KeyTransaction,
+        transaction: &KeyWrite,
     ) -> Result<Option<Vec<Output>>> {
         let mut stored = ChangedEntries::new();
         for key in row_keys(transaction)? {

@@ -7,8 +7,8 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use bonsaidb_core::keyvalue::Command;
-use bonsaidb_core::keyvalue::{KeyTransaction, Output, Timestamp, Value};
+use bonsaidb_core::internal::request::write::KeyWrite;
+use bonsaidb_core::keyvalue::{Command, Output, Timestamp, Value};
 use bonsaidb_store::{self as store, Plan};
 
 use super::cache::{ChangedEntries, Key, Lookup};
@@ -65,7 +65,7 @@ impl KeyValueStore {
     pub fn plan(
         self: &Arc<Self>,
         plan: &mut Plan<'_>,
-        transaction: &KeyTransaction,
+        transaction: &KeyWrite,
         wait: WaitPolicy,
     ) -> Result<(Vec<Output>, Option<Box<LockedWrite<'_>>>)> {
         if self.context.store.is_replicated() {
@@ -79,7 +79,7 @@ impl KeyValueStore {
     }
 
     /// Fails with [`Error::KeyLocked`] if a key of the transaction is locked. This saves a futile plan.
-    pub fn check_unlocked(&self, transaction: &KeyTransaction) -> Result<()> {
+    pub fn check_unlocked(&self, transaction: &KeyWrite) -> Result<()> {
         let (keys, cache) = (row_keys(transaction)?, self.cache.lock());
         let is_locked = |key: &Vec<u8>| cache.lookup(key) == Lookup::Locked;
         if keys.iter().any(is_locked) {
@@ -91,7 +91,7 @@ impl KeyValueStore {
     /// Executes the operations of a transaction, or none of them.
     pub fn execute_all(
         self: &Arc<Self>,
-        transaction: &KeyTransaction,
+        transaction: &KeyWrite,
         wait: WaitPolicy,
     ) -> Result<Option<Vec<Output>>> {
         self.apply_back_pressure(wait)?;
@@ -117,7 +117,7 @@ impl KeyValueStore {
     }
 
     /// Locks all keys of a transaction.
-    fn lock_keys(self: &Arc<Self>, kv: &KeyTransaction, wait: WaitPolicy) -> Result<KeyLocks> {
+    fn lock_keys(self: &Arc<Self>, kv: &KeyWrite, wait: WaitPolicy) -> Result<KeyLocks> {
         let keys = row_keys(kv)?;
         let mut locks = KeyLocks {
             store: Arc::clone(self),
@@ -137,7 +137,7 @@ impl KeyLocks {
     /// Computes the outputs and changes, without applying them.
     pub fn execute(
         &self,
-        transaction: &KeyTransaction,
+        transaction: &KeyWrite,
     ) -> Result<Option<(Vec<Output>, ChangedEntries)>> {
         let Some((outputs, changes)) = evaluate(&self.entries, transaction, now())? else {
             return Ok(None);
@@ -150,10 +150,10 @@ impl KeyLocks {
 }
 
 /// Returns the sorted, distinct row keys of a transaction.
-pub(super) fn row_keys(transaction: &KeyTransaction) -> Result<Vec<Vec<u8>>> {
-    let conditions = transaction.conditions.iter();
-    let conditions = conditions.map(|one| row_key_of(one.namespace.as_deref(), &one.key));
-    let keys = conditions.chain(transaction.operations.iter().map(row_key));
+pub(super) fn row_keys(transaction: &KeyWrite) -> Result<Vec<Vec<u8>>> {
+    let keys = transaction
+        .names()
+        .map(|(namespace, key)| row_key_of(namespace, key));
     let mut keys = keys.collect::<Result<Vec<_>, _>>()?;
     keys.sort_unstable();
     keys.dedup();
@@ -164,7 +164,7 @@ pub(super) fn row_keys(transaction: &KeyTransaction) -> Result<Vec<Vec<u8>>> {
 /// not hold.
 pub(super) fn evaluate(
     entries: &ChangedEntries,
-    transaction: &KeyTransaction,
+    transaction: &KeyWrite,
     now: Timestamp,
 ) -> Result<Option<(Vec<Output>, ChangedEntries)>> {
     let mut changes = ChangedEntries::new();

@@ -107,6 +107,7 @@ mod tests {
 
     use bonsaidb_core::connection::AccessPolicy;
     use bonsaidb_core::document::{CollectionDocument, Emit};
+    use bonsaidb_core::internal::request::write::Write;
     use bonsaidb_core::schema::{
         Collection, CollectionMapReduce, ReduceResult, View, ViewMapResult, ViewMappedValue,
         ViewSchema,
@@ -181,9 +182,8 @@ mod tests {
         let found = db.keys(&Notes, AccessPolicy::UpdateBefore);
         assert_eq!(found.len(), RETAINED_CHANGES_MIN / 2 * 5);
         // More documents are deleted than fit in a batch.
-        db.access()
-            .delete_selected(&all(&Notes, AccessPolicy::UpdateBefore))
-            .unwrap();
+        let mut deletion = Write::delete_selected(all(&Notes, AccessPolicy::UpdateBefore));
+        db.access().write(&mut deletion).unwrap();
         db.push([Note(7)]);
         db.housekeeper.trimmer.trim().unwrap();
         assert_eq!(changes_kept(&db), 0);

@@ -141,17 +141,8 @@ impl<'a> CollectionPlanner<'a> {
                 }
                 Ok(OperationResult::Success)
             }
-            Command::SkipReferenceChecks => {
-                if let Some(deferred) = &mut self.deferred {
-                    deferred.checks_references = false;
-                }
-                Ok(OperationResult::Success)
-            }
-            Command::RaiseIdCounter(id) => self.raise_id_counter(plan, id),
-            // The transaction plans these.
-            Command::Modify(_) | Command::Validate(_) | Command::Read(_) => {
-                Err(Error::InternalCommunication)
-            }
+            // The transaction plans it.
+            Command::Modify(_) => Err(Error::InternalCommunication),
         }
     }
 
@@ -173,16 +164,13 @@ impl<'a> CollectionPlanner<'a> {
         })
     }
 
+    /// Raises the id counter as if `id` had been inserted.
     #[cold]
-    fn raise_id_counter(
-        &mut self,
-        plan: &mut Plan<'_>,
-        id: &DocumentId,
-    ) -> Result<OperationResult> {
+    pub fn raise_id_counter(&mut self, plan: &mut Plan<'_>, id: &DocumentId) -> Result<()> {
         if self.collection.ids.is_sequential(id) {
             self.ids.record_insert(plan, self.collection, id)?;
         }
-        Ok(OperationResult::Success)
+        Ok(())
     }
 
     /// Deletes a document, which must be unchanged since `snapshot`. Returns whether the snapshot has it.

@@ -96,8 +96,7 @@ pub(super) struct NewReference<'a> {
     pub link: &'a Link,
     pub id: DocumentId,
     pub target: DocumentId,
-    /// Whether a validator has written it, so that access rules do not apply.
-    #[cfg(feature = "access")]
+    /// Whether the hook has written it, and so does not check it.
     pub is_trusted: bool,
 }
 
@@ -163,7 +162,6 @@ impl<'a> Deferred<'a> {
                         link,
                         id: id.clone(),
                         target: target.try_into()?,
-                        #[cfg(feature = "access")]
                         is_trusted: false,
                     });
                 }

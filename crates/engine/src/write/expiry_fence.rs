@@ -4,8 +4,8 @@
 //! relied on its absence, and even extend its life. So the first guards the fence, and the second writes it (a materialized
 //! conflict). The first is then planned again, and reads the clock again.
 
-use bonsaidb_core::internal::request::write::Target;
-use bonsaidb_core::transaction::{Command, Operation};
+use bonsaidb_core::internal::request::write::{Target, Write};
+use bonsaidb_core::transaction::Command;
 use bonsaidb_store::Plan;
 
 use crate::Result;
@@ -26,22 +26,19 @@ pub(super) fn write(plan: &mut Plan<'_>, collection: &Collection) {
     plan.delete(collection.meta, KEY.to_vec());
 }
 
-/// Fences the read sets and filters among `operations`, after they were evaluated.
-pub(super) fn fence_reads(
-    plan: &mut Plan<'_>,
-    context: &Context,
-    operations: &[Operation],
-) -> Result<()> {
-    let reads = operations.iter().filter(|one| match &one.command {
+/// Fences the read sets and the filters of a write, after they were evaluated.
+pub(super) fn fence_reads(plan: &mut Plan<'_>, context: &Context, request: &Write) -> Result<()> {
+    let filters = request.operations.iter().filter(|one| match &one.command {
         Command::Modify(modification) => match &modification.target {
             Target::Id(_) => false,
             Target::Ids(ids, _) => !ids.is_empty(),
             Target::Query(_) => true,
         },
-        command => matches!(command, Command::Validate(_)),
+        _ => false,
     });
-    for operation in reads {
-        let collection = context.collection(&operation.collection)?;
+    let read_sets = request.reads.0.iter().map(|(name, _)| name);
+    for name in read_sets.chain(filters.map(|one| &one.collection)) {
+        let collection = context.collection(name)?;
         if collection.expiry.get().is_some() {
             guard(plan, collection);
         }

@@ -9,7 +9,6 @@ use bonsaidb_core::internal::error::display;
 use bonsaidb_core::internal::expr::evaluate::{Contents, Evaluator, Predicate};
 use bonsaidb_core::internal::expr::syntax::Filter;
 use bonsaidb_core::internal::request::query::{Aggregation, Query};
-use bonsaidb_core::transaction::Operation;
 use bonsaidb_store::{ALL_KEYS, Plan};
 
 use super::Writer;
@@ -215,13 +214,9 @@ pub(super) fn conflict(context: &Context, collection: &Collection) -> Error {
     .into()
 }
 
-pub(super) fn check_query_count(operations: &[Operation]) -> Result<()> {
-    if operations
-        .iter()
-        .map(|one| one.command.count_queries())
-        .sum::<usize>()
-        <= QUERIES_MAX
-    {
+#[inline]
+pub(super) fn check_query_count(count: usize) -> Result<()> {
+    if count <= QUERIES_MAX {
         return Ok(());
     }
     Err(core::Error::limit_exceeded(format!(

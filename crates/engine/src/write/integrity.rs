@@ -64,9 +64,8 @@ impl<'a> TransactionPlanner<'a> {
             self.apply_referential_actions(plan)?;
         }
         for new in new_references {
-            #[cfg(feature = "access")]
-            if let Some(checks) = self.checks.as_ref().filter(|_| !new.is_trusted)
-                && !checks.allows_reference(plan, new.link, &new.id, &new.target)?
+            if let Some(hook) = self.hook.as_ref().filter(|_| !new.is_trusted)
+                && !hook.may_refer(plan, &new)?
             {
                 return Err(core::Error::ReferenceNotFound(
                     new.link.key.broken(new.id, new.target),

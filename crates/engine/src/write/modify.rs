@@ -136,9 +136,8 @@ impl<'a> Modifier<'a> {
         let needs_contents = returning
             || self.matcher.is_some()
             || self.updater.is_some()
-            || context.transaction_log.history.is_some();
-        #[cfg(feature = "access")]
-        let needs_contents = needs_contents || writes.checks.is_some();
+            || context.transaction_log.history.is_some()
+            || writes.hook.is_some();
         let mut modified = Modified::default();
         writes.modified_bytes += ids.len() * DOCUMENT_BYTES;
         for id in ids {
@@ -151,9 +150,8 @@ impl<'a> Modifier<'a> {
             let mut document = needs_contents
                 .then(|| packed::document(plan, &collection.packing, &stored, id.clone()))
                 .transpose()?;
-            #[cfg(feature = "access")]
-            if let Some((checks, old)) = writes.checks.as_ref().zip(document.as_ref())
-                && !checks.rights.is_visible(plan, &collection.name, old)?
+            if let Some((hook, old)) = writes.hook.as_ref().zip(document.as_ref())
+                && !hook.is_visible(plan, &collection.name, old)?
             {
                 if is_single {
                     return Err(core::Error::DocumentNotFound(
@@ -175,9 +173,8 @@ impl<'a> Modifier<'a> {
             let result = if let (Some(updater), Some(document)) = (&self.updater, &mut document) {
                 update(writes, plan, position, updater, &stored, document)?
             } else {
-                #[cfg(feature = "access")]
-                if let Some((checks, old)) = writes.checks.as_mut().zip(document.as_ref()) {
-                    checks.check_deletion(plan, &collection.name, old)?;
+                if let Some((hook, old)) = writes.hook.as_mut().zip(document.as_ref()) {
+                    hook.check_removal(plan, &collection.name, old)?;
                 }
                 writes.collections[position as usize].delete(plan, id, &stored)?;
                 OperationResult::DocumentDeleted {
@@ -186,8 +183,7 @@ impl<'a> Modifier<'a> {
                 }
             };
             writes.record_change(position, id, self.updater.is_none());
-            #[cfg(feature = "access")]
-            writes.plan_follow_ups(plan)?;
+            writes.with_hook(|hook, writes| hook.plan_follow_ups(writes, plan))?;
             if is_single && !returning {
                 return Ok(result);
             }
@@ -228,14 +224,8 @@ fn update(
         .into());
     }
 
-    #[cfg(feature = "access")]
-    let contents = match &mut writes.checks {
-        Some(checks) => checks.check_write(
-            plan,
-            &collection.name,
-            (id, &contents),
-            Some(&document.contents),
-        )?,
+    let contents = match &mut writes.hook {
+        Some(hook) => hook.check_update(plan, &collection.name, document, &contents)?,
         None => contents,
     };
     check_natural_id(

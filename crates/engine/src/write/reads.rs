@@ -8,24 +8,23 @@ use std::time::Duration;
 
 use bonsaidb_core as core;
 use bonsaidb_core::document::{DocumentId, Revision};
+use bonsaidb_core::internal::request::query::Query;
 use bonsaidb_core::internal::request::write::reads::{
-    NEW_IDS_MAX, Output, QueryRead, Read, ReadResult, ReadSet, ReadVersion,
+    ClosureRead, NEW_IDS_MAX, Output, QueryRead, Read, ReadResult, ReadSet, ReadSets, ReadVersion,
 };
-use bonsaidb_core::keyvalue::AppliedWithKeys;
 use bonsaidb_core::serialization;
-use bonsaidb_core::transaction::{Command, Operation, OperationResult};
 use bonsaidb_store::{ALL_KEYS, Plan};
 
 use super::head_query::{HeadQuery, check_query_count, conflict, read_live};
-use super::visibility::Visibility;
+use super::hook::Hook;
 use super::work::Work;
-use super::{PendingWrite, Submitted, Write, Writer};
+use super::{PendingWrite, Writer};
 use crate::documents::{Collection, Documents, IdAssigner};
 use crate::limits::Budget;
 use crate::query::{Overlay, Prepared};
 use crate::sync::WaitPolicy;
 use crate::views::Expired;
-use crate::{Error, Result, alarm, varint};
+use crate::{Result, alarm, varint};
 
 /// The changes in the log that are worth reading to save the validation of one document, and of one query.
 const CHANGES_PER_DOCUMENT: usize = 2;
@@ -35,7 +34,6 @@ const CHANGES_PER_QUERY: usize = 1_024;
 pub(super) struct Validator<'a> {
     writer: &'a Writer,
     parts: Vec<Part<'a>>,
-    pub visibility: Visibility<'a>,
     /// The start of the request, since the Unix epoch.
     began: Duration,
 }
@@ -49,21 +47,18 @@ struct Part<'a> {
 }
 
 impl<'a> Validator<'a> {
-    pub fn new(writer: &'a Writer, operations: &'a [Operation]) -> Result<Self> {
+    pub fn new(writer: &'a Writer, reads: &'a ReadSets) -> Result<Self> {
         let mut parts = Vec::new();
-        for operation in operations {
-            if let Command::Validate(reads) = &operation.command {
-                parts.push(Part {
-                    collection: writer.context.collection(&operation.collection)?,
-                    reads,
-                    queries: Vec::new(),
-                });
-            }
+        for (name, reads) in &reads.0 {
+            parts.push(Part {
+                collection: writer.context.collection(name)?,
+                reads,
+                queries: Vec::new(),
+            });
         }
         Ok(Self {
             writer,
             parts,
-            visibility: Visibility::all(writer),
             began: alarm::now(),
         })
     }
@@ -95,17 +90,11 @@ impl<'a> Validator<'a> {
     }
 
     /// Fails with a conflict unless all reads hold in `plan`, and guards them. The queries must be prepared.
-    pub fn validate(&mut self, plan: &mut Plan<'_>) -> Result<()> {
+    pub fn validate(&mut self, plan: &mut Plan<'_>, hook: Option<&dyn Hook>) -> Result<()> {
         let mut work = Work::default();
         for part in &mut self.parts {
             let changed = part.changes(self.writer, plan)?;
-            part.validate(
-                self.writer,
-                self.visibility,
-                plan,
-                changed.as_ref(),
-                &mut work,
-            )?;
+            part.validate(self.writer, hook, plan, changed.as_ref(), &mut work)?;
             let table = part.collection.documents;
             for id in part.reads.documents.keys() {
                 plan.guard(table, id);
@@ -118,7 +107,7 @@ impl<'a> Validator<'a> {
     }
 
     /// Validates without guards. Returns false if the queries must be prepared first.
-    fn try_validate(&mut self, plan: &mut Plan<'_>) -> Result<bool> {
+    fn try_validate(&mut self, plan: &mut Plan<'_>, hook: Option<&dyn Hook>) -> Result<bool> {
         let mut work = Work::default();
         for part in &mut self.parts {
             let changed = part.changes(self.writer, plan)?;
@@ -127,13 +116,7 @@ impl<'a> Validator<'a> {
             {
                 return Ok(false);
             }
-            part.validate(
-                self.writer,
-                self.visibility,
-                plan,
-                changed.as_ref(),
-                &mut work,
-            )?;
+            part.validate(self.writer, hook, plan, changed.as_ref(), &mut work)?;
         }
         Ok(true)
     }
@@ -141,7 +124,12 @@ impl<'a> Validator<'a> {
     /// Executes a read on the head, if the earlier reads hold there. Waits for no commit.
     ///
     /// A read of the last durable state would be outdated for the whole sync of each write to a contended document.
-    fn read(mut self, collection: &'a Collection, read: &Read) -> Result<ReadResult> {
+    fn read(
+        mut self,
+        collection: &'a Collection,
+        read: &Read,
+        hook: Option<&dyn Hook>,
+    ) -> Result<ReadResult> {
         let (writer, mut query, mut own) = (self.writer, None, Overlay::new());
         if let Read::Query(read) = read {
             let parts = self
@@ -156,10 +144,10 @@ impl<'a> Validator<'a> {
         }
         loop {
             let result = writer.context.store.speculate(|plan| -> Result<_> {
-                if !self.try_validate(plan)? {
+                if !self.try_validate(plan, hook)? {
                     return Ok(None);
                 }
-                let mut result = read_by_id(writer, self.visibility, plan, collection, read)?;
+                let mut result = read_by_id(writer, hook, plan, collection, read)?;
                 if let Some((query, output)) = &mut query {
                     let (digest, encoded) =
                         query.run(plan, &own, &mut Work::default(), |prepared, overlay| {
@@ -181,7 +169,7 @@ impl<'a> Validator<'a> {
     }
 
     /// Ends a transaction without writes. If its reads are of this incarnation, they only have to become durable.
-    fn confirm(mut self, wait: WaitPolicy) -> Result<PendingWrite<()>> {
+    fn confirm(mut self, hook: Option<&dyn Hook>, wait: WaitPolicy) -> Result<PendingWrite<()>> {
         let (writer, incarnation) = (self.writer, self.writer.incarnation());
         let is_known = self
             .parts
@@ -198,7 +186,7 @@ impl<'a> Validator<'a> {
             .try_submit(wait != WaitPolicy::Inline, |plan| {
                 match self.parts.first() {
                     // Without guards it cannot conflict, so a reader never takes the planning lease.
-                    _ if !is_known => self.validate(plan).map(|()| plan.discard()),
+                    _ if !is_known => self.validate(plan, hook).map(|()| plan.discard()),
                     Some(part) if writer.incarnation() != incarnation => {
                         Err(conflict(&writer.context, part.collection))
                     }
@@ -235,7 +223,7 @@ impl Part<'_> {
     fn validate(
         &mut self,
         writer: &Writer,
-        visibility: Visibility<'_>,
+        hook: Option<&dyn Hook>,
         plan: &mut Plan<'_>,
         changed: Option<&BTreeSet<DocumentId>>,
         work: &mut Work,
@@ -246,7 +234,7 @@ impl Part<'_> {
         let collection = self.collection;
         for (id, seen) in &self.reads.documents {
             if changed.is_none_or(|changed| changed.contains(id))
-                && revision(plan, visibility, collection, id)? != *seen
+                && revision(plan, hook, collection, id)? != *seen
             {
                 return Err(conflict(&writer.context, collection));
             }
@@ -254,7 +242,7 @@ impl Part<'_> {
         let mut own = Overlay::new();
         for (query, (read, seen)) in self.queries.iter_mut().zip(&self.reads.queries) {
             own.extend(read.writes.iter().cloned());
-            visibility.check_scopes(plan, collection, &read.query)?;
+            check_scopes(writer, hook, plan, collection, &read.query)?;
             let digest = query.run(plan, &own, work, |prepared, overlay| {
                 execute(writer, prepared, &read.output, overlay, None)
             })?;
@@ -267,39 +255,30 @@ impl Part<'_> {
 }
 
 impl Writer {
-    /// Executes a request of a closure that writes nothing.
-    pub(super) fn submit_read(&self, write: Write<'_>) -> Result<Submitted> {
-        let (last, earlier) = write.operations.split_last().ok_or_else(misplaced_read)?;
-        if write.kv.is_some()
-            || !earlier
-                .iter()
-                .all(|one| matches!(one.command, Command::Validate(_)))
-        {
-            return Err(misplaced_read());
-        }
-        check_query_count(write.operations)?;
-        let validator = Validator::new(self, write.operations)?;
-        #[cfg(feature = "access")]
-        let validator = Validator {
-            visibility: Visibility::of(self, write.actor),
-            ..validator
-        };
-        let pending = if let Command::Read(read) = &last.command {
-            let result = validator.read(self.context.collection(&last.collection)?, read)?;
-            PendingWrite::Done(Some(OperationResult::Read(Box::new(result))))
-        } else {
-            validator
-                .confirm(write.wait)?
-                .map(|()| OperationResult::Success)
-        };
-        Ok(pending.map(|last| {
-            let mut documents = vec![OperationResult::Success; earlier.len()];
-            documents.push(last);
-            Some(AppliedWithKeys {
-                documents,
-                keys: Vec::new(),
-            })
-        }))
+    /// Executes a read of a closure. It waits for no commit.
+    pub fn read(&self, read: &ClosureRead) -> Result<ReadResult> {
+        self.read_with(read, None)
+    }
+
+    pub(super) fn read_with(
+        &self,
+        read: &ClosureRead,
+        hook: Option<&dyn Hook>,
+    ) -> Result<ReadResult> {
+        check_query_count(read.count_queries())?;
+        let validator = Validator::new(self, &read.earlier)?;
+        validator.read(self.context.collection(&read.collection)?, &read.read, hook)
+    }
+
+    /// Ends a closure that writes nothing.
+    pub(super) fn confirm(
+        &self,
+        reads: &ReadSets,
+        hook: Option<&dyn Hook>,
+        wait: WaitPolicy,
+    ) -> Result<PendingWrite<()>> {
+        check_query_count(reads.count_queries())?;
+        Validator::new(self, reads)?.confirm(hook, wait)
     }
 
     /// Returns [`ReadVersion::incarnation`].
@@ -310,23 +289,42 @@ impl Writer {
     }
 }
 
-pub(super) fn misplaced_read() -> Error {
-    core::Error::invalid_request(
-        "the validations of a closure may precede only one read, or writes",
-    )
-    .into()
+fn is_hidden(
+    hook: Option<&dyn Hook>,
+    plan: &Plan<'_>,
+    collection: &Collection,
+    id: &DocumentId,
+) -> Result<bool> {
+    hook.map_or(Ok(false), |hook| hook.is_hidden(plan, &collection.name, id))
+}
+
+/// Fails with a conflict if the scopes of the caller have changed since the query was confined to them.
+fn check_scopes(
+    writer: &Writer,
+    hook: Option<&dyn Hook>,
+    plan: &Plan<'_>,
+    collection: &Collection,
+    query: &Query,
+) -> Result<()> {
+    match hook {
+        Some(hook) if hook.scopes(plan, &collection.name)? != query.scopes => {
+            Err(conflict(&writer.context, collection))
+        }
+        _ => Ok(()),
+    }
 }
 
 /// Reads documents, or reserves ids.
 fn read_by_id(
     writer: &Writer,
-    visibility: Visibility<'_>,
+    hook: Option<&dyn Hook>,
     plan: &mut Plan<'_>,
     collection: &Collection,
     read: &Read,
 ) -> Result<ReadResult> {
     let mut result = ReadResult::default();
-    if !visibility.is_restricted() {
+    // The version counts the writes of all scopes.
+    if hook.is_none() {
         result.version = ReadVersion {
             incarnation: writer.incarnation(),
             sequence: plan.sequence().as_u64(),
@@ -336,7 +334,7 @@ fn read_by_id(
         Read::Documents(ids) => {
             let mut budget = Budget::RESPONSE;
             for id in ids.iter().collect::<BTreeSet<_>>() {
-                if visibility.is_hidden(plan, collection, id)? {
+                if is_hidden(hook, plan, collection, id)? {
                     continue;
                 }
                 let document = read_live(plan, collection, id)?;
@@ -358,18 +356,18 @@ fn read_by_id(
                     .push(ids.next(plan, collection, writer.context.id_share(collection))?);
             }
         }
-        Read::Query(read) => visibility.check_scopes(plan, collection, &read.query)?,
+        Read::Query(read) => check_scopes(writer, hook, plan, collection, &read.query)?,
     }
     Ok(result)
 }
 
 fn revision(
     plan: &Plan<'_>,
-    visibility: Visibility<'_>,
+    hook: Option<&dyn Hook>,
     collection: &Collection,
     id: &DocumentId,
 ) -> Result<Option<Revision>> {
-    if Expired::is_expired(collection, plan, id)? || visibility.is_hidden(plan, collection, id)? {
+    if Expired::is_expired(collection, plan, id)? || is_hidden(hook, plan, collection, id)? {
         return Ok(None);
     }
     let found = Documents {

@@ -7,7 +7,7 @@ use bonsaidb_core as core;
 use bonsaidb_store::{Plan, Snapshot};
 use serde::{Deserialize, Serialize};
 
-use super::Write;
+use super::Submission;
 use crate::Result;
 use crate::context::Context;
 use crate::tables::{META_TABLE, has_row, read_row};
@@ -34,9 +34,13 @@ impl Fence {
 
 /// Plans a change of the fence. Refuses any other write to a fenced database.
 #[inline(never)]
-pub(super) fn plan(plan: &mut Plan<'_>, context: &Context, write: &Write<'_>) -> Result<()> {
+pub(super) fn plan(
+    plan: &mut Plan<'_>,
+    context: &Context,
+    submission: &Submission<'_>,
+) -> Result<()> {
     let meta = context.meta;
-    match write.restored.and_then(|restored| restored.fence) {
+    match submission.restored.and_then(|restored| restored.fence) {
         Some(Fence::Set(token)) => plan.put(meta, KEY.to_vec(), token.to_le_bytes().to_vec()),
         Some(Fence::Remove(token)) => {
             if plan
@@ -48,7 +52,7 @@ pub(super) fn plan(plan: &mut Plan<'_>, context: &Context, write: &Write<'_>) ->
         }
         None => {
             plan.guard(meta, KEY);
-            if has_row(plan, meta, KEY)? && !write.is_read_only() {
+            if has_row(plan, meta, KEY)? && !submission.is_read_only() {
                 let text = format!(
                     "database `{}` takes no writes, because a restore is replacing it: open it \
                      again afterwards. If the restore was interrupted, repeat it, or use \

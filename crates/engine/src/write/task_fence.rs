@@ -8,7 +8,7 @@ use bonsaidb_core as core;
 use bonsaidb_store::Plan;
 use serde::{Deserialize, Serialize};
 
-use super::Write;
+use super::Submission;
 use crate::Result;
 use crate::context::Context;
 
@@ -26,8 +26,12 @@ pub struct FencingToken {
 
 /// Raises the fence to the token of a write, if it has one. Fails if the fence is higher.
 #[inline(never)]
-pub(super) fn plan(plan: &mut Plan<'_>, context: &Context, write: &Write<'_>) -> Result<()> {
-    let Some(&FencingToken { epoch, term }) = write.fencing_token else {
+pub(super) fn plan(
+    plan: &mut Plan<'_>,
+    context: &Context,
+    submission: &Submission<'_>,
+) -> Result<()> {
+    let Some(&FencingToken { epoch, term }) = submission.fencing_token else {
         return Ok(());
     };
     let own = [epoch.0.into(), epoch.1, term]

@@ -3,13 +3,13 @@
 use std::pin::Pin;
 use std::task::{Context, Poll, Waker};
 
-use bonsaidb_core::internal::request::write::WriteToken;
+use bonsaidb_core::internal::request::write::{Write, WriteToken};
 use bonsaidb_core::keyvalue::{Command, KeyOperation, KeyTransaction, Numeric, Output, Value};
 use bonsaidb_core::schema::Collection;
 use bonsaidb_core::transaction::Operation;
 use serde::{Deserialize, Serialize};
 
-use super::{PendingWrite, Write};
+use super::{PendingWrite, Submission};
 use crate::sync::WaitPolicy;
 use crate::testing::TestDatabase;
 
@@ -41,24 +41,20 @@ fn on_counter(command: Command) -> KeyOperation {
 }
 
 /// Calls `test` with an idempotent write that inserts document 1 and increments the counter.
-fn with_write(test: impl FnOnce(&TestDatabase, Write<'_>)) {
+fn with_write(test: impl FnOnce(&TestDatabase, Submission<'_>)) {
     let mut kv = KeyTransaction::default();
     kv.operations.push(on_counter(Command::Increment {
         amount: Numeric::UnsignedInteger(1),
         saturating: true,
     }));
-    let write = Write {
-        #[cfg(feature = "access")]
-        actor: None,
-        operations: &[Operation::push_serialized::<Item>(&Item).unwrap()],
-        kv: Some(&kv),
+    let push = Operation::push_serialized::<Item>(&Item).unwrap();
+    let write = Write::with_keys(push.into(), kv);
+    let submission = Submission {
         token: Some(&TOKEN),
-        restored: None,
-        #[cfg(feature = "replication")]
-        fencing_token: None,
         wait: WaitPolicy::NoSync,
+        ..Submission::new(&write)
     };
-    test(&TestDatabase::open::<Item>(), write);
+    test(&TestDatabase::open::<Item>(), submission);
 }
 
 fn counter(db: &TestDatabase) -> Output {

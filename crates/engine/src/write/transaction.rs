@@ -4,6 +4,7 @@
 
 use bonsaidb_core as core;
 use bonsaidb_core::document::{DocumentId, Revision};
+use bonsaidb_core::internal::request::write::{Modification, Write};
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::transaction::{Command, Operation, OperationResult};
 use bonsaidb_store::{Pending, Plan, Snapshot};
@@ -11,8 +12,9 @@ use bonsaidb_store::{Pending, Plan, Snapshot};
 use super::collection::CollectionPlanner;
 use super::expiry_fence::fence_reads;
 use super::head_query::check_query_count;
+use super::hook::Hook;
 use super::modify::Modifier;
-use super::reads::{Validator, misplaced_read};
+use super::reads::Validator;
 use super::restored::record_versions;
 use super::rewrites::{self, RewriteGuard};
 use super::work::Work;
@@ -31,9 +33,6 @@ pub(super) struct TransactionPlanner<'a> {
     pub implied_bytes: usize,
     /// The memory of the documents that modifications have selected.
     pub modified_bytes: usize,
-    /// The size of the documents that were read only to see whether they are visible.
-    #[cfg(feature = "access")]
-    pub checked_bytes: usize,
     /// The work of all filters and updates.
     pub work: Work,
     /// Set if the transaction commits a closure.
@@ -51,8 +50,7 @@ pub(super) struct TransactionPlanner<'a> {
     /// Set if the transaction is part of a restore.
     pub restored: Option<&'a Restored>,
     /// Set if access rules or validators apply.
-    #[cfg(feature = "access")]
-    pub checks: Option<Box<super::governed::Checks<'a>>>,
+    pub hook: Option<&'a mut dyn Hook>,
 }
 
 /// An operation with its collection resolved and its contents hashed.
@@ -82,27 +80,33 @@ impl<'a> TransactionPlanner<'a> {
             validator: None,
             has_modifications: false,
             rewrites: RewriteGuard::default(),
-            #[cfg(feature = "access")]
-            checks: None,
-            #[cfg(feature = "access")]
-            checked_bytes: 0,
+            hook: None,
             restored,
         }
     }
 
-    /// Finds the collections of all operations, and hashes their contents.
-    pub fn prepare(&mut self, operations: &'a [Operation]) -> Result<Vec<Step<'a>>> {
-        let mut steps = Vec::with_capacity(operations.len());
+    /// Prepares the queries of a write, finds its collections, and hashes its contents.
+    pub fn prepare(&mut self, write: &'a Write) -> Result<Vec<Step<'a>>> {
+        check_query_count(write.count_queries())?;
+        self.has_keys = write.keys.is_some();
+        if !write.reads.is_empty() {
+            let validator = Box::new(Validator::new(self.writer, &write.reads)?);
+            self.validator.insert(validator).prepare()?;
+        }
+        for name in write.collections_of_options() {
+            self.position(name)?;
+        }
+        let mut steps = Vec::with_capacity(write.operations.len());
         for Operation {
             collection,
             command,
-        } in operations
+        } in &write.operations
         {
-            if let Command::Modify(_) | Command::Validate(_) | Command::Read(_) = command {
-                steps.push(self.prepare_queries(collection, command, operations)?);
+            let position = self.position(collection)?;
+            if let Command::Modify(modification) = command {
+                steps.push(self.prepare_modification(position, modification)?);
                 continue;
             }
-            let position = self.position(collection)?;
             let writes = &mut self.collections[position as usize];
             let (id, contents) = match command {
                 Command::Insert { contents, id } => {
@@ -128,37 +132,34 @@ impl<'a> TransactionPlanner<'a> {
         Ok(steps)
     }
 
-    /// Prepares a command that may have queries.
     #[inline(never)]
-    fn prepare_queries(
+    fn prepare_modification(
         &mut self,
-        collection: &CollectionName,
-        command: &'a Command,
-        operations: &'a [Operation],
+        position: u32,
+        modification: &'a Modification,
     ) -> Result<Step<'a>> {
-        if !self.has_modifications && self.validator.is_none() {
-            check_query_count(operations)?;
-        }
-        let mut step = Step::default();
-        match command {
-            Command::Modify(modification) => {
-                self.has_modifications = true;
-                step.collection = self.position(collection)?;
-                let collection = self.collections[step.collection as usize].collection;
-                step.modifier = Some(Box::new(Modifier::new(
-                    self.writer,
-                    collection,
-                    modification,
-                )?));
-            }
-            Command::Validate(_) if self.validator.is_some() => {}
-            Command::Validate(_) => self
-                .validator
-                .insert(Box::new(Validator::new(self.writer, operations)?))
-                .prepare()?,
-            _ => return Err(misplaced_read()),
-        }
-        Ok(step)
+        self.has_modifications = true;
+        let collection = self.collections[position as usize].collection;
+        let modifier = Modifier::new(self.writer, collection, modification)?;
+        Ok(Step {
+            collection: position,
+            modifier: Some(Box::new(modifier)),
+            ..Step::default()
+        })
+    }
+
+    /// Runs `run` if there is a hook. What it plans does not pass the hook again.
+    #[inline]
+    pub fn with_hook<T>(
+        &mut self,
+        run: impl FnOnce(&mut dyn Hook, &mut Self) -> Result<T>,
+    ) -> Result<Option<T>> {
+        let Some(hook) = self.hook.take() else {
+            return Ok(None);
+        };
+        let output = run(&mut *hook, self);
+        self.hook = Some(hook);
+        output.map(Some)
     }
 
     /// Returns the position of a collection in this transaction, adding it if needed.
@@ -192,13 +193,24 @@ impl<'a> TransactionPlanner<'a> {
         self.deleted += u64::from(is_deleted);
     }
 
-    /// Plans the operations, in order.
+    /// Plans the options of a write, and then its operations in order.
     pub fn plan(
         &mut self,
         plan: &mut Plan<'_>,
         steps: &mut [Step<'_>],
-        operations: &[Operation],
+        write: &Write,
     ) -> Result<Vec<OperationResult>> {
+        let operations = &write.operations;
+        for (name, id) in &write.id_counters {
+            let position = self.position(name)?;
+            self.collections[position as usize].raise_id_counter(plan, id)?;
+        }
+        for name in &write.unchecked_references {
+            let position = self.position(name)?;
+            if let Some(deferred) = &mut self.collections[position as usize].deferred {
+                deferred.checks_references = false;
+            }
+        }
         if !self.writer.constraints.is_empty() {
             self.free_ids(plan, operations)?;
         }
@@ -212,15 +224,9 @@ impl<'a> TransactionPlanner<'a> {
                 results.push(result.map_err(|error| locate(error, results.len()))?);
                 continue;
             }
-            if let Command::Validate(_) = operation.command {
-                results.push(OperationResult::Success);
-                continue;
-            }
-            #[cfg(feature = "access")]
-            if self.checks.is_some()
-                && let Some(result) = self
-                    .plan_checked(plan, step, operation)
-                    .map_err(|error| locate(error, results.len()))?
+            if let Some(Some(result)) = self
+                .with_hook(|hook, planner| hook.plan_operation(planner, plan, step, operation))
+                .map_err(|error| locate(error, results.len()))?
             {
                 results.push(result);
                 continue;
@@ -235,7 +241,7 @@ impl<'a> TransactionPlanner<'a> {
             results.push(result);
         }
         if !self.writer.constraints.is_empty() {
-            fence_reads(plan, &self.writer.context, operations)?;
+            fence_reads(plan, &self.writer.context, write)?;
         }
         Ok(results)
     }
@@ -253,7 +259,7 @@ impl<'a> TransactionPlanner<'a> {
         let collection = &mut self.collections[position as usize];
         let result = collection.plan(plan, command, revision)?;
         match &result {
-            OperationResult::Success | OperationResult::Modified(_) | OperationResult::Read(_) => {}
+            OperationResult::Success | OperationResult::Modified(_) => {}
             OperationResult::DocumentUpdated { header, .. } => {
                 match check_natural_id(&collection.collection.name, &header.id, natural_id) {
                     // A restore accepts documents that predate this check.
@@ -313,31 +319,22 @@ impl<'a> TransactionPlanner<'a> {
         }
         let _paused = build_eager_views(&self.writer.context, views, repairs)?;
         let store = &self.writer.context.store;
-        #[cfg(feature = "access")]
-        let (is_checked, mut attempts) = (self.checks.is_some(), 0);
-        #[cfg(not(feature = "access"))]
-        let is_checked = false;
+        let has_hook = self.hook.is_some();
         let pending = loop {
             let attempt = |plan: &mut Plan<'_>| {
                 self.begin();
                 for counters in self.restored.iter().flat_map(|restored| &restored.counters) {
                     counters.plan(plan, &self.writer.context)?;
                 }
-                #[cfg(feature = "access")]
-                if let Some(checks) = &mut self.checks {
-                    self.checked_bytes = 0;
-                    checks.count_attempt(&mut attempts)?;
-                    checks.begin(plan)?;
+                if let Some(hook) = &mut self.hook {
+                    hook.begin(plan)?;
                 }
-                let planned = plan_all(&mut self, plan);
-                #[cfg(feature = "access")]
-                if let Some(checks) = &self.checks {
-                    return planned
-                        .map_err(|error| checks.rights.redact(plan, checks.hide_panic(error)));
-                }
-                planned
+                plan_all(&mut self, plan).map_err(|error| match &self.hook {
+                    Some(hook) => hook.redact(plan, error),
+                    None => error,
+                })
             };
-            let pending = if is_checked && may_lease {
+            let pending = if has_hook && may_lease {
                 store.submit_with_short_leases(attempt)
             } else {
                 store.try_submit(may_lease, attempt)

@@ -13,10 +13,12 @@ use bonsaidb_core::Error;
 use bonsaidb_core::access::AccessAction;
 use bonsaidb_core::admin::User;
 use bonsaidb_core::connection::{
-    HasSchema, Identity, SensitiveString, Session, SessionAuthentication,
+    AsyncLowLevelConnection, HasSchema, Identity, SensitiveString, Session, SessionAuthentication,
 };
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::internal::expr::syntax::DisplayPath;
+use bonsaidb_core::internal::request::Request;
+use bonsaidb_core::internal::request::write::Write;
 use bonsaidb_core::permissions::Permissions;
 use bonsaidb_core::permissions::Statement;
 use bonsaidb_core::permissions::bonsai::{
@@ -25,7 +27,7 @@ use bonsaidb_core::permissions::bonsai::{
 use bonsaidb_core::schema::{
     Collection, Schematic, SerializedCollection, SerializedView, ViewName,
 };
-use bonsaidb_core::transaction::{Command, Operation, Transaction};
+use bonsaidb_core::transaction::Transaction;
 use bonsaidb_local::{END_USER_IDS, StorageNonBlocking, staff_async};
 use bonsaidb_server::internal::lock;
 use tokio::sync::oneshot;
@@ -201,14 +203,16 @@ impl EndUsers {
 
     async fn reserve(&self, id: u64, record: &EndUser) -> Result<()> {
         let user = User::default_with_username(&record.name);
-        // Later staff accounts get their ids from the counter.
-        let mut transaction = Transaction::from(Operation {
-            collection: User::collection_name(),
-            command: Command::RaiseIdCounter(DocumentId::from_u64(END_USER_IDS.end)),
-        });
+        let mut transaction = Transaction::new();
         user.insert_in_transaction(&id, &mut transaction)?;
         record.insert_in_transaction(&id, &mut transaction)?;
-        match transaction.apply_async(&self.admin).await {
+        // Later staff accounts get their ids from the counter.
+        let counter = DocumentId::from_u64(END_USER_IDS.end);
+        let write = Write {
+            id_counters: vec![(User::collection_name(), counter)],
+            ..transaction.into()
+        };
+        match self.admin.execute_request(Request::Write(write)).await {
             Err(Error::UniqueKeyViolation { .. }) => Err(name_taken(&record.name)),
             applied => Ok(applied.map(drop)?),
         }

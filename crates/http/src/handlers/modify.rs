@@ -53,18 +53,20 @@ async fn apply(
     let warnings = query.check_untyped_write().await?;
     let (database, name) = (&query.database, query.collection.name.clone());
     let matched = if is_atomic {
-        let mut modification = Modification::new(Target::Query(query.query), mutation);
-        modification.dry_run = dry_run;
-        modification.apply_async(name, database).await?.count
+        let modification = Modification::new(Target::Query(query.query), mutation);
+        if dry_run {
+            modification.dry_run_async(name, database).await?.count
+        } else {
+            modification.apply_async(name, database).await?.count
+        }
     } else if dry_run {
         // The constraints of a batch depend on those before it, so only the first document is tried.
         let ids = first(database, query.query.clone())
             .await?
             .map(|document| document.header.id);
-        let mut modification =
+        let modification =
             Modification::new(Target::Ids(Vec::from_iter(ids), Filter::TRUE), mutation);
-        modification.dry_run = true;
-        modification.apply_async(name, database).await?;
+        modification.dry_run_async(name, database).await?;
         query.count().await?
     } else {
         modify_in_batches_async(database, query.query, mutation).await?

@@ -106,12 +106,12 @@ impl AsyncDatabase {
 
 /// Whether a request reaches a replica as it is. Long polls and deletions by query become other requests.
 const fn is_single_step(request: &Request) -> bool {
+    if let Request::Write(write) = request {
+        return write.view_deletion.is_none();
+    }
     matches!(
         request,
-        Request::Transaction(..)
-            | Request::TransactionWithKeys(..)
-            | Request::KeyOperation(..)
-            | Request::KeyTransaction(..)
+        Request::GetKey(..)
             | Request::Get(..)
             | Request::GetMultiple(..)
             | Request::Select(..)

@@ -69,7 +69,7 @@ impl Planner<'_> {
         let (documents, keys) = deletions(&snapshot(storage, name)?)?;
         Ok(
             if replaces || documents.operations.is_empty() && keys.operations.is_empty() {
-                Needs::Transaction(&documents).check(storage.session(), name)?;
+                Needs::Operations(&documents.operations).check(storage.session(), name)?;
                 Step::Overwrite(documents, keys)
             } else if name == ADMIN_DATABASE_NAME || self.options.only.contains(name) {
                 Step::Refuse

@@ -6,11 +6,12 @@ use std::sync::Arc;
 use bonsaidb_core::admin::{self, ADMIN_DATABASE_NAME};
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::internal::request::Scope;
+use bonsaidb_core::internal::request::write::Write;
 use bonsaidb_core::keyvalue::{Command, KeyOperation, KeyTransaction, SetCommand, Timestamp};
 use bonsaidb_core::schema::{Collection, CollectionName, Schematic};
 use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_engine::tables::split_row_key;
-use bonsaidb_engine::write::{IdCounters, Restored, Write};
+use bonsaidb_engine::write::{IdCounters, Restored, Submission};
 
 use super::restore_journal;
 use super::restore_options::RestoreOptions;
@@ -216,15 +217,15 @@ impl<'a> RestoreWriter<'a> {
                 }
                 database.apply_restored(documents, keys, restored)?;
             }
-            Target::Staged(database) => database.write_restored(&documents, &keys, &restored)?,
+            Target::Staged(database) => database.write_restored(documents, keys, &restored)?,
             Target::Resharded(database, shards) => {
                 let count = u16::try_from(shards.len()).unwrap_or(u16::MAX);
                 for (shard, (documents, restored)) in
                     shards.iter().zip(split(documents, restored, count))
                 {
-                    shard.write_restored(&documents, &KeyTransaction::new(), &restored)?;
+                    shard.write_restored(documents, KeyTransaction::new(), &restored)?;
                 }
-                database.write_restored(&Transaction::new(), &keys, &Restored::default())?;
+                database.write_restored(Transaction::new(), keys, &Restored::default())?;
             }
             Target::Nowhere => return Ok(()),
         }
@@ -277,23 +278,22 @@ impl Database {
         }
         match self.cluster_for(Scope::Leader) {
             Some(cluster) => Ok(cluster.restore(self, documents, keys, restored)?),
-            None => self.write_restored(&documents, &keys, &restored),
+            None => self.write_restored(documents, keys, &restored),
         }
     }
 
     /// Writes to this node's engine, without routing.
     fn write_restored(
         &self,
-        documents: &Transaction,
-        keys: &KeyTransaction,
+        documents: Transaction,
+        keys: KeyTransaction,
         restored: &Restored,
     ) -> Result<()> {
-        let write = Write {
-            operations: &documents.operations,
-            kv: Some(keys),
+        let write = Write::with_keys(documents, keys);
+        let submission = Submission {
             restored: Some(restored),
-            ..Write::default()
+            ..Submission::new(&write)
         };
-        self.state.writer.submit(write)?.wait().map(drop)
+        self.state.writer.submit(submission)?.wait().map(drop)
     }
 }

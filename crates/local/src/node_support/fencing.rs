@@ -19,7 +19,7 @@ impl Database {
         let last = if self.shards() > 1 { self.shards() } else { 0 };
         for part in 0..=last {
             self.shard(part)?
-                .call(Request::KeyTransaction(KeyTransaction::new()))?;
+                .call(Request::write(KeyTransaction::new()))?;
         }
         Ok(self)
     }

@@ -4,9 +4,7 @@
 use bonsaidb_core::Result;
 use bonsaidb_core::internal::request::page::{Pages, Selection};
 use bonsaidb_core::internal::request::{Request, Response, Service};
-use bonsaidb_core::transaction::OperationResult;
-
-use bonsaidb_engine::write::PendingWrite;
+use bonsaidb_engine::write::{PendingWrite, Submitted};
 
 use super::read_ahead::ReadAhead;
 use crate::Database;
@@ -19,7 +17,7 @@ impl Direct<'_> {
     #[inline]
     pub fn wait(
         &self,
-        pending: Result<PendingWrite<Vec<OperationResult>>, crate::Error>,
+        pending: Result<Submitted, crate::Error>,
         request: Request,
     ) -> Result<Response> {
         match pending.and_then(PendingWrite::wait) {
@@ -45,8 +43,13 @@ impl Service for Direct<'_> {
                 Ok(().into())
             }
             Request::CountShards => Ok(Response::Shards(1)),
-            Request::Transaction(ref transaction) => {
-                self.wait(database.access().submit(transaction), request)
+            Request::Write(ref write) if write.is_of_documents() => {
+                self.wait(database.access().submit(write), request)
+            }
+            Request::Write(mut write) => {
+                let repairer = &database.state.housekeeper.repairer;
+                let applied = repairer.run_once(|| database.access().write(&mut write));
+                Ok(applied?.into())
             }
             request => Ok(database.access().execute(request)?),
         }

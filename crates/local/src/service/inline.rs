@@ -12,7 +12,7 @@ use bonsaidb_engine::write::PendingWrite;
 use bonsaidb_store::Error::WouldBlock;
 
 use super::direct::Direct;
-use super::local::is_quick_to_plan;
+use super::quick::{is_quick_to_plan, is_quick_to_read};
 use crate::Database;
 
 /// A commit in flight, as a future. Dropping it does not cancel the write.
@@ -30,7 +30,11 @@ pub enum Inline {
 impl Inline {
     /// Whether requests of this kind can run inline: they only read, or their commit records their idempotency token.
     pub const fn is_possible(request: &Request) -> bool {
-        matches!(request, Request::Get(..) | Request::Transaction(_))
+        match request {
+            Request::Get(..) | Request::ClosureRead(_) => true,
+            Request::Write(write) => write.is_of_documents(),
+            _ => false,
+        }
     }
 }
 
@@ -38,7 +42,6 @@ impl Database {
     /// Authorizes and executes a point read or a small transaction on the calling thread, unless such work has recently been slow.
     #[doc(hidden)] // for servers
     pub fn try_inline(&self, request: Request) -> Inline {
-        let writes = request.operations();
         // The routing layer repeats a read of `_admin` whose replica was replaced.
         let reads_replica = || {
             self.is_internal()
@@ -50,7 +53,11 @@ impl Database {
             && !self.state.is_superseded()
             && self.state.writer.are_rules_ready()
             && (!self.is_distributed() || reads_replica())
-            && (writes.is_empty() || is_quick_to_plan(self, writes));
+            && match &request {
+                Request::Write(write) => is_quick_to_plan(self, write),
+                Request::ClosureRead(read) => is_quick_to_read(self, read),
+                _ => true,
+            };
         let Some(Some(_timer)) = is_short.then(|| self.state.scheduler.try_inline()) else {
             return Inline::Declined(request);
         };
@@ -70,11 +77,15 @@ struct Deferred<'a>(&'a Database, OnceLock<Result<Commit, Box<Request>>>);
 
 impl Service for Deferred<'_> {
     fn call(&self, request: Request) -> Result<Response> {
-        let Request::Transaction(transaction) = &request else {
-            return Direct(self.0).call(request);
+        let access = || self.0.access().waiting(WaitPolicy::Inline);
+        let pending = match &request {
+            Request::Write(write) => access().submit(write),
+            Request::ClosureRead(read) => match access().submit_read(read) {
+                Err(error @ crate::Error::Store(WouldBlock)) => Err(error),
+                read => return Ok(read?.wait()?.into()),
+            },
+            _ => return Direct(self.0).call(request),
         };
-        let access = self.0.access().waiting(WaitPolicy::Inline);
-        let pending = access.submit(transaction);
         if let Err(error @ crate::Error::Store(WouldBlock)) = pending {
             let _ = self.1.set(Err(Box::new(request)));
             return Err(error.into());

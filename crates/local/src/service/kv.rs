@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use bonsaidb_core as core;
 use bonsaidb_core::circulate::flume;
+use bonsaidb_core::internal::request::write::KeyWrite;
 use bonsaidb_core::internal::request::{Request, Response};
 use bonsaidb_engine::changes::Topic;
 use bonsaidb_engine::sync::WaitPolicy;
@@ -25,7 +26,8 @@ pub(super) async fn execute(local: &LocalService, mut request: Request) -> core:
     };
     // A request that locks keys across a sync must not overtake queued ones, or they could starve.
     let is_empty = |queue: usize| local.state.scheduler.key_queues[queue].try_lock().is_ok();
-    if !matches!(request, Request::TransactionWithKeys(..)) || queues_of(&request).all(is_empty) {
+    let locks_keys = matches!(&request, Request::Write(write) if !write.is_buffered());
+    if !locks_keys || queues_of(&request).all(is_empty) {
         request = match attempt(local, request).await? {
             (request, Err(Error::KeyLocked | Error::FlushNeeded)) => request,
             (_, submitted) => return Ok(submitted?.await?),
@@ -65,10 +67,7 @@ async fn submit_in_order(local: LocalService, mut request: Request) -> Submitted
 
 /// Submits a request once, and returns it for a retry.
 async fn attempt(local: &LocalService, mut request: Request) -> Result<(Request, Submitted)> {
-    let is_short = matches!(
-        request,
-        Request::KeyOperation(_) | Request::KeyExpiration(..)
-    );
+    let is_short = !matches!(&request, Request::Write(write) if !write.is_single_key());
     let submit = move |database: &Database| {
         let access = database.access().waiting(WaitPolicy::NoSync);
         let submitted = access.submit_kv(&mut request);
@@ -83,20 +82,14 @@ async fn attempt(local: &LocalService, mut request: Request) -> Result<(Request,
 /// Returns the queues of a request's keys in ascending order, which prevents deadlock.
 fn queues_of(request: &Request) -> impl Iterator<Item = usize> + use<> {
     let mut queues = BTreeSet::new();
-    let mut add = |namespace: &Option<String>, key| {
-        queues.insert(key_queue_of(namespace.as_deref(), key));
-    };
     match request {
-        Request::TransactionWithKeys(_, kv) | Request::KeyTransaction(kv) => {
-            for one in &kv.conditions {
-                add(&one.namespace, &one.key);
-            }
-            for one in &kv.operations {
-                add(&one.namespace, &one.key);
-            }
+        Request::Write(write) => {
+            let names = write.keys.iter().flat_map(KeyWrite::names);
+            queues.extend(names.map(|(namespace, key)| key_queue_of(namespace, key)));
         }
-        Request::KeyOperation(one) => add(&one.namespace, &one.key),
-        Request::KeyExpiration(namespace, key) => add(namespace, key),
+        Request::GetKey(namespace, key) | Request::KeyExpiration(namespace, key) => {
+            queues.insert(key_queue_of(namespace.as_deref(), key));
+        }
         _ => {}
     }
     queues.into_iter()

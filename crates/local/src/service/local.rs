@@ -11,9 +11,9 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use bonsaidb_core as core;
 use bonsaidb_core::internal::request::page::{AsyncPages, Page, Selection};
-use bonsaidb_core::internal::request::query::ViewQuery;
+use bonsaidb_core::internal::request::write::Write;
+use bonsaidb_core::internal::request::write::reads::ClosureRead;
 use bonsaidb_core::internal::request::{AsyncService, Request, Response, Service};
-use bonsaidb_core::transaction::{Command, Operation, Transaction};
 use bonsaidb_engine::limits::PageCapacity;
 use bonsaidb_engine::sync::WaitPolicy;
 use bonsaidb_engine::write::PendingWrite;
@@ -22,13 +22,9 @@ use bonsaidb_store::Error::WouldBlock;
 use tokio::runtime::Handle;
 
 use super::direct::Direct;
+use super::quick::{INLINE_ITEMS_MAX, is_quick_to_plan, is_quick_to_read, is_small};
 use crate::offload::offload;
 use crate::{Database, Error, Result, Storage};
-
-/// The most operations, ids or topics in a request that is checked and planned in the calling task.
-const INLINE_ITEMS_MAX: usize = 16;
-/// The limit on the document bytes of such a request. The validation of a longer document calls `map` functions.
-const INLINE_BYTES_MAX: usize = 64 << 10;
 
 /// The bottom async layer: a database handle, and the runtime whose blocking pool does its slow work.
 #[derive(Clone, Debug)]
@@ -109,9 +105,14 @@ impl LocalService {
         output.await.map_err(|_| bonsaidb_store::Error::Closed)?
     }
 
-    /// Whether planning these operations is short, and calls no `map` function.
-    pub fn is_quick_to_plan(&self, operations: &[Operation]) -> bool {
-        is_quick_to_plan(self, operations)
+    /// Whether planning a write is short, and calls no `map` function.
+    pub fn is_quick_to_plan(&self, write: &Write) -> bool {
+        is_quick_to_plan(self, write)
+    }
+
+    /// Whether the read of a closure is short.
+    pub fn is_quick_to_read(&self, read: &ClosureRead) -> bool {
+        is_quick_to_read(self, read)
     }
 
     /// Plans a write with `submit`, in the calling task if it `is_quick` and needs no lease, and awaits the commit.
@@ -140,32 +141,21 @@ impl LocalService {
         pending.await
     }
 
-    async fn apply(&self, transaction: Transaction) -> core::Result<Response> {
-        let is_quick = self.is_quick_to_plan(&transaction.operations);
-        let transaction = Arc::new(transaction);
-        let planned = Arc::clone(&transaction);
-        match self
-            .commit(is_quick, move |access| access.submit(&planned))
-            .await
-        {
-            Err(error) if self.has_joined_cluster(&error) => {
-                let request = Request::Transaction(Arc::unwrap_or_clone(transaction));
-                super::Stack(self).call(request).await
-            }
-            applied => Ok(applied?.into()),
-        }
-    }
-
-    async fn delete_selected(&self, query: ViewQuery) -> core::Result<Response> {
+    /// Commits a write that has no keys.
+    async fn write(&self, write: Write) -> core::Result<Response> {
+        let (is_quick, write) = (self.is_quick_to_plan(&write), Arc::new(write));
         let mut retries = DeletionRetries::default();
         loop {
-            let query = query.clone();
-            match self
-                .commit(false, move |access| access.submit_deletions(&query))
-                .await
-            {
-                Err(Error::Core(error)) if retries.allows(&error) => {}
-                deleted => return Ok(deleted?.into()),
+            let planned = Arc::clone(&write);
+            let committed = self.commit(is_quick, move |access| access.submit(&planned));
+            match committed.await {
+                Err(error) if self.has_joined_cluster(&error) => {
+                    let request = Request::Write(Arc::unwrap_or_clone(write));
+                    return super::Stack(self).call(request).await;
+                }
+                Err(Error::Core(error))
+                    if write.view_deletion.is_some() && retries.allows(&error) => {}
+                applied => return Ok(applied?.into()),
             }
         }
     }
@@ -192,18 +182,19 @@ impl LocalService {
 impl AsyncService for LocalService {
     async fn call(&self, request: Request) -> core::Result<Response> {
         let is_short = match request {
-            Request::Transaction(transaction) => return self.apply(transaction).await,
-            Request::DeleteSelected(query) => return Box::pin(self.delete_selected(query)).await,
+            Request::Write(write) if write.keys.is_none() => return self.write(write).await,
+            Request::ClosureRead(read) => {
+                let is_quick = self.is_quick_to_read(&read);
+                let result = self.commit(is_quick, move |access| access.submit_read(&read));
+                return Ok(Box::pin(result).await?.into());
+            }
             Request::Publish(..) | Request::CountShards => return Direct(self).call(request),
             Request::Change(ref change) if change.subject.has_versions() => {
                 let poll = self.run_for_watch(|database| database.access().execute(request));
                 return Ok(Box::pin(poll).await?);
             }
             Request::Get(..) => self.state.writer.are_rules_ready(),
-            Request::TransactionWithKeys(..)
-            | Request::KeyOperation(_)
-            | Request::KeyTransaction(_)
-            | Request::KeyExpiration(..) => {
+            Request::Write(_) | Request::GetKey(..) | Request::KeyExpiration(..) => {
                 return Box::pin(super::kv::execute(self, request)).await;
             }
             _ => false,
@@ -300,51 +291,5 @@ impl Drop for LocalPages {
             let database = self.service.database.clone();
             runtime.spawn_blocking(move || drop((cursor, database)));
         }
-    }
-}
-
-pub(super) fn is_quick_to_plan(database: &Database, operations: &[Operation]) -> bool {
-    let engine = &database.state.engine;
-    is_small(operations)
-        && !engine.store.submit_would_block()
-        && engine.writer.are_rules_ready()
-        && operations.iter().all(|one| {
-            matches!(one.command, Command::Validate(_) | Command::Read(_))
-                || !engine.writer.has_side_effects(&one.collection)
-        })
-}
-
-fn is_small(operations: &[Operation]) -> bool {
-    let contents = operations.iter().map(|operation| match &operation.command {
-        Command::Insert { contents, .. }
-        | Command::Update { contents, .. }
-        | Command::Overwrite { contents, .. } => contents.len(),
-        Command::Delete { .. } | Command::Check { .. } => 0,
-        // The sizes of its documents are unknown.
-        Command::Modify(_) => INLINE_BYTES_MAX,
-        command if command.count_queries() > 0 || command.count_items() > INLINE_ITEMS_MAX => {
-            INLINE_BYTES_MAX
-        }
-        Command::Validate(_)
-        | Command::SkipReferenceChecks
-        | Command::RaiseIdCounter(_)
-        | Command::Read(_) => 0,
-    });
-    operations.len() <= INLINE_ITEMS_MAX && contents.sum::<usize>() < INLINE_BYTES_MAX
-}
-
-#[cfg(test)]
-mod tests {
-    use bonsaidb_core::schema::{CollectionName, Qualified};
-
-    use super::*;
-
-    /// Regression: a large document delayed the small writes of all other tasks.
-    #[test]
-    fn transactions_with_large_documents_are_not_small() {
-        let insert = |bytes| Operation::insert(CollectionName::private("a"), None, vec![0; bytes]);
-        assert!(is_small(&[insert(10), insert(1_000)]));
-        assert!(!is_small(&[insert(INLINE_BYTES_MAX)]));
-        assert!(!is_small(&vec![insert(0); INLINE_ITEMS_MAX + 1]));
     }
 }

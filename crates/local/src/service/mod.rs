@@ -18,6 +18,8 @@ mod kv;
 #[cfg(feature = "async")]
 mod local;
 pub(crate) mod long_poll;
+#[cfg(feature = "async")]
+mod quick;
 mod read_ahead;
 #[cfg(all(feature = "access", feature = "shards"))]
 mod scoped_shards;

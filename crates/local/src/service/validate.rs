@@ -17,13 +17,7 @@ pub(super) fn validate(
         Command::Update { header, contents } => (Some(&header.id), contents),
         Command::Overwrite { id, contents } => (Some(id), contents),
         // The engine checks the result of a field update.
-        Command::Modify(_)
-        | Command::Validate(_)
-        | Command::SkipReferenceChecks
-        | Command::RaiseIdCounter(_)
-        | Command::Read(_)
-        | Command::Delete { .. }
-        | Command::Check { .. } => return Ok(()),
+        Command::Modify(_) | Command::Delete { .. } | Command::Check { .. } => return Ok(()),
     };
     engine.writer.check_contents(collection, id, contents)
 }

@@ -357,17 +357,14 @@ fn a_missing_target_and_shards_are_refused() {
 #[test]
 fn only_an_operator_may_skip_the_checks() {
     let db = tracker([]);
-    let import = || {
-        [
-            bug(1, 1),
-            Operation::skip_reference_checks(Bug::collection_name()),
-        ]
+    let import = |db: &Database| {
+        bonsaidb_core::transaction::Transaction::from(bug(1, 1)).apply_without_reference_checks(db)
     };
     let writer = db
         .with_effective_permissions(allow::<Bug>("Overwrite").into())
         .unwrap();
-    refused(apply(&writer, import()), "Compact");
-    apply(&db, import()).unwrap();
+    refused(import(&writer), "Compact");
+    import(&db).unwrap();
     assert_eq!(db.verify().unwrap().len(), 1);
     refused(apply(&db, [bug(2, 1)]), "does not exist");
     apply(&db, [team(1)]).unwrap();

@@ -96,13 +96,7 @@ impl Model {
             }
         };
         let (id, contents, stored) = match command {
-            Command::Modify(_)
-            | Command::Validate(_)
-            | Command::SkipReferenceChecks
-            | Command::RaiseIdCounter(_)
-            | Command::Read(_) => {
-                unreachable!("the model generates none")
-            }
+            Command::Modify(_) => unreachable!("the model generates none"),
             Command::Check { id, revision } => {
                 current(id, revision.as_ref())?;
                 return Ok(OperationResult::Success);

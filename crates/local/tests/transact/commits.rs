@@ -5,28 +5,28 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use bonsaidb_core::document::DocumentId;
-use bonsaidb_core::internal::request::write::WriteToken;
-use bonsaidb_core::internal::request::write::reads::{Read, ReadSet};
-use bonsaidb_core::transaction::{Command, Operation, OperationResult, Transaction};
+use bonsaidb_core::internal::request::write::reads::{ClosureRead, Read, ReadSet, ReadSets};
+use bonsaidb_core::internal::request::write::{Write, WriteToken};
+use bonsaidb_core::internal::request::{Request, Response, Service};
+use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_testkit::disk::Faults;
 
 use super::*;
 
-fn on_accounts(command: Command) -> Transaction {
-    Operation {
-        collection: Account::collection_name(),
-        command,
-    }
-    .into()
+/// Returns the commit of a closure that has read accounts.
+fn commit(reads: ReadSet, operation: Operation) -> Request {
+    Request::Write(Write {
+        reads: ReadSets::of(Account::collection_name(), reads),
+        ..operation.into()
+    })
 }
 
 /// Waits until the queued writes give an account this balance.
 fn await_queued(db: &Database, id: u64, balance: i64) {
     let deadline = Instant::now() + Duration::from_secs(60);
-    let read = on_accounts(Command::Read(Read::Documents(vec![DocumentId::from_u64(
-        id,
-    )])));
-    while let [OperationResult::Read(found)] = &read.clone().apply(db).unwrap()[..]
+    let read = Read::Documents(vec![DocumentId::from_u64(id)]);
+    let read = Box::new(ClosureRead::first(Account::collection_name(), read));
+    while let Response::ClosureRead(found) = db.call(Request::ClosureRead(read.clone())).unwrap()
         && Account::document_contents(&found.documents[0])
             .unwrap()
             .balance
@@ -159,19 +159,17 @@ fn a_copy_of_a_commit_has_the_outcome_of_the_first() -> Result<()> {
     let Fixture { db, .. } = &bank(&[0]);
     let mut reads = ReadSet::default();
     reads.documents.insert(DocumentId::from_u64(1), None);
-    let commit =
-        on_accounts(Command::Validate(Arc::new(reads))).with(Operation::insert_serialized::<
-            Account,
-        >(Some(&1), &account(0, 7))?);
+    let insert = Operation::insert_serialized::<Account>(Some(&1), &account(0, 7))?;
+    let commit = commit(reads, insert);
     for _ in 0..2 {
         assert!(matches!(
-            commit.clone().apply(&with_token(db, 0)),
+            with_token(db, 0).call(commit.clone()),
             Err(Error::TransactionConflict { .. })
         ));
         Account::find(db).delete()?;
     }
     for _ in 0..2 {
-        commit.clone().apply(&with_token(db, 1))?;
+        with_token(db, 1).call(commit.clone())?;
     }
     assert_eq!(balances(db), [7]);
     Ok(())
@@ -180,8 +178,25 @@ fn a_copy_of_a_commit_has_the_outcome_of_the_first() -> Result<()> {
 #[test]
 fn a_validation_without_writes_cannot_commit() -> Result<()> {
     let Fixture { db, .. } = &bank(&[0]);
-    let checks = on_accounts(Command::Validate(Arc::default()))
-        .with(Operation::check_document_exists::<Account>(&1)?);
-    assert!(matches!(checks.apply(db), Err(Error::InvalidRequest(_))));
+    let check = Operation::check_document_exists::<Account>(&1)?;
+    let checks = commit(ReadSet::default(), check);
+    assert!(matches!(db.call(checks), Err(Error::InvalidRequest(_))));
+    Ok(())
+}
+
+#[test]
+fn only_keys_alone_are_buffered() -> Result<()> {
+    use bonsaidb_core::keyvalue::{KeyTransaction, KeyValue};
+
+    let Fixture { db, .. } = &bank(&[]);
+    let write = Write {
+        operations: vec![Operation::push_serialized::<Account>(&account(0, 7))?],
+        ..KeyTransaction::new().increment("opened", 1_u64).into()
+    };
+    for _ in 0..2 {
+        with_token(db, 0).call(Request::Write(write.clone()))?;
+    }
+    assert_eq!(balances(db), [7]);
+    assert_eq!(db.get_key("opened").into_u64()?, Some(1));
     Ok(())
 }

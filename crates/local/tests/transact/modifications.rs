@@ -3,7 +3,8 @@
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use bonsaidb_core::internal::request::query::Query;
-use bonsaidb_core::internal::request::write::{Modification, Mutation, Target};
+use bonsaidb_core::internal::request::write::{Modification, Mutation, Target, Write};
+use bonsaidb_core::internal::request::{Request, Service};
 use bonsaidb_core::transaction::{Operation, Transaction};
 
 use super::*;
@@ -84,12 +85,17 @@ fn a_modification_sees_earlier_operations() -> Result<()> {
 #[test]
 fn a_dry_run_and_a_malformed_operation_change_nothing() -> Result<()> {
     let Fixture { db, .. } = &bank(&[1, 2]);
-    let mut dry = delete_all();
-    dry.dry_run = true;
-    assert_eq!(dry.clone().apply(Account::collection_name(), db)?.count, 2);
-    let operations = vec![Operation::modify(Account::collection_name(), dry); 2];
+    assert_eq!(
+        delete_all().dry_run(Account::collection_name(), db)?.count,
+        2
+    );
+    let two = Write {
+        operations: vec![Operation::modify(Account::collection_name(), delete_all()); 2],
+        dry_run: true,
+        ..Write::default()
+    };
     assert!(matches!(
-        Transaction { operations }.apply(db),
+        db.call(Request::Write(two)),
         Err(Error::InvalidRequest(_))
     ));
     assert!(matches!(

@@ -31,9 +31,19 @@ pub(super) enum Operation {
 impl Operation {
     /// Drops a long request that may have to queue: quotas count its encoded `length`, and it can decode to 32 times that.
     fn database(request: Request, length: usize) -> Self {
-        let is_retained = length <= limits::SMALL_BYTES
-            || matches!(request, Request::Transaction(_) | Request::KeyOperation(_));
+        let is_retained = length <= limits::SMALL_BYTES || !needs_worker(&request);
         Self::Database(request.name(), is_retained.then_some(request))
+    }
+}
+
+/// False for the writes, and the reads on their path, that scan nothing and hold no thread while they wait.
+pub(super) fn needs_worker(request: &Request) -> bool {
+    match request {
+        Request::Write(write) if write.is_of_documents() => write.count_queries() > 0,
+        Request::Write(write) => !write.is_single_key(),
+        Request::ClosureRead(read) => read.count_queries() > 0,
+        Request::GetKey(..) => false,
+        _ => true,
     }
 }
 

@@ -65,10 +65,9 @@ pub(super) fn is_permitted_write(storage: &AsyncStorage, database: &str, prefix:
 /// The first variants of [`Request`](bonsaidb_core::internal::request::Request), which alone may be long, without their fields.
 #[derive(Debug, serde::Deserialize)]
 enum LargeRequest {
-    Transaction,
-    TransactionWithKeys,
-    KeyOperation,
-    KeyTransaction,
+    Write,
+    /// It has the writes of its closure.
+    ClosureRead,
     Publish,
 }
 
@@ -78,18 +77,16 @@ impl LargeRequest {
         use DatabaseAction::{Document, KeyValue, PubSub};
         use DocumentAction::{Delete, Insert, Overwrite, Update};
 
-        let keys = KeyValue(KeyValueAction::ExecuteOperation);
         let writes = [
             Document(Insert),
             Document(Update),
             Document(Overwrite),
             Document(Delete),
-            keys,
+            KeyValue(KeyValueAction::ExecuteOperation),
         ];
         let actions: &[DatabaseAction] = match self {
-            Self::Transaction => &writes[..4],
-            Self::TransactionWithKeys => &writes,
-            Self::KeyOperation | Self::KeyTransaction => &[keys],
+            Self::Write => &writes,
+            Self::ClosureRead => &writes[..4],
             Self::Publish => &[PubSub(PubSubAction::Publish)],
         };
         session.check_any_within(
@@ -138,12 +135,12 @@ mod tests {
         use bonsaidb_core::internal::request::Request;
         // Zeros decode as empty fields.
         let encoded = |number| [&[number][..], &[0; 16]].concat();
-        for number in 0..5 {
+        for number in 0..3 {
             let request = decode_prefix::<Request>(&encoded(number)).unwrap();
             let large = decode_prefix::<LargeRequest>(&encoded(number)).unwrap();
             assert!(format!("{request:?}").starts_with(&format!("{large:?}(")));
         }
-        assert!(decode_prefix::<LargeRequest>(&encoded(5)).is_err());
+        assert!(decode_prefix::<LargeRequest>(&encoded(3)).is_err());
     }
 
     #[test]

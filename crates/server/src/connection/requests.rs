@@ -22,7 +22,7 @@ use bonsaidb_wire::{Control, Envelope, Fault, decode, encode};
 use futures_util::FutureExt;
 
 use super::channel::{Reply, STALL_TIMEOUT};
-use super::envelope::{Incoming, Operation};
+use super::envelope::{Incoming, Operation, needs_worker};
 use super::{Connection, limits};
 use crate::metrics::{Protocol, RequestTimer, SlowRequest};
 use crate::quota::Meter;
@@ -184,18 +184,8 @@ impl Connection {
         };
         let database = database.relaying(&mut request, || operation_of(body, envelope));
         let response = match request {
-            Request::Transaction(ref transaction)
-                if transaction
-                    .operations
-                    .iter()
-                    .any(|one| one.command.count_queries() > 0) =>
-            {
-                return on_worker(database, Some(request)).await;
-            }
-            // These hold no thread.
-            Request::Transaction(_) | Request::KeyOperation(_) | Request::Publish(..) => {
-                database.call(request).await
-            }
+            _ if !needs_worker(&request) => database.call(request).await,
+            Request::Publish(..) => database.call(request).await,
             Request::Change(poll) if poll.is_long_poll() => {
                 Box::pin(self.long_poll(&database, poll)).await
             }
@@ -305,8 +295,8 @@ fn subject(request: &[u8]) -> Option<String> {
         | Request::PinSearch(query, _)
         | Request::Explain(query, _) => Some(query.collection.to_string()),
         Request::Select(Selection::Mappings { query, .. })
-        | Request::Reduce(query, _)
-        | Request::DeleteSelected(query) => Some(query.view.to_string()),
+        | Request::Reduce(query, _) => Some(query.view.to_string()),
+        Request::Write(write) => Some(write.view_deletion?.view.to_string()),
         _ => None,
     }
 }

@@ -5,8 +5,9 @@
 //! 3. A finished import keeps its checkpoint, so resuming it stores nothing.
 
 use bonsaidb_core as core;
+use bonsaidb_core::internal::request::write::{Write, checkpoint_namespace};
 use bonsaidb_core::internal::request::{Request, Service};
-use bonsaidb_core::keyvalue::{AppliedWithKeys, KeyTransaction, Output, Value};
+use bonsaidb_core::keyvalue::{KeyTransaction, Output, Value};
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::transaction::Transaction;
 use serde::de::DeserializeOwned;
@@ -72,14 +73,18 @@ impl Checkpoints {
         };
         for shard in 1..=u16::try_from(database.call(Request::CountShards)?)? {
             let keys = KeyTransaction::new()
-                .in_checkpoints_of(shard)
+                .in_namespace(checkpoint_namespace(shard))
                 .get(this.key(collection))
                 .get(collection.to_string());
-            let read = match database.call(Request::TransactionWithKeys(Transaction::new(), keys)) {
-                Err(core::Error::PermissionDenied(_)) => return Ok(None),
-                read => Option::<AppliedWithKeys>::try_from(read?)?,
+            let read = Write {
+                shard: Some(shard),
+                ..Write::with_keys(Transaction::new(), keys)
             };
-            let mut outputs = read.into_iter().flat_map(|read| read.keys);
+            let read = match database.call(Request::Write(read)) {
+                Err(core::Error::PermissionDenied(_)) => return Ok(None),
+                read => read?.into_applied()?,
+            };
+            let mut outputs = read.keys.into_vec().into_iter();
             this.shards.push(decode(outputs.next())?);
             this.unfinished = this.unfinished.or(decode(outputs.next())?);
         }
@@ -151,7 +156,7 @@ impl Checkpoints {
             .map(Value::serialized)
             .transpose()?;
         let keys = KeyTransaction::new()
-            .in_checkpoints_of(shard)
+            .in_namespace(checkpoint_namespace(shard))
             .only_if(&key, previous)
             .set(key, Value::serialized(&next)?);
         Ok(Some(if next.is_finished {

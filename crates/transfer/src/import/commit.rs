@@ -4,11 +4,13 @@ use std::collections::{BTreeSet, HashSet};
 use std::mem::discriminant;
 
 use bonsaidb_core::document::OwnedDocument;
-use bonsaidb_core::internal::request::write::shard_of_push;
+use bonsaidb_core::internal::request::write::{
+    Applied, KeyWrite, Write, checkpoint_namespace, shard_of_push,
+};
 use bonsaidb_core::internal::request::{Request, Service};
-use bonsaidb_core::keyvalue::{AppliedWithKeys, KeyTransaction};
+use bonsaidb_core::keyvalue::KeyTransaction;
 use bonsaidb_core::schema::CollectionName;
-use bonsaidb_core::transaction::{Operation, Transaction};
+use bonsaidb_core::transaction::Operation;
 use bonsaidb_core::{Error, Result};
 use serde::{Deserialize, Serialize};
 
@@ -168,15 +170,16 @@ impl Committer<'_> {
                     }
                 }
                 None if part.is_empty() => continue,
-                // The empty key-value transaction only names the shard.
-                None => is_split.then(|| KeyTransaction::new().in_checkpoints_of(shard)),
+                None => None,
             };
+            // Otherwise the ids choose the shard, or the database does.
+            let named = (is_split || keys.is_some()).then_some(shard);
             let rows = part.len() as u64;
             let numbered = part
                 .last()
                 .filter(|last| last.id.is_none())
                 .map(|last| last.number);
-            let stored = self.store_part(part, shard, keys.as_ref())?;
+            let stored = self.store_part(part, named, keys.as_ref())?;
             outcome.transactions += 1;
             outcome.last_numbered = numbered.or(outcome.last_numbered);
             outcome.stored += stored;
@@ -222,7 +225,7 @@ impl Committer<'_> {
     fn store_part(
         &self,
         mut part: Vec<&Document>,
-        shard: u16,
+        shard: Option<u16>,
         keys: Option<&KeyTransaction>,
     ) -> Result<u64, Refusal> {
         let (skips, mut attempts) = (self.commit.existing == Existing::Skip, 1..ATTEMPTS_MAX);
@@ -230,7 +233,7 @@ impl Committer<'_> {
             if skips {
                 self.remove_existing(&mut part)?;
             }
-            match self.apply(&part, keys.cloned()) {
+            match self.apply(&part, shard, keys.cloned()) {
                 Ok(true) => return Ok(part.len() as u64),
                 Ok(false) => return Err(Refusal::Overtaken),
                 // Another writer has just stored it.
@@ -264,7 +267,15 @@ impl Committer<'_> {
     }
 
     /// Applies one transaction. Returns whether the conditions of `keys` hold.
-    fn apply(&self, part: &[&Document], keys: Option<KeyTransaction>) -> Result<bool> {
+    fn apply(
+        &self,
+        part: &[&Document],
+        shard: Option<u16>,
+        keys: Option<KeyTransaction>,
+    ) -> Result<bool> {
+        if part.is_empty() && keys.is_none() {
+            return Ok(true);
+        }
         let name = || self.collection.clone();
         let operations = part.iter().map(|document| match document.id.clone() {
             Some(id) if self.commit.existing == Existing::Replace => {
@@ -272,32 +283,22 @@ impl Committer<'_> {
             }
             id => Operation::insert(name(), id, &self.contents[document.contents.clone()]),
         });
-        let skip = self
-            .commit
-            .skips_reference_checks
-            .then(|| Operation::skip_reference_checks(name()));
-        let transaction = Transaction {
-            operations: operations.chain(skip).collect(),
-        };
-        match keys {
-            Some(keys) => Ok(Option::<AppliedWithKeys>::try_from(
-                self.database
-                    .call(Request::TransactionWithKeys(transaction, keys))?,
-            )?
-            .is_some()),
-            None if part.is_empty() => Ok(true),
-            None => self
-                .database
-                .call(Request::Transaction(transaction))
-                .map(|_| true),
-        }
+        let unchecked = self.commit.skips_reference_checks.then(name);
+        let response = self.database.call(Request::Write(Write {
+            operations: operations.collect(),
+            keys: keys.map(KeyWrite::from),
+            unchecked_references: Vec::from_iter(unchecked),
+            shard,
+            ..Write::default()
+        }))?;
+        Ok(Option::<Applied>::try_from(response)?.is_some())
     }
 
     /// Returns the document that has caused an error: by its id or position, or else by bisection with transactions that cannot commit.
     fn find_culprit<'d>(
         &self,
         part: &[&'d Document],
-        shard: u16,
+        shard: Option<u16>,
         error: &Error,
     ) -> Option<&'d Document> {
         let id = match error {
@@ -325,11 +326,11 @@ impl Committer<'_> {
         self.commit.checkpoints.as_ref()?;
         let key = self.collection.to_string();
         let never = KeyTransaction::new()
-            .in_checkpoints_of(shard)
+            .in_namespace(checkpoint_namespace(shard?))
             .only_if(&key, Some(0_u64))
             .only_if(&key, Some(1_u64));
         let fails = |last| {
-            self.apply(&part[..=last], Some(never.clone()))
+            self.apply(&part[..=last], shard, Some(never.clone()))
                 .is_err_and(|other| discriminant(&other) == discriminant(error))
         };
         part.get(

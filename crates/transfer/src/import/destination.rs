@@ -4,10 +4,10 @@ use bonsaidb_core as core;
 use bonsaidb_core::connection::{AccessPolicy, Sort};
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::internal::request::query::ViewQuery;
+use bonsaidb_core::internal::request::write::Write;
 use bonsaidb_core::internal::request::{Request, Service};
 use bonsaidb_core::internal::value::json::Json;
 use bonsaidb_core::schema::{CollectionName, Qualified, Schematic};
-use bonsaidb_core::transaction::{Command, Operation};
 
 use super::batch::Batch;
 use super::checkpoint::Checkpoints;
@@ -128,11 +128,10 @@ impl Destination for Typed<'_> {
     fn raise_id_counter(&self, id: &str) -> Result<()> {
         // The collection cannot assign an id of another type.
         if let Ok(id) = self.types.encode_id(Json::parse(id.as_bytes())?) {
-            let raise = Operation {
-                collection: self.name.clone(),
-                command: Command::RaiseIdCounter(id[..].try_into()?),
-            };
-            self.database.call(Request::Transaction(raise.into()))?;
+            self.database.call(Request::Write(Write {
+                id_counters: vec![(self.name.clone(), id[..].try_into()?)],
+                ..Write::default()
+            }))?;
         }
         Ok(())
     }

@@ -92,7 +92,7 @@ fn find_dangling(
     let checks = referrers
         .keys()
         .map(|target| Operation::check_document_id_exists(key.target.clone(), target.clone()));
-    match database.call(Request::Transaction(Transaction {
+    match database.call(Request::write(Transaction {
         operations: checks.collect(),
     })) {
         Err(Error::DocumentNotFound(_, target)) if referrers.contains_key(&*target) => {

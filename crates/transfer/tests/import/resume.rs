@@ -69,7 +69,10 @@ struct Lossy<'a>(&'a Database);
 
 impl Service for Lossy<'_> {
     fn call(&self, request: Request) -> core::Result<Response> {
-        let is_write = matches!(&request, Request::TransactionWithKeys(_, keys) if !keys.conditions.is_empty());
+        let is_write = match &request {
+            Request::Write(write) => write.keys.iter().any(|keys| !keys.conditions.is_empty()),
+            _ => false,
+        };
         let response = self.0.call(request);
         if is_write {
             return Err(core::Error::protocol("the response is lost"));

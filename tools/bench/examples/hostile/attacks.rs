@@ -9,6 +9,7 @@ use bonsaidb::core::connection::Authentication;
 use bonsaidb::core::document::DocumentId;
 use bonsaidb::core::internal::request::Request as Operation;
 use bonsaidb::core::internal::request::Request::{Get, GetMultiple};
+use bonsaidb::core::internal::request::write::Write;
 use bonsaidb::core::keyvalue::{Command, KeyOperation, KeyTransaction};
 use bonsaidb::core::schema::Collection;
 use bonsaidb::core::transaction::Transaction;
@@ -184,10 +185,10 @@ impl Attack {
             GuessBySocket => encode(&Control::Login(Login::Authenticate(
                 Authentication::password("user", "guessed".into())?,
             )))?,
-            EmptyCommit => encode(&Operation::TransactionWithKeys(
+            EmptyCommit => encode(&Operation::Write(Write::with_keys(
                 Transaction::new(),
                 KeyTransaction::new(),
-            ))?,
+            )))?,
             RepeatDocument => encode(&GetMultiple(
                 collection,
                 vec![DocumentId::from_u64(2); 2_000],
@@ -202,7 +203,7 @@ impl Attack {
                     };
                     2_000
                 ];
-                encode(&Operation::KeyTransaction(transaction))?
+                encode(&Operation::write(transaction))?
             }
             Resume => encode(&Control::Login(Login::Resume(secret)))?,
             _ => encode(&Get(collection, DocumentId::from_u64(1)))?,

@@ -7,9 +7,6 @@ use serde::{Deserialize, Serialize};
 use crate::request::keyvalue::{Command, KeyCheck, KeyOperation, Numeric, SetCommand, Value};
 use crate::request::write::OperationResult;
 
-/// The prefix of the namespaces of import checkpoints.
-const CHECKPOINTS: &str = "_import";
-
 /// An atomic batch of key-value operations, with preconditions.
 ///
 /// [`KeyValue::execute_key_transaction`](crate::keyvalue::KeyValue::execute_key_transaction) executes them alone,
@@ -78,26 +75,6 @@ impl KeyTransaction {
     pub fn in_namespace(mut self, namespace: impl Into<String>) -> Self {
         self.namespace = Some(namespace.into());
         self
-    }
-
-    /// Puts all keys added from now on in the namespace of import checkpoints for a shard, which counts from 1.
-    #[doc(hidden)]
-    pub fn in_checkpoints_of(self, shard: u16) -> Self {
-        self.in_namespace(format!("{CHECKPOINTS}{shard}"))
-    }
-
-    /// Returns the shard, if all keys are import checkpoints of that one. They are stored there, and so can commit with its documents.
-    #[doc(hidden)]
-    pub fn checkpoint_shard(&self) -> Option<u16> {
-        let conditions = self.conditions.iter().map(|one| &one.namespace);
-        let mut namespaces = conditions.chain(self.operations.iter().map(|one| &one.namespace));
-        let shard = self
-            .namespace
-            .as_ref()?
-            .strip_prefix(CHECKPOINTS)?
-            .parse()
-            .ok();
-        shard.filter(|_| namespaces.all(|namespace| *namespace == self.namespace))
     }
 
     /// Requires that `key` has this value, or is missing for `None`. Numeric types matter: the `u64` 1 is not the `i64`

@@ -1,4 +1,4 @@
-//! Writes: atomic batches of operations on documents.
+//! Writes: the [`Write`] request, its operations on documents, and the reads of closures.
 
 mod modification;
 mod operation;
@@ -7,9 +7,12 @@ pub mod reads;
 mod shards;
 mod token;
 mod transaction;
+#[allow(clippy::module_inception)] // named after its type
+mod write;
 
 pub use modification::{Modification, Modified, Mutation, Target};
 pub use operation::{Command, Operation, OperationResult};
-pub use shards::shard_of_push;
+pub use shards::{checkpoint_namespace, shard_of_push};
 pub use token::WriteToken;
 pub use transaction::Transaction;
+pub use write::{Applied, KeyWrite, Write};

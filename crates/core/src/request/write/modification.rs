@@ -22,8 +22,6 @@ pub struct Modification {
     pub mutation: Mutation,
     /// Whether the result has the [documents](Modified::documents).
     pub returning: bool,
-    /// Whether to check all constraints and return the result, but commit nothing. It must be the only operation of its transaction.
-    pub dry_run: bool,
 }
 
 /// The documents of a [`Modification`].
@@ -56,13 +54,12 @@ pub struct Modified {
 }
 
 impl Modification {
-    /// Returns a modification that commits, and returns no documents.
+    /// Returns a modification that returns no documents.
     pub const fn new(target: Target, mutation: Mutation) -> Self {
         Self {
             target,
             mutation,
             returning: false,
-            dry_run: false,
         }
     }
 }

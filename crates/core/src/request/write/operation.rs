@@ -1,12 +1,9 @@
 //! One operation of a transaction (the insert, update, overwrite, deletion or revision check of a document), and its
 //! result.
 
-use std::sync::Arc;
-
 use arc_bytes::serde::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::reads::{Read, ReadResult, ReadSet};
 use super::{Modification, Modified};
 use crate::Result;
 use crate::catalog::Collection;
@@ -61,17 +58,6 @@ pub enum Command {
     },
     /// Deletes documents or updates their fields, without a revision check.
     Modify(Box<Modification>),
-    /// Fails the transaction unless these reads of a closure still hold.
-    #[doc(hidden)]
-    Validate(Arc<ReadSet>),
-    /// Reads for a closure.
-    #[doc(hidden)]
-    Read(Read),
-    /// See [`Operation::skip_reference_checks`].
-    SkipReferenceChecks,
-    /// Raises the id counter as if this id had been inserted, for an import. As the only operation, it applies to every shard.
-    #[doc(hidden)]
-    RaiseIdCounter(DocumentId),
 }
 
 /// The result of one operation.
@@ -95,9 +81,6 @@ pub enum OperationResult {
     },
     /// The documents of a [`Modification`] were deleted or updated.
     Modified(Box<Modified>),
-    /// A closure has read.
-    #[doc(hidden)]
-    Read(Box<ReadResult>),
 }
 
 impl Operation {
@@ -132,13 +115,6 @@ impl Operation {
     ) -> Self {
         let contents = contents.into();
         Self::new(collection, Command::Overwrite { id, contents })
-    }
-
-    /// Lets the transaction store documents of `collection` whose `#[references]` have no target yet, for an import in any order.
-    /// Deletions still cascade, clear and restrict. It needs the permission to compact the database, as `verify` does, which lists
-    /// the references that remain dangling.
-    pub const fn skip_reference_checks(collection: CollectionName) -> Self {
-        Self::new(collection, Command::SkipReferenceChecks)
     }
 
     /// Deletes the document of `header`, if it still has that revision.

@@ -1,12 +1,10 @@
 //! The protocol of [closure transactions](crate::transaction). The caller keeps the read set, so the database keeps no state.
 //!
-//! Each request is a transaction that begins with one `Validate` for each collection read so far:
-//!
-//! | followed by | meaning |
+//! | request | meaning |
 //! |---|---|
-//! | one `Read` | Reads a state in which all earlier reads still hold. That state may not be durable yet. |
-//! | writes | Commits them if all reads still hold. |
-//! | nothing | Confirms that the reads are those of a durable state. |
+//! | a [`ClosureRead`] | Reads a state in which all earlier reads still hold. That state may not be durable yet. |
+//! | a [`Write`](super::Write) with reads and operations | Commits them if all reads still hold. |
+//! | a `Write` with reads alone | Confirms that the reads are those of a durable state. |
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,8 +12,8 @@ use std::sync::Arc;
 use arc_bytes::serde::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::{Command, Operation, Target};
 use crate::request::query::{Aggregation, Projection, Query};
+use crate::value::names::CollectionName;
 use crate::value::record::{DocumentId, OwnedDocument, Revision};
 
 /// The most ids that one request may reserve.
@@ -29,6 +27,21 @@ pub struct ReadVersion {
     /// The id of the last transaction.
     pub sequence: u64,
 }
+
+/// The next read of a closure.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ClosureRead {
+    /// The earlier reads, which must still hold.
+    pub earlier: ReadSets,
+    /// The collection to read.
+    pub collection: CollectionName,
+    /// The read.
+    pub read: Read,
+}
+
+/// The reads of a transaction, by collection.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct ReadSets(pub Vec<(CollectionName, Arc<ReadSet>)>);
 
 /// The reads of a transaction in one collection.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -87,55 +100,73 @@ pub struct ReadResult {
     pub ids: Vec<DocumentId>,
 }
 
-/// Whether the operations only validate reads.
-pub fn is_confirmation(operations: &[Operation]) -> bool {
-    !operations.is_empty()
-        && operations
-            .iter()
-            .all(|one| matches!(one.command, Command::Validate(_)))
-}
-
-impl Command {
-    /// Returns the number of queries that the command may execute.
-    #[doc(hidden)]
-    #[inline]
-    pub fn count_queries(&self) -> usize {
-        match self {
-            Self::Modify(modification) => matches!(modification.target, Target::Query(_)).into(),
-            Self::Validate(reads) => reads.queries.len(),
-            Self::Read(Read::Query(_)) => 1,
-            _ => 0,
+impl ClosureRead {
+    /// Returns a read that depends on no earlier one.
+    pub const fn first(collection: CollectionName, read: Read) -> Self {
+        Self {
+            earlier: ReadSets(Vec::new()),
+            collection,
+            read,
         }
     }
 
-    /// Returns the number of documents and queries that the command names, and at least 1.
-    #[doc(hidden)]
-    #[inline]
-    pub fn count_items(&self) -> usize {
-        1.max(match self {
-            Self::Modify(modification) => modification.target.ids().len(),
-            Self::Validate(reads) => reads.documents.len() + reads.queries.len(),
-            Self::Read(Read::Documents(ids)) => ids.len(),
-            Self::Read(Read::NewIds(count)) => NEW_IDS_MAX.min(*count),
-            _ => 1,
-        })
+    /// Returns the number of queries that it may execute.
+    pub fn count_queries(&self) -> usize {
+        self.earlier.count_queries() + usize::from(matches!(self.read, Read::Query(_)))
     }
 
-    /// Appends the queries that the command may execute.
-    pub(crate) fn add_queries<'a>(&'a mut self, queries: &mut Vec<&'a mut Query>) {
-        match self {
-            Self::Modify(modification) => {
-                if let Target::Query(query) = &mut modification.target {
-                    queries.push(query);
-                }
-            }
-            Self::Validate(reads) if !reads.queries.is_empty() => {
+    /// Returns the number of documents and queries that it names, and at least 1.
+    pub fn count_items(&self) -> usize {
+        let own = match &self.read {
+            Read::Documents(ids) => ids.len(),
+            Read::NewIds(count) => NEW_IDS_MAX.min(*count),
+            Read::Query(_) => 1,
+        };
+        self.earlier.count_items() + own.max(1)
+    }
+
+    /// Returns its queries, and the earlier ones.
+    pub fn queries_mut(&mut self) -> Vec<&mut Query> {
+        let mut queries = self.earlier.queries_mut();
+        if let Read::Query(read) = &mut self.read {
+            queries.push(&mut read.query);
+        }
+        queries
+    }
+}
+
+impl ReadSets {
+    /// Returns the reads of one collection.
+    pub fn of(collection: CollectionName, reads: ReadSet) -> Self {
+        Self(vec![(collection, Arc::new(reads))])
+    }
+
+    /// Whether no collection was read.
+    #[inline]
+    pub const fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Returns the number of documents and queries, with at least 1 for each collection.
+    pub fn count_items(&self) -> usize {
+        let count = |reads: &ReadSet| reads.documents.len() + reads.queries.len();
+        self.0.iter().map(|(_, reads)| count(reads).max(1)).sum()
+    }
+
+    /// Returns the number of queries.
+    pub fn count_queries(&self) -> usize {
+        self.0.iter().map(|(_, reads)| reads.queries.len()).sum()
+    }
+
+    pub(super) fn queries_mut(&mut self) -> Vec<&mut Query> {
+        let mut queries = Vec::new();
+        for (_, reads) in &mut self.0 {
+            if !reads.queries.is_empty() {
                 for (read, _) in &mut Arc::make_mut(reads).queries {
                     queries.push(&mut read.query);
                 }
             }
-            Self::Read(Read::Query(read)) => queries.push(&mut read.query),
-            _ => {}
         }
+        queries
     }
 }

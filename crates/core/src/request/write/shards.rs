@@ -17,6 +17,12 @@ pub fn shard_of_push(index: usize, count: usize, shards: u16) -> Option<u16> {
     u16::try_from(index / run + 1).ok()
 }
 
+/// Returns the key-value namespace of the import checkpoints of a shard. That shard stores them, so they can commit with its documents.
+#[must_use]
+pub fn checkpoint_namespace(shard: u16) -> String {
+    format!("_import{shard}")
+}
+
 impl DocumentId {
     /// Returns the shard, from 1 to `shards`, that has the documents with this id, in all collections. It never changes.
     #[must_use]
@@ -45,10 +51,6 @@ impl Operation {
                 Target::Id(id) => Some(id),
                 Target::Ids(..) | Target::Query(_) => None,
             },
-            Command::Validate(_)
-            | Command::SkipReferenceChecks
-            | Command::RaiseIdCounter(_)
-            | Command::Read(_) => None,
         }
     }
 }

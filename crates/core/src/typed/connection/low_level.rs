@@ -242,7 +242,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
         unpaged::read_unpaged_async(self, selection).await
     }
 
-    /// Executes a request. Queries by filter are built on this, so a wrapper must forward it to support them.
+    /// Executes a request. Queries by filter and closures are built on this, so a wrapper must forward it to support them.
     #[doc(hidden)]
     async fn execute_request(&self, request: Request) -> Result<Response> {
         Err(Error::unsupported(format_args!(

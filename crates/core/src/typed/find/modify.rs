@@ -5,7 +5,10 @@ use bonsaidb_macros::twin;
 #[cfg(feature = "async")]
 use super::AsyncFind;
 use super::Find;
-use crate::request::write::{Modification, Modified, Mutation, Operation, OperationResult, Target};
+use crate::request::Request;
+use crate::request::write::{
+    Modification, Modified, Mutation, Operation, OperationResult, Target, Write,
+};
 #[cfg(feature = "async")]
 use crate::typed::connection::{AsyncConnection, AsyncLowLevelConnection};
 use crate::typed::connection::{Connection, LowLevelConnection};
@@ -128,18 +131,35 @@ impl Modification {
         connection: &impl AsyncLowLevelConnection,
     ) -> Result<Modified> {
         let transaction = Operation::modify(collection, self).into();
-        match connection
-            .apply_transaction(transaction)
-            .await?
-            .pop()
-            .ok_or_else(unexpected_result)?
-        {
-            OperationResult::Modified(modified) => Ok(*modified),
-            _ => Ok(Modified {
-                count: 1,
-                documents: Vec::new(),
-            }),
-        }
+        modified(connection.apply_transaction(transaction).await?)
+    }
+
+    /// Checks all permissions and constraints, and returns the result, but commits nothing.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Find::update`].
+    pub async fn dry_run_async(
+        self,
+        collection: CollectionName,
+        connection: &impl AsyncLowLevelConnection,
+    ) -> Result<Modified> {
+        let request = Request::Write(Write {
+            dry_run: true,
+            ..Operation::modify(collection, self).into()
+        });
+        let response = connection.execute_request(request).await?;
+        modified(response.into_applied()?.documents)
+    }
+}
+
+fn modified(mut results: Vec<OperationResult>) -> Result<Modified> {
+    match results.pop().ok_or_else(unexpected_result)? {
+        OperationResult::Modified(modified) => Ok(*modified),
+        _ => Ok(Modified {
+            count: 1,
+            documents: Vec::new(),
+        }),
     }
 }
 

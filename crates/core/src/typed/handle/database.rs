@@ -5,18 +5,17 @@
 use async_trait::async_trait;
 use bonsaidb_macros::twin;
 
-use crate::Result;
 #[cfg(feature = "async")]
 use crate::request::AsyncService;
 use crate::request::change::Executed;
 use crate::request::change::{Change, ChangeRequest, Subject};
-use crate::request::keyvalue::{AppliedWithKeys, KeyOperation, KeyRange, KeyTransaction, Output};
+use crate::request::keyvalue::{AppliedWithKeys, Command, KeyOperation, KeyRange, KeyTransaction, Output};
 use crate::request::limits::LIST_TRANSACTIONS_DEFAULT_RESULT_COUNT;
 #[cfg(feature = "async")]
 use crate::request::page::AsyncPages;
 use crate::request::page::{Page, Pages, Selection};
 use crate::request::query::{GroupLevel, ViewQuery};
-use crate::request::write::{OperationResult, Transaction};
+use crate::request::write::{Applied, OperationResult, Transaction, Write};
 use crate::request::{CompactionTarget, PAGE_BYTES, Request, Response, Service};
 use crate::typed::connection::{
     AccessPolicy, Connection, HasSchema, HasSession, LowLevelConnection, Range, SerializedQueryKey,
@@ -35,6 +34,7 @@ use crate::typed::schema::view::map::{
     MappedSerializedDocuments, MappedSerializedValue, Serialized,
 };
 use crate::typed::schema::{CollectionName, ViewName};
+use crate::{Error, Result};
 
 /// A service that belongs to a storage. It is an [`AsyncConnection`].
 #[twin(optional)]
@@ -70,9 +70,8 @@ pub trait AsyncPubSubHandle: AsyncService {
 #[diagnostic::do_not_recommend]
 impl<S: AsyncService + HasSchema + HasSession> AsyncLowLevelConnection for S {
     async fn apply_transaction(&self, transaction: Transaction) -> Result<Vec<OperationResult>> {
-        self.call(Request::Transaction(transaction))
-            .await?
-            .try_into()
+        let response = self.call(Request::write(transaction)).await?;
+        Ok(response.into_applied()?.documents)
     }
 
     async fn get_from_collection(
@@ -178,7 +177,8 @@ impl<S: AsyncService + HasSchema + HasSession> AsyncLowLevelConnection for S {
     }
 
     async fn delete_selected(&self, query: ViewQuery) -> Result<u64> {
-        self.call(Request::DeleteSelected(query)).await?.try_into()
+        let request = Request::Write(Write::delete_selected(query));
+        Ok(self.call(request).await?.into_applied()?.count())
     }
 
     async fn count_from_collection(
@@ -260,11 +260,19 @@ impl<S: AsyncDatabaseHandle> AsyncConnection for S {
 #[diagnostic::do_not_recommend]
 impl<S: AsyncService> AsyncKeyValue for S {
     async fn execute_key_operation(&self, op: KeyOperation) -> Result<Output> {
-        self.call(Request::KeyOperation(op)).await?.try_into()
+        if matches!(op.command, Command::Get { delete: false }) {
+            let response = self.call(Request::GetKey(op.namespace, op.key)).await?;
+            return Ok(Output::Value(response.try_into()?));
+        }
+        let outputs = self.call(Request::write(op)).await?.into_applied()?.keys;
+        outputs
+            .into_last()
+            .ok_or_else(|| Error::protocol("the response does not belong to the operation"))
     }
 
     async fn execute_key_transaction(&self, keys: KeyTransaction) -> Result<Option<Vec<Output>>> {
-        self.call(Request::KeyTransaction(keys)).await?.try_into()
+        let applied = Option::<Applied>::try_from(self.call(Request::write(keys)).await?)?;
+        Ok(applied.map(|applied| applied.keys.into_vec()))
     }
 
     async fn apply_transaction_with_keys(
@@ -272,8 +280,12 @@ impl<S: AsyncService> AsyncKeyValue for S {
         transaction: Transaction,
         keys: KeyTransaction,
     ) -> Result<Option<AppliedWithKeys>> {
-        let request = Request::TransactionWithKeys(transaction, keys);
-        self.call(request).await?.try_into()
+        let request = Request::Write(Write::with_keys(transaction, keys));
+        let applied = Option::<Applied>::try_from(self.call(request).await?)?;
+        Ok(applied.map(|Applied { documents, keys }| AppliedWithKeys {
+            documents,
+            keys: keys.into_vec(),
+        }))
     }
 
     async fn list_keys_in(&self, range: KeyRange) -> Result<Vec<String>> {

@@ -5,13 +5,12 @@ use std::collections::BTreeMap;
 
 use bonsaidb_macros::twin;
 
+use crate::Result;
 use crate::request::Request;
-use crate::request::keyvalue::{AppliedWithKeys, KeyTransaction};
-use crate::request::write::{Operation, OperationResult, Transaction, shard_of_push};
+use crate::request::write::{Operation, OperationResult, Transaction, Write, shard_of_push};
 #[cfg(feature = "async")]
 use crate::typed::connection::AsyncConnection;
 use crate::typed::connection::Connection;
-use crate::{Error, Result};
 
 /// Applies inserts until a transaction fails. Sets the result of each stored one, at its position.
 #[twin(optional)]
@@ -43,17 +42,13 @@ pub(super) async fn apply_async(
         transaction.push(insert);
     }
     for (shard, (results, transaction)) in parts {
-        let applied = if let Some(shard) = shard {
-            // The empty key-value transaction only names the shard.
-            let request = Request::TransactionWithKeys(
-                transaction,
-                KeyTransaction::new().in_checkpoints_of(shard),
-            );
-            let applied =
-                Option::<AppliedWithKeys>::try_from(connection.execute_request(request).await?)?;
-            applied
-                .ok_or_else(|| Error::internal("an insert has no conditions"))?
-                .documents
+        let applied = if shard.is_some() {
+            let request = Request::Write(Write {
+                shard,
+                ..transaction.into()
+            });
+            let response = connection.execute_request(request).await?;
+            response.into_applied()?.documents
         } else {
             connection.apply_transaction(transaction).await?
         };

@@ -4,7 +4,8 @@
 use bonsaidb_macros::twin;
 
 use crate::Result;
-use crate::request::write::{Operation, OperationResult, Transaction};
+use crate::request::Request;
+use crate::request::write::{Operation, OperationResult, Transaction, Write};
 #[cfg(feature = "async")]
 use crate::typed::connection::AsyncLowLevelConnection;
 use crate::typed::connection::LowLevelConnection;
@@ -88,5 +89,27 @@ impl Transaction {
         db: &Connection,
     ) -> Result<Vec<OperationResult>> {
         db.apply_transaction(self).await
+    }
+
+    /// Like [`apply`](Self::apply), but stores documents whose `#[references]` have no target yet, for an import in any order.
+    ///
+    /// Deletions still cascade, clear and restrict. It needs the permission to compact the database, as `verify` does, which lists
+    /// the references that remain dangling.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`apply`](Self::apply).
+    pub async fn apply_without_reference_checks_async(
+        self,
+        db: &impl AsyncLowLevelConnection,
+    ) -> Result<Vec<OperationResult>> {
+        let mut write = Write::from(self);
+        for Operation { collection, .. } in &write.operations {
+            if !write.unchecked_references.contains(collection) {
+                write.unchecked_references.push(collection.clone());
+            }
+        }
+        let response = db.execute_request(Request::Write(write)).await?;
+        Ok(response.into_applied()?.documents)
     }
 }

@@ -19,7 +19,7 @@ use crate::request::query::include::{BoundIncludes, Include};
 use crate::request::query::{Group, Projection, Query};
 use crate::request::write::reads::{Output, QueryRead, Read};
 use crate::request::write::{
-    Command, Modification, Modified, Mutation, Operation, OperationResult, Target,
+    Applied, Command, Modification, Modified, Mutation, Operation, OperationResult, Target,
 };
 use crate::request::{Request, Response, Service};
 use crate::typed::connection::HasSchema;
@@ -31,23 +31,27 @@ use crate::{Error, Result};
 #[async_trait]
 impl AsyncService for AsyncTx<'_> {
     async fn call(&self, request: Request) -> Result<Response> {
-        if let Request::Transaction(transaction) = &request
+        if let Request::Write(write) = &request
+            && write.is_of_documents()
+            && !write.dry_run
             && let [
                 Operation {
                     command: Command::Modify(modification),
                     ..
                 },
-            ] = &transaction.operations[..]
+            ] = &write.operations[..]
             && let Modification {
                 target: Target::Query(query),
                 mutation,
-                dry_run: false,
                 returning,
             } = &**modification
         {
             let mut modified = self.modify(query.clone(), mutation).await?;
             modified.documents.retain(|_| *returning);
-            return Ok(vec![OperationResult::Modified(Box::new(modified))].into());
+            return Ok(Response::Applied(Some(Applied {
+                documents: vec![OperationResult::Modified(Box::new(modified))],
+                ..Applied::default()
+            })));
         }
         match request {
             Request::Select(Selection::Find { query, projection }) => {

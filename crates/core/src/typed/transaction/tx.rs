@@ -10,8 +10,8 @@ use bonsaidb_macros::twin;
 
 use super::backoff::Backoff;
 use super::workspace::Workspace;
-use crate::request::write::reads::{NEW_IDS_MAX, Read, ReadResult};
-use crate::request::write::{Command, Operation, OperationResult, Transaction};
+use crate::request::write::reads::{ClosureRead, NEW_IDS_MAX, Read, ReadResult};
+use crate::request::{Request, Response};
 #[cfg(feature = "async")]
 use crate::typed::connection::AsyncConnection;
 use crate::typed::connection::{Connection, HasSchema, HasSession, Session};
@@ -39,7 +39,7 @@ pub struct AsyncTx<'a> {
 pub(super) trait AsyncDatabase: Sync {
     fn schema(&self) -> &Schematic;
     fn caller(&self) -> Option<&Session>;
-    async fn send(&self, transaction: Transaction) -> Result<Vec<OperationResult>>;
+    async fn send(&self, request: Request) -> Result<Response>;
     async fn sleep(&self, time: Duration);
 }
 
@@ -54,8 +54,8 @@ impl<Cn: AsyncConnection> AsyncDatabase for Cn {
         self.session()
     }
 
-    async fn send(&self, transaction: Transaction) -> Result<Vec<OperationResult>> {
-        self.apply_transaction(transaction).await
+    async fn send(&self, request: Request) -> Result<Response> {
+        self.execute_request(request).await
     }
 
     async fn sleep(&self, time: Duration) {
@@ -86,9 +86,13 @@ impl<'a> AsyncTx<'a> {
         let mut workspace = mem::take(self.workspace_mut());
         let outcome = match workspace.flush() {
             Err(conflict @ Error::TransactionConflict { .. }) => Err(conflict),
-            Ok(()) if commits => self.database.send(workspace.into_commit()).await.map(drop),
+            Ok(()) if commits => {
+                let commit = Request::Write(workspace.into_commit());
+                self.database.send(commit).await.map(drop)
+            }
             flushed => {
-                let confirmed = self.database.send(workspace.validation()).await;
+                let confirmation = Request::Write(workspace.confirmation());
+                let confirmed = self.database.send(confirmation).await;
                 confirmed.and(if commits { flushed } else { Ok(()) })
             }
         };
@@ -155,7 +159,7 @@ impl<'a> AsyncTx<'a> {
                 let mut workspace = self.workspace()?;
                 (workspace.request(collection, &mut read), workspace.reads)
             };
-            let result = self.database.send(request).await.and_then(read_result);
+            let result = self.send_read(request).await;
             let mut workspace = self.workspace()?;
             if let Err(conflict @ Error::TransactionConflict { .. }) = &result {
                 workspace.failure = Some(conflict.clone());
@@ -171,11 +175,8 @@ impl<'a> AsyncTx<'a> {
     pub(super) async fn new_id(&self, collection: &CollectionName) -> Result<DocumentId> {
         let mut count = 1;
         while count <= NEW_IDS_MAX {
-            let request = Operation {
-                collection: collection.clone(),
-                command: Command::Read(Read::NewIds(count)),
-            };
-            let reserved = read_result(self.database.send(request.into()).await?)?.ids;
+            let request = ClosureRead::first(collection.clone(), Read::NewIds(count));
+            let reserved = self.send_read(request).await?.ids;
             let mut workspace = self.workspace()?;
             let part = workspace.collection(collection);
             if let Some(id) = reserved.into_iter().find(|id| part.get(id).is_none()) {
@@ -188,12 +189,11 @@ impl<'a> AsyncTx<'a> {
              the document with `insert`"
         )))
     }
-}
 
-fn read_result(mut results: Vec<OperationResult>) -> Result<ReadResult> {
-    match results.pop() {
-        Some(OperationResult::Read(result)) => Ok(*result),
-        _ => Err(Error::protocol("the response is not that of a read")),
+    async fn send_read(&self, read: ClosureRead) -> Result<ReadResult> {
+        let request = Request::ClosureRead(Box::new(read));
+        let result: Box<ReadResult> = self.database.send(request).await?.try_into()?;
+        Ok(*result)
     }
 }
 

@@ -9,8 +9,8 @@ use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::request::write::reads::{QueryRead, Read, ReadResult, ReadSet};
-use crate::request::write::{Command, Operation, Transaction};
+use crate::request::write::reads::{ClosureRead, QueryRead, Read, ReadResult, ReadSet, ReadSets};
+use crate::request::write::{Operation, Write};
 use crate::typed::document::{DocumentId, Header, OwnedDocument, Revision};
 use crate::typed::schema::{CollectionName, Schematic};
 use crate::{Error, Result};
@@ -69,22 +69,27 @@ impl Workspace {
         self.failure.clone().map_or(Ok(()), Err)
     }
 
-    /// Returns the operations that validate all reads so far.
-    pub fn validation(&self) -> Transaction {
-        let mut transaction = Transaction::new();
+    /// Returns all reads so far.
+    fn read_sets(&self) -> ReadSets {
+        let mut sets = Vec::new();
         for (collection, CollectionWorkspace { reads, .. }) in &self.collections {
             if !(reads.documents.is_empty() && reads.queries.is_empty()) {
-                transaction.push(Operation {
-                    collection: collection.clone(),
-                    command: Command::Validate(Arc::clone(reads)),
-                });
+                sets.push((collection.clone(), Arc::clone(reads)));
             }
         }
-        transaction
+        ReadSets(sets)
+    }
+
+    /// Returns the write that only confirms the reads.
+    pub fn confirmation(&self) -> Write {
+        Write {
+            reads: self.read_sets(),
+            ..Write::default()
+        }
     }
 
     /// Returns the request for a read. A query gets the writes that it must see.
-    pub fn request(&mut self, collection: &CollectionName, read: &mut Read) -> Transaction {
+    pub fn request(&mut self, collection: &CollectionName, read: &mut Read) -> ClosureRead {
         if let Read::Query(query) = read {
             let part = self.collection(collection);
             query.writes = part
@@ -93,10 +98,11 @@ impl Workspace {
                 .map(|id| (id.clone(), part.get(id).cloned()))
                 .collect();
         }
-        self.validation().with(Operation {
+        ClosureRead {
+            earlier: self.read_sets(),
             collection: collection.clone(),
-            command: Command::Read(read.clone()),
-        })
+            read: read.clone(),
+        }
     }
 
     /// Adds a read to the read set, and returns the output of a query.
@@ -119,9 +125,9 @@ impl Workspace {
         result.output.into_vec()
     }
 
-    /// Returns the validation, followed by one operation for each document that differs from the stored one.
-    pub fn into_commit(self) -> Transaction {
-        let mut transaction = self.validation();
+    /// Returns the write with the reads, and one operation for each document that differs from the stored one.
+    pub fn into_commit(self) -> Write {
+        let mut write = self.confirmation();
         for (collection, part) in self.collections {
             for (
                 id,
@@ -131,7 +137,7 @@ impl Workspace {
             ) in part.documents
             {
                 let collection = collection.clone();
-                transaction.push(match (stored, current) {
+                write.operations.push(match (stored, current) {
                     (None, Some(new)) => Operation::insert(collection, Some(id), new.contents),
                     (Some(revision), None) => {
                         Operation::delete(collection, Header { id, revision })
@@ -143,7 +149,7 @@ impl Workspace {
                 });
             }
         }
-        transaction
+        write
     }
 }
 

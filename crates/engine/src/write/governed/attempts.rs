@@ -14,9 +14,9 @@ const RETRY_AFTER: Duration = Duration::from_millis(250);
 
 impl Checks<'_> {
     /// Counts an attempt, and fails if there were too many.
-    pub fn count_attempt(&self, attempts: &mut u32) -> Result<()> {
-        *attempts += 1;
-        if *attempts <= ATTEMPTS_MAX {
+    pub fn count_attempt(&mut self) -> Result<()> {
+        self.attempts += 1;
+        if self.attempts <= ATTEMPTS_MAX {
             return Ok(());
         }
         Err(Error::Core(core::Error::Overloaded {

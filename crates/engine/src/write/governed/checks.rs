@@ -29,28 +29,21 @@ pub struct Checks<'a> {
     pub(super) follow_ups: Vec<Operation>,
     /// The documents that a restricted session has deleted in this attempt.
     pub(super) deleted: BTreeSet<(CollectionName, DocumentId)>,
+    /// The size of the documents that this attempt has read only to see whether they are visible.
+    pub(super) checked_bytes: usize,
+    pub(super) attempts: u32,
 }
 
 impl<'a> Checks<'a> {
     pub fn new(writer: &'a Writer, actor: &'a Actor) -> Self {
         Self {
             writer,
-            rights: Rights::new(&writer.context, &writer.memberships, actor),
+            rights: writer.rights_of(actor),
             follow_ups: Vec::new(),
             deleted: BTreeSet::new(),
+            checked_bytes: 0,
+            attempts: 0,
         }
-    }
-
-    /// Starts an attempt.
-    pub fn begin(&mut self, plan: &mut Plan<'_>) -> Result<()> {
-        self.rights.reset();
-        self.follow_ups.clear();
-        self.deleted.clear();
-        self.rights.actor.user().map_or(Ok(()), |user| {
-            self.writer
-                .membership_indexes()
-                .try_for_each(|index| index.guard(plan, user))
-        })
     }
 
     /// Checks an insert, or the update of a visible document. Returns the contents to store.
@@ -147,7 +140,7 @@ impl<'a> Checks<'a> {
     }
 
     /// Whether the document `id` may refer to a target. A reference between two teams would let one restrict, or cascade into, the other.
-    pub(in crate::write) fn allows_reference(
+    pub(super) fn allows_reference(
         &self,
         plan: &Plan<'_>,
         link: &Link,

@@ -1,102 +1,46 @@
 //! The planning of a session's commands: each is checked and rewritten, and followed by the writes that its validator adds.
 
 use std::borrow::Cow;
-use std::{mem, slice};
+use std::slice;
 
 use bonsaidb_core as core;
 use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::document::{DocumentId, OwnedDocument, Revision};
 use bonsaidb_core::internal::catalog::versions;
-use bonsaidb_core::permissions::bonsai::DocumentAction;
 use bonsaidb_core::transaction::{Command, Operation, OperationResult};
 use bonsaidb_store::Plan;
 
 use super::Checks;
 use super::checks::{built, refused};
-use crate::rules::Actor;
 use crate::write::collection::CollectionPlanner;
 use crate::write::modify::Modifier;
 use crate::write::transaction::{Step, TransactionPlanner};
-use crate::write::visibility::Visibility;
 use crate::{Error, Result, user_code};
 
 /// The most bytes that the `Check` commands of a restricted session read in one attempt.
 const CHECKED_BYTES_MAX: usize = 64 << 20;
 
-impl<'a> TransactionPlanner<'a> {
-    /// Subjects the prepared operations to the rules and validators.
-    pub(in crate::write) fn act_as(&mut self, actor: &'a Actor, operations: &[Operation]) {
-        let checks = self
-            .checks
-            .insert(Box::new(Checks::new(self.writer, actor)));
-        let schematic = &self.writer.context.schematic;
-        checks.rights.uses_hints = match operations {
-            [
-                Operation {
-                    collection,
-                    command,
-                },
-            ] => {
-                !matches!(command, Command::Modify(_))
-                    && schematic.membership(collection).is_none()
-                    && schematic.validators(collection).is_none()
-            }
-            _ => false,
-        };
-        if let Some(validator) = &mut self.validator {
-            validator.visibility = Visibility::of(self.writer, Some(actor));
-        }
-    }
-
-    /// Plans a command on one document if it needs checks, and otherwise returns `None`.
-    #[inline(never)]
-    pub(in crate::write) fn plan_checked(
+impl TransactionPlanner<'_> {
+    /// Plans `command` in place of the `submitted` one of a step.
+    pub(super) fn plan_rewritten(
         &mut self,
         plan: &mut Plan<'_>,
         step: &Step<'_>,
-        operation: &Operation,
-    ) -> Result<Option<OperationResult>> {
-        let position = step.collection;
-        let Some(checks) = self.checks.as_mut().filter(|checks| {
-            self.writer
-                .concerns(checks.rights.actor, &operation.collection)
-        }) else {
-            return Ok(None);
-        };
-        let command = match admit(
-            checks,
-            &mut self.collections[position as usize],
-            plan,
-            &operation.command,
-            &mut self.checked_bytes,
-        ) {
-            // An operator may replace or delete a damaged document.
-            Err(error) if error.is_damaged_value() && checks.rights.actor.is_operator => {
-                return Ok(None);
-            }
-            command => command?,
-        };
+        submitted: &Command,
+        command: &Command,
+    ) -> Result<OperationResult> {
         let revision = step
             .revision
-            .filter(|_| contents(&command) == contents(&operation.command));
-        let result = self.plan_unprepared(plan, position, &command, revision)?;
-        self.plan_follow_ups(plan)?;
-        Ok(Some(result))
+            .filter(|_| contents(command) == contents(submitted));
+        self.plan_unprepared(plan, step.collection, command, revision)
     }
 
-    /// Plans the operations that validators have added.
-    pub(in crate::write) fn plan_follow_ups(&mut self, plan: &mut Plan<'_>) -> Result<()> {
-        let Some(mut checks) = self.checks.take() else {
-            return Ok(());
-        };
-        let planned = mem::take(&mut checks.follow_ups)
-            .iter()
-            .try_for_each(|operation| self.plan_follow_up(plan, operation));
-        self.checks = Some(checks);
-        planned
-    }
-
-    fn plan_follow_up(&mut self, plan: &mut Plan<'_>, operation: &Operation) -> Result<()> {
+    /// Plans an operation that a validator has added.
+    pub(super) fn plan_follow_up(
+        &mut self,
+        plan: &mut Plan<'_>,
+        operation: &Operation,
+    ) -> Result<()> {
         let position = self.position(&operation.collection)?;
         let writes = &self.collections[position as usize];
         writes
@@ -165,12 +109,11 @@ const fn contents(command: &Command) -> Option<&Bytes> {
 }
 
 /// Checks a command, and returns the one to plan in its place.
-fn admit<'c>(
+pub(super) fn admit<'c>(
     checks: &mut Checks<'_>,
     writes: &mut CollectionPlanner<'_>,
     plan: &mut Plan<'_>,
     command: &'c Command,
-    checked_bytes: &mut usize,
 ) -> Result<Cow<'c, Command>> {
     let name = &writes.collection.name;
     let missing = |id: &DocumentId| {
@@ -213,7 +156,7 @@ fn admit<'c>(
         Command::Check { .. } if checks.rights.rules(name).is_none() => {
             return Ok(Cow::Borrowed(command));
         }
-        Command::Check { .. } if *checked_bytes > CHECKED_BYTES_MAX => {
+        Command::Check { .. } if checks.checked_bytes > CHECKED_BYTES_MAX => {
             let text = format!(
                 "a transaction may check {} MiB of documents under access rules: check fewer",
                 CHECKED_BYTES_MAX >> 20
@@ -222,18 +165,10 @@ fn admit<'c>(
         }
         Command::Check { id, .. } => {
             let found = checks.read_visible(plan, name, id)?;
-            *checked_bytes += found.ok_or_else(|| missing(id))?.contents.len();
+            checks.checked_bytes += found.ok_or_else(|| missing(id))?.contents.len();
             return Ok(Cow::Borrowed(command));
         }
-        Command::SkipReferenceChecks | Command::RaiseIdCounter(_) => {
-            return match checks.rights.rules(name) {
-                Some(_) => Err(checks.rights.denied(name, DocumentAction::Insert)),
-                None => Ok(Cow::Borrowed(command)),
-            };
-        }
-        Command::Modify(_) | Command::Validate(_) | Command::Read(_) => {
-            return Err(Error::InternalCommunication);
-        }
+        Command::Modify(_) => return Err(Error::InternalCommunication),
     };
     id.map_or(Ok(()), |id| checks.check_chosen_id(writes.collection, id))?;
     let new_id = id.cloned().map_or_else(|| writes.next_id(plan), Ok)?;

@@ -80,11 +80,8 @@ impl WriteHost for Host<'_, '_, '_> {
 
     fn apply(&mut self, operation: Operation) -> Result<()> {
         self.refuse_shards()?;
-        let is_of_one_document = match &operation.command {
-            Command::Insert { .. } => true,
-            Command::Modify(modification) if modification.dry_run => false,
-            _ => operation.document_id().is_some(),
-        };
+        let is_of_one_document = matches!(operation.command, Command::Insert { .. })
+            || operation.document_id().is_some();
         if !is_of_one_document {
             return Err(Error::unsupported(
                 "a validator can only add operations on one document each",

@@ -7,59 +7,98 @@
 mod attempts;
 mod checks;
 mod commands;
+mod hook;
 mod host;
 mod ids;
 
+use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use bonsaidb_core::internal::request::Request;
-use bonsaidb_core::internal::request::write::reads::ReadVersion;
-use bonsaidb_core::schema::CollectionName;
-use bonsaidb_core::transaction::{Command, Operation, Transaction};
-pub(super) use checks::Checks;
+use bonsaidb_core::internal::request::query::Query;
+use bonsaidb_core::internal::request::write::Write;
+use bonsaidb_core::internal::request::write::reads::{
+    ClosureRead, ReadResult, ReadSets, ReadVersion,
+};
+use bonsaidb_core::permissions::bonsai::DocumentAction;
+use bonsaidb_core::schema::{CollectionName, Schematic, ViewName};
+use bonsaidb_core::transaction::{Command, Operation};
+use checks::Checks;
 
-use super::{Submitted, Write, Writer};
+use super::head_query::check_query_count;
+use super::{Submission, Submitted, Writer};
 use crate::Result;
-use crate::rules::{Actor, MembershipIndex, Rights};
+use crate::rules::{Actor, MembershipIndex, MembershipView, Rights};
+use crate::views::ViewIndex;
+
+/// The indexes of the membership collections.
+pub(super) struct MembershipViews(Vec<MembershipView>);
+
+impl MembershipViews {
+    pub fn new(schematic: &Schematic, views: &BTreeMap<ViewName, Arc<ViewIndex>>) -> Self {
+        let open = |name| MembershipView::of(name, schematic, views);
+        Self(schematic.collections().filter_map(open).collect())
+    }
+
+    #[inline]
+    pub fn are_complete(&self) -> bool {
+        self.0.iter().all(|one| one.view.is_complete())
+    }
+}
+
+/// Whether a collection has rules or validators.
+#[inline]
+pub(super) fn is_governed(schematic: &Schematic, collection: &CollectionName) -> bool {
+    schematic.is_governed()
+        && (schematic.rules(collection).is_some() || schematic.validators(collection).is_some())
+}
 
 impl Writer {
     /// Like [`submit`](Self::submit), under the rules and validators that apply to `actor`.
-    pub fn submit_as(&self, actor: &Actor, write: Write<'_>) -> Result<Submitted> {
-        actor.check_program(&self.context.schematic, write.operations)?;
-        let mut concerned = write
-            .operations
-            .iter()
-            .filter(|one| self.concerns(actor, &one.collection))
-            .peekable();
-        let is_read =
-            |one: &Operation| matches!(one.command, Command::Validate(_) | Command::Read(_));
-        if concerned.peek().is_none()
-            && (actor.is_operator || !write.operations.iter().any(is_read))
-        {
-            return self.submit(write);
+    pub fn submit_as(&self, actor: &Actor, submission: Submission<'_>) -> Result<Submitted> {
+        let write = submission.write;
+        actor.check_program(&self.context.schematic, &write.operations)?;
+        let mut checks = Checks::new(self, actor);
+        let is_ruled = |name: &&CollectionName| checks.rights.rules(name).is_some();
+        if let Some(name) = write.collections_of_options().find(is_ruled) {
+            return Err(checks.rights.denied(name, DocumentAction::Insert));
+        }
+        let is_concerned = |one: &Operation| self.concerns(actor, &one.collection);
+        let has_checks = write.operations.iter().any(is_concerned);
+        if !has_checks && (actor.is_operator || write.reads.is_empty()) {
+            return self.submit(submission);
         }
         let rights = self.rights(actor)?;
-        if !concerned.all(is_read) {
+        if has_checks {
             // A validator may write to any collection, and a plan cannot build its indexes. It reports those that it lacks.
-            for view in self
-                .eager
-                .values()
-                .flatten()
-                .filter(|view| !view.is_complete())
-            {
+            let eager = self.eager.values().flatten();
+            for view in eager.filter(|view| !view.is_complete()) {
                 let _ = view.build(&self.context);
             }
         }
-        let confined = self.confine(&rights, write.operations)?;
-        let operations = confined
-            .as_ref()
-            .map_or(write.operations, Request::operations);
-        self.submit(Write {
-            operations,
-            actor: Some(actor),
-            ..write
-        })
+        checks.rights.uses_hints = self.may_use_hints(write);
+        let write = &*self.confined(&rights, write)?;
+        self.submit_with(
+            Submission {
+                write,
+                ..submission
+            },
+            Some(&mut checks),
+        )
         .or_else(|error| Err(rights.redact(&self.context.store.snapshot()?, error)))
+    }
+
+    /// Like [`read`](Self::read), without the documents that the rules hide from `actor`.
+    pub fn read_as(&self, actor: &Actor, read: &ClosureRead) -> Result<ReadResult> {
+        actor.check_program(&self.context.schematic, &[])?;
+        if actor.is_operator {
+            return self.read(read);
+        }
+        let (rights, mut read) = (self.rights(actor)?, read.clone());
+        forget_versions(&mut read.earlier);
+        self.confine(&rights, read.queries_mut())?;
+        self.read_with(&read, Some(&Checks::new(self, actor)))
+            .or_else(|error| Err(rights.redact(&self.context.store.snapshot()?, error)))
     }
 
     /// Whether the writes of `actor` to a collection need checks. A foreign key may lead to another collection's rules.
@@ -73,40 +112,59 @@ impl Writer {
 
     /// Returns the indexes of all membership collections.
     pub fn membership_indexes(&self) -> impl Iterator<Item = MembershipIndex<'_>> {
-        self.memberships.iter().map(|view| view.open(&self.context))
+        self.memberships
+            .0
+            .iter()
+            .map(|view| view.open(&self.context))
     }
 
     /// Builds those indexes if necessary, and returns the rights of an actor.
     pub(crate) fn rights<'a>(&'a self, actor: &'a Actor) -> Result<Rights<'a>> {
-        self.memberships
-            .iter()
-            .try_for_each(|one| one.view.build(&self.context))?;
-        Ok(Rights::new(&self.context, &self.memberships, actor))
+        for one in &self.memberships.0 {
+            one.view.build(&self.context)?;
+        }
+        Ok(self.rights_of(actor))
     }
 
-    /// Returns the operations with their queries confined to the actor's scopes, if they have queries or read sets.
-    fn confine(&self, rights: &Rights<'_>, operations: &[Operation]) -> Result<Option<Request>> {
-        let reads = |one: &Operation| {
-            one.command.count_queries() > 0 || matches!(one.command, Command::Validate(_))
+    fn rights_of<'a>(&'a self, actor: &'a Actor) -> Rights<'a> {
+        Rights::new(&self.context, &self.memberships.0, actor)
+    }
+
+    /// Whether the write cannot remove a membership, and need it later.
+    fn may_use_hints(&self, write: &Write) -> bool {
+        let ([one], schematic) = (&write.operations[..], &self.context.schematic) else {
+            return false;
         };
-        if rights.actor.is_operator || !operations.iter().any(reads) {
-            return Ok(None);
+        write.reads.is_empty()
+            && !matches!(one.command, Command::Modify(_))
+            && schematic.membership(&one.collection).is_none()
+            && schematic.validators(&one.collection).is_none()
+    }
+
+    /// Returns the write with its queries and read sets confined to the actor's scopes.
+    fn confined<'w>(&self, rights: &Rights<'_>, write: &'w Write) -> Result<Cow<'w, Write>> {
+        if rights.actor.is_operator || write.reads.is_empty() && write.count_queries() == 0 {
+            return Ok(Cow::Borrowed(write));
         }
-        super::head_query::check_query_count(operations)?;
-        let mut operations = operations.to_vec();
-        for operation in &mut operations {
-            // A version would skip the validation of unchanged documents, and so tell which hidden ones have changed.
-            if let Command::Validate(reads) = &mut operation.command {
-                Arc::make_mut(reads).version = ReadVersion::default();
-            }
-        }
-        let (mut request, snapshot) = (
-            Request::Transaction(Transaction { operations }),
-            self.context.store.snapshot()?,
-        );
-        for query in request.queries_mut() {
+        let mut write = write.clone();
+        forget_versions(&mut write.reads);
+        self.confine(rights, write.queries_mut())?;
+        Ok(Cow::Owned(write))
+    }
+
+    fn confine(&self, rights: &Rights<'_>, queries: Vec<&mut Query>) -> Result<()> {
+        check_query_count(queries.len())?;
+        let snapshot = self.context.store.snapshot()?;
+        for query in queries {
             query.scopes = rights.scopes(&snapshot, &query.collection)?;
         }
-        Ok(Some(request))
+        Ok(())
+    }
+}
+
+/// A version would skip the validation of unchanged documents, and so tell which hidden ones have changed.
+fn forget_versions(reads: &mut ReadSets) {
+    for (_, reads) in &mut reads.0 {
+        Arc::make_mut(reads).version = ReadVersion::default();
     }
 }

@@ -8,7 +8,6 @@ use bonsaidb_core::Error;
 use bonsaidb_core::connection::AsyncLowLevelConnection;
 use bonsaidb_core::internal::expr::syntax::Update;
 use bonsaidb_core::internal::request::write::{Modification, Mutation, Target};
-use bonsaidb_core::transaction::Operation;
 use bonsaidb_files::{Attached, Attachment};
 use bonsaidb_local::AsyncDatabase;
 
@@ -132,15 +131,14 @@ impl Owner {
                 })
             }
             Intent::Change => {
-                let mut trial = Modification::new(
+                let trial = Modification::new(
                     Target::Id(id.clone()),
                     Mutation::Update(Update {
                         changes: Vec::new(),
                     }),
                 );
-                trial.dry_run = true;
-                database
-                    .apply_transaction(Operation::modify(collection.name.clone(), trial).into())
+                trial
+                    .dry_run_async(collection.name.clone(), database)
                     .await
                     .map(drop)
             }

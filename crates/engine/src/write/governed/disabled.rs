@@ -1,0 +1,27 @@
+//! The stand-in for access rules and validators, in a build without them. It opens no schema that has any.
+
+#![allow(clippy::unused_self)] // the signatures are those of the feature
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bonsaidb_core::schema::{CollectionName, Schematic, ViewName};
+
+use crate::views::ViewIndex;
+
+/// The indexes of no membership collection.
+pub(super) struct MembershipViews;
+
+impl MembershipViews {
+    pub const fn new(_: &Schematic, _: &BTreeMap<ViewName, Arc<ViewIndex>>) -> Self {
+        Self
+    }
+
+    pub const fn are_complete(&self) -> bool {
+        true
+    }
+}
+
+pub(super) const fn is_governed(_: &Schematic, _: &CollectionName) -> bool {
+    false
+}

@@ -1,0 +1,125 @@
+//! The implementation of the planner's [`Hook`] by the rules and validators.
+
+use std::mem;
+
+use bonsaidb_core::document::{DocumentId, OwnedDocument};
+use bonsaidb_core::internal::request::query::Scopes;
+use bonsaidb_core::schema::CollectionName;
+use bonsaidb_core::transaction::{Operation, OperationResult};
+use bonsaidb_store::Plan;
+
+use super::Checks;
+use super::commands::admit;
+use crate::rules::Rights;
+use crate::write::constraints::NewReference;
+use crate::write::hook::Hook;
+use crate::write::transaction::{Step, TransactionPlanner};
+use crate::{Error, Result};
+
+impl Checks<'_> {
+    /// Returns the rights for the reads of a closure. They remember no membership, so each decision is on the state of its plan.
+    fn current_rights(&self) -> Rights<'_> {
+        self.writer.rights_of(self.rights.actor)
+    }
+}
+
+impl Hook for Checks<'_> {
+    fn begin(&mut self, plan: &mut Plan<'_>) -> Result<()> {
+        self.count_attempt()?;
+        self.rights.reset();
+        self.follow_ups.clear();
+        self.deleted.clear();
+        self.checked_bytes = 0;
+        self.rights.actor.user().map_or(Ok(()), |user| {
+            self.writer
+                .membership_indexes()
+                .try_for_each(|index| index.guard(plan, user))
+        })
+    }
+
+    fn plan_operation(
+        &mut self,
+        planner: &mut TransactionPlanner<'_>,
+        plan: &mut Plan<'_>,
+        step: &Step<'_>,
+        operation: &Operation,
+    ) -> Result<Option<OperationResult>> {
+        let actor = self.rights.actor;
+        if !self.writer.concerns(actor, &operation.collection) {
+            return Ok(None);
+        }
+        let writes = &mut planner.collections[step.collection as usize];
+        let command = match admit(self, writes, plan, &operation.command) {
+            // An operator may replace or delete a damaged document.
+            Err(error) if error.is_damaged_value() && actor.is_operator => return Ok(None),
+            command => command?,
+        };
+        let result = planner.plan_rewritten(plan, step, &operation.command, &command)?;
+        self.plan_follow_ups(planner, plan)?;
+        Ok(Some(result))
+    }
+
+    fn is_visible(
+        &self,
+        plan: &Plan<'_>,
+        collection: &CollectionName,
+        document: &OwnedDocument,
+    ) -> Result<bool> {
+        self.rights.is_visible(plan, collection, document)
+    }
+
+    fn check_update(
+        &mut self,
+        plan: &mut Plan<'_>,
+        collection: &CollectionName,
+        old: &OwnedDocument,
+        contents: &[u8],
+    ) -> Result<Vec<u8>> {
+        self.check_write(
+            plan,
+            collection,
+            (&old.header.id, contents),
+            Some(&old.contents),
+        )
+    }
+
+    fn check_removal(
+        &mut self,
+        plan: &mut Plan<'_>,
+        collection: &CollectionName,
+        old: &OwnedDocument,
+    ) -> Result<()> {
+        self.check_deletion(plan, collection, old)
+    }
+
+    fn plan_follow_ups(
+        &mut self,
+        planner: &mut TransactionPlanner<'_>,
+        plan: &mut Plan<'_>,
+    ) -> Result<()> {
+        mem::take(&mut self.follow_ups)
+            .iter()
+            .try_for_each(|operation| planner.plan_follow_up(plan, operation))
+    }
+
+    fn may_refer(&self, plan: &Plan<'_>, new: &NewReference<'_>) -> Result<bool> {
+        self.allows_reference(plan, new.link, &new.id, &new.target)
+    }
+
+    fn is_hidden(
+        &self,
+        plan: &Plan<'_>,
+        collection: &CollectionName,
+        id: &DocumentId,
+    ) -> Result<bool> {
+        self.current_rights().is_hidden(plan, collection, id)
+    }
+
+    fn scopes(&self, plan: &Plan<'_>, collection: &CollectionName) -> Result<Option<Box<Scopes>>> {
+        self.current_rights().scopes(plan, collection)
+    }
+
+    fn redact(&self, plan: &Plan<'_>, error: Error) -> Error {
+        self.rights.redact(plan, self.hide_panic(error))
+    }
+}

@@ -1,0 +1,59 @@
+//! [`Submission`]: a write with the arguments that the layers add to it, and that no client can set.
+
+use bonsaidb_core::internal::request::write::{Target, Write, WriteToken};
+use bonsaidb_core::keyvalue::Command::Get;
+use bonsaidb_core::transaction::Command;
+
+use super::Restored;
+use crate::sync::WaitPolicy;
+
+/// One write on its way to the planner. Its [form](Write::check_form) is valid, and it has no view deletion.
+#[derive(Clone, Copy, Debug)]
+pub struct Submission<'a> {
+    /// The request.
+    pub write: &'a Write,
+    /// The idempotency token.
+    pub token: Option<&'a WriteToken>,
+    /// The revisions and id counters, if the write is part of a restore.
+    pub restored: Option<&'a Restored>,
+    /// Set if a background task writes.
+    #[cfg(feature = "replication")]
+    pub fencing_token: Option<&'a super::FencingToken>,
+    /// The waits that planning may incur.
+    pub wait: WaitPolicy,
+}
+
+impl<'a> Submission<'a> {
+    /// Returns the submission that has no token, and may block.
+    #[inline]
+    pub const fn new(write: &'a Write) -> Self {
+        Self {
+            write,
+            token: None,
+            restored: None,
+            #[cfg(feature = "replication")]
+            fencing_token: None,
+            wait: WaitPolicy::Block,
+        }
+    }
+
+    /// Whether its outcome is recorded under its token. A read-only write is idempotent anyway, and a record would let a reader commit.
+    pub fn needs_outcome(&self) -> bool {
+        self.restored.is_some() || !self.is_read_only()
+    }
+
+    pub(super) fn is_read_only(&self) -> bool {
+        let write = self.write;
+        let mut documents = write.operations.iter();
+        let mut keys = write.keys.iter().flat_map(|keys| &keys.operations);
+        write.dry_run
+            || documents.all(|one| match &one.command {
+                Command::Check { .. } => true,
+                Command::Modify(modification) => {
+                    matches!(&modification.target, Target::Ids(ids, _) if ids.is_empty())
+                }
+                _ => false,
+            }) && keys.all(|operation| matches!(operation.command, Get { delete: false }))
+                && write.id_counters.is_empty()
+    }
+}
