@@ -286,9 +286,12 @@ fn check_closure_read(read: &ClosureRead, check: CheckAction<'_>) -> Result<()> 
 
 /// Passes the permissions of the reads to `check`: their validation reveals what they would.
 fn check_read_sets(reads: &ReadSets, check: CheckAction<'_>) -> Result<()> {
-    use DatabaseAction::Document;
+    use DatabaseAction::{Document, View};
     for (collection, reads) in &reads.0 {
-        if !reads.queries.is_empty() || reads.documents.is_empty() {
+        if let Some(referrers) = &reads.referrers {
+            check(View(ViewAction::Query), Resource::View(&referrers.index))?;
+        }
+        if !reads.queries.is_empty() || reads.documents.is_empty() && reads.referrers.is_none() {
             check(
                 Document(DocumentAction::List),
                 Resource::Collection(collection),

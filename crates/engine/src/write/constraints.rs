@@ -42,7 +42,7 @@ impl Link {
 
 /// The constraints of a collection that expires, refers, or is referred to.
 pub(super) struct Constraints {
-    outgoing: Vec<Link>,
+    pub outgoing: Vec<Link>,
     pub incoming: Vec<Link>,
     /// The eager views of this collection, and of those that a deletion from it may read or write.
     pub affected_views: Vec<Arc<ViewIndex>>,

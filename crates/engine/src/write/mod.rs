@@ -20,6 +20,7 @@ mod integrity;
 mod modify;
 mod pending;
 mod reads;
+mod referrers;
 #[cfg(feature = "replication")]
 mod restore_fence;
 mod restored;

@@ -204,6 +204,7 @@ impl Part<'_> {
             version,
             documents,
             queries,
+            ..
         } = self.reads;
         // A document expires without a transaction.
         if version.incarnation != writer.incarnation()
@@ -228,6 +229,9 @@ impl Part<'_> {
         changed: Option<&BTreeSet<DocumentId>>,
         work: &mut Work,
     ) -> Result<()> {
+        if let Some(referrers) = &self.reads.referrers {
+            writer.validate_referrers(plan, self.collection, referrers, hook, work)?;
+        }
         if changed.is_some_and(BTreeSet::is_empty) {
             return Ok(());
         }

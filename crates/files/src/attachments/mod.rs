@@ -105,6 +105,14 @@ impl Attached {
         self.definition.bytes_max
     }
 
+    /// Returns the index of the entries by their document.
+    fn index(&self) -> ViewName {
+        ViewName {
+            collection: self.definition.entries.clone(),
+            name: Name::new("_references-document"),
+        }
+    }
+
     /// Returns the write that makes an entry expire.
     fn tombstone(&self, id: u64) -> Result<Operation> {
         Ok(Operation::overwrite(
@@ -182,14 +190,10 @@ impl Attached {
 
     /// Returns the files and the uploads in progress.
     async fn entries_async<D: AsyncConnection>(&self, database: &D) -> Result<Vec<Attachment>> {
-        let index = ViewName {
-            collection: self.definition.entries.clone(),
-            name: Name::new("_references-document"),
-        };
         let key = SerializedQueryKey::Matches(self.document.to_vec().into());
         let found = database
             .query_by_name_with_docs(
-                &index,
+                &self.index(),
                 Some(key),
                 Sort::Ascending,
                 None,

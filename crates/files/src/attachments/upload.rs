@@ -3,13 +3,17 @@
 //! 1. Each transaction updates the entry at its known revision. It thus fails if the document was deleted, the lease has
 //!    expired, or another upload has taken the name.
 //! 2. The last one replaces all other entries of that name, including uploads. So names are unique.
-//! 3. An upload counts the names of all earlier entries after it has inserted its own. So concurrent ones keep the limit.
+//! 3. The first one commits only if the entries that were added since the count cannot have filled the document. So concurrent uploads
+//!    keep the limit. Ids cannot decide this, because they do not commit in order.
 
 use std::collections::BTreeSet;
 use std::mem::take;
 
 use bonsaidb_core::connection::{AsyncConnection, Connection};
-use bonsaidb_core::document::Header;
+use bonsaidb_core::document::{DocumentId, Header};
+use bonsaidb_core::internal::request::Request;
+use bonsaidb_core::internal::request::write::Write;
+use bonsaidb_core::internal::request::write::reads::{ReadSet, ReadSets, Referrers};
 use bonsaidb_core::key::time::TimestampAsNanoseconds;
 use bonsaidb_core::transaction::{Operation, OperationResult, Transaction};
 use bonsaidb_core::{Error, Result};
@@ -20,6 +24,8 @@ use super::{Attached, Attachment};
 
 /// The longest name or media type.
 const TEXT_BYTES_MAX: usize = 255;
+/// The most times that an upload counts the entries. Each repetition follows the start of another upload to the nearly full document.
+const ATTEMPTS_MAX: u32 = 256;
 
 /// An attachment that is being written, from [`Attached::upload`]. Nobody sees it before [`finish`](Self::finish).
 ///
@@ -56,40 +62,61 @@ impl Attached {
             written_at: TimestampAsNanoseconds::now(),
             ..Entry::default()
         };
-        let insert = Operation::insert(self.definition.entries.clone(), None, entry.encode()?);
-        let header = match database.apply_transaction(insert.into()).await {
-            Err(Error::ReferenceNotFound(_)) => {
-                return Err(Error::DocumentNotFound(
-                    self.definition.documents.clone(),
-                    Box::new(self.document.clone()),
-                ));
+        let mut attempts = 1..ATTEMPTS_MAX;
+        let header = loop {
+            let insert = self.insertion(&entry, &self.entries_async(database).await?)?;
+            match database.execute_request(Request::Write(insert)).await {
+                Err(Error::TransactionConflict { .. }) if attempts.next().is_some() => {}
+                Err(Error::ReferenceNotFound(_)) => {
+                    return Err(Error::DocumentNotFound(
+                        self.definition.documents.clone(),
+                        Box::new(self.document.clone()),
+                    ));
+                }
+                response => break first_header(response?.into_applied()?.documents)?,
             }
-            results => first_header(results?)?,
         };
         let file = Attachment {
             id: header.id.deserialize()?,
             entry,
         };
-        let (entries, limit) = (
-            self.entries_async(database).await?,
-            self.definition.count_max,
-        );
-        let names: BTreeSet<_> = entries
-            .iter()
-            .filter(|other| other.id <= file.id)
-            .map(Attachment::name)
-            .collect();
-        if names.len() > limit as usize {
-            self.delete_async(&file, database).await?;
-            return Err(Error::limit_exceeded(format!(
-                "a document may have {limit} attachments: delete one first"
-            )));
-        }
         Ok(Upload {
             attached: self.clone(),
             file,
             header,
             tail: Vec::new(),
+        })
+    }
+}
+
+impl Attached {
+    /// Returns the write that inserts `entry` beside the `seen` ones. It conflicts if further entries may have taken the last room.
+    fn insertion(&self, entry: &Entry, seen: &[Attachment]) -> Result<Write> {
+        let (entries, limit) = (&self.definition.entries, self.definition.count_max);
+        let mut names: BTreeSet<_> = seen.iter().map(Attachment::name).collect();
+        names.insert(&entry.name);
+        let count = u32::try_from(names.len()).ok();
+        let Some(room) = count.and_then(|count| limit.checked_sub(count)) else {
+            return Err(Error::limit_exceeded(format!(
+                "a document may have {limit} attachments: delete one first"
+            )));
+        };
+        let referrers = Referrers {
+            index: self.index(),
+            target: self.document.clone(),
+            ids: seen
+                .iter()
+                .map(|one| DocumentId::from_u64(one.id))
+                .collect(),
+            others_max: room,
+        };
+        let reads = ReadSet {
+            referrers: Some(Box::new(referrers)),
+            ..ReadSet::default()
+        };
+        Ok(Write {
+            reads: ReadSets::of(entries.clone(), reads),
+            ..Operation::insert(entries.clone(), None, entry.encode()?).into()
         })
     }
 }
@@ -206,5 +233,93 @@ fn first_header(results: Vec<OperationResult>) -> Result<Header> {
         _ => Err(Error::protocol(
             "the response lacks the entry of the attachment",
         )),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::thread;
+
+    use bonsaidb_core::internal::request::write::reads::{ClosureRead, Read};
+    use bonsaidb_core::internal::request::{Response, Service};
+    use bonsaidb_core::schema::{Collection, Schema, SerializedCollection};
+    use bonsaidb_core::transaction::Command;
+    use bonsaidb_local::Database;
+    use bonsaidb_local::config::{Builder, StorageConfiguration};
+    use serde::{Deserialize, Serialize};
+
+    use super::*;
+    use crate::Attachments;
+
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "issues")]
+    struct Issue;
+
+    #[derive(Debug, Schema)]
+    #[schema(name = "tracker", collections = [Issue], include = [Attachments<Issue, 1_000, 3>])]
+    struct Tracker;
+
+    fn tracker() -> (Database, Attached) {
+        let db = Database::open::<Tracker>(StorageConfiguration::default().memory_only()).unwrap();
+        Issue.push_into(&db).unwrap();
+        let files = Attached::to::<Issue>(&1, &db).unwrap();
+        (db, files)
+    }
+
+    /// Counts the entries, and reserves an id. Returns the insert, which has not committed.
+    fn delayed_insert(db: &Database, files: &Attached, name: &str) -> Request {
+        let entry = Entry {
+            document: Some(files.document.clone()),
+            name: name.to_owned(),
+            written_at: TimestampAsNanoseconds::now(),
+            ..Entry::default()
+        };
+        let mut write = files
+            .insertion(&entry, &files.entries(db).unwrap())
+            .unwrap();
+        let reserve = ClosureRead::first(files.definition.entries.clone(), Read::NewIds(1));
+        let reserved = db.call(Request::ClosureRead(Box::new(reserve))).unwrap();
+        let (Response::ClosureRead(mut reserved), Command::Insert { id, .. }) =
+            (reserved, &mut write.operations[0].command)
+        else {
+            panic!("no id was reserved");
+        };
+        *id = reserved.ids.pop();
+        Request::Write(write)
+    }
+
+    /// Regression: an upload counted only the entries with smaller ids, and so exceeded the limit.
+    #[test]
+    fn an_entry_with_a_greater_id_that_commits_first_counts() {
+        let (db, files) = tracker();
+        let [fits, exceeds] = ["a", "b"].map(|name| delayed_insert(&db, &files, name));
+        for name in ["c", "d"] {
+            drop(files.upload(name, "text/plain", &db).unwrap());
+        }
+        db.call(fits).unwrap();
+        assert!(matches!(
+            db.call(exceeds),
+            Err(Error::TransactionConflict { .. })
+        ));
+        assert!(matches!(
+            files.upload("b", "text/plain", &db),
+            Err(Error::LimitExceeded(_))
+        ));
+        drop(files.upload("c", "text/plain", &db).unwrap());
+    }
+
+    #[test]
+    fn concurrent_uploads_fill_exactly_the_room() {
+        let (db, files) = &tracker();
+        let upload = |name: u8| match files.upload(&name.to_string(), "text/plain", db) {
+            Err(Error::LimitExceeded(_)) => false,
+            upload => upload.unwrap().finish(db).map(|_| true).unwrap(),
+        };
+        let admitted = thread::scope(|scope| {
+            let threads = Vec::from_iter((0..16).map(|name| scope.spawn(move || upload(name))));
+            let results = threads.into_iter().map(|thread| thread.join().unwrap());
+            results.filter(|is_admitted| *is_admitted).count()
+        });
+        assert_eq!((admitted, files.list(db).unwrap().len()), (3, 3));
     }
 }

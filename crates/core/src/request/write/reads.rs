@@ -6,14 +6,14 @@
 //! | a [`Write`](super::Write) with reads and operations | Commits them if all reads still hold. |
 //! | a `Write` with reads alone | Confirms that the reads are those of a durable state. |
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use arc_bytes::serde::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::request::query::{Aggregation, Projection, Query};
-use crate::value::names::CollectionName;
+use crate::value::names::{CollectionName, ViewName};
 use crate::value::record::{DocumentId, OwnedDocument, Revision};
 
 /// The most ids that one request may reserve.
@@ -52,6 +52,21 @@ pub struct ReadSet {
     pub documents: BTreeMap<DocumentId, Option<Revision>>,
     /// The queries in order, each with the SHA-256 digest of its result.
     pub queries: Vec<(QueryRead, [u8; 32])>,
+    /// The documents of this collection that were found by one of their references.
+    pub referrers: Option<Box<Referrers>>,
+}
+
+/// The documents that refer to one target. The read holds until too many others refer to it, so it can keep a limit on their number.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Referrers {
+    /// The index of the foreign key.
+    pub index: ViewName,
+    /// The document that they refer to.
+    pub target: DocumentId,
+    /// The documents that were found.
+    pub ids: BTreeSet<DocumentId>,
+    /// The most others that may refer to the target.
+    pub others_max: u32,
 }
 
 /// A query within a transaction.
@@ -149,13 +164,17 @@ impl ReadSets {
 
     /// Returns the number of documents and queries, with at least 1 for each collection.
     pub fn count_items(&self) -> usize {
-        let count = |reads: &ReadSet| reads.documents.len() + reads.queries.len();
+        let count = |reads: &ReadSet| {
+            let referrers = reads.referrers.as_ref().map_or(0, |read| read.ids.len());
+            reads.documents.len() + reads.queries.len() + referrers
+        };
         self.0.iter().map(|(_, reads)| count(reads).max(1)).sum()
     }
 
-    /// Returns the number of queries.
+    /// Returns the number of queries, by filter or by reference.
     pub fn count_queries(&self) -> usize {
-        self.0.iter().map(|(_, reads)| reads.queries.len()).sum()
+        let count = |reads: &ReadSet| reads.queries.len() + usize::from(reads.referrers.is_some());
+        self.0.iter().map(|(_, reads)| count(reads)).sum()
     }
 
     pub(super) fn queries_mut(&mut self) -> Vec<&mut Query> {
