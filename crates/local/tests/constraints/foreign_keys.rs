@@ -358,7 +358,7 @@ fn a_missing_target_and_shards_are_refused() {
 fn only_an_operator_may_skip_the_checks() {
     let db = tracker([]);
     let import = |db: &Database| {
-        bonsaidb_core::transaction::Transaction::from(bug(1, 1)).apply_without_reference_checks(db)
+        Transaction::from(bug(1, 1)).apply_without_reference_checks(db)
     };
     let writer = db
         .with_effective_permissions(allow::<Bug>("Overwrite").into())
