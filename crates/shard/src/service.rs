@@ -29,13 +29,13 @@ impl AsyncService for Sharded<'_> {
     async fn call(&self, request: Request) -> Result<Response> {
         let (shards, name) = (self.0, self.0.name());
         match request {
-            Request::Write(ref write) => match self.part_of(write)? {
-                Some(part) => shards.call(part, request).await,
-                None => {
+            Request::Write(ref write) => {
+                let Some(part) = self.part_of(write)? else {
                     let responses = shards.scatter(shards.all(), |_| request.clone());
-                    Ok(responses.await?.swap_remove(0))
-                }
-            },
+                    return Ok(responses.await?.swap_remove(0));
+                };
+                shards.call(part, request).await
+            }
             Request::ClosureRead(_) => Err(self.refuse_closure()),
             Request::IdCounter(_) => {
                 let mut greatest = None;

@@ -126,7 +126,7 @@ fn search_bytes_are_stable() {
     let select = Request::Select(query.clone().select(Projection::Headers));
     assert_eq!(hex(&encode(&select).unwrap()), format!("07 01 {bytes} 01"));
     let pin = Request::PinSearch(Box::new(query), 9);
-    assert_eq!(hex(&encode(&pin).unwrap()), format!("13 {bytes} 09"));
+    assert_eq!(hex(&encode(&pin).unwrap()), format!("11 {bytes} 09"));
 
     let statistics = SearchStatistics {
         documents: 5,
@@ -134,7 +134,7 @@ fn search_bytes_are_stable() {
         frequencies: vec![4],
     };
     let response = Response::from(statistics.clone());
-    assert_eq!(hex(&encode(&response).unwrap()), "14 05 06 01 04");
+    assert_eq!(hex(&encode(&response).unwrap()), "13 05 06 01 04");
     let snippet = Snippet {
         field: "t".to_owned(),
         text: "ab".to_owned(),

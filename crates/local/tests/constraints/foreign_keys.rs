@@ -357,9 +357,7 @@ fn a_missing_target_and_shards_are_refused() {
 #[test]
 fn only_an_operator_may_skip_the_checks() {
     let db = tracker([]);
-    let import = |db: &Database| {
-        Transaction::from(bug(1, 1)).apply_without_reference_checks(db)
-    };
+    let import = |db: &Database| Transaction::from(bug(1, 1)).apply_without_reference_checks(db);
     let writer = db
         .with_effective_permissions(allow::<Bug>("Overwrite").into())
         .unwrap();

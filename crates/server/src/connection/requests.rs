@@ -294,8 +294,9 @@ fn subject(request: &[u8]) -> Option<String> {
         | Request::Include(query, _)
         | Request::PinSearch(query, _)
         | Request::Explain(query, _) => Some(query.collection.to_string()),
-        Request::Select(Selection::Mappings { query, .. })
-        | Request::Reduce(query, _) => Some(query.view.to_string()),
+        Request::Select(Selection::Mappings { query, .. }) | Request::Reduce(query, _) => {
+            Some(query.view.to_string())
+        }
         Request::Write(write) => Some(write.view_deletion?.view.to_string()),
         _ => None,
     }
