@@ -2,7 +2,6 @@
 
 #![deny(clippy::wildcard_enum_match_arm)]
 
-
 use bonsaidb::core::arc_bytes::serde::Bytes;
 use bonsaidb::core::document::{DocumentId, Header, OwnedDocument, Revision};
 use bonsaidb::core::internal::expr::syntax::{Edit, Filter, Literal, Update, UpdateStep};

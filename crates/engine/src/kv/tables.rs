@@ -147,11 +147,7 @@ impl KvTables {
     }
 
     /// Plans a transaction without the cache. Returns `None` if a condition does not hold.
-    pub fn plan(
-        &self,
-        plan: &mut Plan<'_>,
-        transaction: &KeyWrite,
-    ) -> Result<Option<Vec<Output>>> {
+    pub fn plan(&self, plan: &mut Plan<'_>, transaction: &KeyWrite) -> Result<Option<Vec<Output>>> {
         let mut stored = ChangedEntries::new();
         for key in row_keys(transaction)? {
             let entry = self.read_guarded(plan, &key)?;

@@ -135,10 +135,7 @@ impl KeyValueStore {
 
 impl KeyLocks {
     /// Computes the outputs and changes, without applying them.
-    pub fn execute(
-        &self,
-        transaction: &KeyWrite,
-    ) -> Result<Option<(Vec<Output>, ChangedEntries)>> {
+    pub fn execute(&self, transaction: &KeyWrite) -> Result<Option<(Vec<Output>, ChangedEntries)>> {
         let Some((outputs, changes)) = evaluate(&self.entries, transaction, now())? else {
             return Ok(None);
         };

@@ -9,7 +9,9 @@ use bonsaidb_macros::twin;
 use crate::request::AsyncService;
 use crate::request::change::Executed;
 use crate::request::change::{Change, ChangeRequest, Subject};
-use crate::request::keyvalue::{AppliedWithKeys, Command, KeyOperation, KeyRange, KeyTransaction, Output};
+use crate::request::keyvalue::{
+    AppliedWithKeys, Command, KeyOperation, KeyRange, KeyTransaction, Output,
+};
 use crate::request::limits::LIST_TRANSACTIONS_DEFAULT_RESULT_COUNT;
 #[cfg(feature = "async")]
 use crate::request::page::AsyncPages;
