@@ -27,7 +27,7 @@ pub struct Sharded<'a>(pub &'a dyn Shards);
 #[async_trait]
 impl AsyncService for Sharded<'_> {
     async fn call(&self, request: Request) -> Result<Response> {
-        let (shards, name) = (self.0, self.0.name());
+        let shards = self.0;
         match request {
             Request::Write(ref write) => {
                 let Some(part) = self.part_of(write)? else {

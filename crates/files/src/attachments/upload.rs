@@ -311,12 +311,12 @@ mod tests {
     #[test]
     fn concurrent_uploads_fill_exactly_the_room() {
         let (db, files) = &tracker();
-        let upload = |name: u8| match files.upload(&name.to_string(), "text/plain", db) {
+        let upload = |name: usize| match files.upload(&name.to_string(), "text/plain", db) {
             Err(Error::LimitExceeded(_)) => false,
             upload => upload.unwrap().finish(db).map(|_| true).unwrap(),
         };
         let admitted = thread::scope(|scope| {
-            let threads = Vec::from_iter((0..16).map(|name| scope.spawn(move || upload(name))));
+            let threads = std::array::from_fn::<_, 16, _>(|name| scope.spawn(move || upload(name)));
             let results = threads.into_iter().map(|thread| thread.join().unwrap());
             results.filter(|is_admitted| *is_admitted).count()
         });
