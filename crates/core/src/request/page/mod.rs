@@ -1,6 +1,6 @@
 //! Result streams: cursors over a collection scan or a view query, with one page of results in memory.
 //!
-//! A [`Selection`] describes the read, a connection returns [`Pages`], [`items`] iterates over them, and a [`Token`]
+//! A [`Selection`] describes the read, a connection returns [`Pages`], `items` iterates over them, and a [`Token`]
 //! has the position to resume from.
 
 mod binding;
