@@ -2,9 +2,9 @@
 
 use crate::Result;
 use crate::catalog::{JsonDocuments, Schematic};
+use crate::value::document::{DocumentId, KeyId};
 use crate::value::key::Key;
 use crate::value::names::CollectionName;
-use crate::value::record::{DocumentId, KeyId};
 
 /// A namespace of documents, each under a primary key.
 ///

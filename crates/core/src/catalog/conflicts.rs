@@ -2,7 +2,7 @@
 
 use crate::Error;
 use crate::catalog::{self, HasSchema};
-use crate::value::record::Header;
+use crate::value::document::Header;
 
 impl Error {
     /// Returns true if this is a [`UniqueKeyViolation`](Self::UniqueKeyViolation) of `View` as

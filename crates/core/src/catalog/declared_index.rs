@@ -4,8 +4,8 @@ use crate::Result;
 use crate::catalog::index::{Entries, IndexColumn, IndexDefinition, IndexReduction, ReductionKind};
 use crate::expr::evaluate::{Contents, Evaluator, Predicate};
 use crate::expr::syntax::Filter;
+use crate::value::document::{BorrowedDocument, Revision};
 use crate::value::key::KeyLayout;
-use crate::value::record::{BorrowedDocument, Revision};
 use crate::value::serialization;
 
 /// The Rust names of a field and its parents, outermost first.

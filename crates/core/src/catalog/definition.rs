@@ -9,9 +9,9 @@ use crate::catalog::unknown_fields::{self, FindUnknownFields};
 use crate::catalog::{Collection, Decode, JsonDocuments, versions};
 use crate::expr::evaluate::{Evaluator, Source};
 use crate::expr::reflect::Reflection;
+use crate::value::document::{DocumentId, KeyId};
 use crate::value::key::{KeyDescription, KeyEncoding, KeyLayout};
 use crate::value::names::CollectionName;
-use crate::value::record::{DocumentId, KeyId};
 use crate::{Error, Result};
 
 /// Returns the id after this one, or the first.

@@ -4,10 +4,10 @@
 use crate::catalog::index::IndexDefinition;
 use crate::catalog::reductions::Shape;
 use crate::catalog::{Error, ViewKind, ViewUpdatePolicy};
+use crate::value::document::BorrowedDocument;
 use crate::value::key::{KeyDescription, KeyLayout};
 use crate::value::mapping;
 use crate::value::names::{CollectionName, ViewName};
-use crate::value::record::BorrowedDocument;
 
 /// A view whose types were erased.
 pub trait Serialized: Send + Sync {

@@ -5,13 +5,13 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use crate::Result;
 use crate::catalog::implicit_index::ImplicitIndex;
 use crate::catalog::{Schematic, Serialized};
+use crate::value::document::{BorrowedDocument, OwnedDocument};
 use crate::value::key::time::limited::{
     LimitedResolutionTimestamp, SignedDuration, TimeEpoch, TimeResolution,
 };
 use crate::value::key::timestamp::Timestamp;
 use crate::value::key::{KeyDescription, KeyEncoding};
 use crate::value::names::{CollectionName, Name, ViewName};
-use crate::value::record::{BorrowedDocument, OwnedDocument};
 
 /// The name of the index. It alone tells a tool without the program's types that a collection expires.
 pub(super) const INDEX_NAME: &str = "_expiry";

@@ -1,9 +1,9 @@
 //! The run-time definition of a foreign key (a field with `#[references]`), and its validation against the schema.
 
 use crate::catalog::Schematic;
+use crate::value::document::DocumentId;
 use crate::value::key::KeyLayout;
 use crate::value::names::{CollectionName, ViewName};
-use crate::value::record::DocumentId;
 use crate::{BrokenReference, Error, Result};
 
 /// Returns contents without the references whose index keys the predicate selects.

@@ -1,9 +1,9 @@
 //! The type-erased functions of a collection's primary key.
 
 use crate::catalog::Collection;
+use crate::value::document::DocumentId;
 use crate::value::key::{Key, NextValueError};
 use crate::value::names::CollectionName;
-use crate::value::record::DocumentId;
 use crate::{Error, Result};
 
 #[inline(never)]

@@ -5,9 +5,9 @@ use crate::Result;
 use crate::catalog::index::IndexDefinition;
 use crate::catalog::reductions::{Count, Reduction};
 use crate::catalog::{Error, Serialized, ViewKind, ViewUpdatePolicy};
+use crate::value::document::BorrowedDocument;
 use crate::value::key::{KeyDescription, KeyLayout};
 use crate::value::names::{CollectionName, ViewName};
-use crate::value::record::BorrowedDocument;
 use crate::value::{mapping, serialization};
 
 /// Decodes contents, and returns their index keys.

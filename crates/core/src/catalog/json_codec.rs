@@ -3,11 +3,11 @@
 #[cfg(feature = "json")]
 use crate::Result;
 #[cfg(feature = "json")]
+use crate::value::document::DocumentId;
+#[cfg(feature = "json")]
 use crate::value::json;
 #[cfg(feature = "json")]
 use crate::value::json::{Slot, Writable};
-#[cfg(feature = "json")]
-use crate::value::record::DocumentId;
 
 /// The functions that convert a collection's documents to and from JSON.
 #[derive(Clone, Copy, Debug)]

@@ -10,9 +10,9 @@ use crate::catalog::search::SearchDefinition;
 use crate::catalog::upgrade::BeginUpgrade;
 use crate::catalog::{Collection, Schema, Serialized, View};
 use crate::expr::evaluate::Evaluator;
+use crate::value::document::{BorrowedDocument, DocumentId, KeyId};
 use crate::value::key::{KeyDescription, KeyLayout};
 use crate::value::names::{CollectionName, SchemaName, ViewName};
-use crate::value::record::{BorrowedDocument, DocumentId, KeyId};
 use crate::{Error, Result};
 
 /// The collections and views of a schema.
@@ -201,6 +201,7 @@ impl Schematic {
     }
 
     /// Returns the definition of a collection's [full-text index](crate::search), if it has one.
+    #[doc(hidden)]
     pub fn search_definition(&self, collection: &CollectionName) -> Option<&SearchDefinition> {
         self.collections.get(collection)?.search.as_ref()
     }
@@ -279,6 +280,7 @@ impl Schematic {
     /// # Errors
     ///
     /// [`Error::CollectionNotFound`].
+    #[doc(hidden)]
     pub fn evaluator(&self, collection: &CollectionName) -> Result<Evaluator> {
         Ok(self.collection(collection)?.evaluator())
     }

@@ -2,8 +2,8 @@
 //! because its stored format has changed since that release.
 
 use crate::Result;
+use crate::value::document::DocumentId;
 use crate::value::names::CollectionName;
-use crate::value::record::DocumentId;
 
 /// A document in the present layout: its collection, id and contents.
 pub type Upgraded = (CollectionName, DocumentId, Vec<u8>);

@@ -9,8 +9,8 @@ use crate::expr::evaluate::Column;
 use crate::expr::syntax::Segment;
 use crate::typed::access::Membership;
 use crate::typed::schema::{Collection, CollectionName, Name, Ref, Schematic, ViewName};
+use crate::value::document::Revision;
 use crate::value::key::{Key, KeyDescription};
-use crate::value::record::Revision;
 use crate::{Error, Result};
 
 #[diagnostic::on_unimplemented(

@@ -5,8 +5,8 @@ use std::fmt::{self, Display};
 use serde::{Deserialize, Serialize};
 
 use crate::error::display;
+use crate::value::document::DocumentId;
 use crate::value::names::CollectionName;
-use crate::value::record::DocumentId;
 
 /// A reference that a transaction would leave without its target. An id is `None` if the session may not get that document.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

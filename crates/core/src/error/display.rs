@@ -3,8 +3,8 @@
 use std::fmt::{self, Display};
 
 use crate::support::hex;
+use crate::value::document::DocumentId;
 use crate::value::names::CollectionName;
-use crate::value::record::DocumentId;
 
 /// The id of a document: a number if it was assigned, text if it is text, a UUID if it has 16 bytes, else its bytes.
 pub struct Id<'a>(pub &'a DocumentId);
@@ -66,7 +66,7 @@ pub fn unreadable(collection: &CollectionName, id: &DocumentId) -> String {
 }
 
 /// The id in a header, which is blank for a session that may not get the document.
-pub(crate) struct IdOf<'a>(pub &'a crate::value::record::Header);
+pub(crate) struct IdOf<'a>(pub &'a crate::value::document::Header);
 
 impl std::fmt::Display for IdOf<'_> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {

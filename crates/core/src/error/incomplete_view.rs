@@ -5,8 +5,8 @@ use std::fmt::{self, Display};
 use serde::{Deserialize, Serialize};
 
 use super::display;
+use crate::value::document::DocumentId;
 use crate::value::names::ViewName;
-use crate::value::record::DocumentId;
 
 /// The maximum number of ids in the message.
 const SHOWN_MAX: usize = 10;

@@ -20,10 +20,10 @@ pub use self::insert::InsertError;
 pub use self::newer_document::NewerDocument;
 pub use self::refusal::Refusal;
 use crate::auth::statements::PermissionDenied;
+use crate::value::document::{DocumentId, Header, InvalidHexadecimal};
 use crate::value::key::NextValueError;
 use crate::value::key::time::TimeError;
 use crate::value::names::{ApiName, CollectionName, InvalidNameError, SchemaName, ViewName};
-use crate::value::record::{DocumentId, Header, InvalidHexadecimal};
 
 /// A result whose error is an [`Error`] by default.
 pub type Result<T, E = Error> = std::result::Result<T, E>;

@@ -5,8 +5,8 @@ use std::fmt::{self, Display};
 use serde::{Deserialize, Serialize};
 
 use crate::error::display;
+use crate::value::document::DocumentId;
 use crate::value::names::CollectionName;
-use crate::value::record::DocumentId;
 
 /// A stored document that the writer's type cannot represent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

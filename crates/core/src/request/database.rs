@@ -19,9 +19,9 @@ use crate::request::query::include::Include;
 use crate::request::query::{Aggregate, Aggregation, GroupLevel, Projection, Query, Sort};
 use crate::request::write::reads::ClosureRead;
 use crate::request::write::{Operation, Write};
+use crate::value::document::DocumentId;
 use crate::value::key::range::Range;
 use crate::value::names::CollectionName;
-use crate::value::record::DocumentId;
 
 /// An operation on a database. Each variant names the [`Response`](super::Response) that it gets.
 ///

@@ -13,8 +13,8 @@ use crate::auth::statements::{Identifier, ResourceName};
 use crate::request::query::include::Include;
 use crate::request::write::reads::{ClosureRead, Read, ReadSets};
 use crate::request::write::{Command, Mutation, Operation, Target, Write};
+use crate::value::document::{DocumentId, NamedReference};
 use crate::value::names::{CollectionName, ViewName};
-use crate::value::record::{DocumentId, NamedReference};
 
 /// The actions and resources that an operation requires.
 #[derive(Clone, Copy, Debug)]

@@ -11,9 +11,9 @@ use crate::request::query::include::Included;
 use crate::request::query::{Explanation, Group, Partial, SearchStatistics};
 use crate::request::write::Applied;
 use crate::request::write::reads::ReadResult;
+use crate::value::document::{DocumentId, OwnedDocument};
 use crate::value::key::timestamp::Timestamp;
 use crate::value::mapping::MappedSerializedValue;
-use crate::value::record::{DocumentId, OwnedDocument};
 use crate::{Error, Result};
 
 macro_rules! responses {

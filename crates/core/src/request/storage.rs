@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 use super::{Effect, Needs, Resource};
 use crate::auth::builtin::ServerAction;
 use crate::auth::login::SensitiveString;
+use crate::value::document::NamedReference;
 use crate::value::names::SchemaName;
-use crate::value::record::NamedReference;
 
 /// A user, group or role, by name or id.
 type Named = NamedReference<'static, u64>;

@@ -1,11 +1,11 @@
 //! Values and their encodings: keys, names, the ids and revisions of documents, index entries, Pot and JSON.
 
+pub mod document;
 #[cfg(feature = "json")]
 pub mod json;
 pub mod key;
 pub(crate) mod mapping;
 pub(crate) mod names;
-pub mod record;
 pub mod serialization;
 pub mod time_text;
 mod untyped_key;

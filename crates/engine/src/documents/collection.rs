@@ -10,7 +10,7 @@ use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::document::KeyId;
 use bonsaidb_core::internal::catalog::{Decode, ViewKind};
 use bonsaidb_core::internal::expr::evaluate::{ChangedFields, FieldBits, ReadFields};
-use bonsaidb_core::internal::value::record::natural_id_cache as checked;
+use bonsaidb_core::internal::value::document::natural_id_cache as checked;
 use bonsaidb_core::schema::view;
 use bonsaidb_core::schema::{CollectionName, Schematic};
 use bonsaidb_store::{LogIndex, Plan, Scope, Snapshot, TableId};

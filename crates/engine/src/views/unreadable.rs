@@ -10,7 +10,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use bonsaidb_core::document::{BorrowedDocument, Header};
-use bonsaidb_core::internal::value::record::decode_failure;
+use bonsaidb_core::internal::value::document::decode_failure;
 use bonsaidb_core::schema::{ViewName, view};
 use bonsaidb_core::{self as core, IncompleteView};
 use bonsaidb_store::{Plan, Read, Snapshot, TableId};

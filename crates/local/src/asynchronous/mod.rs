@@ -343,6 +343,7 @@ impl AsyncDatabase {
 
     /// Returns a handle whose requests have this context. See [`Database::with_context`].
     #[must_use]
+    #[doc(hidden)]
     pub fn with_context(mut self, context: core::internal::request::RequestContext) -> Self {
         self.database = self.database.with_context(context);
         self

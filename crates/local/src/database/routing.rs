@@ -47,12 +47,14 @@ impl Database {
 
     /// Returns a handle whose requests have this context. Servers make one for each request of a client.
     #[must_use]
+    #[doc(hidden)]
     pub fn with_context(mut self, context: RequestContext) -> Self {
         self.routing = Routing::Context(Arc::new((context, None)));
         self
     }
 
     /// Returns the context of this handle's requests.
+    #[doc(hidden)]
     pub fn context(&self) -> RequestContext {
         match &self.routing {
             Routing::Context(context) => context.0,

@@ -1,8 +1,8 @@
 //! The built-in resource names of permissions. Their structure is stable, since stored statements refer to them.
 
 use crate::auth::statements::{Identifier, ResourceName};
+use crate::value::document::{DocumentId, KeyId};
 use crate::value::names::{CollectionName, ViewName};
-use crate::value::record::{DocumentId, KeyId};
 
 /// Returns the root resource name: `bonsaidb`.
 pub fn bonsaidb_resource_name<'a>() -> ResourceName<'a> {

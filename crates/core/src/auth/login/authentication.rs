@@ -21,10 +21,10 @@ mod credentials {
     use crate::auth::login::SensitiveString;
     #[cfg(feature = "token-authentication")]
     use crate::auth::login::challenge::request_hash;
+    #[cfg(feature = "password-hashing")]
+    use crate::value::document::{Nameable, NamedReference};
     #[cfg(feature = "token-authentication")]
     use crate::value::key::time::TimestampAsNanoseconds;
-    #[cfg(feature = "password-hashing")]
-    use crate::value::record::{Nameable, NamedReference};
     #[cfg(feature = "token-authentication")]
     use arc_bytes::serde::Bytes;
 

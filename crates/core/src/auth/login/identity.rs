@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::Result;
-use crate::value::record::{Nameable, NamedReference};
+use crate::value::document::{Nameable, NamedReference};
 
 /// An authenticated user or role. Identities are equal if kind and id are.
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -15,9 +15,9 @@ use super::{Column, Source, dynamic};
 use crate::error::display;
 use crate::expr::reflect::{Codec, Format, Shape, Type};
 use crate::expr::syntax::{CHANGES_MAX, Edit, Literal, Number, Path, Segment, Update, UpdateStep};
+use crate::value::document::OwnedDocument;
 use crate::value::key::KeyLayout;
 use crate::value::names::CollectionName;
-use crate::value::record::OwnedDocument;
 use crate::value::serialization::{Value, to_vec};
 use crate::{Error, Result};
 

@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::value::document::DocumentId;
 use crate::value::names::CollectionName;
-use crate::value::record::DocumentId;
 
 /// An executed transaction.
 /// ```

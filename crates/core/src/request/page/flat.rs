@@ -3,7 +3,7 @@
 
 use std::collections::VecDeque;
 
-use crate::value::record::Header;
+use crate::value::document::Header;
 
 /// A queue of documents that share one buffer.
 #[doc(hidden)]

@@ -8,8 +8,8 @@ use std::fmt::Debug;
 use super::{DamagedDocument, FlatDocuments, Page, Position, Selection, Token};
 use crate::Result;
 use crate::request::query::{IdRange, Sort, SortKeys};
+use crate::value::document::{DocumentId, Header, OwnedDocument};
 use crate::value::mapping::Serialized;
-use crate::value::record::{DocumentId, Header, OwnedDocument};
 
 /// Removes and decodes the next item of a page.
 pub(crate) type NextItem<T> = fn(&mut PageCursor) -> PositionedItem<T>;

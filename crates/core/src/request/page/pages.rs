@@ -13,10 +13,10 @@ use serde::{Deserialize, Serialize};
 use super::{Binding, SnapshotId};
 use crate::request::query::{HitDetails, IdRange, Projection, Query, SearchResults, SortKeys};
 use crate::request::query::{Sort, ViewQuery};
+use crate::value::document::{DocumentId, Header, OwnedDocument};
 use crate::value::key::range::Range;
 use crate::value::mapping::{MappedSerializedDocuments, Serialized};
 use crate::value::names::CollectionName;
-use crate::value::record::{DocumentId, Header, OwnedDocument};
 use crate::{Error, Result};
 
 /// The target of a paged read.

@@ -7,8 +7,8 @@ use arc_bytes::serde::Bytes;
 use super::Token;
 use crate::Result;
 use crate::request::query::Sort;
+use crate::value::document::DocumentId;
 use crate::value::mapping::Serialized;
-use crate::value::record::DocumentId;
 
 /// The position of a mapping in its view.
 #[derive(Clone, Debug, PartialEq, Eq)]

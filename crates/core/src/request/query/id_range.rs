@@ -15,10 +15,10 @@ use crate::Result;
 use crate::expr::syntax::Comparison::{Greater, GreaterOrEqual, Less, LessOrEqual};
 use crate::expr::syntax::{Filter, Literal, Order, Segment, Test};
 use crate::request::page::Token;
+use crate::value::document::DocumentId;
 use crate::value::key::descending;
 use crate::value::key::range::{Bound, Range};
 use crate::value::names::CollectionName;
-use crate::value::record::DocumentId;
 
 /// A query that is a list, with its range and its direction.
 #[derive(Clone, Copy, Debug)]

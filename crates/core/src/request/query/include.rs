@@ -10,8 +10,8 @@ use crate::expr::evaluate::{Column, Contents, Evaluator};
 use crate::expr::syntax::{DisplayPath, Path};
 use crate::request::page::Page;
 use crate::request::query::Query;
+use crate::value::document::{DocumentId, OwnedDocument};
 use crate::value::names::CollectionName;
-use crate::value::record::{DocumentId, OwnedDocument};
 use crate::{Error, Result};
 
 /// The most fields that one query includes.

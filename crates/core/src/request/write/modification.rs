@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 use super::{Command, Operation};
 use crate::expr::syntax::{Filter, Update};
 use crate::request::query::Query;
+use crate::value::document::{DocumentId, OwnedDocument};
 use crate::value::names::CollectionName;
-use crate::value::record::{DocumentId, OwnedDocument};
 
 /// A deletion or field update of the documents that a [`Target`] selects at the moment of the commit.
 ///
@@ -80,6 +80,7 @@ impl Operation {
     ///
     /// The result is [`Modified`](super::OperationResult::Modified). For a [`Target::Id`] without `returning`, it is that of a plain
     /// update or deletion.
+    #[doc(hidden)]
     pub fn modify(collection: CollectionName, modification: Modification) -> Self {
         Self {
             collection,

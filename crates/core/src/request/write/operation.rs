@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 use super::{Modification, Modified};
 use crate::Result;
 use crate::catalog::Collection;
+use crate::value::document::{DocumentId, HasHeader, Header, Revision};
 use crate::value::names::CollectionName;
-use crate::value::record::{DocumentId, HasHeader, Header, Revision};
 
 /// One operation on one collection.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -57,6 +57,7 @@ pub enum Command {
         revision: Option<Revision>,
     },
     /// Deletes documents or updates their fields, without a revision check.
+    #[doc(hidden)]
     Modify(Box<Modification>),
 }
 
@@ -80,6 +81,7 @@ pub enum OperationResult {
         id: DocumentId,
     },
     /// The documents of a [`Modification`] were deleted or updated.
+    #[doc(hidden)]
     Modified(Box<Modified>),
 }
 

@@ -13,8 +13,8 @@ use arc_bytes::serde::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::request::query::{Aggregation, Projection, Query};
+use crate::value::document::{DocumentId, OwnedDocument, Revision};
 use crate::value::names::{CollectionName, ViewName};
-use crate::value::record::{DocumentId, OwnedDocument, Revision};
 
 /// The most ids that one request may reserve.
 pub const NEW_IDS_MAX: usize = 1_024;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{Command, Operation, Target, Transaction};
-use crate::value::record::DocumentId;
+use crate::value::document::DocumentId;
 
 /// The most pushes of a bulk insert that stay in one transaction.
 const UNSPREAD_PUSHES_MAX: usize = 1_000;

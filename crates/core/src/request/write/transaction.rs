@@ -4,8 +4,8 @@ use arc_bytes::serde::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::request::write::Operation;
+use crate::value::document::{DocumentId, Header};
 use crate::value::names::CollectionName;
-use crate::value::record::{DocumentId, Header};
 
 /// Operations on any collections of one database, executed atomically and in order.
 /// ```

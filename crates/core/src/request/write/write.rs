@@ -8,8 +8,8 @@ use crate::request::Effect;
 use crate::request::keyvalue::{KeyCondition, KeyOperation, KeyTransaction, Output};
 use crate::request::query::{Query, ViewQuery};
 use crate::support::one_or_many::OneOrMany;
+use crate::value::document::DocumentId;
 use crate::value::names::CollectionName;
-use crate::value::record::DocumentId;
 use crate::{Error, Result};
 
 /// One atomic change of a database. Any client can send any combination of the fields.

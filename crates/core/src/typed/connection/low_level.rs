@@ -197,6 +197,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
     /// # Errors
     ///
     /// The errors of [`reduce_by_name`](Self::reduce_by_name); [`Error::InvalidRequest`] for groups after a token.
+    #[doc(hidden)]
     async fn reduce_selected(
         &self,
         query: ViewQuery,
@@ -224,6 +225,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
     /// # Errors
     ///
     /// The errors of [`delete_docs_by_name`](Self::delete_docs_by_name).
+    #[doc(hidden)]
     async fn delete_selected(&self, query: ViewQuery) -> Result<u64> {
         query.expect_keys_only()?;
         self.delete_docs_by_name(&query.view, query.key, query.access_policy)
@@ -238,6 +240,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
     /// # Errors
     ///
     /// The errors of the list or query. They may come with the first page.
+    #[doc(hidden)]
     async fn read_in_pages(&self, selection: Selection) -> Result<Box<dyn AsyncPages>> {
         unpaged::read_unpaged_async(self, selection).await
     }

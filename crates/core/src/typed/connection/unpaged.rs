@@ -13,7 +13,7 @@ use crate::request::query::{IdRange, Projection, ViewQuery};
 #[cfg(feature = "async")]
 use crate::typed::connection::AsyncLowLevelConnection;
 use crate::typed::connection::LowLevelConnection;
-use crate::value::record::OwnedDocument;
+use crate::value::document::OwnedDocument;
 use crate::{Error, Result};
 
 /// A cursor whose only page is the whole result.

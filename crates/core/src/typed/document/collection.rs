@@ -196,7 +196,7 @@ impl<C: SerializedCollection> CollectionDocument<C> {
             },
             Err(error) => error,
         };
-        Err(crate::value::record::decode_failure::record(
+        Err(crate::value::document::decode_failure::record(
             C::collection_name,
             header,
             error,

@@ -5,10 +5,10 @@ mod collection;
 pub(crate) mod read_back;
 mod traits;
 
-pub use crate::value::mapping::Emit;
-pub use crate::value::record::{
+pub use crate::value::document::{
     AnyHeader, BorrowedDocument, CollectionHeader, DocumentId, HasHeader, Header,
     InvalidHexadecimal, KeyId, OwnedDocument, Revision,
 };
+pub use crate::value::mapping::Emit;
 pub use collection::CollectionDocument;
 pub use traits::{Document, OwnedDocuments};

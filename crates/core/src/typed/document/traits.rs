@@ -7,8 +7,8 @@ use crate::typed::document::{
     AnyHeader, CollectionDocument, CollectionHeader, DocumentId, HasHeader, Header, OwnedDocument,
 };
 use crate::typed::schema::{Collection, SerializedCollection};
+use crate::value::document::BorrowedDocument;
 use crate::value::key::KeyEncoding;
-use crate::value::record::BorrowedDocument;
 
 /// A document of the collection `C` as bytes.
 pub trait Document<C: Collection>: Sized {
@@ -91,7 +91,7 @@ macro_rules! document {
                 C: SerializedCollection,
             {
                 <C as SerializedCollection>::deserialize(&self.contents).map_err(|error| {
-                    crate::value::record::decode_failure::record(C::collection_name, &self.header, error)
+                    crate::value::document::decode_failure::record(C::collection_name, &self.header, error)
                 })
             }
 

@@ -116,6 +116,7 @@ impl<Cn, C: 'static> AsyncFind<'_, Cn, C> {
     /// # Errors
     ///
     /// An error that an earlier method has deferred.
+    #[doc(hidden)]
     pub fn into_query(self) -> Result<Query> {
         self.query
     }

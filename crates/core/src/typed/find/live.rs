@@ -62,7 +62,7 @@ impl<T> LiveQuery<'_, T> {
     ///
     /// # Errors
     ///
-    /// The errors of the query, and of [`FilterWatch::changed`]. One that ends the iterator is returned at each call.
+    /// The errors of the query, too many subscriptions, or a closed database. One that ends the iterator is returned at each call.
     pub fn next_timeout(&mut self, timeout: Duration) -> Result<Option<T>> {
         if !(self.wait)(&mut self.state, timeout)? {
             return Ok(None);

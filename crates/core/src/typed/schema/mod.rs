@@ -26,12 +26,12 @@ pub use crate::catalog::{
 };
 pub use crate::catalog::{ExpiryTime, Ref, reference_field::Reference};
 pub use crate::error::InsertError;
+pub use crate::value::document::{Nameable, NamedReference};
 pub use crate::value::mapping::{Map, MappedValue};
 pub use crate::value::names::{
     Authority, CollectionName, InvalidNameError, Name, Qualified, QualifiedName, SchemaName,
     ViewName,
 };
-pub use crate::value::record::{Nameable, NamedReference};
 pub use bonsaidb_macros::{Collection, Schema, View, ViewSchema};
 pub use entry::{Entry, EntryInsert, EntryUpdate};
 pub use list::List;

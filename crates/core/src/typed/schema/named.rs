@@ -13,8 +13,8 @@ use crate::typed::schema::AsyncEntry;
 use crate::typed::schema::{
     Collection, Entry, Nameable, NamedReference, SerializedCollection, SerializedView,
 };
+use crate::value::document::DocumentId;
 use crate::value::key::Key;
-use crate::value::record::DocumentId;
 use crate::{Error, Result};
 
 /// A collection whose documents have names, found by a view.

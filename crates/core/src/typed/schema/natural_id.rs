@@ -2,7 +2,7 @@
 
 use crate::typed::document::DocumentId;
 use crate::typed::schema::{CollectionName, SerializedCollection};
-use crate::value::record::natural_id_cache as checked;
+use crate::value::document::natural_id_cache as checked;
 use crate::{Error, Result};
 
 /// Returns the encoded natural id of `contents`.

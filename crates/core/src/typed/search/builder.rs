@@ -116,6 +116,7 @@ impl<'a, Cn, C: 'static> AsyncSearch<'a, Cn, C> {
     /// # Errors
     ///
     /// An error that an earlier method has deferred.
+    #[doc(hidden)]
     pub fn into_query(self) -> Result<Query> {
         self.find.query
     }

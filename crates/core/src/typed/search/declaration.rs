@@ -10,8 +10,8 @@ use crate::catalog::search::{SearchDefinition, SearchField};
 use crate::expr::syntax::Path;
 use crate::typed::field::Field;
 use crate::typed::schema::{CollectionName, Schematic, SerializedCollection};
+use crate::value::document::Revision;
 use crate::value::key::Key;
-use crate::value::record::Revision;
 use crate::value::serialization::DefaultFormat;
 use crate::{Error, Result};
 
@@ -132,7 +132,7 @@ impl Schematic {
     ///
     /// # Errors
     ///
-    /// [`Error::InvalidRequest`] beyond the limits of a [`SearchDefinition`], for a repeated field, and for `within` or a custom
+    /// [`Error::InvalidRequest`] beyond 16 fields or a weight of 1,000, for a repeated field, and for `within` or a custom
     /// format in a collection that is not derived. [`Error::ViewAlreadyRegistered`] for a second index. [`Error::CollectionNotFound`].
     pub fn define_search<C: SerializedCollection + 'static>(
         &mut self,

@@ -17,4 +17,4 @@ pub use crate::request::change::{
     ChangedDocument, ChangedKey, Changes, DocumentChanges, DocumentChangesIntoIter,
     DocumentChangesIter, Executed,
 };
-pub use crate::request::write::{Command, Operation, OperationResult, Transaction};
+pub use crate::request::write::{Command, Operation, OperationResult, Transaction, WriteToken};

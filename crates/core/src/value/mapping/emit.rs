@@ -1,9 +1,9 @@
 //! The `Emit` trait, with which a view's map function creates the index entries of a document.
 
 use crate::Result;
+use crate::value::document::{CollectionHeader, Header};
 use crate::value::key::Key;
 use crate::value::mapping::{Map, Mappings};
-use crate::value::record::{CollectionHeader, Header};
 
 /// Makes mappings of a document.
 pub trait Emit {

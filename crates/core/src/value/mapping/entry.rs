@@ -1,7 +1,7 @@
 //! The typed entries of a view (a map/reduce index): a key and a value, with or without the header of the document that
 //! emitted them.
 
-use crate::value::record::{CollectionHeader, Header};
+use crate::value::document::{CollectionHeader, Header};
 
 /// A key and a value that a document emitted.
 #[derive(Eq, PartialEq, Debug)]

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use arc_bytes::serde::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::value::record::{DocumentId, Header, OwnedDocument};
+use crate::value::document::{DocumentId, Header, OwnedDocument};
 use crate::{Error, Result};
 
 /// A mapping with encoded key and value.

@@ -4,8 +4,8 @@ use std::fmt::{self, Display};
 
 use serde::{Deserialize, Serialize};
 
+use crate::value::document::{DocumentId, Revision};
 use crate::value::key::Key;
-use crate::value::record::{DocumentId, Revision};
 use crate::{Error, Result};
 
 /// The id and revision of a document, whatever its collection.

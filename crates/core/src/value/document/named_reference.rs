@@ -6,8 +6,8 @@ use std::borrow::Cow;
 use serde::{Deserialize, Serialize};
 
 use crate::Result;
+use crate::value::document::{BorrowedDocument, DocumentId};
 use crate::value::key::Key;
-use crate::value::record::{BorrowedDocument, DocumentId};
 
 /// A document named by its name, its encoded id or its primary key.
 #[derive(Clone, Eq, PartialEq, Debug, Serialize, Deserialize)]

@@ -8,8 +8,8 @@ use std::hash::BuildHasher;
 
 use foldhash::HashSet;
 
+use crate::value::document::DocumentId;
 use crate::value::names::CollectionName;
-use crate::value::record::DocumentId;
 
 /// The maximum number of entries. A thread that serializes for a server or another thread never consumes them.
 const CAPACITY: usize = 4096;

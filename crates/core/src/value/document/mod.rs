@@ -1,17 +1,17 @@
 //! Untyped documents: ids, revisions, headers and serialized contents.
 
 pub mod decode_failure;
-mod document;
 mod header;
 mod id;
 mod key_id;
 mod named_reference;
 pub mod natural_id_cache;
 mod revision;
+mod serialized;
 
-pub use document::{BorrowedDocument, OwnedDocument};
 pub use header::{AnyHeader, CollectionHeader, HasHeader, Header};
 pub use id::{DocumentId, InvalidHexadecimal};
 pub use key_id::KeyId;
 pub use named_reference::{Nameable, NamedReference};
 pub use revision::Revision;
+pub use serialized::{BorrowedDocument, OwnedDocument};

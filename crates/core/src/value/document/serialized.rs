@@ -3,7 +3,7 @@
 use arc_bytes::serde::{Bytes, CowBytes};
 use serde::{Deserialize, Serialize};
 
-use crate::value::record::{DocumentId, Header, Revision};
+use crate::value::document::{DocumentId, Header, Revision};
 
 /// A document as bytes.
 #[derive(Clone, Debug, Serialize, Deserialize)]
