@@ -7,7 +7,7 @@
 //! 3. Any input is read within bounds on stack, memory and time, and all that the writer accepts is within them.
 //!
 //! Types such as `Uuid` and `IpAddr` are written in their human-readable form. The crate `pot` parses all that is written here, and
-//! all that it writes is read here. `docs/internals/format.md` has the bytes, and `docs/decisions/0052-our-own-pot.md` the reasons.
+//! all that it writes is read here. `docs/internals/format.md` has the bytes, and `docs/design/documents.md` the reasons.
 //!
 //! ```
 //! let bytes = bonsaidb_pot::to_vec(&("ada", 1815_u32))?;

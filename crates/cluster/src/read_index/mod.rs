@@ -1,5 +1,5 @@
-//! Linearizable reads by Raft's read index (Ongaro's thesis, section 6.4). No clock is involved; decision 0085 has the
-//! safety argument.
+//! Linearizable reads by Raft's read index (Ongaro's thesis, section 6.4). No clock is involved.
+//! `docs/design/replication.md` has the safety argument.
 //!
 //! Invariants:
 //! 1. The read index is the commit index of a leader that has committed an entry of its term.

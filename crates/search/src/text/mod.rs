@@ -1,6 +1,6 @@
 //! Text analysis, the query syntax, and excerpts.
 //!
-//! `docs/decisions/0092-text-analysis.md` has the rules and their reasons.
+//! `docs/design/search.md` has the rules and their reasons.
 
 mod analyzer;
 mod endings;

@@ -1,7 +1,7 @@
 //! CPU quotas: token buckets that throttle expensive and failing requests under contention.
 //!
 //! A request is charged for the time of its polls and of its blocking work. The first millisecond of one that succeeds is free, so
-//! ordinary requests are never paused by their own cost. `docs/decisions/0050-quotas.md` has the reasons.
+//! ordinary requests are never paused by their own cost. `docs/design/server.md` has the reasons.
 
 use std::future::{Future, poll_fn};
 use std::pin::Pin;
