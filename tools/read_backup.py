@@ -3,7 +3,7 @@
 
 usage: read_backup.py FOLDER [NUMBER]
 
-FOLDER has a full backup, or unencrypted incremental ones, of which NUMBER selects one (default: the last).
+FOLDER has unencrypted backups, of which NUMBER selects one (default: the last), or a backup of BonsaiDb 0.5.
 This program follows docs/internals/format.md, and needs only Python's standard library.
 """
 import hashlib, heapq, io, itertools, json, math, re, struct, sys, uuid
@@ -79,8 +79,8 @@ def contents(raw):
         return {"$bytes": raw.hex()}
 
 
-def key(raw, layout, is_full):
-    """Decodes an id (section 5; section 8 for a full backup). Rarer types, such as times, stay bytes."""
+def key(raw, layout):
+    """Decodes an id (section 5). Rarer types, such as times, stay bytes."""
     ((kind, inner),) = layout.items() if isinstance(layout, dict) else [(layout, None)]
     kind, number, bits = inner if kind == "Basic" else kind, int.from_bytes(raw, "big"), 8 * len(raw)
     if kind in ("String", "Lowercase"):
@@ -88,7 +88,7 @@ def key(raw, layout, is_full):
     if re.fullmatch(r"U\d+", kind):
         return number
     if re.fullmatch(r"I\d+", kind):
-        return int.from_bytes(raw, "big", signed=True) if is_full else number - 2 ** (bits - 1)
+        return number - 2 ** (bits - 1)
     if kind in ("Unsigned", "Usize"):
         return number % 2 ** (bits - 4)
     if kind in ("Signed", "Isize"):
@@ -96,21 +96,17 @@ def key(raw, layout, is_full):
     if kind == "Uuid":
         return str(uuid.UUID(bytes=raw))
     if kind == "Option":
-        return key(raw[1:], inner, is_full) if raw[0] else None
+        return key(raw[1:], inner) if raw[0] else None
     if kind != "Composite":
         return {"$bytes": raw.hex()}
-    values, lengths = [], Input(raw[::-1])
+    values = []
     for field in inner:
         if (length := field["length"]) is not None:
-            length = 1 if is_full and "Option" in field["layout"] and raw[0] == 0 else length
             part, raw = raw[:length], raw[length:]
-        elif is_full:
-            length = lengths.varint()
-            part, raw = raw[:length].replace(b"\0\0", b"\0"), raw[length + 1 :]
         else:
             part, raw = raw.split(b"\0", 1)
             part = re.sub(b"\1(.)", lambda escape: bytes([escape[1][0] - 1]), part)
-        values.append(key(part, field["layout"], is_full))
+        values.append(key(part, field["layout"]))
     names = [field["name"] for field in inner]
     return dict(zip(names, values)) if all(names) else values
 
@@ -141,8 +137,9 @@ def lz4(data):
         out += bytes(itertools.islice(itertools.cycle(out[len(out) - offset : len(out) - offset + count]), count))
 
 
-def incremental(folder, number=None):
+def repository(folder, number=None):
     def load(name):
+        require((folder / "objects" / name).exists(), f"object {name} is missing")
         raw = (folder / "objects" / name).read_bytes()
         require(raw[:9] in (b"BonsaiBk\0", b"BonsaiBk\1"), f"object {name} is encrypted, or of a later version")
         content = lz4(Input(raw[17:])) if raw[8] else raw[9:]
@@ -153,7 +150,7 @@ def incremental(folder, number=None):
         for name in re.findall(".{64}", load(run["list"]).hex()):
             yield from changes(load(name))
 
-    number = int(number or max(int(name) for name in entries(folder / "backups") if name.isdigit()))
+    number = int(number or max(int(path.name) for path in (folder / "backups").iterdir() if path.name.isdigit()))
     for database in json.loads(load((folder / "backups" / f"{number:06}").read_text()))["databases"]:
         newest_first = heapq.merge(*map(rows, reversed(database["runs"])), key=lambda row: row[0])
         for (container, id), versions in itertools.groupby(newest_first, key=lambda row: row[0]):
@@ -162,7 +159,7 @@ def incremental(folder, number=None):
                 value = Input(value)
                 require(database.get("has_revisions"), "unknown format")
                 value.varint()
-                yield database["name"], container.decode(), key(id, layout, False), value.read()
+                yield database["name"], container.decode(), key(id, layout), value.read()
 
 
 def is_macos_metadata(path):
@@ -170,63 +167,18 @@ def is_macos_metadata(path):
     return magic and path.read_bytes().startswith(magic)
 
 
-def entries(folder, *names):
-    """Returns the paths in a subfolder by their unescaped names. An escaped path wins over an unescaped one."""
-    found = {}
-    for path in sorted(folder.iterdir() if folder.is_dir() else [], key=lambda path: path.name.startswith("$$")):
-        name = path.name
-        if re.fullmatch(r"\$\$long-\w{64}", name):
-            name = path.with_name(name + "-name").read_bytes().decode()
-        elif re.fullmatch(r"\$\$[0-9a-f]*", name):
-            name = bytes.fromhex(name[2:]).decode()
-        elif name.startswith("$$") or is_macos_metadata(path):
-            continue
-        found.update({name: path} if not names else entries(path, *names[1:]) if name == names[0] else {})
-    return found
-
-
-def full_id(name, layout):
-    """Decodes the name of a document's object. Without a layout, the name is all that is known."""
-    if not layout:
-        return {"$name": name}
-    zeros, is_hex, digits = name.partition("$")
-    raw = bytes(int(zeros or "0", 16)) + bytes.fromhex("0" * (len(digits) % 2) + digits) if is_hex else name.encode()
-    return key(raw, layout, True)
-
-
-def full(root):
-    def load(objects, name, checksum):
-        require(name in objects, f"object {name} is missing")
-        raw = objects[name].read_bytes()
-        require(hashlib.sha256(raw).digest().startswith(checksum), f"{objects[name]} has changed")
-        return raw
-
-    listed = root / "khonsulabs.bonsaidb-admin/_admin/_backup/databases"
-    found = (f"{schema}/{name}" for schema in entries(root) if "." in schema for name in entries(root, schema))
-    lines = listed.read_text().splitlines() if listed.exists() else list(found)
-    require(any("/" in line for line in lines), "there is no finished backup")
-    require(not listed.exists() or lines[0] == "format 2" and "end" in lines, "unknown format")
-    prefix = "_next-" if "staged" in lines else ""
-    inventories = dict(line.split()[1:] for line in lines if line.startswith("inventory "))
-    for schema, database in (line.split("/") for line in lines if "/" in line):
-        state, expected, layouts, has_others = entries(root, schema, database, prefix + "_state"), {}, {}, True
-        require(listed.exists() or "inventory" not in state, f"{listed} is missing")
-        if database in inventories:
-            inventory = load(state, "inventory", bytes.fromhex(inventories[database]))
-            for (container, name), checksum in changes(inventory[1:]):
-                expected.setdefault(container.decode(), {})[name.decode()] = checksum
-            layouts, has_others = json.loads(load(state, "layouts", expected["_state"]["layouts"])), inventory[0]
-        stored = {name.removeprefix("_next-") for name in entries(root, schema, database) if "." in name}
-        for collection in sorted(layouts or stored):
-            objects = entries(root, schema, database, prefix + collection)
-            others = dict.fromkeys(sorted(objects) if has_others else [], b"")
-            for name, checksum in (others | expected.get(collection, {})).items():
-                yield database, collection, full_id(name, layouts.get(collection)), load(objects, name, checksum)
+def v05(root):
+    """Such a backup does not record the types of ids, so the name of a file is all that is known."""
+    require(not (root / "khonsulabs.bonsaidb-admin/_admin/_backup").exists(), "unknown format")
+    paths = [path for path in sorted(root.glob("*.*/*/*.*/*")) if not is_macos_metadata(path)]
+    require(paths, "there is no backup")
+    for path in paths:
+        yield path.parts[-3], path.parts[-2], {"$name": path.name}, path.read_bytes()
 
 
 def main(folder, *number):
     series = Path(folder, "bonsaidb.backups", "series")
-    for database, collection, id, raw in incremental(series, *number) if number or series.exists() else full(Path(folder)):
+    for database, collection, id, raw in repository(series, *number) if number or series.exists() else v05(Path(folder)):
         version, raw = (int.from_bytes(raw[4:6], "little"), raw[6:]) if raw.startswith(b"\xffver") else (1, raw)
         database = re.sub(r"(?<=.)_\d+of\d+$", "", database)  # a shard
         print(json.dumps(dict(database=database, collection=collection, id=id, version=version, contents=contents(raw))))

@@ -1,4 +1,4 @@
-//! An example of a full backup, and of restoring one database under another name.
+//! An example of a backup, and of restoring one database under another name.
 //!
 //! `cargo run -p small-examples --bin backup`
 

@@ -63,7 +63,7 @@
 //! | [`cli`], [`app`] | A whole program around your types: its command line, its server, and routes and pages of your own |
 //! | [`access`] | Rules for who may read and write each document |
 //! | [`files`] | Large files, and attachments of documents |
-//! | [`maintenance`], [`transfer`] | Backups, recovery and inspection; import and export |
+//! | [`maintenance`], [`transfer`] | Recovery and inspection; import and export |
 //!
 //! # Where to read on
 //!
@@ -86,17 +86,16 @@
 //! | feature | adds |
 //! |---|---|
 //! | `embedded` (default) | the module `local`: the database in your process, with the blocking API |
-//! | `local` | everything that this feature enables in BonsaiDb 0.5: `embedded`, `backup` and `compat` |
+//! | `local` | everything that this feature enables in BonsaiDb 0.5: `embedded`, `compat` and `maintenance` |
 //! | `compat` | the rest of 0.5's `core`: the async traits, the derives `Actionable` and `Dispatcher`, `EnumKey` and the deprecated key encodings |
-//! | `server` | the module `server`: QUIC and Unix sockets. Turns on `local`, `access`, `async`, `maintenance`, `shards` and both kinds of login |
+//! | `server` | the module `server`: QUIC and Unix sockets. Turns on `local`, `access`, `async`, `shards` and both kinds of login |
 //! | `client` | the module `client`: the same traits over a network. Turns on `access` |
 //! | `cluster` | `server::cluster`: replication, failover and placement. Turns on `server` |
 //! | `files` | the module `files`: large files in a database |
 //! | `cli` | with `server` and `client`, the module `cli` and the binary `bonsaidb` |
 //! | `keystorage-s3` | `keystorage::s3`: vault keys and backups on S3 |
 //! | `async` | the async traits, and async handles of `local` and `files`, on Tokio |
-//! | `backup` | `Storage::backup` and `restore`: full backups |
-//! | `maintenance` | the module `maintenance`: incremental backups, point-in-time restore, recovery of damaged databases, inspection. Turns on `backup` |
+//! | `maintenance` | backups and point-in-time restore in `local`, and the module `maintenance`: recovery of damaged databases, inspection |
 //! | `transfer` | the module `transfer`: import and export, without the command line |
 //! | `sqlite` | import and export of SQLite files, also in `cli`. Turns on `transfer`. It compiles SQLite, and is not part of `full` |
 //! | `search` | full-text search: `#[search(..)]`, and the builder in `core::search` |

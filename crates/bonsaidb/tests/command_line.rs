@@ -471,7 +471,7 @@ mod cluster {
         lines(folder, &install, "");
         let again = String::from_utf8(run(folder, &install, "").stderr).unwrap();
         assert!(again.contains("there is a certificate"), "{again}");
-        assert!(error(folder, &["backups", "list", "copies"], "").contains("an empty folder"));
+        assert!(error(folder, &["backup", "list", "copies"], "").contains("an empty folder"));
     }
 
     #[cfg(feature = "encryption")]

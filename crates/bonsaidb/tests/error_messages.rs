@@ -506,16 +506,13 @@ fn backups(page: &mut Page, folder: &Path) {
         "The name of a database is misspelled.",
         convert(storage.restore_with(&backup, &options)),
     );
-    let list = backup.join("khonsulabs.bonsaidb-admin/_admin/_backup/databases");
-    let whole = fs::read(&list).unwrap();
-    fs::write(&list, "").unwrap();
+    let reference = backup.join("bonsaidb.backups/series/backups/000001");
+    fs::remove_file(&reference).unwrap();
     page.record(
-        "The backup was interrupted.",
+        "The first backup was interrupted.",
         convert(storage.restore(&backup)),
     );
-    fs::write(&list, whole).unwrap();
-    let file = backup.join("private.garden/garden/_kv/._key._rain");
-    fs::write(&file, "none").unwrap();
+    fs::write(&reference, "none").unwrap();
     page.record(
         "A file of a backup was overwritten.",
         convert(open("other").restore(&backup)),

@@ -17,7 +17,7 @@ use bonsaidb::core::permissions::{Permissions, Statement};
 use bonsaidb::core::transaction::Transaction;
 use bonsaidb::files::{Attached, Attachments};
 use bonsaidb::http::internal::gateway::{self, Access, Body, Method};
-use bonsaidb::maintenance::IncrementalBackups;
+use bonsaidb::local::IncrementalBackups;
 use bonsaidb::maintenance::inspect::Inspection;
 use bonsaidb::prelude::*;
 use bonsaidb::server::{Server, ServerConfiguration};

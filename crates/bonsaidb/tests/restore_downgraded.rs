@@ -1,10 +1,10 @@
-//! Tests of the command `backups restore` in a program that is older than the backup.
+//! Tests of the command `backup restore` in a program that is older than the backup.
 
 use bonsaidb::core::connection::StorageConnection;
 use bonsaidb::core::schema::{Collection, Schema, SerializedCollection};
 use bonsaidb::local::config::{Builder, StorageConfiguration};
 use bonsaidb::local::{Error, Storage, UnknownItem};
-use bonsaidb_cli::BackupsCommand;
+use bonsaidb_cli::BackupCommand;
 use clap::Parser;
 use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
@@ -34,7 +34,7 @@ struct Newer;
 #[derive(Parser)]
 struct Arguments {
     #[command(subcommand)]
-    command: BackupsCommand,
+    command: BackupCommand,
 }
 
 fn open<S: Schema>() -> Storage {
@@ -43,14 +43,14 @@ fn open<S: Schema>() -> Storage {
 }
 
 fn run(storage: &Storage, command: &[&str], folder: &TempDir) -> Result<(), Error> {
-    let arguments = [&["backups"], command, &[folder.path().to_str().unwrap()]].concat();
+    let arguments = [&["backup"], command, &[folder.path().to_str().unwrap()]].concat();
     Arguments::try_parse_from(arguments)
         .unwrap()
         .command
         .execute(storage)
 }
 
-/// Returns an incremental and a full backup.
+/// Returns a backup of the command `add`, and one of `Storage::backup`.
 fn backups() -> [TempDir; 2] {
     let (storage, folders) = (
         open::<Newer>(),

@@ -6,8 +6,7 @@ use std::path::PathBuf;
 use bonsaidb::core::connection::{ChangesError, Connection, StorageConnection};
 use bonsaidb::core::schema::{Collection, SerializedCollection};
 use bonsaidb::local::config::{Builder, StorageConfiguration};
-use bonsaidb::local::{Database, Storage};
-use bonsaidb::maintenance::IncrementalBackups;
+use bonsaidb::local::{BackupLocation, Database, IncrementalBackups, Storage};
 use serde::{Deserialize, Serialize};
 use tempfile::{TempDir, tempdir};
 
@@ -115,7 +114,7 @@ fn only_a_descendant_continues_or_prunes_a_repository() {
 }
 
 #[test]
-fn a_full_backup_does_not_replace_that_of_another_storage() {
+fn a_backup_does_not_replace_that_of_another_storage() {
     let folder = tempdir().unwrap();
     let (original, location) = (populated_storage(&folder), folder.path().join("plain"));
     original.backup(&location).unwrap();
@@ -129,7 +128,7 @@ fn a_full_backup_does_not_replace_that_of_another_storage() {
 }
 
 #[test]
-fn a_full_backup_does_not_replace_a_later_one_or_one_of_v05() {
+fn a_backup_does_not_replace_a_later_one_or_hide_one_of_v05() {
     let folder = tempdir().unwrap();
     let (original, location) = (populated_storage(&folder), folder.path().join("plain"));
     original.backup(&location).unwrap();
@@ -139,12 +138,13 @@ fn a_full_backup_does_not_replace_a_later_one_or_one_of_v05() {
     original.backup(&location).unwrap();
     assert!(stale.backup(&location).is_err());
 
-    // BonsaiDb 0.5 writes no list.
-    for path in bonsaidb_testkit::golden::contents(&location).keys() {
-        if path.contains("/_backup/") || path.contains("/_state/") {
-            std::fs::remove_file(location.join(path)).unwrap();
-        }
-    }
+    // BonsaiDb 0.5 writes a file for each document.
+    let location = folder.path().join("v05");
+    let contents = <Note as SerializedCollection>::serialize(&Note(1)).unwrap();
+    let schema = <Note as bonsaidb::core::schema::Schema>::schema_name();
+    location
+        .store(&schema, "notes", "private.notes", "7$1", &contents)
+        .unwrap();
     let migrated = open(&folder, "migrated");
     assert!(migrated.backup(&location).is_err());
     migrated.restore(&location).unwrap();

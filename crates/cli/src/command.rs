@@ -1,13 +1,13 @@
-//! The enum of the built-in top-level commands, such as `serve`, `cluster` and `backups`, and their execution on a data
+//! The enum of the built-in top-level commands, such as `serve`, `cluster` and `backup`, and their execution on a data
 //! directory or a remote server.
 
 use anyhow::Result;
 use bonsaidb_local::Error;
-use bonsaidb_local::cli::{Location, StorageCommand};
+use bonsaidb_local::cli::{Location, StorageCommand, admin, schema};
 use bonsaidb_server::cli::certificate;
 use clap::Subcommand;
 
-use crate::backups::{self, BackupsCommand};
+use crate::backups::{self, BackupCommand};
 use crate::data::DataCommand;
 use crate::end_users::EndUsersCommand;
 use crate::failure::{UNREACHABLE, failure};
@@ -30,23 +30,60 @@ pub enum Command {
     Cluster(crate::cluster::Command),
     /// Serve clients until the process is stopped
     Serve(ServeCommand),
-    /// Create, list, verify and restore incremental backups
+    /// Make, list, verify and restore backups
     #[command(subcommand)]
-    Backups(BackupsCommand),
+    Backup(BackupCommand),
+    /// Restore the last backup, as `backup restore` does without options
+    #[command(subcommand)]
+    Restore(Location),
     /// List, search and delete the users who have signed up
     #[command(subcommand)]
     EndUsers(EndUsersCommand),
-    /// Commands for full backups, accounts and schemas
-    #[command(flatten)]
-    Storage(StorageCommand),
+    /// Manage accounts and permissions
+    #[command(subcommand)]
+    Admin(admin::Command),
+    /// Show schemas, their collections and views
+    Schema(schema::Command),
+}
+
+impl From<StorageCommand> for Command {
+    fn from(command: StorageCommand) -> Self {
+        match command {
+            StorageCommand::Backup(Location::Path { path }) => {
+                Self::Backup(BackupCommand::Path { folder: path })
+            }
+            StorageCommand::Restore(location) => Self::Restore(location),
+            StorageCommand::Admin(command) => Self::Admin(command),
+            StorageCommand::Schema(command) => Self::Schema(command),
+        }
+    }
+}
+
+/// Gives the form that a command has in BonsaiDb 0.5, or returns the command.
+impl TryFrom<Command> for StorageCommand {
+    type Error = Command;
+
+    fn try_from(command: Command) -> Result<Self, Command> {
+        match command {
+            Command::Backup(BackupCommand::Path { folder }) => {
+                Ok(Self::Backup(Location::Path { path: folder }))
+            }
+            Command::Restore(location) => Ok(Self::Restore(location)),
+            Command::Admin(command) => Ok(Self::Admin(command)),
+            Command::Schema(command) => Ok(Self::Schema(command)),
+            command => Err(command),
+        }
+    }
 }
 
 impl Command {
     pub(crate) const fn only_reads(&self) -> bool {
         match self {
             Self::Documents(command) => command.only_reads(),
-            Self::Storage(command) => command.only_reads(),
-            Self::EndUsers(EndUsersCommand::List { .. }) => true,
+            Self::Admin(command) => command.only_reads(),
+            Self::Backup(BackupCommand::Path { .. })
+            | Self::EndUsers(EndUsersCommand::List { .. })
+            | Self::Schema(_) => true,
             _ => false,
         }
     }
@@ -54,8 +91,24 @@ impl Command {
     pub(crate) async fn execute(self, target: &Target) -> Result<()> {
         let refusal = match (self, target) {
             (Self::Documents(command), _) => return command.execute(target).await,
-            (Self::Storage(command), _) => return execute_storage_command(command, target).await,
-            (Self::Backups(command), _) => return backups::execute(command, target).await,
+            (Self::Backup(command), _) => return backups::execute(command, target).await,
+            (Self::Restore(Location::Path { path }), _) => {
+                return backups::execute(BackupCommand::restore(path), target).await;
+            }
+            (Self::Admin(command), Target::Local(storage)) => {
+                return Ok(StorageCommand::Admin(command)
+                    .execute_on_async(storage)
+                    .await?);
+            }
+            (Self::Admin(command), Target::Remote { client, .. }) => {
+                return classify(command.execute_async(client).await, target);
+            }
+            (Self::Schema(command), Target::Local(storage)) => {
+                return Ok(command.execute_async(storage).await?);
+            }
+            (Self::Schema(command), Target::Remote { client, .. }) => {
+                return classify(command.execute_async(client).await, target);
+            }
             (Self::EndUsers(command), _) => return command.execute(target).await,
             (Self::Serve(_), _) => "there is a server for this storage already",
             #[cfg(feature = "cluster")]
@@ -70,30 +123,15 @@ impl Command {
     }
 }
 
-async fn execute_storage_command(command: StorageCommand, target: &Target) -> Result<()> {
-    let classify = |error| match (error, target) {
+/// Gives the error of a remote command its exit status.
+fn classify(result: Result<(), Error>, target: &Target) -> Result<()> {
+    result.map_err(|error| match (error, target) {
         (
             Error::Core(error),
             Target::Remote {
                 client, address, ..
             },
         ) => address.classify(client, error),
-        (error, _) => anyhow::Error::from(error),
-    };
-    match (command, target) {
-        (StorageCommand::Backup(Location::Path { path }), _) => {
-            backups::execute_full("backup", path, target).await?;
-        }
-        (StorageCommand::Restore(Location::Path { path }), _) => {
-            backups::execute_full("restore", path, target).await?;
-        }
-        (command, Target::Local(storage)) => command.execute_on_async(storage).await?,
-        (StorageCommand::Admin(command), Target::Remote { client, .. }) => {
-            command.execute_async(client).await.map_err(classify)?;
-        }
-        (StorageCommand::Schema(command), Target::Remote { client, .. }) => {
-            command.execute_async(client).await.map_err(classify)?;
-        }
-    }
-    Ok(())
+        (error, _) => error.into(),
+    })
 }

@@ -74,19 +74,22 @@ const EQUIVALENTS: &[(&str, &str)] = &[
     ("`set_numeric_key`", "`kv set`"),
     ("`Storage::verify`", "`verify`"),
     ("`Storage::restore`", "`restore`"),
-    ("`Storage::abandon_restores`", "`backups abandon`"),
-    ("`Storage::restore_with`", "`backups restore --only --as`"),
+    ("`Storage::abandon_restores`", "`backup abandon`"),
+    ("`Storage::restore_with`", "`backup restore --only --as`"),
     (
         "`RestoreOptions::skip_unknown_collections`",
-        "`backups restore --skip-unknown-collections`",
+        "`backup restore --skip-unknown-collections`",
     ),
-    ("`RestoreOptions::replace`", "`backups restore --replace`"),
+    ("`RestoreOptions::replace`", "`backup restore --replace`"),
     (
         "`RestoreOptions::ignore_placement`",
-        "`backups restore --ignore-placement`",
+        "`backup restore --ignore-placement`",
     ),
-    ("`RestoreOptions::only`", "`backups restore --only`"),
-    ("`IncrementalBackups::restore`, or the command ", ""),
+    ("`RestoreOptions::only`", "`backup restore --only`"),
+    (
+        "`IncrementalBackups::restore_backup`",
+        "`backup restore --backup`",
+    ),
     (
         "`AccessPolicy::NoUpdate` (in commands and by HTTP: `stale`)",
         "`--stale`",
@@ -171,7 +174,6 @@ mod tests {
         for error in [
             core::Error::DatabaseNotFound(name()).into(),
             core::Error::SchemaNotRegistered("private.notes".parse().unwrap()).into(),
-            local::Error::IsIncrementalBackup,
             local::Error::UnknownCollectionInBackup {
                 database: name(),
                 collection: "private.pins".parse().unwrap(),

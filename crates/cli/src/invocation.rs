@@ -12,11 +12,11 @@ use bonsaidb_core::connection::AsyncStorageConnection;
 use bonsaidb_core::internal::boxed;
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_local::config::StorageConfiguration;
-use bonsaidb_local::vfs::{DATA_FILE, DiskFolder, Folder};
+use bonsaidb_local::internal::vfs::{DATA_FILE, DiskFolder, Folder};
 use bonsaidb_server::Server;
 use bonsaidb_server::internal::HOSTED;
 
-use crate::backups::BackupsCommand;
+use crate::backups::BackupCommand;
 use crate::command::Command;
 use crate::failure::{USAGE, failure, unwrap_backend};
 use crate::output::Output;
@@ -57,8 +57,8 @@ impl Invocation {
         token_id: Option<u64>,
     ) -> Result<Self> {
         #[cfg(feature = "keystorage-s3")]
-        bonsaidb_local::DynLocation::support_s3(|bucket, prefix| {
-            bonsaidb_local::DynLocation::new(
+        bonsaidb_local::internal::DynLocation::support_s3(|bucket, prefix| {
+            bonsaidb_local::internal::DynLocation::new(
                 bonsaidb_keystorage_s3::S3BackupLocation::new(bucket).path(prefix),
             )
         });
@@ -119,15 +119,17 @@ impl Invocation {
             return run_on(Target::connect(address, &self.login).await?, command).await;
         }
         let error = match command {
-            Command::Documents(_) | Command::EndUsers(_) | Command::Storage(_) => {
-                match application.open_storage(command.only_reads()).await {
-                    Ok(storage) => {
-                        return run_on(Target::Local(self.login.apply(storage).await?), command)
-                            .await;
-                    }
-                    Err(error) => error,
+            Command::Documents(_)
+            | Command::EndUsers(_)
+            | Command::Backup(BackupCommand::Path { .. })
+            | Command::Restore(_)
+            | Command::Admin(_)
+            | Command::Schema(_) => match application.open_storage(command.only_reads()).await {
+                Ok(storage) => {
+                    return run_on(Target::Local(self.login.apply(storage).await?), command).await;
                 }
-            }
+                Err(error) => error,
+            },
             _ if self.login.is_given() => {
                 let text = "this command runs as the owner of the folder, and takes no \
                             `--username` or `--token`";
@@ -218,7 +220,7 @@ async fn find_server(error: anyhow::Error) -> Result<Option<Address>> {
 
 /// Whether the file of the server's own database is lost, and `command` replaces it from a backup.
 fn replaces_lost_hosted(command: &Command, folder: Option<PathBuf>) -> bool {
-    let Command::Backups(BackupsCommand::Restore {
+    let Command::Backup(BackupCommand::Restore {
         only,
         name: None,
         replace: true,

@@ -25,7 +25,7 @@ mod shell;
 mod table;
 mod target;
 
-pub use backups::BackupsCommand;
+pub use backups::BackupCommand;
 pub use command::Command;
 pub use failure::exit_code;
 pub use program::{main, run_binary};

@@ -7,7 +7,7 @@ use bonsaidb_client::AsyncClient;
 use bonsaidb_core::Error;
 use bonsaidb_core::admin::AuthenticationToken;
 use bonsaidb_core::connection::{AsyncStorageConnection, HasSession, Identity, IdentityReference};
-use bonsaidb_local::vfs::{DiskFolder, Folder};
+use bonsaidb_local::internal::vfs::{DiskFolder, Folder};
 use clap::Args;
 use serde::{Deserialize, Serialize};
 

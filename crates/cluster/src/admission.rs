@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bonsaidb_core::{Error, Result};
-use bonsaidb_local::node_support::base_name;
+use bonsaidb_local::internal::base_name;
 use tokio::task::unconstrained;
 use tokio::time::Instant;
 

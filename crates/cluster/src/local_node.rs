@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use bonsaidb_local::Storage;
+use bonsaidb_local::internal::StorageFiles;
 use bonsaidb_store::Store;
 use serde::de::DeserializeOwned;
 use tokio::runtime::Handle;
@@ -70,7 +71,7 @@ impl LocalNode {
     }
 
     pub fn store(&self) -> &Store {
-        self.storage.store()
+        StorageFiles(&self.storage).store()
     }
 
     /// Locks the durable state for reading.

@@ -10,6 +10,7 @@ use aws_lc_rs::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, Unb
 use aws_lc_rs::digest::{SHA256, SHA256_OUTPUT_LEN, digest};
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_local::Storage;
+use bonsaidb_local::internal::{Replication, StorageFiles};
 use bonsaidb_store::{DiskFolder, Folder};
 use serde::{Deserialize, Serialize};
 
@@ -146,11 +147,14 @@ impl NodeFile {
         };
         let stored = encode(&((certificate, key), &self.state))?;
         let bytes = [format, digest(&SHA256, &stored).as_ref(), &stored].concat();
-        storage.store().folder().replace_file(FILE_NAME, &bytes)
+        StorageFiles(storage)
+            .store()
+            .folder()
+            .replace_file(FILE_NAME, &bytes)
     }
 
     pub fn read(storage: &Storage) -> io::Result<Option<Self>> {
-        let folder = storage.store().folder();
+        let folder = StorageFiles(storage).store().folder();
         let path = folder.locate(FILE_NAME);
         let unusable = |what| {
             let text = format!(
@@ -161,7 +165,10 @@ impl NodeFile {
         };
         let bytes = match folder.read_start(FILE_NAME, u64::MAX)? {
             None => {
-                let is_replicated = storage.store().replica(ADMIN_DATABASE_NAME).is_ok();
+                let is_replicated = StorageFiles(storage)
+                    .store()
+                    .replica(ADMIN_DATABASE_NAME)
+                    .is_ok();
                 return if is_replicated {
                     Err(unusable("is missing"))
                 } else {
@@ -241,7 +248,7 @@ fn cipher(secret: &[u8]) -> Option<LessSafeKey> {
 
 /// Encrypts the private key if the storage has a vault. That key gives access to all data on the peers.
 fn seal(storage: &Storage, identity: &Identity) -> Result<Option<Vec<u8>>> {
-    let Some(secret) = storage.node_secret()? else {
+    let Some(secret) = Replication(storage).node_secret()? else {
         return Ok(None);
     };
     let (nonce, mut key) = (random::<NONCE_LEN>()?, identity.to_bytes().1);
@@ -257,7 +264,7 @@ fn seal(storage: &Storage, identity: &Identity) -> Result<Option<Vec<u8>>> {
 }
 
 fn unseal(storage: &Storage, sealed: &[u8]) -> Option<Vec<u8>> {
-    let cipher = cipher(&storage.node_secret().ok()??)?;
+    let cipher = cipher(&Replication(storage).node_secret().ok()??)?;
     let (nonce, key) = sealed.split_first_chunk::<NONCE_LEN>()?;
     let (nonce, mut key) = (Nonce::assume_unique_for_key(*nonce), key.to_vec());
     let opened = cipher.open_in_place(nonce, Aad::empty(), &mut key).ok()?;

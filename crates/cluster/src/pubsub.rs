@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use bonsaidb_core::circulate::Message;
 use bonsaidb_core::internal::request::write::WriteToken;
+use bonsaidb_local::internal::Replication;
 use bonsaidb_wire::{Recent, encode};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
@@ -78,7 +79,7 @@ impl PubSub {
         // Locked until the message is queued, so that no later one overtakes it.
         let mut filter = lock(&self.filter);
         if let Some(stamp) = message.token.and_then(|token| filter.stamp(token, origin))
-            && let Some(relay) = self.node.storage.relay(&message.database)
+            && let Some(relay) = Replication(&self.node.storage).relay(&message.database)
             && let Ok(encoded) = encode(&Some(stamp))
         {
             let payload = if stamp.is_late {
@@ -136,7 +137,7 @@ impl PubSub {
             .peekable();
         if messages.peek().is_some() {
             for ((database, topic), count) in &delivery.batch.lost {
-                if let Some(relay) = self.node.storage.relay(database) {
+                if let Some(relay) = Replication(&self.node.storage).relay(database) {
                     relay.add_lost(topic.as_deref(), *count);
                 }
             }

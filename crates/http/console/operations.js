@@ -58,7 +58,7 @@ export default function operationsPage() {
     const back = (values) => begin({ name: "backup", path: values.get("path") || undefined });
     fill(tasks, h("h2", {}, "Tasks"), running,
       form({ class: "row" }, back,
-        field("Back up to", h("input", { name: "path", placeholder: "the default folder", title: "A folder of the server's machine. Defaults to that of serve --backups.", spellcheck: "false" })),
+        field("Back up to", h("input", { name: "path", placeholder: "the default folder", title: "A folder of the server's machine, for an unencrypted backup that replaces the last such one. By default, a backup is added to those of serve --backups.", spellcheck: "false" })),
         h("button", {}, "Back up"),
         button("Verify all", () => begin({ name: "verify" }))));
   }

@@ -5,7 +5,8 @@ use bonsaidb_core::Result;
 use bonsaidb_core::access::{AccessAction, is_operator};
 use bonsaidb_core::connection::HasSession;
 use bonsaidb_core::permissions::bonsai::{bonsaidb_resource_name, database_resource_name};
-use bonsaidb_local::{AsyncStorage, Database, DatabaseNonBlocking, internal};
+use bonsaidb_local::internal::{Credentials, Databases};
+use bonsaidb_local::{AsyncStorage, Database, DatabaseNonBlocking};
 
 /// Returns whether a database has access rules, and they apply to the session of this handle.
 pub fn is_restricted(database: &Database) -> bool {
@@ -24,8 +25,8 @@ pub async fn require_operator(storage: &AsyncStorage) -> Result<()> {
         return Ok(());
     }
     for open in unrestricted(storage).statistics().await?.databases {
-        if storage
-            .database_if_open(&open.name)
+        if Databases(storage.as_blocking())
+            .if_open(&open.name)
             .as_ref()
             .is_some_and(is_restricted)
         {
@@ -37,5 +38,5 @@ pub async fn require_operator(storage: &AsyncStorage) -> Result<()> {
 
 /// Returns a handle without the session.
 pub fn unrestricted(storage: &AsyncStorage) -> AsyncStorage {
-    internal::unrestricted(storage.as_blocking()).into_async()
+    Credentials(storage).unrestricted()
 }

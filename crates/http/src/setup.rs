@@ -5,7 +5,8 @@ use std::time::{Duration, Instant};
 
 use bonsaidb_core::Result;
 use bonsaidb_core::connection::{AsyncStorageConnection, SensitiveString};
-use bonsaidb_local::{AsyncStorage, staff_async};
+use bonsaidb_local::AsyncStorage;
+use bonsaidb_local::internal::staff_async;
 use bonsaidb_server::internal::{fingerprint, lock};
 
 use crate::tickets::random_secret;

@@ -4,7 +4,7 @@
 
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::thread;
@@ -15,7 +15,7 @@ use bonsaidb_core::connection::{
     AsyncLowLevelConnection, AsyncStorageConnection, Connection, HasSchema, Range,
 };
 use bonsaidb_local::{self as local, AsyncStorage, ProgressTracker};
-use bonsaidb_maintenance::BackupsCommand;
+use bonsaidb_maintenance::BackupCommand;
 use bonsaidb_server::internal::lock;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -35,7 +35,7 @@ const PROBLEMS_MAX: usize = 100;
 /// The tasks of a server, for all clients. Dropping this cancels the running ones.
 #[derive(Debug, Default)]
 pub struct Tasks {
-    /// The location of incremental backups, for requests that name no path.
+    /// The location of the scheduled backups, for requests that name no path.
     pub(crate) backups: OnceLock<PathBuf>,
     /// Whether those backups have only this node's databases.
     pub(crate) is_this_node_only: AtomicBool,
@@ -51,7 +51,7 @@ struct TaskList {
 }
 
 impl Tasks {
-    /// Sets the location of incremental backups, for requests that name no path.
+    /// Sets the location of the scheduled backups, for requests that name no path.
     pub fn set_backup_location(&self, folder: PathBuf) {
         // The first call wins.
         let _ = self.backups.set(folder);
@@ -65,20 +65,23 @@ impl Tasks {
 
     /// Starts a task with the permissions of `storage`, and describes it.
     pub(crate) fn start(&self, storage: &AsyncStorage, request: TaskRequest) -> Result<Value> {
-        let is_full_backup = request.path.is_some();
+        let copies_all = request.path.is_some();
         let task = self.add(request)?;
         let (handle, runtime) = (storage.clone(), Handle::current());
         let running = Arc::clone(&task);
-        let backups = BackupsCommand::Add {
-            folder: self.backups.get().cloned().unwrap_or_default(),
-            keep: None,
-            this_node: self.is_this_node_only.load(Ordering::Relaxed),
+        let backup = match task.request.path.clone() {
+            Some(folder) => BackupCommand::Path { folder },
+            None => BackupCommand::Add {
+                folder: self.backups.get().cloned().unwrap_or_default(),
+                keep: None,
+                this_node: self.is_this_node_only.load(Ordering::Relaxed),
+            },
         };
         // A blocking task of the runtime would delay the exit of the process.
         let thread = thread::Builder::new().name("task".to_owned());
-        let spawned = thread.spawn(move || running.run(&handle, &runtime, &backups));
+        let spawned = thread.spawn(move || running.run(&handle, &runtime, &backup));
         spawned.map_err(Error::internal)?;
-        if is_full_backup {
+        if copies_all {
             let (storage, task) = (storage.clone(), Arc::clone(&task));
             tokio::spawn(async move {
                 if let Ok(count) = count_documents(&storage).await {
@@ -147,7 +150,7 @@ pub struct TaskRequest {
     /// The database to process, or `None` for all. A backup always covers all.
     #[serde(default, deserialize_with = "non_null")]
     pub database: Option<String>,
-    /// The destination of a backup.
+    /// The destination of a backup, which is then plain, and replaces the last such one.
     #[serde(default, deserialize_with = "non_null")]
     pub path: Option<PathBuf>,
 }
@@ -179,9 +182,9 @@ struct TaskResult {
 }
 
 impl Task {
-    fn run(&self, storage: &AsyncStorage, runtime: &Handle, backups: &BackupsCommand) {
+    fn run(&self, storage: &AsyncStorage, runtime: &Handle, backup: &BackupCommand) {
         let work = || match self.request.name {
-            Kind::Backup => back_up(storage, self.request.path.as_deref(), backups),
+            Kind::Backup => backup.run(storage.as_blocking()).map(|_| Vec::new()),
             kind => self.maintain_databases(kind, storage, runtime),
         };
         // It runs view functions, which may panic.
@@ -279,20 +282,6 @@ impl Task {
         let part = (position.count_before + position.count) as f64 / total as f64;
         Some(part.min(0.99))
     }
-}
-
-/// Makes a full backup to `path`, or else an incremental one by `backups`.
-fn back_up(
-    storage: &AsyncStorage,
-    path: Option<&Path>,
-    backups: &BackupsCommand,
-) -> Result<Vec<local::Problem>, local::Error> {
-    let storage = storage.as_blocking();
-    match path {
-        Some(path) => storage.backup(&local::DynLocation::open(path)?)?,
-        None => drop(backups.run(storage)?),
-    }
-    Ok(Vec::new())
 }
 
 /// Returns the number of documents.

@@ -532,19 +532,20 @@ async fn maintenance_routes_work() {
         .await;
     assert_eq!(fixture.succeeds(get("/problems")).await, json!([]));
     let copies = fixture.folder.path().join("copies");
-    let place = json!({"path": copies}).to_string();
-    let [backup, restore] = ["backup", "restore"]
-        .map(|name| Request::new(Method::Post, [name]).with_body(place.clone()));
+    let [backup, restore] = ["path", "restore"].map(|command| {
+        let body = json!({"command": command, "folder": copies});
+        Request::new(Method::Post, ["backup"]).with_body(body.to_string())
+    });
     assert_eq!(fixture.send(backup.clone()).await.0, 403);
     let access = Access {
         is_local: true,
         ..ACCESS
     };
-    assert_eq!(respond(&fixture.storage, access, backup).await.status, 204);
+    assert_eq!(respond(&fixture.storage, access, backup).await.status, 200);
     fixture
         .succeeds(Request::new(Method::Delete, ["db", "home"]).with_query("confirm", "home"))
         .await;
-    assert_eq!(respond(&fixture.storage, access, restore).await.status, 204);
+    assert_eq!(respond(&fixture.storage, access, restore).await.status, 200);
     assert_eq!(fixture.succeeds(get("/db/home/docs/notes?count")).await, 1);
 }
 

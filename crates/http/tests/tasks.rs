@@ -5,9 +5,8 @@ use std::time::Duration;
 use bonsaidb_core::connection::AsyncStorageConnection;
 use bonsaidb_core::schema::{Collection, SerializedCollection};
 use bonsaidb_http::internal::gateway::{Access, Body, Method, Request, Tasks, respond};
-use bonsaidb_local::AsyncStorage;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
-use bonsaidb_maintenance::IncrementalBackups;
+use bonsaidb_local::{AsyncStorage, IncrementalBackups};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -112,7 +111,7 @@ async fn compaction_and_verification_run_in_the_background() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn backups_are_full_with_a_path_and_incremental_without() {
+async fn a_backup_goes_to_its_path_or_to_the_scheduled_ones() {
     let fixture = Fixture::new(10).await;
     let path = fixture.folder.path().join("copy");
     let copied = fixture.run(json!({"name": "backup", "path": path})).await;

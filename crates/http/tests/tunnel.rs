@@ -90,7 +90,7 @@ async fn remote_clients_cannot_name_folders() {
     // A program may not know the port.
     let (folder, client) = serve(true, ([203, 0, 113, 1], 0).into()).await;
     let place = folder.path().join("copy");
-    let body = serde_json::json!({ "path": place }).to_string();
+    let body = serde_json::json!({ "command": "path", "folder": place }).to_string();
     assert_eq!(send(&client, ["backup", ""], &body).await.0, 403);
     assert!(!place.exists());
 }

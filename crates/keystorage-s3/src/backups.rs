@@ -4,9 +4,9 @@
 use std::sync::OnceLock;
 
 use bonsaidb_core::schema::{Qualified, SchemaName};
-use bonsaidb_local::{BackupLocation, FileTree};
+use bonsaidb_local::BackupLocation;
 use bytes::Bytes;
-use object_store::path::Path;
+use object_store::path::PathPart;
 use percent_encoding::percent_decode_str;
 
 use crate::aws_sdk_s3::config::Region;
@@ -30,8 +30,8 @@ use crate::{Error, Result};
 /// ```
 ///
 /// Objects are named as the files of a backup in a folder. Credentials are found as for
-/// [`S3VaultKeyStorage`](crate::S3VaultKeyStorage). An incremental backup of an encrypted storage is encrypted. A full
-/// backup by `Storage::backup` is not: enable the bucket's server-side encryption.
+/// [`S3VaultKeyStorage`](crate::S3VaultKeyStorage). `IncrementalBackups` encrypts those of an encrypted storage.
+/// `Storage::backup` does not: enable the bucket's server-side encryption.
 #[derive(Debug, Default)]
 #[must_use]
 pub struct S3BackupLocation {
@@ -60,39 +60,14 @@ impl S3BackupLocation {
         Ok(self.connection.get_or_init(|| connection))
     }
 
-    /// Returns the percent-encoded object key of a file or folder.
-    fn key(&self, path: &str) -> String {
-        object_key(&self.path, &encoded(path))
-    }
-}
-
-impl FileTree for S3BackupLocation {
-    type Error = Error;
-
-    fn write(&self, path: &str, bytes: &[u8]) -> Result<()> {
-        self.connection()?
-            .start_upload(&self.key(path), Bytes::copy_from_slice(bytes))
+    /// Returns the percent-encoded key of an object, or the prefix of a container.
+    fn key(&self, names: &[&str]) -> String {
+        let parts = names.iter().map(|name| encoded(name));
+        object_key(&self.path, &parts.collect::<Vec<_>>().join("/"))
     }
 
-    fn read(&self, path: &str) -> Result<Vec<u8>> {
-        let bucket = self.connection()?;
-        bucket.wait_for_uploads()?;
-        bucket.load(&self.key(path))
-    }
-
-    fn files(&self, folder: &str) -> Result<Vec<String>> {
-        let bucket = self.connection()?;
-        bucket.flush_uploads()?;
-        Ok(decoded(&bucket.files(&self.key(folder))?))
-    }
-
-    fn folders(&self, folder: &str) -> Result<Vec<String>> {
-        Ok(decoded(&self.connection()?.folders(&self.key(folder))?))
-    }
-
-    fn remove(&self, folder: &str, files: Vec<String>) -> Result<()> {
-        let files = files.iter().map(|file| encoded(file)).collect();
-        self.connection()?.remove(&self.key(folder), files)
+    fn folders(&self, names: &[&str]) -> Result<Vec<String>> {
+        Ok(decoded(&self.connection()?.folders(&self.key(names))?))
     }
 }
 
@@ -108,8 +83,9 @@ impl BackupLocation for S3BackupLocation {
         name: &str,
         object: &[u8],
     ) -> Result<()> {
-        let path = self.prepare(&[&schema.encoded(), database_name, container, name])?;
-        self.write(&path, object)
+        let key = self.key(&[&schema.encoded(), database_name, container, name]);
+        self.connection()?
+            .start_upload(&key, Bytes::copy_from_slice(object))
     }
 
     fn store_durably(
@@ -132,7 +108,7 @@ impl BackupLocation for S3BackupLocation {
     }
 
     fn list_schemas(&self) -> Result<Vec<SchemaName>> {
-        let names = self.folder_names(&[])?;
+        let names = self.folders(&[])?;
         if names.is_empty() {
             // A missing backup must not look like an empty one.
             return Err(self.connection()?.missing(&self.path));
@@ -142,11 +118,11 @@ impl BackupLocation for S3BackupLocation {
     }
 
     fn list_databases(&self, schema: &SchemaName) -> Result<Vec<String>> {
-        self.folder_names(&[&schema.encoded()])
+        self.folders(&[&schema.encoded()])
     }
 
     fn list_containers(&self, schema: &SchemaName, database_name: &str) -> Result<Vec<String>> {
-        self.folder_names(&[&schema.encoded(), database_name])
+        self.folders(&[&schema.encoded(), database_name])
     }
 
     fn list_stored(
@@ -155,7 +131,10 @@ impl BackupLocation for S3BackupLocation {
         database_name: &str,
         container: &str,
     ) -> Result<Vec<String>> {
-        self.object_names(&[&schema.encoded(), database_name, container])
+        let bucket = self.connection()?;
+        bucket.flush_uploads()?;
+        let prefix = self.key(&[&schema.encoded(), database_name, container]);
+        Ok(decoded(&bucket.files(&prefix)?))
     }
 
     fn load(
@@ -165,7 +144,9 @@ impl BackupLocation for S3BackupLocation {
         container: &str,
         name: &str,
     ) -> Result<Vec<u8>> {
-        self.load_object(&[&schema.encoded(), database_name, container, name])
+        let bucket = self.connection()?;
+        bucket.wait_for_uploads()?;
+        bucket.load(&self.key(&[&schema.encoded(), database_name, container, name]))
     }
 
     fn retain(
@@ -175,12 +156,20 @@ impl BackupLocation for S3BackupLocation {
         container: &str,
         is_kept: &dyn Fn(&str) -> bool,
     ) -> Result<()> {
-        self.retain_objects(&[&schema.encoded(), database_name, container], is_kept)
+        let stored = self.list_stored(schema, database_name, container)?;
+        let obsolete = stored.iter().filter(|name| !is_kept(name));
+        let obsolete = obsolete.map(|name| encoded(name)).collect::<Vec<_>>();
+        if obsolete.is_empty() {
+            return Ok(());
+        }
+        let prefix = self.key(&[&schema.encoded(), database_name, container]);
+        self.connection()?.remove(&prefix, obsolete)
     }
 }
 
-fn encoded(path: &str) -> String {
-    Path::from(path).into()
+/// Encodes a name as one segment of a key.
+fn encoded(name: &str) -> String {
+    PathPart::from(name).as_ref().to_owned()
 }
 
 /// Decodes segments of object keys, and skips foreign ones.

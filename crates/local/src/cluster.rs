@@ -52,7 +52,7 @@ pub trait Cluster: Placement + ClusterHooks {
 
     /// Takes a snapshot of a database or shard on any node that has it. It has all acknowledged writes, or says that it
     /// is stale. With `may_wait`, this waits for an election. It prefers the replica with the least `damage`.
-    #[cfg(feature = "backup")]
+    #[cfg(feature = "maintenance")]
     fn snapshot(
         self: std::sync::Arc<Self>,
         database: &str,
@@ -61,15 +61,15 @@ pub trait Cluster: Placement + ClusterHooks {
     ) -> crate::Result<Box<dyn crate::snapshot_reader::SnapshotReader>>;
 
     /// Has the leader delete a database's history up to transaction `last`.
-    #[cfg(feature = "backup")]
+    #[cfg(feature = "maintenance")]
     fn trim_history(&self, database: &str, last: u64) -> crate::Result<()>;
 
     /// Returns the placement policy of a database or shard.
-    #[cfg(feature = "backup")]
+    #[cfg(feature = "maintenance")]
     fn policy(&self, database: &str) -> Policy;
 
     /// Adapts a policy of a backup to the nodes of this cluster. Returns a description if that has changed it.
-    #[cfg(feature = "backup")]
+    #[cfg(feature = "maintenance")]
     fn adapt_policy(&self, database: &str, policy: &mut Policy) -> Result<Option<String>>;
 
     /// Commits a batch of a restore on the leader.

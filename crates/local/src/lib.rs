@@ -4,7 +4,7 @@
 //! [`Storage`] opens a folder, and [`Database`] is a [`Connection`](bonsaidb_core::connection::Connection).
 //! [`AsyncStorage`] and [`AsyncDatabase`] are their forms for a Tokio runtime.
 //!
-//! This crate has the handles, the catalog, authentication, authorization and the vault. `bonsaidb-engine` executes the
+//! This crate has the handles, the catalog, authentication, authorization, backups and the vault. `bonsaidb-engine` executes the
 //! requests.
 
 // A feature gates its entry points. The compiler generates no code for what only they reach.
@@ -17,11 +17,10 @@
 extern crate self as bonsaidb_local;
 
 #[cfg(feature = "async")]
-#[doc(hidden)] // for servers
-pub mod accounts;
+mod accounts;
 #[cfg(feature = "async")]
 mod asynchronous;
-#[cfg(feature = "backup")]
+#[cfg(feature = "maintenance")]
 mod backup;
 #[cfg(feature = "cli")]
 pub mod cli;
@@ -30,13 +29,12 @@ mod database;
 #[cfg(feature = "async")]
 mod offload;
 
-#[cfg(feature = "maintenance")]
 #[doc(hidden)]
 pub mod internal;
 
 mod administration;
 mod auth;
-#[cfg(feature = "backup")]
+#[cfg(feature = "maintenance")]
 mod backup_locks;
 mod catalog;
 mod cluster;
@@ -48,14 +46,12 @@ mod host;
 mod key_rotation;
 #[cfg(feature = "password-hashing")]
 mod limiter;
-#[doc(hidden)]
-pub mod node_support;
 #[cfg(feature = "password-hashing")]
 mod passwords;
 mod registry;
 mod service;
 mod shards;
-#[cfg(feature = "backup")]
+#[cfg(feature = "maintenance")]
 mod snapshot_reader;
 mod span;
 pub mod statistics;
@@ -71,14 +67,10 @@ mod verify;
 pub use argon2;
 #[cfg(feature = "async")]
 pub use asynchronous::{AsyncDatabase, AsyncStorage};
-#[cfg(feature = "backup")]
-#[doc(hidden)] // for command lines and servers
-pub use backup::DynLocation;
-#[cfg(feature = "backup")]
-pub use backup::{BackupLocation, RestoreOptions};
-#[doc(hidden)]
-#[cfg(feature = "backup")]
-pub use backup::{FileTree, FolderLocation};
+#[cfg(feature = "maintenance")]
+pub use backup::{
+    BackupInfo, BackupLocation, IncrementalBackups, RestoreOptions, UnreadableBackup,
+};
 pub use bonsaidb_core as core;
 /// Reports the progress of one backup, restore, verification or compaction, and can cancel it.
 ///
@@ -102,29 +94,7 @@ pub use bonsaidb_core as core;
 /// ```
 pub use bonsaidb_engine::ProgressTracker;
 pub use bonsaidb_engine::{Error, ProgressPosition, UnknownItem};
-/// The virtual file system, for the files of the server and the command line.
-#[doc(hidden)]
-pub mod vfs {
-    pub use bonsaidb_store::{DATA_FILE, DiskFolder, Folder, OpenMode, platform};
-}
 pub use database::{Database, DatabaseNonBlocking, Subscriber};
-#[cfg(feature = "password-hashing")]
-#[doc(hidden)] // for servers
-pub use limiter::Limiter;
-#[cfg(feature = "async")]
-#[doc(hidden)] // for servers
-pub use offload::{CpuMeter, run_blocking, with_cpu_meter};
-#[cfg(feature = "async")]
-#[doc(hidden)] // for servers
-pub use service::{Commit, Inline};
-
-#[cfg(feature = "async")]
-#[doc(hidden)]
-pub use auth::staff::staff_async;
-#[doc(hidden)]
-pub use auth::staff::{END_USER_IDS, end_users_resource_name, list_end_users_action};
-#[doc(hidden)]
-pub use auth::{Proof, references::delete_with_references};
 pub use storage::{Storage, StorageNonBlocking};
 pub use storage_id::StorageId;
 pub use unreadable::UnreadableDocument;

@@ -126,21 +126,6 @@ impl Storage {
     pub fn logins(&self) -> Logins {
         *lock(&self.state.auth.logins)
     }
-
-    /// Counts a token that a server has refused by itself.
-    #[doc(hidden)]
-    pub fn count_refused_login(&self) {
-        lock(&self.state.auth.logins).refused += 1;
-    }
-
-    /// Records the time of a complete backup.
-    #[doc(hidden)] // for servers, which find the backups of earlier processes
-    #[cfg(feature = "backup")]
-    pub fn record_backup(&self, made_at: SystemTime) {
-        let since = made_at.duration_since(UNIX_EPOCH).unwrap_or_default();
-        let last = &self.state.last_backup_s;
-        last.fetch_max(since.as_secs(), Ordering::Relaxed);
-    }
 }
 
 impl crate::Database {

@@ -41,7 +41,10 @@ impl Display for UnreadableDocument {
 }
 
 /// Lists the unreadable documents in the snapshots of a database's parts, by view and id.
-#[doc(hidden)]
+///
+/// # Errors
+///
+/// A missing permission, or a snapshot that cannot be read.
 pub fn unreadable_documents(
     storage: &Storage,
     database: &str,

@@ -132,7 +132,7 @@ fn tokens_are_deleted_with_their_user_or_role() {
     let tokens = || AuthenticationToken::all(&admin).count().unwrap();
     storage.delete_user("ada").unwrap();
     assert_eq!(tokens(), 1);
-    bonsaidb_local::delete_with_references(&role, &admin).unwrap();
+    bonsaidb_local::internal::delete_with_references(&role, &admin).unwrap();
     assert_eq!(tokens(), 0);
 }
 
@@ -148,11 +148,11 @@ fn memberships_are_deleted_with_their_group_or_role() {
     storage.add_permission_group_to_user(ada, "crew").unwrap();
     storage.add_role_to_user(ada, "mate").unwrap();
     let user = || User::get(&ada, &admin).unwrap().unwrap().contents;
-    bonsaidb_local::delete_with_references(&group, &admin).unwrap();
+    bonsaidb_local::internal::delete_with_references(&group, &admin).unwrap();
     assert_eq!((user().groups, user().roles), (vec![], vec![role]));
     let role = Role::get(&role, &admin).unwrap().unwrap();
     assert!(role.contents.groups.is_empty());
-    bonsaidb_local::delete_with_references(&role, &admin).unwrap();
+    bonsaidb_local::internal::delete_with_references(&role, &admin).unwrap();
     assert!(user().roles.is_empty());
 }
 

@@ -10,8 +10,7 @@ use bonsaidb_core::keyvalue::KeyValue;
 use bonsaidb_core::schema::{Collection, SerializedCollection};
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_local::vault::LocalVaultKeyStorage;
-use bonsaidb_local::{Database, Error, RestoreOptions, Storage};
-use bonsaidb_maintenance::IncrementalBackups;
+use bonsaidb_local::{Database, Error, IncrementalBackups, RestoreOptions, Storage};
 use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
 

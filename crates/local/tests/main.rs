@@ -19,6 +19,8 @@ mod async_commits;
 #[cfg(feature = "full")]
 mod backup;
 #[cfg(feature = "full")]
+mod backup_manifest;
+#[cfg(feature = "full")]
 mod bad_disk;
 #[cfg(feature = "full")]
 mod building_views;
@@ -52,6 +54,8 @@ mod full_disk;
 mod golden;
 #[cfg(feature = "full")]
 mod idempotency;
+#[cfg(feature = "full")]
+mod incremental_backups;
 #[cfg(feature = "full")]
 mod index_keys;
 mod invalid_ids;

@@ -3,7 +3,6 @@
 //! `tests/published/backup.txt` lists the backup's files in hexadecimal. Unless a test expects otherwise, each document
 //! contains its own id as text.
 
-use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
@@ -14,6 +13,7 @@ use bonsaidb_core::key::time::TimestampAsSeconds;
 use bonsaidb_core::keyvalue::{KeyValue, Numeric, Timestamp, Value};
 use bonsaidb_core::schema::{Collection, NamedCollection, Schema, SerializedCollection};
 use bonsaidb_local::config::{Builder, StorageConfiguration};
+use bonsaidb_local::internal::{LocalSnapshot, SnapshotReader};
 use bonsaidb_local::{Database, Storage};
 use serde::{Deserialize, Serialize};
 
@@ -231,18 +231,12 @@ fn documents_kv_entries_and_users_are_restored() {
     let login = storage.authenticate_with_password("mira", password);
     assert_eq!(login.is_ok(), cfg!(feature = "password-hashing"));
 
-    // Back up again in the layout of 0.5, and restore that too.
+    // Back up again, and restore that too.
     let again = folder.path().join("again");
     storage.backup(&again).unwrap();
     let other = open(&folder.path().join("other"));
     other.restore(&again).unwrap();
     check(&other.database::<Everything>("old").unwrap());
-    let published = fs::read_dir(backup.join("private.everything/old/private.pairs")).unwrap();
-    for file in published {
-        let path = file.unwrap().path();
-        let same = again.join(path.strip_prefix(&backup).unwrap());
-        assert_eq!(fs::read(same).unwrap(), fs::read(&path).unwrap());
-    }
 }
 
 #[test]
@@ -252,17 +246,22 @@ fn times_of_expiration_are_kept() {
     unpack(&backup);
     let storage = open(&folder.path().join("storage"));
     storage.restore(&backup).unwrap();
-    storage.backup(&backup.join("again")).unwrap();
-    let again = backup.join("again/private.everything/old/_kv/._key._signed");
-    let stored: Stored = pot::from_slice(&fs::read(again).unwrap()).unwrap();
-    let late = Timestamp::MIN + Duration::new(4_102_444_800, 5);
-    assert_eq!(stored.expiration, Some(late));
-}
-
-/// An entry of the key-value store in a backup.
-#[derive(Deserialize)]
-struct Stored {
-    expiration: Option<Timestamp>,
+    storage.backup(&folder.path().join("again")).unwrap();
+    let again = open(&folder.path().join("other"));
+    again.restore(&folder.path().join("again")).unwrap();
+    for storage in [storage, again] {
+        let snapshot = LocalSnapshot::take(storage.database::<Everything>("old").unwrap());
+        let mut expirations = Vec::new();
+        let visited = snapshot.unwrap().visit_keys(&mut |row, entry| {
+            if row.ends_with(b"signed") {
+                expirations.extend(entry?.expiration);
+            }
+            Ok(())
+        });
+        visited.unwrap();
+        let late = Timestamp::MIN + Duration::new(4_102_444_800, 5);
+        assert_eq!(expirations, [late]);
+    }
 }
 
 #[test]

@@ -10,7 +10,8 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use bonsaidb_core::connection::{HasSession, Session};
 use bonsaidb_core::permissions::bonsai::{BonsaiAction, ServerAction, bonsaidb_resource_name};
 use bonsaidb_engine::sync::lock;
-use bonsaidb_local::{AsyncStorage, Limiter};
+use bonsaidb_local::AsyncStorage;
+use bonsaidb_local::internal::{Clients, Credentials, Limiter};
 use bonsaidb_wire::Secret;
 use tokio::sync::mpsc;
 
@@ -60,7 +61,7 @@ impl Client {
             address,
             transport,
             is_connected: AtomicBool::new(true),
-            anonymous: anonymous.for_address(Limiter::address_of(address)),
+            anonymous: Clients(anonymous).for_address(Limiter::address_of(address)),
             has_permissions: OnceLock::new(),
             sessions: Mutex::default(),
             last_session: AtomicU64::new(0),
@@ -162,7 +163,7 @@ impl Client {
             .peekable();
         !self.has_anonymous_permissions()
             && logins.peek().is_some()
-            && logins.all(|storage| storage.as_blocking().is_revoked())
+            && logins.all(|storage| Credentials(storage).is_revoked())
     }
 
     /// Fails, with a text for the client, unless the default permissions allow `Connect`.

@@ -16,7 +16,8 @@ use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::connection::{HasSession, Session};
 use bonsaidb_core::internal::boxed;
 use bonsaidb_core::internal::support::opaque::Opaque;
-use bonsaidb_local::{AsyncStorage, Limiter};
+use bonsaidb_local::AsyncStorage;
+use bonsaidb_local::internal::Limiter;
 use bonsaidb_wire::Fault;
 
 use crate::client::Client;

@@ -3,8 +3,9 @@
 use std::io;
 use std::path::PathBuf;
 
-use bonsaidb_local::vfs::{Folder, OpenMode};
-use bonsaidb_local::{Storage, StorageNonBlocking, run_blocking};
+use bonsaidb_local::internal::vfs::{Folder, OpenMode};
+use bonsaidb_local::internal::{StorageFiles, run_blocking};
+use bonsaidb_local::{Storage, StorageNonBlocking};
 
 use crate::Result;
 
@@ -49,7 +50,7 @@ impl PinnedFile {
         work: impl FnOnce(&dyn Folder) -> io::Result<T> + Send + 'static,
     ) -> Result<T> {
         let storage = self.0.clone();
-        run_blocking(move || Ok(work(storage.store().folder())?)).await
+        run_blocking(move || Ok(work(StorageFiles(&storage).store().folder())?)).await
     }
 }
 

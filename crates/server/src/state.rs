@@ -7,6 +7,7 @@ use bonsaidb_core::connection::AsyncStorageConnection;
 use bonsaidb_core::permissions::Permissions;
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_local::config::StorageConfiguration;
+use bonsaidb_local::internal::Databases;
 use bonsaidb_wire::Identity;
 
 #[cfg(feature = "acme")]
@@ -157,7 +158,7 @@ impl ServerState {
         if node.is_some() {
             // A standalone storage does this while it opens. A node needs a leader for it.
             let storage = state.storage.to_blocking();
-            tokio::task::spawn_blocking(move || storage.encrypt_databases());
+            tokio::task::spawn_blocking(move || Databases(&storage).encrypt_all());
         }
         Ok(state)
     }
@@ -234,7 +235,7 @@ impl ServerState {
         }
         let storage = self.storage.to_blocking();
         let shutdown = Arc::clone(&self.shutdown);
-        tokio::task::spawn_blocking(move || storage.open_databases(|| shutdown.has_begun()));
+        tokio::task::spawn_blocking(move || Databases(&storage).open_all(|| shutdown.has_begun()));
     }
 
     /// Runs a startup step. A cluster node retries it until it reaches a leader.

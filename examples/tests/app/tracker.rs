@@ -289,7 +289,7 @@ fn a_restore_warns_if_it_separates_accounts_from_profiles() {
     let mut node = Node::serving(tracker);
     Account::sign_up(&node, "ada");
     node.kill();
-    node.run("backups add saved").unwrap();
+    node.run("backup add saved").unwrap();
     std::fs::remove_file(node.home.path().join("tracker.bonsaidb/_hosted/data.btree")).unwrap();
     for (options, warns) in [
         ("--only _hosted --replace", false),
@@ -298,7 +298,7 @@ fn a_restore_warns_if_it_separates_accounts_from_profiles() {
         ("--only tracker --as copy", false),
         ("--replace", false),
     ] {
-        let printed = node.messages(&format!("backups restore saved {options}"));
+        let printed = node.messages(&format!("backup restore saved {options}"));
         assert_eq!(printed.contains("may lack profiles"), warns, "{options}");
     }
 }

@@ -26,32 +26,32 @@ fn an_incremental_backup_restores_deleted_documents() {
     let folder = Folder::new();
     folder.text(&["add", "notes", WATER]);
     assert_eq!(
-        folder.text(&["backups", "add", "copies"]),
+        folder.text(&["backup", "add", "copies"]),
         "added backup 1\n"
     );
     folder.text(&["delete", "notes", "1"]);
-    folder.text(&["backups", "add", "copies", "--keep", "5"]);
+    folder.text(&["backup", "add", "copies", "--keep", "5"]);
     assert_eq!(
-        folder.text(&["backups", "list", "copies"]).lines().count(),
+        folder.text(&["backup", "list", "copies"]).lines().count(),
         2
     );
-    let verified = folder.text(&["backups", "verify", "copies"]);
+    let verified = folder.text(&["backup", "verify", "copies"]);
     assert_eq!(verified, "all 2 backups can be restored\n");
     let before = ["--backup", "1", "--only", "notes", "--as", "before"];
-    folder.text(&[&["backups", "restore", "copies"][..], &before].concat());
+    folder.text(&[&["backup", "restore", "copies"][..], &before].concat());
     let restored = folder.text(&["get", "notes", "1", "--database", "before"]);
     assert_eq!(restored.trim_end(), WATER);
     let other = Folder::new();
     let place = folder.path().join("copies");
     other.fails(
-        &["backups", "add", place.to_str().unwrap()],
+        &["backup", "add", place.to_str().unwrap()],
         1,
         "another storage",
     );
-    folder.fails(&["backups", "list", "copy"], 1, "there is no folder copy");
+    folder.fails(&["backup", "list", "copy"], 1, "there is no folder copy");
     folder.fails(
         &["backup", "path", "notes.bonsaidb"],
-        2,
+        1,
         "the folder of this storage",
     );
 }
@@ -61,13 +61,13 @@ fn an_incremental_backup_restores_deleted_documents() {
 fn restoring_does_not_create_the_database_first() {
     let folder = Folder::new();
     folder.text(&["add", "notes", WATER]);
-    folder.text(&["backups", "add", "copies"]);
+    folder.text(&["backup", "add", "copies"]);
     fs::create_dir(folder.path().join("new")).unwrap();
-    folder.text(&["new", "backups", "list", "copies"]);
+    folder.text(&["new", "backup", "list", "copies"]);
     folder.error(&["new", "restore", "path", "nowhere"], "");
-    folder.error(&["new", "backups", "restore", "nowhere"], "");
+    folder.error(&["new", "backup", "restore", "nowhere"], "");
     assert!(!folder.path().join("new/notes").exists());
-    folder.text(&["new", "backups", "restore", "copies"]);
+    folder.text(&["new", "backup", "restore", "copies"]);
     assert_eq!(folder.text(&["new", "get", "notes", "1"]).trim_end(), WATER);
 }
 

@@ -109,7 +109,7 @@ fn commands_that_read_create_no_storage_and_no_database() {
         folder.fails(read, 3, "there is no storage");
     }
     for read in ["list", "verify"] {
-        folder.error(&["backups", read, "missing"], "");
+        folder.error(&["backup", read, "missing"], "");
     }
     assert_eq!(folder.path().read_dir().unwrap().count(), 0);
 
@@ -137,7 +137,7 @@ fn flags_that_would_be_ignored_are_refused() {
         2,
         "--url",
     );
-    folder.fails(&["-u", "ada", "backups", "list", "series"], 2, "--username");
+    folder.fails(&["-u", "ada", "backup", "list", "series"], 2, "--username");
     folder.fails(
         &["delete-database", "notes", "-d", "other"],
         2,

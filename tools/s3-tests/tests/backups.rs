@@ -33,8 +33,9 @@ fn a_backup_is_restored_with_long_documents_and_odd_names() {
     let backups = server.backups().path("weekly/52");
     let (_folder, storage) = storage();
     let notes = storage.create_database::<Note>("notes", false).unwrap();
-    // The last document needs a multipart upload.
-    let long = "tree ".repeat(2 << 20);
+    // The last document needs a multipart upload, also when it is compressed.
+    let noise = |number: u64| format!("{:016x}", number.wrapping_mul(0x9e37_79b9_7f4a_7c15));
+    let long = (0..640 << 10).map(noise).collect::<String>();
     let texts = (0..NOTES).map(|number| number.to_string());
     let mut transaction = Transaction::new();
     for (number, text) in (0..).zip(texts.chain([long.clone()])) {

@@ -26,7 +26,7 @@ pub enum Command<Cli: CommandLine> {
     Server(cli::Command<Cli::Backend>),
     /// A command of the program.
     External(Cli::Subcommand),
-    /// Any other built-in command: those for data, incremental backups and clusters.
+    /// Any other built-in command: those for data, backups and clusters.
     Builtin(Builtin),
 }
 
@@ -89,7 +89,7 @@ impl<Cli: CommandLine> Command<Cli> {
             Self::Server(cli::Command::Serve(serve)) => {
                 Builtin::Serve(ServeCommand(serve.for_backend()))
             }
-            Self::Server(cli::Command::Storage(command)) => Builtin::Storage(command),
+            Self::Server(cli::Command::Storage(command)) => command.into(),
             Self::External(command) => {
                 let connection = connect(&invocation, &mut cli).await?;
                 return cli.execute(command, connection).await;
@@ -195,8 +195,10 @@ impl<Cli: CommandLine> FromArgMatches for Command<Cli> {
         Ok(Self::Server(match Builtin::from_arg_matches(matches)? {
             Builtin::Certificate(command) => cli::Command::Certificate(command),
             Builtin::Serve(ServeCommand(serve)) => cli::Command::Serve(serve.for_backend()),
-            Builtin::Storage(command) => cli::Command::Storage(command),
-            command => return Ok(Self::Builtin(command)),
+            command => match command.try_into() {
+                Ok(command) => cli::Command::Storage(command),
+                Err(command) => return Ok(Self::Builtin(command)),
+            },
         }))
     }
 

@@ -158,15 +158,15 @@ fn a_running_cluster_is_backed_up_and_restored_into_another() {
     }
     let token = old.create_administrator();
     assert_eq!(
-        old.run("backups add series --keep 2").trim(),
+        old.run("backup add series --keep 2").trim(),
         "added backup 1"
     );
-    assert!(old.run("backups list series").contains("_admin, _hosted"));
-    assert!(old.run("backups verify series").contains("all 1 backups"));
+    assert!(old.run("backup list series").contains("_admin, _hosted"));
+    assert!(old.run("backup verify series").contains("all 1 backups"));
 
     let restore = |options| {
         output(
-            new.command(&format!("backups restore {options}"))
+            new.command(&format!("backup restore {options}"))
                 .arg(&series),
         )
     };
@@ -204,10 +204,10 @@ fn a_running_cluster_is_backed_up_and_restored_into_another() {
                 .arg(new.home.path().join(folder)),
         )
     };
-    remote("backups add", "own").unwrap();
-    for (words, folder) in [("backups list", "other"), ("backups add --keep 1", "own")] {
+    remote("backup add", "own").unwrap();
+    for (words, folder) in [("backup list", "other"), ("backup add --keep 1", "own")] {
         let refusal = remote(words, folder).unwrap_err();
         assert!(refusal.contains("a remote client may only"), "{refusal}");
     }
-    remote("backups restore --replace", "own").unwrap();
+    remote("backup restore --replace", "own").unwrap();
 }

@@ -11,8 +11,7 @@ use bonsaidb::core::schema::{NamedCollection, SerializedCollection};
 use bonsaidb::files::{Attached, BonsaiFiles, FileConfig};
 use bonsaidb::local::config::Builder;
 use bonsaidb::local::vault::LocalVaultKeyStorage;
-use bonsaidb::local::{Database, RestoreOptions, Storage};
-use bonsaidb::maintenance::IncrementalBackups;
+use bonsaidb::local::{Database, IncrementalBackups, RestoreOptions, Storage};
 use bonsaidb::prelude::Searchable;
 
 use super::schema::{
@@ -175,7 +174,7 @@ fn an_encrypted_backup_restores_with_its_vault_key() {
 #[test]
 fn the_backup_of_a_cluster_restores_by_the_command() {
     let all = unpacked(BACKUPS);
-    lines(all.path(), &["backups", "restore", "node"], "");
+    lines(all.path(), &["backup", "restore", "node"], "");
     let folder = all.path().join("db.bonsaidb");
     let storage = Storage::open(configuration(&folder).read_only()).unwrap();
     assert!(User::load("mira", &storage.admin()).unwrap().is_some());

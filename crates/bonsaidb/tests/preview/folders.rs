@@ -66,8 +66,8 @@ fn commands_refuse_them_and_name_the_way_over() {
             "info",
             "verify",
             "compact",
-            "backups add new",
-            "backups restore saved/node",
+            "backup add new",
+            "backup restore saved/node",
             "serve --listen-on 127.0.0.1:0 --http 127.0.0.1:0",
         ] {
             let arguments = [name]

@@ -57,7 +57,7 @@ pub(super) async fn run(tasks: &[Task], server: &Server, database: &str) {
 #[derive(Clone, Copy, Default, PartialEq)]
 struct Leadership {
     #[cfg(feature = "cluster")]
-    token: bonsaidb_local::node_support::FencingToken,
+    token: bonsaidb_local::internal::FencingToken,
 }
 
 impl Leadership {

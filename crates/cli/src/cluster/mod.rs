@@ -189,7 +189,7 @@ async fn unfinished_restore(folder: &Path) -> Option<String> {
     (!names.is_empty()).then(|| {
         format!(
             "the restore of `{names}` is unfinished: wait for it, repeat its command, or run \
-             `backups abandon`"
+             `backup abandon`"
         )
     })
 }

@@ -3,8 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use bonsaidb_local::cli::parse_time;
-use bonsaidb_local::node_support::is_part_of;
+use bonsaidb_local::internal::{is_part_of, parse_time};
 use bonsaidb_server::Error;
 use bonsaidb_server::cluster::{
     Hours, Labels, NodeError, NodeId, PlacementPolicy, Plan, Replicas, Status,

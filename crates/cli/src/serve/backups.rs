@@ -6,9 +6,8 @@ use std::thread;
 use std::time::Duration;
 
 use bonsaidb_http::HttpExt;
-use bonsaidb_local::cli::parse_time;
-use bonsaidb_local::{self as local, Storage};
-use bonsaidb_maintenance::IncrementalBackups;
+use bonsaidb_local::internal::{parse_time, record_backup};
+use bonsaidb_local::{self as local, IncrementalBackups, Storage};
 use bonsaidb_server::{Error, Server};
 use clap::Args;
 use tokio::sync::oneshot;
@@ -20,7 +19,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(600);
 /// The backup schedule.
 #[derive(Args, Clone, Debug)]
 pub struct Backups {
-    /// The folder or `s3://BUCKET/PREFIX` for scheduled backups; `backups restore` restores them
+    /// The folder or `s3://BUCKET/PREFIX` for scheduled backups; `backup restore` restores them
     #[arg(long = "backups", env = "BONSAIDB_BACKUPS", value_name = "FOLDER")]
     folder: Option<PathBuf>,
     /// The interval between backups, such as 1d, 6h or 30m
@@ -45,7 +44,7 @@ impl Backups {
         let Some(folder) = &self.folder else {
             return Ok(());
         };
-        let location = local::DynLocation::open(folder)?;
+        let location = local::internal::DynLocation::open(folder)?;
         server.http().set_backup_location(folder.clone());
         if self.this_node {
             server.http().limit_backups_to_this_node();
@@ -92,7 +91,7 @@ impl Backups {
 /// Makes a backup if one is due. Returns the time until the next one.
 fn back_up_if_due(
     storage: &Storage,
-    repository: &IncrementalBackups<local::DynLocation>,
+    repository: &IncrementalBackups<local::internal::DynLocation>,
     every: Duration,
     keep: usize,
     this_node: bool,
@@ -103,7 +102,7 @@ fn back_up_if_due(
     if let Some(last) = &last
         && (this_node || last.missing.is_empty())
     {
-        storage.record_backup(last.made_at);
+        record_backup(storage, last.made_at);
     }
     // A backup from the future predates a clock change.
     let age = last.and_then(|last| last.made_at.elapsed().ok());

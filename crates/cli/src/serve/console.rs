@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::str::FromStr;
 
 use bonsaidb_http::HttpExt;
+use bonsaidb_local::internal::StorageFiles;
 use bonsaidb_server::cli::serve::Serve;
 use bonsaidb_server::internal::{default_port, parse_address};
 use bonsaidb_server::{Error, Server};
@@ -38,7 +39,7 @@ impl FromStr for Console {
 impl Console {
     /// Prints the console's URL, or for a new storage the setup link for the first administrator.
     pub(super) async fn announce(self, serve: &Serve, server: &Server) -> Result<(), Error> {
-        let folder = server.as_blocking().store().folder();
+        let folder = StorageFiles(server.as_blocking()).store().folder();
         // The link of an earlier start does not work any more.
         let _ = folder.remove(LINK_FILE);
         let host = match self {

@@ -13,7 +13,7 @@ use std::sync::atomic::AtomicBool;
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::serialization;
 use bonsaidb_local::Storage;
-use bonsaidb_local::node_support::{CatalogEntry, catalog_changes};
+use bonsaidb_local::internal::{CatalogEntry, Databases, StorageFiles, catalog_changes};
 use bonsaidb_store::{Direction, Plan, Read, Scope, Snapshot};
 use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 use serde::de::DeserializeOwned;
@@ -74,7 +74,9 @@ impl Catalog {
 
     /// Returns the current catalog, and the databases that it has read: all that may differ from those of this one.
     pub fn read_next(&self, storage: &Storage) -> Result<(Self, BTreeSet<u64>)> {
-        let admin = storage.store().database(ADMIN_DATABASE_NAME)?;
+        let admin = StorageFiles(storage)
+            .store()
+            .database(ADMIN_DATABASE_NAME)?;
         let (foreign_writes, snapshot) = (admin.foreign_writes(), admin.snapshot()?);
         let table_version = table_version(&snapshot)?.into();
         let changes = match self.source.transaction {
@@ -95,7 +97,7 @@ impl Catalog {
             (
                 Self::read_table(&snapshot)?,
                 ids,
-                storage.catalog_entries()?,
+                Databases(storage).catalog_entries()?,
             )
         };
         (next.index, next.foreign_writes) = (snapshot.index().as_u64(), foreign_writes);

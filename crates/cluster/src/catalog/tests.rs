@@ -4,6 +4,7 @@ use bonsaidb_core::admin;
 use bonsaidb_core::connection::StorageConnection;
 use bonsaidb_core::schema::{NamedCollection, Schema, SerializedCollection};
 use bonsaidb_local::config::{Builder, StorageConfiguration};
+use bonsaidb_local::internal::StorageFiles;
 
 use super::*;
 
@@ -35,7 +36,10 @@ impl Follower {
     }
 
     fn write(&self, write: impl Fn(&mut Plan<'_>) -> Result<()>) {
-        let admin = self.storage.store().database(ADMIN_DATABASE_NAME).unwrap();
+        let admin = StorageFiles(&self.storage)
+            .store()
+            .database(ADMIN_DATABASE_NAME)
+            .unwrap();
         admin.transact(write).unwrap();
     }
 

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
-use bonsaidb_local::node_support::is_part_of;
+use bonsaidb_local::internal::is_part_of;
 
 use tokio::time::sleep;
 

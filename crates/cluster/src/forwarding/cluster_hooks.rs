@@ -7,6 +7,7 @@ use bonsaidb_core::schema::{Collection, CollectionName, SchemaName};
 use bonsaidb_core::{Error, NewerDocument, Result};
 use bonsaidb_engine::user_code;
 use bonsaidb_engine::{ClusterHooks, DroppedFields, IdShare};
+use bonsaidb_local::internal::Databases;
 use futures_util::future::try_join_all;
 use tokio::time::Instant;
 
@@ -88,7 +89,7 @@ impl Forwarder {
 
     /// Fails if the types of this node know one of the fields.
     pub fn check_removed(&self, schema: &SchemaName, dropped: Vec<DroppedFields>) -> Result<()> {
-        let Some(schematic) = self.node.storage.registered_schema(schema) else {
+        let Some(schematic) = Databases(&self.node.storage).registered_schema(schema) else {
             return Ok(());
         };
         for DroppedFields {

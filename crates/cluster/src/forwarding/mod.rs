@@ -19,7 +19,7 @@ use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::connection::ReadLevel;
 use bonsaidb_core::internal::request::{RequestContext, Response};
 use bonsaidb_core::keyvalue::Timestamp;
-use bonsaidb_local::node_support::Cluster;
+use bonsaidb_local::internal::{Cluster, Databases};
 use tokio::sync::Semaphore;
 use tokio::task::unconstrained;
 use tokio::time::{Instant, timeout};
@@ -197,7 +197,7 @@ impl Forwarder {
     fn is_deleted(&self, database: &str) -> bool {
         database != ADMIN_DATABASE_NAME
             && self.groups.holds_lease()
-            && matches!(self.node.storage.catalog().contains(database), Ok(false))
+            && matches!(Databases(&self.node.storage).contains(database), Ok(false))
     }
 
     fn is_initialized(&self, database: &str) -> bool {

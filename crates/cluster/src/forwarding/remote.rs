@@ -8,7 +8,7 @@ use async_trait::async_trait;
 use bonsaidb_core as core;
 use bonsaidb_core::internal::request::page::{AsyncPages, Page};
 use bonsaidb_core::permissions::Permissions;
-use bonsaidb_local::node_support::LocalService;
+use bonsaidb_local::internal::{LocalService, Replication};
 use tokio::time::{sleep, timeout};
 
 use super::Forwarder;
@@ -101,7 +101,7 @@ impl Forwarder {
             storage = limited.unwrap_or(storage);
         }
         if let Some(actor) = &read.actor {
-            storage = storage.for_actor(actor.clone());
+            storage = Replication(&storage).for_actor(actor.clone());
         }
         let local = &LocalService::open(storage, database).await?;
         if let Some(actor) = &read.actor {
@@ -144,7 +144,7 @@ impl Forwarder {
             }
             route.is_watched.store(false, Ordering::Release);
             let _ = self
-                .offload(move |this| Ok(this.node.storage.wake_readers(&database)?))
+                .offload(move |this| Ok(Replication(&this.node.storage).wake_readers(&database)?))
                 .await;
         });
     }

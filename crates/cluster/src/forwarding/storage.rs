@@ -12,8 +12,7 @@ use bonsaidb_core::keyvalue::KeyTransaction;
 use bonsaidb_core::transaction::Transaction;
 use bonsaidb_engine::write::Restored;
 use bonsaidb_local::Database;
-use bonsaidb_local::internal::{DamageCounts, SnapshotReader};
-use bonsaidb_local::node_support::{Cluster, LocalService, Policy};
+use bonsaidb_local::internal::{Cluster, DamageCounts, LocalService, Policy, SnapshotReader};
 
 use super::{Forwarder, backup};
 use crate::route::{Peers, Reader, ReplicaRead, Route, Writer};
@@ -123,7 +122,7 @@ impl Cluster for Forwarder {
     }
 }
 
-impl bonsaidb_local::node_support::Placement for Forwarder {
+impl bonsaidb_local::internal::Placement for Forwarder {
     fn provide(&self, database: &str) -> Result<(), core::Error> {
         let provided = self.on_runtime(|_| Arc::clone(&self.groups).provide(database.to_owned()));
         block_on(provided).map_err(core::Error::unavailable)

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
+use bonsaidb_local::internal::Replication;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, sleep_until, timeout};
 
@@ -118,7 +119,8 @@ impl Services {
             .iter()
             .filter(|one| one.is_initialized())
         {
-            result = result.and(self.node.storage.maintain_replica(&running.database));
+            result =
+                result.and(Replication(&self.node.storage).maintain_replica(&running.database));
         }
         Ok(result?)
     }

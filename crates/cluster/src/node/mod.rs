@@ -17,6 +17,7 @@ use bonsaidb_core::internal::boxed;
 use bonsaidb_core::internal::support::opaque::Opaque;
 use bonsaidb_engine::write::FencingToken;
 use bonsaidb_local::Storage;
+use bonsaidb_local::internal::StorageFiles;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use tokio::runtime::{Builder, Runtime};
@@ -150,7 +151,7 @@ impl Node {
         };
         if !storage.is_read_only() {
             // A killed process may have replaced the file without syncing its name.
-            storage.store().folder().sync("")?;
+            StorageFiles(storage).store().folder().sync("")?;
         }
         if let Err(error) = file.encrypt_key(storage) {
             tracing::warn!(%error, "the key of this node is not encrypted yet");

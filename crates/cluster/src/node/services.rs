@@ -11,7 +11,7 @@ use bonsaidb_core::admin::User;
 use bonsaidb_core::connection::StorageConnection;
 use bonsaidb_core::schema::SerializedCollection;
 use bonsaidb_local::Storage;
-use bonsaidb_local::node_support::{Cluster, apply_remote_entry};
+use bonsaidb_local::internal::{Cluster, Databases, Replication, apply_remote_entry};
 use tokio::runtime::Handle;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
@@ -126,8 +126,7 @@ impl Services {
     pub async fn start(self: Arc<Self>) -> Result<()> {
         self.node.configure_mesh();
         let mut guard = self.groups.lock().await;
-        self.node
-            .storage
+        Replication(&self.node.storage)
             .set_cluster(Arc::downgrade(&self.forwarder) as Weak<dyn Cluster>);
         self.files.offload(ReplicaFiles::finish_transition).await?;
         lock(&self.tasks).spawn(Arc::clone(&self).serve());
@@ -218,7 +217,7 @@ impl Services {
         let users = User::all(&self.node.storage.admin())
             .count()
             .map_err(bonsaidb_local::Error::from)?;
-        if users > 0 || !self.node.storage.catalog_entries()?.is_empty() {
+        if users > 0 || !Databases(&self.node.storage).catalog_entries()?.is_empty() {
             return Err(Error::NotEmpty);
         }
         Ok(())

@@ -7,7 +7,7 @@ use std::ops::{Bound, RangeBounds};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, mpsc};
 
-use bonsaidb_local::node_support::apply_remote_entry;
+use bonsaidb_local::internal::apply_remote_entry;
 use bonsaidb_store::{Content, EntryId, LogIndex, Replica, Step};
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use openraft::{OptionalSend, RaftLogReader};

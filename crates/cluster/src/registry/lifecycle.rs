@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
-use bonsaidb_local::node_support::ELSEWHERE_FILE;
+use bonsaidb_local::internal::ELSEWHERE_FILE;
 use bonsaidb_store::EntryId;
 use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};

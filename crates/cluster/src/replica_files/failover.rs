@@ -11,7 +11,7 @@
 use std::collections::BTreeMap;
 
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
-use bonsaidb_local::node_support::apply_remote_entry;
+use bonsaidb_local::internal::apply_remote_entry;
 use bonsaidb_store::Replica;
 
 use super::ReplicaFiles;

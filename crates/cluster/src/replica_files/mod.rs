@@ -14,6 +14,7 @@ mod quarantine;
 use std::sync::Arc;
 
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
+use bonsaidb_local::internal::Replication;
 use bonsaidb_store::Replica;
 
 use crate::catalog::{BootstrapConfig, Catalog};
@@ -103,7 +104,7 @@ impl ReplicaFiles {
         if self.replica(name)?.is_some_and(|(group, _)| group == id) {
             // A crash must not revert the deletion from the catalog.
             self.node.store().database(ADMIN_DATABASE_NAME)?.flush()?;
-            self.node.storage.catalog().delete_replica(name)?;
+            Replication(&self.node.storage).delete_replica(name)?;
         }
         if self.node.file().state.was_member_of(id) && catalog.placement(id).is_none() {
             self.node.update_file(|state| {

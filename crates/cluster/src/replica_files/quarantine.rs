@@ -4,6 +4,7 @@
 use std::io::{self, BufWriter, Write};
 use std::path::PathBuf;
 
+use bonsaidb_local::internal::Replication;
 use bonsaidb_store::{
     DATA_FILE, EntryKind, FileCursor, Folder, OpenMode, RaftSnapshotMeta, Replica, database_folder,
 };
@@ -38,9 +39,7 @@ impl ReplicaFiles {
             for (id, name, replica) in replicas {
                 Self::apply_all(replica)?;
                 transactions +=
-                    self.node
-                        .storage
-                        .export_after(name, last_common(*id), &mut file)?;
+                    Replication(&self.node.storage).export_after(name, last_common(*id), &mut file)?;
             }
             tracing::warn!(transactions, path = %files.locate(&path).display(), "this node has writes that the cluster has lost");
             Ok(file.flush()?)

@@ -17,7 +17,7 @@ use bonsaidb_core::internal::request::{RequestContext, Response};
 use bonsaidb_engine::Error;
 use bonsaidb_engine::sync::WaitPolicy;
 use bonsaidb_engine::write::{PendingWrite, Submission};
-use bonsaidb_local::node_support::LocalService;
+use bonsaidb_local::internal::LocalService;
 use bonsaidb_local::{Database, DatabaseNonBlocking};
 use tokio::time::Instant;
 

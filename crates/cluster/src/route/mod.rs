@@ -24,7 +24,7 @@ use bonsaidb_core::internal::request::change::Change;
 use bonsaidb_core::internal::request::page::{AsyncPages, Selection};
 use bonsaidb_core::internal::request::{AsyncService, Request, Response, Scope};
 use bonsaidb_local::DatabaseNonBlocking;
-use bonsaidb_local::node_support::LocalService;
+use bonsaidb_local::internal::LocalService;
 pub(crate) use leader::{execute_as_leader, retryable};
 pub(crate) use peers::{
     ForwardedRead, LEADER_TIMEOUT, LeaderRequest, Peers, ReadBody, ReadOutput, ReplicaRead,

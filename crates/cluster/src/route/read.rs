@@ -7,7 +7,7 @@ use bonsaidb_core::connection::{HasSession, ReadLevel};
 use bonsaidb_core::internal::request::{AsyncService, Request, RequestContext, Response};
 use bonsaidb_core::{Error, Result};
 use bonsaidb_engine::tables::ABSENT;
-use bonsaidb_local::node_support::LocalService;
+use bonsaidb_local::internal::LocalService;
 use bonsaidb_local::{Database, DatabaseNonBlocking};
 use tokio::time::Instant;
 

@@ -14,7 +14,7 @@ use bonsaidb_core::schema::Collection;
 use bonsaidb_core::{Error, Result};
 use bonsaidb_engine::DeletionRetries;
 use bonsaidb_engine::write::Restored;
-use bonsaidb_local::node_support::LocalService;
+use bonsaidb_local::internal::LocalService;
 use bonsaidb_local::{Database, DatabaseNonBlocking};
 use postcard::experimental::serialized_size;
 

@@ -5,6 +5,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bonsaidb_cluster::{Mode, PlacementPolicy};
 use bonsaidb_core::connection::{Connection, StorageConnection};
@@ -12,9 +13,9 @@ use bonsaidb_core::document::KeyId;
 use bonsaidb_core::keyvalue::KeyValue;
 use bonsaidb_core::schema::{Collection, SchemaName, SerializedCollection};
 use bonsaidb_local::config::Builder;
+use bonsaidb_local::internal::StorageFiles;
 use bonsaidb_local::vault::LocalVaultKeyStorage;
-use bonsaidb_local::{BackupLocation, Database, Error, ProgressTracker};
-use bonsaidb_maintenance::IncrementalBackups;
+use bonsaidb_local::{BackupLocation, Database, Error, IncrementalBackups, ProgressTracker};
 use serde::{Deserialize, Serialize};
 use tempfile::tempdir;
 
@@ -26,32 +27,50 @@ pub struct Reading(pub u64);
 
 type Hook<'a> = Box<dyn FnOnce() -> io::Result<()> + Send + 'a>;
 
-/// A folder that runs a hook when the first document of a database is stored or loaded.
+/// A folder that runs a hook once, before an object is stored or loaded.
 pub struct Hooked<'a> {
     folder: &'a Path,
-    database: &'a str,
+    /// The number of stores before the hook.
+    stores: Option<AtomicUsize>,
+    /// The object whose load runs the hook.
+    loaded: Option<String>,
     hook: Mutex<Option<Hook<'a>>>,
 }
 
 impl<'a> Hooked<'a> {
-    pub fn new(
+    /// Runs the hook when `count` objects are stored. All snapshots exist by then, and a small database has two objects.
+    fn after(
         folder: &'a Path,
-        database: &'a str,
+        count: usize,
         hook: impl FnOnce() -> io::Result<()> + Send + 'a,
     ) -> Self {
         Self {
             folder,
-            database,
+            stores: Some(count.into()),
+            loaded: None,
             hook: Mutex::new(Some(Box::new(hook))),
         }
     }
 
-    fn at(&self, database: &str, container: &str) -> io::Result<&Path> {
-        let hook = self
-            .hook
-            .lock()
-            .unwrap()
-            .take_if(|_| database == self.database && container.contains('.'));
+    /// Runs the hook when a restore begins to read a database.
+    pub fn new(
+        folder: &'a Path,
+        database: &str,
+        hook: impl FnOnce() -> io::Result<()> + Send + 'a,
+    ) -> Self {
+        let manifest = crate::backup_manifest::read(folder);
+        let mut databases = manifest["databases"].as_array().unwrap().iter();
+        let database = databases.find(|one| one["name"] == database).unwrap();
+        Self {
+            folder,
+            stores: None,
+            loaded: database["runs"][0]["list"].as_str().map(str::to_owned),
+            hook: Mutex::new(Some(Box::new(hook))),
+        }
+    }
+
+    fn folder(&self, is_due: bool) -> io::Result<&Path> {
+        let hook = self.hook.lock().unwrap().take_if(|_| is_due);
         hook.map_or(Ok(()), |hook| hook()).map(|()| self.folder)
     }
 }
@@ -73,11 +92,14 @@ impl BackupLocation for Hooked<'_> {
         name: &str,
         object: &[u8],
     ) -> io::Result<()> {
-        self.at(db, at)?.store(schema, db, at, name, object)
+        let left = self.stores.as_ref().filter(|_| at == "objects");
+        let is_due = left.is_some_and(|left| left.fetch_sub(1, Ordering::Relaxed) == 0);
+        self.folder(is_due)?.store(schema, db, at, name, object)
     }
 
     fn load(&self, schema: &SchemaName, db: &str, at: &str, name: &str) -> io::Result<Vec<u8>> {
-        self.at(db, at)?.load(schema, db, at, name)
+        let is_due = self.loaded.as_deref() == Some(name);
+        self.folder(is_due)?.load(schema, db, at, name)
     }
 
     fn list_schemas(&self) -> io::Result<Vec<SchemaName>> {
@@ -178,8 +200,7 @@ fn a_series_copies_the_changes_and_the_history_of_a_remote_database() {
         ("notes", 3)
     );
     assert_eq!(a.series(&folder).verify().unwrap(), []);
-    let snapshot = b
-        .storage
+    let snapshot = StorageFiles(&b.storage)
         .store()
         .database("notes")
         .unwrap()
@@ -221,23 +242,19 @@ fn a_backup_survives_the_loss_of_the_leader_that_it_reads() {
         Ok(())
     };
     a.storage
-        .backup(&Hooked::new(folder.path(), "notes", crash))
+        .backup(&Hooked::after(folder.path(), 0, crash))
         .unwrap();
     // The copy has restarted from a later snapshot.
     restored(folder.path()).expect(0..6);
 
-    // The next one, with that node down, removes the file of a deleted document.
+    // The next one, with that node down, replaces the first.
     let notes = a.notes();
     Note::all(&notes).query().unwrap()[0]
         .delete(&notes)
         .unwrap();
     a.storage.backup(folder.path()).unwrap();
     restored(folder.path()).expect(1..6);
-    let files = folder
-        .path()
-        .join("private.notes/notes/private.notes")
-        .read_dir();
-    assert_eq!(files.unwrap().count(), 5);
+    assert_eq!(a.series(&folder).list().unwrap().len(), 1);
 }
 
 #[test]
@@ -253,7 +270,7 @@ fn a_backup_keeps_a_database_that_moves_and_drops_one_that_is_deleted() {
         Ok(())
     };
     a.storage
-        .backup(&Hooked::new(folder.path(), "notes", move_back))
+        .backup(&Hooked::after(folder.path(), 0, move_back))
         .unwrap();
     restored(folder.path()).expect(0..5);
     until(|| !b.has("notes")); // The snapshot is released.
@@ -272,7 +289,7 @@ fn a_backup_keeps_a_database_that_moves_and_drops_one_that_is_deleted() {
         Ok(())
     };
     a.storage
-        .backup(&Hooked::new(folder.path(), "readings_1of2", recreate))
+        .backup(&Hooked::after(folder.path(), 6, recreate))
         .unwrap();
     let restored = restored(folder.path());
     restored.expect(0..6);
@@ -316,7 +333,10 @@ fn databases_without_a_quorum_are_named_by_the_backup_and_by_its_restore() {
             "{error}"
         );
     }
-    restored(full.path()).expect(0..3);
+    // The last complete backup has stayed.
+    let (earlier, all) = (Machine::new(), bonsaidb_local::RestoreOptions::default());
+    earlier.series(&full).restore_backup(1, &all).unwrap();
+    earlier.expect(0..3);
 
     a.series(&series).keep_last(1).unwrap();
     let last = a.series(&series).list().unwrap().remove(0).unwrap();
@@ -364,8 +384,7 @@ fn what_another_node_encrypts_is_encrypted_in_a_series_or_refused() {
     for machine in [c, d] {
         machine.expect(0..3);
         assert!(
-            machine
-                .storage
+            StorageFiles(&machine.storage)
                 .store()
                 .database("notes")
                 .unwrap()

@@ -4,6 +4,7 @@ use bonsaidb_cluster::Mode;
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::StorageConnection;
 use bonsaidb_core::schema::SerializedCollection;
+use bonsaidb_local::internal::StorageFiles;
 
 use crate::machines::{Note, cluster, note, until};
 
@@ -35,7 +36,14 @@ fn one_spelling_of_each_name_wins_and_its_deletion_spares_the_others() {
         assert_eq!(names.len(), 1, "{winners:?}");
         machines[1].storage.delete_database(&names[0]).unwrap();
         for machine in &machines {
-            until(|| machine.storage.store().databases().unwrap().len() == left + 1);
+            until(|| {
+                StorageFiles(&machine.storage)
+                    .store()
+                    .databases()
+                    .unwrap()
+                    .len()
+                    == left + 1
+            });
         }
     }
 }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use bonsaidb_cluster::{Error, Mode, Node, Replicas};
 use bonsaidb_core::connection::StorageConnection;
 use bonsaidb_core::schema::SerializedCollection;
+use bonsaidb_local::internal::Replication;
 use bonsaidb_testkit::disk::{Faults, FaultyFolder};
 
 use crate::machines::{Machine, Note, cluster, run, until, wait};
@@ -102,13 +103,22 @@ fn reads_through_a_restarted_node_without_a_replica_wait_for_its_earlier_writes(
     first.move_notes(&[&first]);
     let mut second = Machine::new().join(&first);
     second.push([0]);
-    let written = second.storage.bookmark("notes").unwrap().index;
+    let written = Replication(&second.storage)
+        .bookmark("notes")
+        .unwrap()
+        .index;
     second.kill();
     second.start().unwrap();
     second.wait_converged();
     assert_eq!(Note::all(&second.notes()).count().unwrap(), 1);
     // Forwarded reads carry this bookmark.
-    assert!(second.storage.bookmark("notes").unwrap().index >= written);
+    assert!(
+        Replication(&second.storage)
+            .bookmark("notes")
+            .unwrap()
+            .index
+            >= written
+    );
 }
 
 #[test]

@@ -4,6 +4,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use bonsaidb_core::connection::StorageConnection;
+use bonsaidb_local::internal::StorageFiles;
 use bonsaidb_store::Scope;
 use bonsaidb_testkit::disk::FaultyFolder;
 use bonsaidb_testkit::hooked::{FolderHooks, HookedFolder};
@@ -13,7 +14,10 @@ use crate::machines::{Machine, Note, until};
 #[test]
 fn a_node_that_cannot_read_the_layout_has_no_lease() {
     let machine = Machine::new().bootstrap();
-    let admin = machine.storage.store().database("_admin").unwrap();
+    let admin = StorageFiles(&machine.storage)
+        .store()
+        .database("_admin")
+        .unwrap();
     let damaged = admin.transact(|plan| {
         let table = plan.table("cluster", Scope::Replicated)?;
         plan.put(table, b"settings".to_vec(), b"damaged".to_vec());

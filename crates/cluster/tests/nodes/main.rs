@@ -1,5 +1,7 @@
 //! Integration tests of cluster nodes, over real connections.
 
+#[path = "../../../local/tests/backup_manifest.rs"]
+mod backup_manifest;
 mod backups;
 mod databases;
 mod expiry;

@@ -10,6 +10,7 @@ use bonsaidb_cluster::{Labels, Mode, NodeId, PlacementPolicy, Replicas, SelectNo
 use bonsaidb_core::connection::{Connection, Range, Sort, StorageConnection};
 use bonsaidb_core::keyvalue::KeyValue;
 use bonsaidb_core::schema::{Collection, SerializedCollection};
+use bonsaidb_local::internal::StorageFiles;
 
 use crate::machines::{Machine, Note, cluster, note, run, until};
 
@@ -20,7 +21,7 @@ impl Machine {
 
     /// Whether the node has any file of the database.
     pub fn has(&self, database: &str) -> bool {
-        let store = self.storage.store();
+        let store = StorageFiles(&self.storage).store();
         let index = || {
             store
                 .database(database)?
@@ -317,8 +318,8 @@ fn a_leaving_node_with_the_only_replica_stays_while_it_is_missing() {
 
 #[test]
 fn shards_go_to_different_nodes_whose_backups_are_restored_together() {
+    use bonsaidb_local::IncrementalBackups;
     use bonsaidb_local::RestoreOptions;
-    use bonsaidb_maintenance::IncrementalBackups;
 
     #[derive(Debug, serde::Serialize, serde::Deserialize, Collection)]
     #[collection(name = "readings")]
@@ -366,8 +367,8 @@ fn shards_go_to_different_nodes_whose_backups_are_restored_together() {
 /// Regression: without the backup of its node, a database was silently omitted from the restore.
 #[test]
 fn a_combined_restore_reports_a_database_that_no_backup_has() {
+    use bonsaidb_local::IncrementalBackups;
     use bonsaidb_local::{Error, RestoreOptions};
-    use bonsaidb_maintenance::IncrementalBackups;
 
     #[derive(Debug, serde::Serialize, serde::Deserialize, Collection)]
     #[collection(name = "readings")]
@@ -407,8 +408,8 @@ fn a_combined_restore_reports_a_database_that_no_backup_has() {
 /// Regression: another node's older backup resurrected deleted databases, even over new ones with the same names.
 #[test]
 fn what_was_deleted_before_the_newest_backup_is_not_restored() {
+    use bonsaidb_local::IncrementalBackups;
     use bonsaidb_local::{Error, RestoreOptions};
-    use bonsaidb_maintenance::IncrementalBackups;
 
     let ([a, b], restored) = (&cluster(Mode::Leader), Machine::new());
     let folder = tempfile::tempdir().unwrap();

@@ -17,7 +17,8 @@ use bonsaidb_core::permissions::bonsai::{
 use bonsaidb_core::schema::SerializedCollection;
 use bonsaidb_local::RestoreOptions;
 use bonsaidb_local::config::Builder;
-use bonsaidb_maintenance::BackupsCommand;
+use bonsaidb_local::internal::{Databases, StorageFiles};
+use bonsaidb_maintenance::BackupCommand;
 use tempfile::{TempDir, tempdir};
 
 use crate::backups::{Hooked, Reading, register_readings};
@@ -51,7 +52,11 @@ impl Machine {
     }
 
     fn is_encrypted(&self, name: &str) -> bool {
-        self.storage.store().database(name).unwrap().is_encrypted()
+        StorageFiles(&self.storage)
+            .store()
+            .database(name)
+            .unwrap()
+            .is_encrypted()
     }
 
     fn label(&self) {
@@ -62,7 +67,7 @@ impl Machine {
     }
 }
 
-/// Returns a full backup with `notes`, `readings` and a user.
+/// Returns a backup with `notes`, `readings` and a user.
 fn backup() -> TempDir {
     let (source, folder) = (Machine::new(), tempdir().unwrap());
     register_readings(&[&source]);
@@ -124,7 +129,7 @@ fn a_smaller_cluster_gets_the_data_the_accounts_and_the_policies() {
         };
         let error = restore().unwrap_err().to_string();
         assert!(error.contains("no node with region=eu"), "{error}");
-        assert_eq!(a.storage.catalog_entries().unwrap().len(), 1);
+        assert_eq!(Databases(&a.storage).catalog_entries().unwrap().len(), 1);
         a.label();
         restore().unwrap();
         a.wait_converged();
@@ -396,7 +401,7 @@ fn an_abandoned_restore_keeps_what_it_has_restored() {
     assert!(error.to_string().contains("CreateDatabase"), "{error}");
     assert_eq!(a.storage.unfinished_restores().unwrap().len(), 3);
 
-    BackupsCommand::Abandon {}.execute(&b.storage).unwrap();
+    BackupCommand::Abandon {}.execute(&b.storage).unwrap();
     assert!(a.storage.unfinished_restores().unwrap().is_empty());
     b.expect(0..3);
 }

@@ -14,6 +14,7 @@ use bonsaidb_core::pubsub::{PubSub, Subscriber};
 use bonsaidb_core::schema::SerializedCollection;
 use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_local::config::{Builder, KeyValuePersistence, PersistenceThreshold};
+use bonsaidb_local::internal::Replication;
 
 use crate::machines::{Machine, Note, cluster, note, wait};
 
@@ -64,7 +65,7 @@ fn a_leaderless_replica_serves_only_weaker_read_levels() {
     assert_eq!(Note::all(&replica.notes()).count().unwrap(), 3);
     replica.kill();
     leader.push([3]);
-    let bookmark = leader.storage.bookmark("notes").unwrap();
+    let bookmark = Replication(&leader.storage).bookmark("notes").unwrap();
     leader.kill();
     replica.start().unwrap();
     let count = |level, bookmark| {
@@ -416,7 +417,12 @@ fn the_lag_of_a_crashed_leader_counts_only_later_entries() {
 fn the_retry_of_a_read_only_transaction_adds_nothing_to_the_log() {
     let [machine] = cluster::<1>(Mode::Leader);
     machine.push([1]);
-    let position = || machine.storage.bookmark("notes").unwrap().index;
+    let position = || {
+        Replication(&machine.storage)
+            .bookmark("notes")
+            .unwrap()
+            .index
+    };
     let before = position();
     for number in 1..=50 {
         let token = WriteToken {

@@ -10,6 +10,7 @@ use bonsaidb_core::internal::request::RequestContext;
 use bonsaidb_core::internal::request::write::WriteToken;
 use bonsaidb_core::schema::{Collection, SerializedCollection};
 use bonsaidb_core::transaction::{Operation, Transaction};
+use bonsaidb_local::internal::{Databases, Replication};
 use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::machines::cluster;
@@ -53,7 +54,7 @@ fn a_write_to_shards_is_applied_once_and_read_through_any_node() {
         let first = push(at, false);
         let reader = handles[(at + 1) % 3].clone().with_context(RequestContext {
             level: Some(ReadLevel::OwnWrites),
-            bookmark: storages[at].bookmark("readings").unwrap(),
+            bookmark: Replication(storages[at]).bookmark("readings").unwrap(),
             ..RequestContext::default()
         });
         assert_eq!(Reading::all(&reader).count().unwrap(), number);
@@ -63,7 +64,7 @@ fn a_write_to_shards_is_applied_once_and_read_through_any_node() {
     let backup = tempfile::tempdir().unwrap();
     storages[0].backup(backup.path()).unwrap();
     storages[2].delete_database("readings").unwrap();
-    assert_eq!(storages[0].catalog_entries().unwrap().len(), 1);
+    assert_eq!(Databases(storages[0]).catalog_entries().unwrap().len(), 1);
     storages[1].restore(backup.path()).unwrap();
     Reading { number: 0 }.push_into(&handles[0]).unwrap_err();
     for storage in storages {

@@ -126,25 +126,12 @@ pub enum Error {
     /// A command could not read a password.
     #[error("password: {0}")]
     CommandLinePassword(ReadPasswordError),
-    /// The backup location is empty.
+    /// The backup location is empty, or its first backup was interrupted.
     #[error(
-        "there is no backup in this location: specify the backup's own folder, not a parent or a \
-         subfolder"
+        "there is no finished backup in this location: specify the backup's own folder, not a \
+         parent or a subfolder"
     )]
     NoBackup,
-    /// A full restore was attempted on a location with incremental backups.
-    #[error(
-        "this location has incremental backups: restore them with `IncrementalBackups::restore`, \
-         or the command `backups restore`"
-    )]
-    IsIncrementalBackup,
-    /// The backup was interrupted.
-    #[error(
-        "the backup was not finished: make it again, or restore another one. To restore its \
-         partial contents, add the line `unchecked` to the object `databases` in `_backup` of \
-         database `_admin`"
-    )]
-    UnfinishedBackup,
     /// A backup does not have a database that is to be restored from it.
     #[error("the backup has no database `{database}`: it has {}", stored.join(", "))]
     NotInBackup {

@@ -32,14 +32,12 @@ fn to_core(error: &Error) -> core::Error {
         Error::ReusedWriteToken { .. }
         | Error::ConditionFailed
         | Error::NoBackup
-        | Error::IsIncrementalBackup
         | Error::NotInBackup { .. }
         | Error::StateNotInBackups { .. }
         | Error::NameNotFound { .. }
         | Error::InvalidAccountName { .. }
         | Error::NameTaken { .. } => return core::Error::InvalidRequest(message),
         Error::Damaged { .. }
-        | Error::UnfinishedBackup
         | Error::IncompleteBackup { .. }
         | Error::InvalidStorageId { .. }
         | Error::MissingDatabase { .. }

@@ -10,7 +10,7 @@ use bonsaidb_core::Result;
 use bonsaidb_core::connection::{AsyncLowLevelConnection, Bound, Range, Sort};
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::schema::SerializedCollection;
-use bonsaidb_local::END_USER_IDS;
+use bonsaidb_local::internal::END_USER_IDS;
 
 use super::EndUsers;
 use super::record::EndUser;

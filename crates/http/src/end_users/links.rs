@@ -12,7 +12,7 @@ use bonsaidb_core::Error;
 use bonsaidb_core::admin::User;
 use bonsaidb_core::connection::{ReadLevel, SensitiveString};
 use bonsaidb_core::schema::{NamedCollection, SerializedCollection, SerializedView};
-use bonsaidb_local::END_USER_IDS;
+use bonsaidb_local::internal::{Clients, END_USER_IDS, Hashers};
 use bonsaidb_server::internal::fingerprint;
 
 use super::account::Account;
@@ -158,7 +158,7 @@ impl EndUsers {
         let record = &mut account.record.contents;
         (record.claimed_email, record.verification) = (None, None);
         account.save(&self.admin).await?;
-        self.server.storage.forget_failed_logins(user.header.id);
+        Clients(&self.server.storage).forget_failed_logins(user.header.id);
         Ok(())
     }
 
@@ -240,7 +240,7 @@ impl EndUsers {
         let Some(hash) = account.password_hash().cloned() else {
             return Ok(false);
         };
-        self.on_hasher(self.server.storage.matches_hash(password, hash))
+        self.on_hasher(Hashers(&self.server.storage).matches_hash(password, hash))
             .await
     }
 

@@ -23,6 +23,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::{AsyncStorageConnection, HasSchema, ReadLevel, SensitiveString};
 use bonsaidb_local::AsyncDatabase;
+use bonsaidb_local::internal::{Credentials, Hashers};
 use bonsaidb_server::internal::ServerState;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::JoinHandle;
@@ -74,7 +75,7 @@ impl EndUsers {
                 "sign-up needs `with_end_users()` in the configuration of the server",
             ));
         }
-        policy::check_permissions(storage.as_blocking().authenticated_permissions(), database)?;
+        policy::check_permissions(Credentials(storage).authenticated_permissions(), database)?;
         let profiles = storage.database_by_name(database).await?;
         if let Some(name) = &settings.profile
             && !profiles
@@ -145,7 +146,7 @@ impl EndUsers {
     }
 
     async fn hash(&self, password: SensitiveString) -> Result<SensitiveString> {
-        self.on_hasher(self.server.storage.hash_password(password))
+        self.on_hasher(Hashers(&self.server.storage).hash_password(password))
             .await
     }
 

@@ -12,8 +12,9 @@ use bonsaidb_core::permissions::bonsai::{
 use bonsaidb_core::permissions::{Action, Permissions};
 use bonsaidb_core::schema::Collection;
 use bonsaidb_core::{Error, Result};
-use bonsaidb_local::Storage;
-use bonsaidb_local::{end_users_resource_name, list_end_users_action};
+use bonsaidb_local::internal::{
+    PASSWORD_BYTES_MAX, end_users_resource_name, list_end_users_action,
+};
 
 /// Names that suggest authority, or that the first administrator is likely to want.
 const RESERVED_NAMES: &str = "admin administrator anonymous help moderator operator postmaster \
@@ -62,11 +63,8 @@ pub fn is_reserved(name_skeleton: &str) -> bool {
 
 /// Checks the length, and refuses the first guesses of an attacker. There are no composition rules (NIST SP 800-63B).
 pub fn check_password(password: &str, username: &str, length_min: usize) -> Result<(), String> {
-    if password.len() > Storage::PASSWORD_BYTES_MAX {
-        return Err(format!(
-            "may have at most {} bytes",
-            Storage::PASSWORD_BYTES_MAX
-        ));
+    if password.len() > PASSWORD_BYTES_MAX {
+        return Err(format!("may have at most {PASSWORD_BYTES_MAX} bytes"));
     }
     if password.chars().count() < length_min {
         return Err(format!("must have at least {length_min} characters"));

@@ -4,7 +4,7 @@ use std::hash::Hash;
 use std::net::IpAddr;
 use std::time::Instant;
 
-use bonsaidb_local::Limiter;
+use bonsaidb_local::internal::{Clients, Limiter};
 
 use super::EndUsers;
 use crate::problem::{Problem, Result};
@@ -26,7 +26,7 @@ pub enum Counter {
 impl EndUsers {
     /// Counts an event of `subject`, or fails with 429 if it is beyond the `hourly` limit.
     pub(super) fn admit(&self, counter: Counter, subject: impl Hash, hourly: u32) -> Result<()> {
-        let limiter = self.server.storage.limiter();
+        let limiter = Clients(&self.server.storage).limiter();
         if limiter.admit((counter, subject), hourly, Instant::now()) {
             return Ok(());
         }
@@ -46,7 +46,7 @@ impl EndUsers {
 
     /// Takes back an event that was admitted.
     pub(super) fn refund(&self, counter: Counter, subject: impl Hash) {
-        let limiter = self.server.storage.limiter();
+        let limiter = Clients(&self.server.storage).limiter();
         limiter.refund((counter, subject), Instant::now());
     }
 }

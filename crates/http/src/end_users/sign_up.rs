@@ -28,7 +28,8 @@ use bonsaidb_core::schema::{
     Collection, Schematic, SerializedCollection, SerializedView, ViewName,
 };
 use bonsaidb_core::transaction::Transaction;
-use bonsaidb_local::{END_USER_IDS, StorageNonBlocking, staff_async};
+use bonsaidb_local::StorageNonBlocking;
+use bonsaidb_local::internal::{Credentials, END_USER_IDS, staff_async};
 use bonsaidb_server::internal::lock;
 use tokio::sync::oneshot;
 
@@ -245,7 +246,7 @@ impl EndUsers {
             })),
             permissions: Permissions::merged([
                 &own,
-                storage.as_blocking().authenticated_permissions(),
+                Credentials(storage).authenticated_permissions(),
             ]),
         })?;
         let database = as_user.database_by_name(&self.database).await?;

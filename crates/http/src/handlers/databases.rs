@@ -155,7 +155,7 @@ pub async fn describe(context: RequestContext<'_>, query: &mut Query) -> Result<
             .then(|| FileStatistics::read(&storage, &database_name, views))
             .transpose()
     };
-    let statistics = match local::run_blocking(read).await {
+    let statistics = match local::internal::run_blocking(read).await {
         Err(local::Error::Core(Error::PermissionDenied(_)) | local::Error::Elsewhere(_)) => None,
         statistics => statistics?,
     };

@@ -5,7 +5,8 @@ use std::time::{Duration, UNIX_EPOCH};
 use bonsaidb_core::admin::User;
 use bonsaidb_core::connection::{AsyncStorageConnection, HasSchema};
 use bonsaidb_core::schema::{NamedCollection, SerializedCollection, SerializedView};
-use bonsaidb_local::{AsyncDatabase, END_USER_IDS};
+use bonsaidb_local::AsyncDatabase;
+use bonsaidb_local::internal::END_USER_IDS;
 use serde_json::{Value, json};
 
 use super::status::rfc3339;

@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 use bonsaidb_core::Error;
-use bonsaidb_local::run_blocking;
+use bonsaidb_local::internal::run_blocking;
 use bonsaidb_transfer::export::Dump;
 use futures_util::stream::{self, BoxStream, TryStreamExt};
 

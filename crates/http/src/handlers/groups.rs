@@ -4,7 +4,7 @@ use bonsaidb_core::admin::{PermissionGroup, Role};
 use bonsaidb_core::connection::AsyncStorageConnection;
 use bonsaidb_core::permissions::Statement;
 use bonsaidb_core::schema::SerializedCollection;
-use bonsaidb_local::accounts::{named, roles};
+use bonsaidb_local::internal::accounts::{named, roles};
 use serde::Deserialize;
 use serde_json::json;
 

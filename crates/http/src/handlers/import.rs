@@ -2,7 +2,8 @@
 
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::AsyncConnection;
-use bonsaidb_local::{AsyncDatabase, Database, run_blocking};
+use bonsaidb_local::internal::run_blocking;
+use bonsaidb_local::{AsyncDatabase, Database};
 use bonsaidb_transfer::import::Existing;
 use bonsaidb_transfer::internal::remote::{self, LineOptions, MEDIA_TYPE, Refusal};
 use serde_json::json;

@@ -3,6 +3,7 @@
 
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::{HasSession, Identity, SensitiveString};
+use bonsaidb_local::internal::Hashers;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -42,7 +43,7 @@ pub async fn whoami(context: RequestContext<'_>, _: &mut Query) -> Result<Respon
     let may_sign_up = context.access.end_users.is_some() && whoami["id"].is_null();
     if may_sign_up || whoami["first"] == true {
         // A page asks this before it shows its form, so the calibration runs while the visitor types.
-        context.storage.as_blocking().prepare_passwords();
+        Hashers(context.storage).prepare();
     }
     Ok(Response::json(200, &whoami)?)
 }

@@ -2,7 +2,7 @@
 
 use bonsaidb_core::permissions::ActionName;
 use bonsaidb_core::permissions::bonsai::{parse_action_name, parse_resource_name};
-use bonsaidb_local::accounts::permissions;
+use bonsaidb_local::internal::accounts::permissions;
 use serde_json::json;
 
 use super::{Problem, Query, RequestContext, Response, Result, statement};

@@ -7,7 +7,7 @@ use bonsaidb_core::connection::{
     AsyncStorageConnection, HasSession, Identity, SensitiveString, Session,
 };
 use bonsaidb_core::internal::value::json::Json;
-use bonsaidb_local::END_USER_IDS;
+use bonsaidb_local::internal::END_USER_IDS;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::json;

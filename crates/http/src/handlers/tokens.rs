@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bonsaidb_core::connection::AsyncStorageConnection;
 use bonsaidb_local::Error::NameNotFound;
-use bonsaidb_local::accounts::tokens::{self, Owner};
+use bonsaidb_local::internal::accounts::tokens::{self, Owner};
 use serde::Deserialize;
 use serde_json::json;
 

@@ -2,8 +2,8 @@
 
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::{AsyncStorageConnection, SensitiveString};
-use bonsaidb_local::Storage;
-use bonsaidb_local::accounts::users::{self, Settings};
+use bonsaidb_local::internal::PASSWORD_BYTES_MAX;
+use bonsaidb_local::internal::accounts::users::{self, Settings};
 use serde::Deserialize;
 use serde_json::json;
 
@@ -57,7 +57,7 @@ impl UserJson {
 
 /// Rejects an overlong new password with 422.
 pub fn check_length(password: &SensitiveString) -> Result<()> {
-    let max = Storage::PASSWORD_BYTES_MAX;
+    let max = PASSWORD_BYTES_MAX;
     if password.len() > max {
         return Err(Error::invalid_json(format!("a password may have at most {max} bytes")).into());
     }

@@ -6,6 +6,7 @@ use std::path::Path;
 
 use bonsaidb_local::Storage;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
+use bonsaidb_local::internal::record_backup;
 use bonsaidb_server::internal::Protocol;
 
 use super::*;
@@ -117,7 +118,7 @@ fn check_histogram(metric: &Parsed) {
 fn printed() -> BTreeMap<String, Parsed> {
     let folder = tempfile::tempdir().unwrap();
     let storage = Storage::open(StorageConfiguration::new(folder.path())).unwrap();
-    storage.record_backup(SystemTime::now());
+    record_backup(&storage, SystemTime::now());
     let metrics = Metrics::default();
     metrics.begin(Protocol::Http, "GET /db").end(Outcome::Ok);
     metrics.begin(Protocol::Quic, "\"\\\n").end(Outcome::Failed);

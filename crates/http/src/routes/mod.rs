@@ -357,14 +357,8 @@ GET "/status" MONITOR "Get the server's status: databases, disk and slow request
 GET "/problems" MAINTAIN "Verify all databases, and list the damage" => maintenance::verify {
         response: r#"[{"database": "notes", "collection": {"..": "notes"}, "view": {"..": null}, "detail": "document 42 is damaged"}]"#
     };
-POST "/backup" LIST_DATABASES "Copy all databases to a folder of the server's machine" => maintenance::back_up {
-        body: r#"{"path": "/backups/notes"}"#
-    };
-POST "/backups" LIST_DATABASES "Add, list, verify or restore incremental backups, or abandon a restore" => maintenance::backups {
-        body: BACKUPS_COMMAND, response: BACKUPS_REPORT, errors: &[404, 409]
-    };
-POST "/restore" CREATE_DATABASE "Restore the databases of a backup" => maintenance::restore {
-        body: r#"{"path": "/backups/notes"}"#, errors: &[404, 409]
+POST "/backup" LIST_DATABASES "Make, list, verify or restore backups, or abandon a restore" => maintenance::backup {
+        body: BACKUP_COMMAND, response: BACKUP_REPORT, errors: &[404, 409]
     };
 }
 

@@ -18,7 +18,7 @@ use bonsaidb_core::permissions::bonsai::{
     KeyValueAction, PubSubAction, ServerAction, TransactionAction, ViewAction,
     bonsaidb_resource_name, database_resource_name,
 };
-use bonsaidb_local::{end_users_resource_name, list_end_users_action};
+use bonsaidb_local::internal::{end_users_resource_name, list_end_users_action};
 
 /// The permission that a route needs.
 #[derive(Clone, Copy, Debug)]

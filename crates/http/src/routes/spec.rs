@@ -281,9 +281,9 @@ pub const TASK_REQUEST: &str = r#"{"|": [
     {"name": {"|": ["compact", "verify"]}, "database?": "notes"},
     {"name": {"|": ["backup"]}, "path?": "/backups/notes"}
 ]}"#;
-/// A command for incremental backups.
-pub const BACKUPS_COMMAND: &str = r#"{"|": [
-    {"command": {"|": ["list", "verify"]}, "folder": "/backups/notes"},
+/// A subcommand of `backup`.
+pub const BACKUP_COMMAND: &str = r#"{"|": [
+    {"command": {"|": ["list", "verify", "path"]}, "folder": "/backups/notes"},
     {"command": {"|": ["add"]}, "folder": "/backups/notes", "keep?": 14, "this_node?": false},
     {"command": {"|": ["abandon"]}},
     {
@@ -292,7 +292,7 @@ pub const BACKUPS_COMMAND: &str = r#"{"|": [
     }
 ]}"#;
 /// Its result.
-pub const BACKUPS_REPORT: &str = r#"{
+pub const BACKUP_REPORT: &str = r#"{
     "backups": [{"number": 7, "age_seconds": 60, "databases": ["notes"], "missing": ["orders"]}],
     "unreadable": ["backup 6: it is damaged"], "notes": ["notes: restored"]
 }"#;

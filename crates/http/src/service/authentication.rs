@@ -6,7 +6,8 @@ use async_trait::async_trait;
 use bonsaidb_core::Error;
 use bonsaidb_core::admin::User;
 use bonsaidb_core::connection::{Authentication, HasSession, Identity, SensitiveString};
-use bonsaidb_local::{AsyncStorage, END_USER_IDS, Limiter};
+use bonsaidb_local::AsyncStorage;
+use bonsaidb_local::internal::{Clients, Credentials, END_USER_IDS, Hashers, Limiter};
 use bonsaidb_server::internal::{BearerSession, ServerState};
 use hyper::header::{self, HeaderMap};
 
@@ -60,7 +61,7 @@ impl<'a> Authenticator<'a> {
                 .find_cached_bearer(&caller.last_bearer, anonymous, token.trim())
                 .await?;
             if found.is_none() {
-                anonymous.as_blocking().count_refused_login();
+                Credentials(anonymous).count_refused_login();
             }
             Some(found.ok_or_else(|| refused("the token is wrong, was deleted, or has expired"))?)
         } else if let Some(ticket) = ticket {
@@ -122,7 +123,7 @@ impl<'a> Authenticator<'a> {
             });
         }
         let password = Authentication::password(username, password)?;
-        let login = anonymous.authenticate_client(self.address, password);
+        let login = Clients(anonymous).authenticate(self.address, password);
         login.await.map_err(|error| match error {
             Error::InvalidCredentials => {
                 tracing::warn!(address = ?self.address, "a login has failed");
@@ -217,8 +218,7 @@ impl Logins for Authenticator<'_> {
             end_users.check_password("new", &new, username)?;
         }
         let login = self.check_password(username, current).await?;
-        self.server
-            .storage
+        Hashers(&self.server.storage)
             .replace_password(&login, *id, new)
             .await?;
         self.create_session(username, login).await

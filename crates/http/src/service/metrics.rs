@@ -4,7 +4,8 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::SystemTime;
 
-use bonsaidb_local::{AsyncStorage, Limiter};
+use bonsaidb_local::AsyncStorage;
+use bonsaidb_local::internal::Limiter;
 use bonsaidb_server::internal::{Meter, Outcome, Principal, Protocol, SlowRequest};
 use hyper::header::{self, HeaderMap, HeaderValue};
 use hyper::{Request, Response};

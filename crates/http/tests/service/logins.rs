@@ -1,6 +1,7 @@
 //! Tests of HTTP login protection: transport security and rate limits.
 
 use super::*;
+use bonsaidb_local::internal::Hashers;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn credentials_need_a_private_connection() {
@@ -180,7 +181,7 @@ async fn hashing_is_calibrated_when_the_setup_page_opens() {
         if is_opened {
             request_to(&http, &Method::GET, "/api/login").send().await;
         }
-        let is_first_call = fixture.server.as_blocking().prepare_passwords();
+        let is_first_call = Hashers(&fixture.server).prepare();
         assert_eq!(is_first_call, !is_opened);
     }
 }

@@ -1,6 +1,7 @@
 //! Tests of the lifetime of HTTP sessions, tokens and single-use tickets.
 
 use super::*;
+use bonsaidb_local::internal::{Credentials, Hashers};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_session_ends_on_token_deletion_password_change_and_logout() {
@@ -347,11 +348,11 @@ async fn a_password_change_in_flight_does_not_undo_a_reset() {
         .set_user_password("ada", "reset".into())
         .await
         .unwrap();
-    storage
+    Hashers(storage)
         .replace_password(&thief, 1, "stolen".into())
         .await
         .unwrap_err();
-    assert!(thief.as_blocking().is_revoked());
+    assert!(Credentials(&thief).is_revoked());
     assert!(log_in("reset").await.is_ok());
 }
 

@@ -1,8 +1,6 @@
 //! `AsyncStorage` and `AsyncDatabase`: the async (Tokio) API of the embedded database, for a data directory and for one
 //! database in it.
 
-#[cfg(feature = "password-hashing")]
-mod passwords;
 mod traits;
 
 use std::path::Path;
@@ -18,7 +16,7 @@ use tokio::runtime::Handle;
 
 #[cfg(feature = "password-hashing")]
 use crate::auth::login::password::create_first_administrator_async;
-#[cfg(feature = "backup")]
+#[cfg(feature = "maintenance")]
 use crate::backup::{AnyBackupLocation, RestoreOptions};
 use crate::config::StorageConfiguration;
 use crate::host::Host;
@@ -121,13 +119,12 @@ impl AsyncStorage {
         create_first_administrator_async(&accounts, &self.wrap(admin), username, password).await
     }
 
-    /// Returns a database by its name alone, for servers: they know schemas by name and not by type.
+    /// Returns a database by its name alone, whatever its schema.
     ///
     /// # Errors
     ///
     /// [`core::Error::DatabaseNotFound`](bonsaidb_core::Error), and
     /// [`core::Error::SchemaNotRegistered`](bonsaidb_core::Error).
-    #[doc(hidden)]
     pub async fn database_by_name(&self, name: &str) -> core::Result<AsyncDatabase> {
         crate::shards::unsupported::check_not_shard(name)?;
         if let Some(database) = self.storage.try_database(name) {
@@ -141,44 +138,6 @@ impl AsyncStorage {
                 .unless_restoring(&name, &|| storage.open_with_shards(&name))
         });
         Ok(self.wrap(database.await?))
-    }
-
-    /// Waits until this node has the current users and tokens of its cluster, if there is one.
-    ///
-    /// # Errors
-    ///
-    /// It is [unavailable](core::Error::is_unavailable) if a node in quorum mode reaches no leader.
-    #[doc(hidden)] // for servers
-    pub async fn await_accounts(&self) -> core::Result<()> {
-        self.storage.await_lease_async(None).await
-    }
-
-    /// Returns the blocking handle of a database, if it is open already.
-    #[doc(hidden)] // for servers
-    pub fn database_if_open(&self, name: &str) -> Option<Database> {
-        crate::shards::unsupported::check_not_shard(name).ok()?;
-        self.storage.try_database(name)
-    }
-
-    /// Resumes a session from its proof.
-    ///
-    /// # Errors
-    ///
-    /// Those of assuming the identity, and `InvalidCredentials` if the proof is revoked.
-    #[doc(hidden)] // for servers
-    pub async fn resume_session(
-        &self,
-        identity: core::connection::IdentityReference<'static>,
-        proof: crate::Proof,
-    ) -> core::Result<Self> {
-        self.storage.try_lease_async().await?;
-        let session = self.block(move |storage| {
-            if !proof.is_valid(&storage.internal_admin())? {
-                return Err(core::Error::InvalidCredentials);
-            }
-            storage.accounts().assume(&identity, proof)
-        });
-        Ok(self.for_session(session.await?))
     }
 
     pub(crate) fn for_session(&self, session: crate::auth::SessionHandle) -> Self {
@@ -217,12 +176,12 @@ impl AsyncStorage {
         self.block(Storage::statistics).await
     }
 
-    /// Makes a full backup of all databases. See [`Storage::backup`].
+    /// Makes a backup of all databases. See [`Storage::backup`].
     ///
     /// # Errors
     ///
     /// Those of [`Storage::backup`].
-    #[cfg(feature = "backup")]
+    #[cfg(feature = "maintenance")]
     pub async fn backup<L: AnyBackupLocation + 'static>(&self, location: L) -> Result<()> {
         self.block(move |storage| storage.backup(&location)).await
     }
@@ -232,7 +191,7 @@ impl AsyncStorage {
     /// # Errors
     ///
     /// Those of [`Storage::restore`].
-    #[cfg(feature = "backup")]
+    #[cfg(feature = "maintenance")]
     pub async fn restore<L: AnyBackupLocation + 'static>(&self, location: L) -> Result<()> {
         self.restore_with(location, RestoreOptions::default()).await
     }
@@ -242,7 +201,7 @@ impl AsyncStorage {
     /// # Errors
     ///
     /// Those of [`Storage::restore_with`].
-    #[cfg(feature = "backup")]
+    #[cfg(feature = "maintenance")]
     pub async fn restore_with<L: AnyBackupLocation + 'static>(
         &self,
         location: L,

@@ -5,78 +5,29 @@
 //! replace or prune the good backups of the real one. The file belongs to the folder and not to a database, so that it is copied and
 //! rolled back with the data, and is not replicated.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::hash::{BuildHasher, RandomState};
+use std::collections::BTreeMap;
 
 use bonsaidb_core as core;
 use serde::{Deserialize, Serialize};
 
-use crate::backup::database_list::Manifest;
 use crate::database_name::LINEAGE_FILE as FILE;
 use crate::sync::lock;
 use crate::{Error, Result, Storage};
-
-/// The number of full-backup ids that are retained.
-const FULL_BACKUP_IDS_MAX: usize = 1024;
 
 /// The contents of the file, as JSON.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Lineage {
-    /// By incremental backup repository id: the numbers and manifest ids of the last backups that this storage descends
+    /// By repository id: the numbers and manifest ids of the last backups that this storage descends
     /// from.
     #[serde(rename = "series")]
     pub repositories: BTreeMap<String, BTreeMap<u32, String>>,
-    /// The epochs of the storages whose full backups were restored into this one.
-    ancestors: BTreeSet<u64>,
-    /// The ids of the last full backups that were made or restored, oldest first.
-    #[serde(rename = "plain")]
-    full_backups: VecDeque<u64>,
-    /// Whether a backup of BonsaiDb 0.5 was restored. Those have neither an id nor an epoch.
+    /// Whether a backup of BonsaiDb 0.5 was restored. Those have no id.
     #[serde(rename = "has_published")]
-    has_v05: bool,
+    pub has_v05: bool,
 }
 
 impl Lineage {
-    /// Fails unless the storage made this full backup, or was restored from it.
-    pub(super) fn check_descendant(storage: &Storage, backup: &Manifest) -> Result<()> {
-        let lineage = Self::read(storage)?;
-        let descends = match (backup.id, backup.epoch) {
-            (Some(id), _) => lineage.full_backups.contains(&id),
-            (None, Some(epoch)) => {
-                epoch == self::epoch(storage) || lineage.ancestors.contains(&epoch)
-            }
-            (None, None) => !backup.is_v05 || lineage.has_v05,
-        };
-        descends
-            .then_some(())
-            .ok_or_else(|| foreign_backup(storage))
-    }
-
-    /// Records the id of the next full backup. Returns `None` if the folder cannot be written.
-    pub(super) fn new_id(storage: &Storage) -> Option<u64> {
-        let id = RandomState::new().hash_one(self::epoch(storage));
-        Self::update(storage, |lineage| lineage.push(id))
-            .ok()
-            .map(|()| id)
-    }
-
-    /// Records that a full backup was restored.
-    pub(super) fn add_restored(&mut self, backup: &Manifest) {
-        self.ancestors.extend(backup.epoch);
-        self.has_v05 |= backup.is_v05;
-        if let Some(id) = backup.id {
-            self.push(id);
-        }
-    }
-
-    fn push(&mut self, id: u64) {
-        if self.full_backups.len() >= FULL_BACKUP_IDS_MAX {
-            self.full_backups.pop_front();
-        }
-        self.full_backups.push_back(id);
-    }
-
     /// Reads the file. A missing or damaged file is an empty lineage.
     pub fn read(storage: &Storage) -> Result<Self> {
         let folder = storage.store().folder();
@@ -101,6 +52,17 @@ impl Lineage {
         folder
             .replace_file(FILE, &json)
             .map_err(|error| Error::io_at(&folder.locate(FILE), &error))
+    }
+
+    /// Logs a failure to record a restore, which has already taken effect.
+    pub fn warn_if_unrecorded(recorded: Result<()>) {
+        if let Err(error) = recorded {
+            tracing::warn!(
+                %error,
+                "the backup is restored, but the lineage was not recorded: choose another \
+                 location for new backups"
+            );
+        }
     }
 }
 

@@ -1,109 +1,59 @@
-//! Online full backups and restores, and the parts that incremental backups share with them.
+//! Online backups and restores.
 //!
-//! [`Storage::backup`] stores one object per document and key-value entry in a [`BackupLocation`], in the layout of
-//! BonsaiDb 0.5, plus a list of the databases.
+//! A [`source`] reads snapshots, a [`repository`] stores them in a [`location`], and [`restore`] writes them into
+//! databases. The repository is the only format that is written. [`compat_v05`] reads that of BonsaiDb 0.5.
 
 mod compat_v05;
-mod database_list;
-mod dyn_location;
-mod file_name;
-mod file_tree;
-mod folder;
-mod full_backup;
-mod full_restore;
-mod inventory;
-#[doc(hidden)]
-pub mod lineage;
-#[doc(hidden)]
-pub mod local_snapshot;
+mod lineage;
 pub mod location;
-#[doc(hidden)]
-pub mod omissions;
-mod parallel_load;
-pub mod restore;
-mod restore_abandon;
-#[cfg(feature = "replication")]
-mod restore_fence;
-mod restore_journal;
-mod restore_options;
-mod restore_plan;
-#[doc(hidden)]
-pub mod restore_writer;
-#[doc(hidden)]
-pub mod selection;
-#[doc(hidden)]
+mod omissions;
+mod repository;
+mod restore;
 pub mod source;
-mod state;
-mod unknown_collections;
 
-use std::time::SystemTime;
-
-pub use dyn_location::DynLocation;
-pub use file_tree::FileTree;
-pub use folder::FolderLocation;
-pub use location::{AnyBackupLocation, BackupLocation};
-pub use restore_options::RestoreOptions;
-
-use crate::backup_locks::LocationGuard;
+use self::location::ObjectStore;
+pub use self::location::{AnyBackupLocation, BackupLocation};
+use self::repository::Repository;
+pub use self::repository::{
+    BackupInfo, IncrementalBackups, UnreadableBackup, encrypts_backups, record_backup,
+};
+pub use self::restore::RestoreOptions;
 use crate::config::{BackupProgress, ProgressReporter};
 use crate::{Result, Storage};
 
 impl Storage {
-    /// Blocks until no other backup uses the location.
-    #[doc(hidden)]
-    pub fn lock_backup_location(&self, identity: String) -> Result<LocationGuard<'_>> {
-        // The backup would mix with the databases.
-        if std::path::Path::new(&identity)
-            == bonsaidb_store::platform::resolve(&self.registry().path)
-        {
-            let text = format!("{identity} is the folder of this storage: name another one");
-            return Err(bonsaidb_core::Error::invalid_request(text).into());
-        }
-        Ok(self.state.backup_locks.take(identity))
-    }
-
-    /// Returns a reporter for the progress listener.
-    #[doc(hidden)]
-    pub fn backup_reporter(&self) -> ProgressReporter<BackupProgress> {
-        self.state.configuration.backups.reporter()
-    }
-
     /// Copies all databases, users, groups and roles included, to `location`, such as the path of a folder.
     ///
     /// **The backup is not encrypted**, even if the storage is, and it contains the password hashes. Protect the
-    /// location, or encrypt the objects in your own [`BackupLocation`].
+    /// location, or use [`IncrementalBackups`], which encrypts, and keeps any number of backups in the same format.
     ///
     /// Each database is copied from one snapshot, while reads and writes continue. Up to 64 snapshots are taken at
     /// nearly the same time. Databases that are deleted meanwhile are skipped. Collections that the schema lacks
-    /// are included. Each document becomes one object, which is a file in a folder. File names are escaped, so the folder
-    /// can be copied to any system. All files are durable before the backup counts as finished.
+    /// are included. On a running cluster node, it copies the whole cluster. Each snapshot has all writes that were
+    /// acknowledged before the call. Progress goes to the [listener](crate::config::Builder::on_backup_progress).
     ///
-    /// On a running cluster node, it copies the whole cluster. Each snapshot has all writes that were acknowledged before
-    /// the call. If a database has no quorum, the backup fails as [unavailable](bonsaidb_core::Error::is_unavailable).
+    /// When the backup is durable, the one that this method made before is removed. So an interruption leaves a good
+    /// backup. Every call reads all data, and stores the parts that the location lacks or has damaged. In a location
+    /// that cannot [remove](BackupLocation::retain) objects, it reads and stores only the changes.
     ///
-    /// The backup replaces an earlier one in the location, if this storage made that one or was restored from it. One
-    /// of the two is always restorable: the new one is staged first, which doubles the time and space. Progress goes to
-    /// the [listener](crate::config::Builder::on_backup_progress).
+    /// It never removes a backup of [`IncrementalBackups::add`] or of BonsaiDb 0.5, and leaves the
+    /// [history](crate::config::StorageConfiguration::keep_history) to the former.
     ///
     /// # Errors
     ///
-    /// - [`Error::Backup`](crate::Error::Backup) if the location fails or is full. A first backup then stays
-    ///   [unfinished](crate::Error::UnfinishedBackup).
-    /// - [`core::Error::InvalidRequest`](bonsaidb_core::Error) if the location has a backup of another storage.
-    /// - [`Error::IncompleteBackup`](crate::Error::IncompleteBackup) if documents, entries or databases are damaged. All others are stored, and the
-    ///   earlier backup's copies of the damaged ones remain.
+    /// - [`Error::Backup`](crate::Error::Backup) if the location fails or is full. The earlier backup stays.
+    /// - [`core::Error::InvalidRequest`](bonsaidb_core::Error) if the location has a backup that this storage neither
+    ///   made nor was restored from.
+    /// - [`Error::IncompleteBackup`](crate::Error::IncompleteBackup) if documents, entries or databases are damaged, or
+    ///   have no quorum. The backup is made with their earlier copies, and the last complete backup stays too.
     /// - [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the handle may list everything, and
     ///   [`core::Error::SchemaNotRegistered`](bonsaidb_core::Error). Nothing is stored then.
     pub fn backup<L: AnyBackupLocation + ?Sized>(&self, location: &L) -> Result<()> {
-        let objects = location.erased();
-        let _guard = self.lock_backup_location(objects.identity())?;
-        let begun = SystemTime::now();
-        full_backup::write(self, &*objects)?;
-        self.record_backup(begun);
-        Ok(())
+        Repository::new(self, &*location.erased()).replace()
     }
 
-    /// Restores all databases of a backup, including users, groups and roles. It also reads backups of BonsaiDb 0.5.
+    /// Restores all databases of the last backup in a location, including users, groups and roles. If the location has
+    /// none of this version, it reads that of BonsaiDb 0.5.
     ///
     /// Schemas must be registered. A missing database is created, and becomes visible when it is complete. An existing
     /// one is restored in one transaction, which fails if a document id is taken, and overwrites key-value entries.
@@ -122,10 +72,13 @@ impl Storage {
     ///
     /// # Errors
     ///
-    /// [`Error::NoBackup`](crate::Error::NoBackup), [`Error::UnfinishedBackup`](crate::Error::UnfinishedBackup), [`core::Error::SchemaNotRegistered`](bonsaidb_core::Error) and [`core::Error::SchemaMismatch`](bonsaidb_core::Error), before anything is restored.
+    /// [`Error::NoBackup`](crate::Error::NoBackup), [`core::Error::SchemaNotRegistered`](bonsaidb_core::Error) and
+    /// [`core::Error::SchemaMismatch`](bonsaidb_core::Error), before anything is restored.
     /// [`core::Error::DocumentConflict`](bonsaidb_core::Error) if a database already has a document of the backup, and
-    /// [`Error::Backup`](crate::Error::Backup) if the location fails, or an object is missing or has changed: that database is unchanged, and those before it, by schema and name,
-    /// are restored.
+    /// [`Error::Backup`](crate::Error::Backup) if the location fails, or an object is missing or has changed: that database
+    /// is unchanged, and those before it are restored. [`Error::ChangedPrimaryKey`](crate::Error::ChangedPrimaryKey) likewise.
+    /// [`Error::IncompleteBackup`](crate::Error::IncompleteBackup) if the backup [lacks](BackupInfo::missing) a database or its last
+    /// writes: all that it has is restored.
     /// [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the handle may create and insert everything.
     pub fn restore<L: AnyBackupLocation + ?Sized>(&self, location: &L) -> Result<()> {
         self.restore_with(location, &RestoreOptions::default())
@@ -141,6 +94,19 @@ impl Storage {
         location: &L,
         options: &RestoreOptions,
     ) -> Result<()> {
-        full_restore::restore(self, &*location.erased(), options)
+        self.restore_last(&*location.erased(), options)
+    }
+
+    fn restore_last(&self, objects: &dyn ObjectStore, options: &RestoreOptions) -> Result<()> {
+        let repository = Repository::new(self, objects);
+        match repository.last(options)? {
+            Some(number) => repository.restore(number, options),
+            None => compat_v05::restore(self, objects, options),
+        }
+    }
+
+    /// Returns a reporter for the progress listener.
+    fn backup_reporter(&self) -> ProgressReporter<BackupProgress> {
+        self.state.configuration.backups.reporter()
     }
 }

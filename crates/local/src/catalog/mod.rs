@@ -8,7 +8,7 @@ mod lifecycle;
 pub mod rebuild;
 pub mod replacement;
 pub mod replicated;
-#[cfg(feature = "backup")]
+#[cfg(feature = "maintenance")]
 mod staging;
 mod unfinished;
 
@@ -23,7 +23,7 @@ use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_store as store;
 pub use lifecycle::Creation;
 pub use replicated::CatalogEntry;
-#[cfg(feature = "backup")]
+#[cfg(feature = "maintenance")]
 pub use staging::StagedDatabase;
 
 use crate::database_name::ELSEWHERE_FILE;

@@ -1,14 +1,14 @@
-//! The command-line argument that names a backup location, and the full backup and restore that use it.
+//! The command-line argument that names a backup location, and the backup and restore that use it.
 
 use std::path::PathBuf;
 
 use clap::Subcommand;
 
 use crate::AsyncStorage;
-use crate::DynLocation;
+use crate::backup::location::DynLocation;
 use crate::{Result, Storage};
 
-/// The location of a full backup.
+/// The location of a backup.
 #[derive(Subcommand, Debug)]
 pub enum Location {
     /// In a folder or a bucket

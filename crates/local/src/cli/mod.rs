@@ -1,4 +1,4 @@
-//! Storage subcommands for [`clap`]: full backups, accounts and schemas. `bonsaidb::cli` includes them.
+//! Storage subcommands for [`clap`]: backups, accounts and schemas. `bonsaidb::cli` includes them.
 //!
 //! ```no_run
 //! use bonsaidb_core::schema::Collection;
@@ -28,15 +28,13 @@ mod location;
 #[cfg(feature = "password-hashing")]
 mod password;
 pub mod schema;
-mod time;
+pub(crate) mod time;
 
 use clap::Subcommand;
 
 pub use self::location::Location;
 #[cfg(feature = "password-hashing")]
 pub use self::password::{ReadPasswordError, read_password_from_stdin};
-#[doc(hidden)] // for the commands of servers
-pub use self::time::parse_time;
 use crate::AsyncStorage;
 use crate::config::StorageConfiguration;
 use crate::{Result, Storage};
@@ -44,10 +42,10 @@ use crate::{Result, Storage};
 /// Commands for a storage.
 #[derive(Subcommand, Debug)]
 pub enum StorageCommand {
-    /// Make a full backup. On a running node, it has the whole cluster
+    /// Make an unencrypted backup that replaces the last such one. On a running node, it has the whole cluster
     #[command(subcommand)]
     Backup(Location),
-    /// Restore a full backup
+    /// Restore the last backup
     #[command(subcommand)]
     Restore(Location),
     /// Manage accounts and permissions

@@ -133,7 +133,7 @@ pub struct StorageConfiguration {
     /// The size limit of the transaction log including [recent](Self::transactions_recent) records, in bytes. Default:
     /// 1 GiB.
     pub transactions_recent_bytes: u64,
-    /// Retains the before-images of transactions until an incremental backup holds them, for point-in-time restore.
+    /// Retains the before-images of transactions until `IncrementalBackups::add` has copied them, for point-in-time restore.
     /// Default: off.
     ///
     /// Before-images take disk space until the next backup, and memory in each transaction, so back up regularly

@@ -35,8 +35,7 @@ impl Storage {
     }
 
     /// Fails unless the session may decrypt a collection in a snapshot. Without its type, its description decides.
-    #[doc(hidden)] // for maintenance
-    pub fn check_stored_key(
+    pub(crate) fn check_stored_key(
         &self,
         database: &str,
         snapshot: &Snapshot,
@@ -59,7 +58,7 @@ impl Storage {
 
     /// Checks `action` for the collections of a backup or a restore. A backup does not record their keys, so
     /// one that the schema lacks has the master key if the database is encrypted.
-    #[cfg(feature = "backup")]
+    #[cfg(feature = "maintenance")]
     pub(crate) fn check_backup_keys<'a>(
         &self,
         database: &str,

@@ -215,7 +215,7 @@ impl Registry {
     }
 
     /// Opens a database for a restore to fill. Its next opening gets the subscribers and the events of the store.
-    #[cfg(feature = "backup")]
+    #[cfg(feature = "maintenance")]
     pub fn open_staged(&self, name: &str, schematic: &Arc<Schematic>) -> Result<Arc<OpenDatabase>> {
         let engine = self.open_engine(None, name, schematic)?;
         engine.key_value.start()?;

@@ -4,7 +4,6 @@
 //! Each shard is an ordinary database. The catalog has a database and all of its shards, or none of them. Their [names](name) are all
 //! that is stored about shards. `tools/chaos/tests/models/shards` has the models.
 
-#[doc(hidden)]
 pub mod name;
 
 pub(crate) mod unsupported;

@@ -68,6 +68,11 @@ pub fn base_name(name: &str) -> &str {
     split(name).map_or(name, |(database, _)| database)
 }
 
+/// Whether a catalog name is this database, or one of its shards.
+pub fn is_part_of(catalog_name: &str, database: &str) -> bool {
+    catalog_name == database || base_name(catalog_name) == database
+}
+
 /// Converts a name in backups to the name in the catalog.
 pub fn catalog_name(name: &str) -> &str {
     if shard(name).is_some() {

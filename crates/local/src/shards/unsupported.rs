@@ -55,8 +55,7 @@ pub(crate) fn count_mismatch(database: &str, stored: u16, wanted: u16) -> Error 
     ))
 }
 
-#[doc(hidden)]
-pub fn no_history(database: &str) -> Error {
+pub(crate) fn no_history(database: &str) -> Error {
     Error::unsupported(format!(
         "database `{database}` has no state after one transaction, because each shard numbers its \
          own: restore a whole backup"
@@ -66,7 +65,7 @@ pub fn no_history(database: &str) -> Error {
 pub(crate) fn incomplete_backup(database: &str, missing: &str) -> Error {
     Error::unsupported(format!(
         "the backup lacks part `{missing}` of database `{database}`: restore it together with \
-         those of other nodes (`backups restore --with`), or name what to restore \
+         those of other nodes (`backup restore --with`), or name what to restore \
          (`RestoreOptions::only`)"
     ))
 }

@@ -1,10 +1,14 @@
 //! The opening of database handles, and the wait for the cluster's catalog that precedes it.
 
+use std::collections::BTreeSet;
+
 use bonsaidb_core::Result;
-use bonsaidb_core::connection::ReadLevel;
+use bonsaidb_core::connection::{ReadLevel, StorageConnection};
 use bonsaidb_core::schema::SchemaName;
 use bonsaidb_macros::twin;
 
+use crate::catalog::CatalogEntry;
+use crate::host::Host;
 use crate::shards::unsupported;
 use crate::{Database, Storage};
 
@@ -60,24 +64,37 @@ impl Storage {
     }
 
     /// Opens a database by this node's catalog, without waiting for the lease.
-    #[doc(hidden)] // for cluster nodes
-    pub fn open_local(&self, name: &str) -> Result<Database, crate::Error> {
+    pub(crate) fn open_local(&self, name: &str) -> Result<Database, crate::Error> {
         Ok(Database::new(
             self.catalog().open(name, None)?,
             self.clone(),
         ))
     }
+}
 
-    /// Opens up to `open_databases_max` databases, so that their indexes are built before the first request.
-    #[doc(hidden)] // for servers
-    pub fn open_databases(&self, is_stopping: impl Fn() -> bool) {
-        let count_max = self.state.configuration.open_databases_max;
-        for entry in self.catalog().entries().iter().flatten().take(count_max) {
-            // The first request reports a failure.
-            drop(self.open_by_name(&entry.name));
-            if is_stopping() {
-                return;
-            }
-        }
+impl Storage {
+    /// Returns the catalog entries of this node's replica, in the order of their ids.
+    pub(crate) fn catalog_entries(&self) -> Result<Vec<(u64, CatalogEntry)>, crate::Error> {
+        CatalogEntry::all(&self.internal_admin())
+    }
+
+    /// The databases without a replica on this node. Its verifications skip them, and so do its backups while it is stopped.
+    ///
+    /// # Errors
+    ///
+    /// Those of listing databases.
+    pub fn databases_elsewhere(&self) -> Result<BTreeSet<String>, crate::Error> {
+        self.list_databases()?; // Checks the permission.
+        let entries = self.catalog_entries()?.into_iter();
+        let is_elsewhere = |name: &String| {
+            matches!(
+                self.catalog().check_local(name),
+                Err(crate::Error::Elsewhere(_))
+            )
+        };
+        Ok(entries
+            .map(|(_, entry)| entry.name)
+            .filter(is_elsewhere)
+            .collect())
     }
 }

@@ -63,7 +63,7 @@ use crate::{Database, Result, StorageId};
 #[must_use]
 pub struct Storage {
     pub(crate) state: Opaque<Arc<StorageState>>,
-    session: Option<Opaque<SessionHandle>>,
+    pub(crate) session: Option<Opaque<SessionHandle>>,
     /// The actor of one request by an operator, on a shard, or from another node.
     #[cfg(feature = "access")]
     pub(crate) actor: Option<Opaque<Arc<bonsaidb_engine::rules::Actor>>>,
@@ -72,7 +72,7 @@ pub struct Storage {
     pub(crate) fencing_token: Option<Arc<bonsaidb_engine::write::FencingToken>>,
     /// The address that failed logins are counted for.
     #[cfg(feature = "password-hashing")]
-    client_address: Option<std::net::IpAddr>,
+    pub(crate) client_address: Option<std::net::IpAddr>,
 }
 
 /// The methods of storage handles that never block.
@@ -128,22 +128,14 @@ impl Storage {
             // A cluster node cannot write yet, and does this later.
             #[cfg(feature = "encryption")]
             if !storage.registry().admin().store.is_replicated() {
-                storage.encrypt_databases();
+                catalog::encryption::encrypt_all(&storage.catalog());
             }
         }
         Ok(storage)
     }
 
-    /// Encrypts the plaintext databases that require encryption, and logs failures.
-    #[doc(hidden)] // for cluster nodes
-    #[cfg(feature = "encryption")]
-    pub fn encrypt_databases(&self) {
-        catalog::encryption::encrypt_all(&self.catalog());
-    }
-
     /// Returns the catalog, which ignores the session of this handle.
-    #[doc(hidden)]
-    pub fn catalog(&self) -> Catalog<'_, Self> {
+    pub(crate) fn catalog(&self) -> Catalog<'_, Self> {
         Catalog {
             registry: self.registry(),
             host: self,
@@ -151,8 +143,7 @@ impl Storage {
     }
 
     /// Returns the open databases and the schemas.
-    #[doc(hidden)]
-    pub fn registry(&self) -> &Registry {
+    pub(crate) fn registry(&self) -> &Registry {
         &self.state.registry
     }
 
@@ -162,6 +153,11 @@ impl Storage {
             return None;
         }
         lock(&self.state.cluster).as_ref()?.upgrade()
+    }
+
+    /// Whether this is a running node of a cluster.
+    pub(crate) fn is_node(&self) -> bool {
+        self.cluster().is_some()
     }
 
     /// Waits for background work, makes everything durable, and closes the storage for all its handles.
@@ -224,8 +220,7 @@ impl Storage {
     }
 
     /// Returns the underlying store.
-    #[doc(hidden)]
-    pub fn store(&self) -> &Store {
+    pub(crate) fn store(&self) -> &Store {
         &self.registry().store
     }
 }

@@ -25,58 +25,9 @@ impl Storage {
     }
 
     /// Returns the credentials that this handle's session depends on.
-    #[doc(hidden)] // for servers, which resume sessions on other connections
-    #[must_use]
-    pub fn proof(&self) -> Proof {
+    pub(crate) fn proof(&self) -> Proof {
         let session = self.session.as_deref();
         session.map(SessionHandle::proof).unwrap_or_default()
-    }
-
-    /// Returns whether the session of this handle has lost its user, token, password, or the right by which it was assumed.
-    #[doc(hidden)] // likewise
-    #[must_use]
-    pub fn is_revoked(&self) -> bool {
-        self.session
-            .as_ref()
-            .is_some_and(|session| session.principal().is_revoked())
-    }
-
-    /// Like [`is_revoked`](Self::is_revoked), and also true after the session's own change of its password.
-    #[doc(hidden)] // for HTTP sessions
-    #[must_use]
-    pub fn has_stale_credentials(&self) -> bool {
-        self.session
-            .as_ref()
-            .is_some_and(|session| session.has_stale_credentials(&**self.state))
-    }
-
-    /// Returns the permissions of every authenticated session.
-    #[doc(hidden)] // for servers
-    #[must_use]
-    pub fn authenticated_permissions(&self) -> &Permissions {
-        &self.state.auth.sessions.baseline
-    }
-
-    /// The longest password, in bytes.
-    #[doc(hidden)] // for servers, which refuse longer ones before queueing
-    #[cfg(feature = "password-hashing")]
-    pub const PASSWORD_BYTES_MAX: usize = crate::passwords::PASSWORD_BYTES_MAX;
-
-    /// Returns the same handle for a client at `address`, by which failed logins are counted. Sessions that it begins keep the address.
-    #[cfg(all(feature = "async", feature = "password-hashing"))]
-    pub(crate) fn for_address(&self, address: Option<std::net::IpAddr>) -> Self {
-        Self {
-            client_address: address,
-            ..self.clone()
-        }
-    }
-
-    /// Calibrates password hashing in the background, which would otherwise delay the first password by seconds.
-    /// Only the first call does so, and returns true.
-    #[doc(hidden)] // for servers that expect a new password
-    #[cfg(feature = "password-hashing")]
-    pub fn prepare_passwords(&self) -> bool {
-        self.state.auth.passwords.prepare()
     }
 
     /// Creates the first user, with all permissions, and returns its id; or `None` if there are users already. End users do not count.
@@ -129,9 +80,8 @@ impl Storage {
     }
 
     /// Returns a handle for one request, to which the access rules of `actor` apply.
-    #[doc(hidden)] // for the cluster
     #[cfg(feature = "access")]
-    pub fn for_actor(&self, actor: bonsaidb_engine::rules::Actor) -> Self {
+    pub(crate) fn for_actor(&self, actor: bonsaidb_engine::rules::Actor) -> Self {
         Self {
             actor: Some(Opaque::new(Arc::new(actor))),
             ..self.clone()
@@ -139,12 +89,11 @@ impl Storage {
     }
 
     /// Fails if any schema has access rules, and the session may not bypass them in `database`. It guards maintenance that works below the rules.
-    #[doc(hidden)] // for maintenance
     #[cfg_attr(
         not(feature = "access"),
         allow(unused_variables, clippy::missing_const_for_fn)
     )]
-    pub fn check_operator(&self, database: &str) -> bonsaidb_core::Result<()> {
+    pub(crate) fn check_operator(&self, database: &str) -> bonsaidb_core::Result<()> {
         #[cfg(feature = "access")]
         if self
             .registry()

@@ -26,7 +26,7 @@ pub(crate) struct StorageState {
     /// `None` in memory, and in a read-only storage without keys.
     #[cfg(feature = "encryption")]
     pub vault: Option<crate::vault::Vault>,
-    #[cfg(feature = "backup")]
+    #[cfg(feature = "maintenance")]
     pub backup_locks: crate::backup_locks::LocationLocks,
     /// The time of the last complete backup in Unix seconds, or 0.
     pub last_backup_s: AtomicU64,
@@ -72,7 +72,7 @@ impl StorageState {
             configuration,
             #[cfg(feature = "encryption")]
             vault: locked.vault,
-            #[cfg(feature = "backup")]
+            #[cfg(feature = "maintenance")]
             backup_locks: crate::backup_locks::LocationLocks::default(),
             last_backup_s: AtomicU64::new(0),
             cluster: Mutex::default(),

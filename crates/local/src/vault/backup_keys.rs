@@ -13,21 +13,20 @@ const HPKE_INFO: &[u8] = b"BonsaiDb backup keys";
 
 type Plaintext = Zeroizing<Vec<u8>>;
 
-#[doc(hidden)]
 impl Vault {
-    pub fn id(&self) -> StorageId {
+    pub(crate) fn id(&self) -> StorageId {
         self.id
     }
 
     /// Whether backups need encryption. The admin database is always encrypted, so it counts only with an external key
     /// storage.
-    pub fn has_encrypted_data(&self) -> Result<bool, crate::Error> {
+    pub(crate) fn has_encrypted_data(&self) -> Result<bool, crate::Error> {
         let counts = |database: &str| self.has_external_key || database != ADMIN_DATABASE_NAME;
         Ok(find_encrypted(&*self.files, counts)?.is_some())
     }
 
     /// Wraps a key. Requires an external key storage, because a backup must outlive the storage's folder.
-    pub fn encrypt_backup_key(&self, key: &[u8]) -> Result<Vec<u8>, Error> {
+    pub(crate) fn encrypt_backup_key(&self, key: &[u8]) -> Result<Vec<u8>, Error> {
         if !self.has_external_key {
             return Err(Error::VaultKeyInDataFolder);
         }
@@ -43,7 +42,7 @@ impl Vault {
 
     /// Unwraps a backup key of the storage `id`, or returns `None` if no vault key fits. The flag is true for this
     /// storage's current key.
-    pub fn decrypt_backup_key(
+    pub(crate) fn decrypt_backup_key(
         &self,
         id: StorageId,
         encrypted: &[u8],

@@ -10,7 +10,7 @@
 //! - Metadata: database names, the sizes of files, the sizes and numbers of WAL records, and the times of changes.
 //! - Rollback of a whole file, or its replacement by an unencrypted database. Protect the folder from writes. A single
 //!   modified, moved or replayed page fails the checksum in its parent, and is reported as damaged.
-//! - Full backups by `Storage::backup`, which are not encrypted.
+//! - Backups by `Storage::backup`, which are not encrypted.
 //! - Remnants of deleted files, such as the plaintext of a database that was encrypted later.
 //!
 //! ```text
@@ -80,8 +80,7 @@ fn missing_master_keys(files: &dyn Folder, encrypted: &Path) -> Error {
 
 /// The keys of an open storage.
 #[derive(Debug)]
-#[doc(hidden)]
-pub struct Vault {
+pub(crate) struct Vault {
     /// The folder with the file `master-keys`.
     files: Arc<dyn Folder>,
     id: StorageId,
@@ -93,7 +92,6 @@ pub struct Vault {
     keys: MasterKeys,
 }
 
-#[doc(hidden)]
 impl Vault {
     /// Opens or creates the vault. Returns `None` for an in-memory storage, or a read-only one without a vault.
     pub fn open(

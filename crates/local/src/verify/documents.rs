@@ -136,7 +136,10 @@ impl Verifier<'_> {
 }
 
 /// Returns the id counter of a collection and a stored id that exceeds it, if there is one.
-#[doc(hidden)]
+///
+/// # Errors
+///
+/// Fails if the snapshot cannot be read.
 pub fn id_above_counter(
     snapshot: &Snapshot,
     name: &CollectionName,

@@ -1,4 +1,4 @@
-//! Tests that a full backup is a consistent snapshot under concurrent writes.
+//! Tests that a backup is a consistent snapshot under concurrent writes.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Tests of full backups and restores with I/O errors, crashes and corrupt data.
+//! Tests of backups and restores with I/O errors, crashes and corrupt data.
 
 use bonsaidb_testkit::disk::{Faults, FaultyFolder};
 
@@ -11,16 +11,13 @@ fn a_location_failure_is_reported_and_leaves_no_partial_restore() {
     let storage = open(&folder.path().join("one"));
     let db = storage.create_database::<Office>("work", false).unwrap();
     fill(&db);
-    let fail = |name: &str| match name {
-        "7$9" => Err(io::Error::other("no room")),
-        _ => Ok(()),
-    };
-    backup.set_hook(fail);
+    let object = object_with(&storage, "NOTE-8-BEGINS");
+    backup.set_hook(fail_at(&object));
     let check = |error: Error| {
         let text = error.to_string();
         assert!(matches!(error, Error::Backup(_)), "{text}");
         assert!(
-            text.contains("`7$9` in `private.notes` of database `work`: no room"),
+            text.contains(&format!("`{object}` in `series/objects`: no room")),
             "{text}"
         );
     };
@@ -29,7 +26,7 @@ fn a_location_failure_is_reported_and_leaves_no_partial_restore() {
     storage.backup(&backup).unwrap();
 
     let other = open(&folder.path().join("other"));
-    backup.set_hook(fail);
+    backup.set_hook(fail_at(&object));
     check(other.restore(&backup).unwrap_err());
     assert_eq!(other.list_databases().unwrap().len(), 1);
     other.create_database::<Office>("work", false).unwrap();
@@ -48,12 +45,13 @@ fn a_restore_is_atomic_even_across_a_crash() {
     let storage = open(&folder.path().join("one"));
     fill(&storage.create_database::<Office>("work", false).unwrap());
     storage.backup(&backup).unwrap();
+    let object = object_with(&storage, "NOTE-8-BEGINS");
 
     let (path, crashed) = (folder.path().join("other"), folder.path().join("crashed"));
     let other = open(&path);
     let (handle, crash) = (other.clone(), crashed.clone());
     backup.set_hook(move |name| {
-        if name == "7$9" {
+        if name == object {
             let error = handle.database::<Office>("work").unwrap_err();
             assert!(matches!(error, CoreError::DatabaseNotFound(_)), "{error}");
             let error = handle.create_database::<Office>("work", true).unwrap_err();
@@ -86,12 +84,13 @@ fn an_interrupted_backup_keeps_the_previous_one_or_is_rejected() {
     let db = storage.create_database::<Office>("work", false).unwrap();
     fill(&db);
     storage.backup(&backup).unwrap();
+    note("eleventh").push_into(&db).unwrap();
     // A folder in the place of a file fails as a full disk does.
-    let blocked = backup.join("private.office/work/private.notes/7$9");
-    std::fs::remove_file(&blocked).unwrap();
+    let object = object_with(&storage, "eleventh");
+    let blocked = backup.join("bonsaidb.backups/series/objects").join(&object);
     std::fs::create_dir(&blocked).unwrap();
     let error = storage.backup(&backup).unwrap_err();
-    assert!(error.to_string().contains("7$9"), "{error}");
+    assert!(error.to_string().contains(&object), "{error}");
 
     let second = open(&folder.path().join("second"));
     second.restore(&backup).unwrap();
@@ -99,24 +98,18 @@ fn an_interrupted_backup_keeps_the_previous_one_or_is_rejected() {
 
     // A first backup has no predecessor to keep.
     let first = MemoryLocation::default();
-    first.set_hook(|name| {
-        if name.contains("7$9") {
-            Err(std::io::ErrorKind::StorageFull.into())
-        } else {
-            Ok(())
-        }
-    });
+    first.set_hook(fail_at(&object));
     storage.backup(&first).unwrap_err();
     let other = open(&folder.path().join("other"));
     let error = other.restore(&first).unwrap_err();
-    assert!(matches!(error, Error::UnfinishedBackup), "{error}");
+    assert!(matches!(error, Error::NoBackup), "{error}");
     assert_eq!(other.list_databases().unwrap().len(), 1);
     // A second attempt completes the backup.
     std::fs::remove_dir(&blocked).unwrap();
     storage.backup(&backup).unwrap();
     let third = open(&folder.path().join("third"));
     third.restore(&backup).unwrap();
-    assert_eq!(texts(&third.database::<Office>("work").unwrap()).len(), 10);
+    assert_eq!(texts(&third.database::<Office>("work").unwrap()).len(), 11);
 }
 
 /// A damaged document or entry must neither stop the backup nor replace its copy from an earlier backup.
@@ -124,7 +117,7 @@ fn an_interrupted_backup_keeps_the_previous_one_or_is_rejected() {
 fn damaged_data_is_skipped_and_reported() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("one");
-    let backup = MemoryLocation::default();
+    let backup = folder.path().join("backup");
     let storage = open(&path);
     let db = storage.create_database::<Office>("work", false).unwrap();
     // Each gets a page of its own.
@@ -163,6 +156,11 @@ fn damaged_data_is_skipped_and_reported() {
     let db = other.database::<Office>("work").unwrap();
     assert_eq!(texts(&db).len(), 3);
     assert_eq!(db.list_keys("").query().unwrap(), ["a", "b", "c"]);
+
+    // The last complete backup stays, beside one incomplete one.
+    storage.backup(&backup).unwrap_err();
+    let listed = IncrementalBackups::new(&storage, backup).list().unwrap();
+    assert!(listed.into_iter().map(|one| one.unwrap().number).eq([1, 3]));
 }
 
 #[test]
@@ -189,7 +187,11 @@ fn an_unopenable_database_does_not_stop_the_backup_of_others() {
         "{error}"
     );
     let restored = open(&folder.path().join("other"));
-    restored.restore(&backup).unwrap();
+    let error = restored.restore(&backup).unwrap_err().to_string();
+    assert!(
+        error.contains("`a` had no quorum during the backup or was damaged"),
+        "{error}"
+    );
     for (name, expected) in [("a", &["before"][..]), ("b", &["before", "after"])] {
         let db = restored.database::<Office>(name).unwrap();
         assert_eq!(texts(&db), expected);

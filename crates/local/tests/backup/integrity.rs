@@ -1,12 +1,11 @@
-//! Tests that a full backup with lost, changed or mixed files is refused.
+//! Tests that a backup with lost, changed or mixed files is refused.
 
 use bonsaidb_core::connection::Connection;
 use bonsaidb_testkit::files::contents;
 
 use super::*;
 
-const LIST: &str = "khonsulabs.bonsaidb-admin/_admin/_backup/databases";
-const NOTES: &str = "private.office/work/private.notes";
+const REFERENCES: &str = "bonsaidb.backups/series/backups";
 
 fn backed_up() -> (Database, FolderLocation) {
     let db = in_memory()
@@ -34,7 +33,7 @@ fn restore(location: &FolderLocation) -> Result<Vec<String>, String> {
 fn every_lost_or_truncated_file_is_noticed() {
     let (_, location) = backed_up();
     let files = contents(&*location.0);
-    assert!(files.len() > 10);
+    assert!(files.len() > 5);
     for (path, bytes) in files {
         location.0.remove(&path).unwrap();
         restore(&location).expect_err(&path);
@@ -55,37 +54,17 @@ fn files_of_an_earlier_backup_are_refused_or_skipped() {
     note("changed").overwrite_into(&1, &db).unwrap();
     Note::get(&2, &db).unwrap().unwrap().delete(&db).unwrap();
     db.storage().backup(&location).unwrap();
-    let mix_in = |prefix: &str| {
-        for (path, bytes) in earlier.iter().filter(|(path, _)| path.starts_with(prefix)) {
-            location.0.replace_file(path, bytes).unwrap();
-        }
-        restore(&location)
-    };
-    assert_eq!(mix_in(&format!("{NOTES}/7$2")).unwrap(), ["changed"]);
-    let error = mix_in(NOTES).unwrap_err();
+    for (path, bytes) in &earlier {
+        location.0.replace_file(path, bytes).unwrap();
+    }
+    assert_eq!(restore(&location).unwrap(), ["changed"]);
+    let [first, second] = ["000001", "000002"].map(|name| format!("{REFERENCES}/{name}"));
+    location.0.replace_file(&second, &earlier[&first]).unwrap();
+    let error = restore(&location).unwrap_err();
     assert!(
-        error.contains("`7$1` in `private.notes` of database `work`: it has changed"),
+        error.contains("backup 2") && error.contains("damaged"),
         "{error}"
     );
-    assert!(
-        mix_in("private.office")
-            .unwrap_err()
-            .contains("`inventory`")
-    );
-}
-
-#[test]
-fn the_line_unchecked_restores_what_is_left() {
-    let (_, location) = backed_up();
-    location.0.remove(&format!("{NOTES}/7$1")).unwrap();
-    assert!(restore(&location).unwrap_err().contains("`unchecked`"));
-    for list in [location.0.read_file(LIST).unwrap().unwrap(), Vec::new()] {
-        location
-            .0
-            .replace_file(LIST, &[&list, &b"unchecked\r\n"[..]].concat())
-            .unwrap();
-        assert_eq!(restore(&location).unwrap(), ["two"]);
-    }
 }
 
 #[test]

@@ -1,12 +1,8 @@
 //! Tests that no name escapes the folder of a backup, or collides with another one on any file system.
 
-use std::collections::BTreeMap;
-
 use bonsaidb_core::schema::{Qualified, SchemaName};
 use bonsaidb_store::{DiskFolder, Folder};
-use bonsaidb_testkit::disk::Random;
 use bonsaidb_testkit::files::contents;
-use bonsaidb_testkit::seeds::{effort, with_seeds};
 
 use super::*;
 
@@ -18,56 +14,20 @@ const HOSTILE: &str = ",bob,Bob,BOB,inc,inc.,inc \
                        longfilename,longfi~1,$,$$,$$426f62,$$new,$$long-,-name,._,._bob,._key._,.\
                        ds_store,.DS_Store";
 
-fn hostile_name(random: &mut Random) -> String {
-    let texts = HOSTILE.split(',').collect::<Vec<_>>();
-    let parts = (0..=random.below(2)).map(|_| match random.below(12) {
-        0 => "x".repeat([123, 252][random.below(2)] + random.below(6)),
-        _ => texts[random.below(texts.len())].to_owned(),
-    });
-    parts.collect()
-}
-
 #[test]
-fn any_names_get_files_of_their_own() {
-    with_seeds(effort(2, 20), |seed| {
-        let (mut random, location) = (Random::new(seed), strict_location());
-        let mut model = BTreeMap::<_, BTreeMap<_, _>>::new();
-        for number in 0..=u8::MAX {
-            // One part varies at a time, so that similar names meet in one folder.
-            let mut names = ["a"; 4].map(str::to_owned);
-            names[random.below(4)] = hostile_name(&mut random);
-            let [schema, database, container, name] = names;
-            let schema = SchemaName::new("a", schema);
+fn a_folder_refuses_names_that_are_paths() {
+    let folder = tempfile::tempdir().unwrap();
+    let (location, schema) = (folder.path().join("backup"), SchemaName::new("a", "a"));
+    for name in ["", ".", "..", "/", "a/b", "../../../../out", "$$new"] {
+        for [database, container, name] in [[name, "a", "a"], ["a", name, "a"], ["a", "a", name]] {
+            let stored = location.store(&schema, database, container, name, b"x");
+            stored.unwrap_err();
             location
-                .store(&schema, &database, &container, &name, &[number])
-                .unwrap();
-            model
-                .entry((schema, database, container))
-                .or_default()
-                .insert(name, number);
+                .load(&schema, database, container, name)
+                .unwrap_err();
         }
-        // The strict folder knows neither short names nor all of Unicode's foldings.
-        for path in contents(&*location.0).keys() {
-            assert!(path.is_ascii() && !path.contains('~'), "{path}");
-        }
-        let schemas = location.list_schemas().unwrap();
-        for ((schema, database, container), objects) in &model {
-            assert!(schemas.contains(schema));
-            assert!(location.list_databases(schema).unwrap().contains(database));
-            let stored = || location.list_stored(schema, database, container).unwrap();
-            assert_eq!(stored(), objects.keys().cloned().collect::<Vec<_>>());
-            for (name, number) in objects {
-                assert_eq!(
-                    location.load(schema, database, container, name).unwrap(),
-                    [*number]
-                );
-            }
-            location
-                .retain(schema, database, container, &|_| false)
-                .unwrap();
-            assert!(stored().is_empty());
-        }
-    });
+    }
+    assert_eq!(folder.path().read_dir().unwrap().count(), 0);
 }
 
 /// Regression: on Windows, an id that was a path replaced that file, and `Bob` and `bob` became one document.
@@ -111,8 +71,8 @@ fn hostile_ids_and_keys_are_restored() {
     assert_eq!(folder.path().read_dir().unwrap().count(), 1);
 }
 
-/// Writes a backup as 0.5 did, restores it, adds `bob`, and replaces the backup.
-fn replace_v05_backup(folder: impl Folder, database: &str, ids: &[&str]) {
+/// Writes a backup as 0.5 did, restores it, adds `bob`, and makes a backup in the same folder.
+fn follow_v05_backup(folder: impl Folder, database: &str, ids: &[&str]) {
     let location = FolderLocation(Arc::new(folder));
     let tags = format!("private.office/{database}/private.tags");
     location.0.create_folder(&tags).unwrap();
@@ -139,24 +99,24 @@ fn replace_v05_backup(folder: impl Folder, database: &str, ids: &[&str]) {
         (storage, db)
     };
     let (storage, db) = restore(ids);
+    let before = contents(&*location.0);
     Tag(1).insert_into("bob", &db).unwrap();
     storage.backup(&location).unwrap();
     drop(restore(&[ids, &["bob"]].concat()));
-    for path in contents(&*location.0).keys() {
-        assert_eq!(*path, path.to_lowercase());
-    }
-    assert_eq!(location.0.list("private.office").unwrap().len(), 1);
+    let mut after = contents(&*location.0);
+    after.retain(|path, _| !path.starts_with("bonsaidb.backups/"));
+    assert_eq!(after, before);
 }
 
 #[test]
-fn v05_file_names_are_read_and_replaced() {
+fn v05_file_names_are_read_and_left_unchanged() {
     let ids = ["BOB", "Bob", "Inc.", &"X".repeat(200), "a?", "a\\b", "aux"];
     for database in ["work", "Work"] {
         // Only Linux can hold these names.
         if cfg!(target_os = "linux") {
             let folder = tempfile::tempdir().unwrap();
-            replace_v05_backup(DiskFolder::new(folder.path()), database, &ids);
+            follow_v05_backup(DiskFolder::new(folder.path()), database, &ids);
         }
-        replace_v05_backup(StrictFolder::new(MemoryFolder::new()), database, &["Bob"]);
+        follow_v05_backup(StrictFolder::new(MemoryFolder::new()), database, &["Bob"]);
     }
 }

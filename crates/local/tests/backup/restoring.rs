@@ -1,4 +1,4 @@
-//! Tests of restoring a full backup: selection, renaming, conflicts and invalid input.
+//! Tests of restoring a backup: selection, renaming, conflicts and invalid input.
 
 use super::*;
 
@@ -77,25 +77,11 @@ fn a_database_can_be_restored_alone_and_under_another_name() {
     );
     assert_eq!(storage.list_databases().unwrap().len(), 4);
 
-    // Version 0.5 allowed names that differ only in case, and its backups have no list of databases.
-    backup
-        .objects
-        .lock()
-        .unwrap()
-        .retain(|path, _| path.1[1] != "_backup" && path.1[1] != "_state");
-    let upper = backup
-        .objects
-        .lock()
-        .unwrap()
-        .iter()
-        .filter(|(path, _)| path.1[0] == "work")
-        .map(|(path, object)| {
-            let mut path = path.clone();
-            "Work".clone_into(&mut path.1[0]);
-            (path, object.clone())
-        })
-        .collect::<Vec<_>>();
-    backup.objects.lock().unwrap().extend(upper);
+    // Version 0.5 allowed names that differ only in case.
+    let backup = MemoryLocation::default();
+    for name in ["work", "home", "Work"] {
+        store_v05(&backup, name, 1, name);
+    }
     let other = open(&folder.path().join("other"));
     let error = other.restore(&backup).unwrap_err();
     assert!(
@@ -113,14 +99,10 @@ fn a_database_can_be_restored_alone_and_under_another_name() {
 }
 
 #[test]
-fn foreign_objects_are_skipped_and_damaged_kv_entries_are_reported() {
+fn in_a_backup_of_v05_foreign_objects_are_skipped_and_damaged_kv_entries_are_reported() {
     let folder = tempfile::tempdir().unwrap();
     let backup = MemoryLocation::default();
-    let storage = open(&folder.path().join("one"));
-    let db = storage.create_database::<Office>("work", false).unwrap();
-    note("one").push_into(&db).unwrap();
-    db.set_key("a", &1).execute().unwrap();
-    storage.backup(&backup).unwrap();
+    store_v05(&backup, "work", 1, "one");
     let schema = Office::schema_name();
     backup
         .store(&schema, "work", "private.notes", "read me$", b"text")
@@ -152,8 +134,11 @@ fn kv_entries_and_documents_restore_atomically_into_an_existing_database() {
     let folder = tempfile::tempdir().unwrap();
     let storage = open(&folder.path().join("one"));
     let db = storage.create_database::<Office>("work", false).unwrap();
-    let note = note("text").push_into(&db).unwrap();
+    let mut note = note("text");
+    note.filling = "-".repeat(2_000_000); // The entry is in a later object.
+    let note = note.push_into(&db).unwrap();
     db.set_key("key", &"before").execute().unwrap();
+    let object = object_with(&storage, "before");
     let backup = MemoryLocation::default();
     storage.backup(&backup).unwrap();
     let key = || db.get_key("key").into::<String>().unwrap().unwrap();
@@ -162,10 +147,7 @@ fn kv_entries_and_documents_restore_atomically_into_an_existing_database() {
     storage.restore(&backup).unwrap_err();
     assert_eq!(key(), "after");
     note.delete(&db).unwrap();
-    backup.set_hook(|name| match name {
-        "._key._key" => Err(io::Error::other("no cable")),
-        _ => Ok(()),
-    });
+    backup.set_hook(fail_at(&object));
     storage.restore(&backup).unwrap_err();
     assert_eq!((Note::all(&db).count().unwrap(), &*key()), (0, "after"));
     backup.clear_hook();
@@ -195,15 +177,13 @@ fn an_empty_location_and_unknown_database_names_are_errors() {
 
 /// Regression: loading 100,000 documents sequentially from a remote location took an hour.
 #[test]
-fn objects_are_loaded_concurrently() {
-    let folder = tempfile::tempdir().unwrap();
-    let storage = open(&folder.path().join("one"));
-    let db = storage.create_database::<Office>("work", false).unwrap();
+fn the_objects_of_v05_are_loaded_concurrently() {
     let texts = (0..80).map(|number| number.to_string());
     let texts = texts.collect::<Vec<_>>();
-    Note::push_all(texts.iter().map(|text| note(text)), &db).unwrap();
     let backup = MemoryLocation::default();
-    storage.backup(&backup).unwrap();
+    for (id, text) in (1..).zip(&texts) {
+        store_v05(&backup, "work", id, text);
+    }
     // No load returns until ten are in flight.
     let ten = Barrier::new(10);
     backup.set_hook(move |name| {
@@ -212,11 +192,5 @@ fn objects_are_loaded_concurrently() {
         }
         Ok(())
     });
-    let options = RestoreOptions::default().only("work");
-    let other = open(&folder.path().join("other"));
-    other.restore_with(&backup, &options).unwrap();
-    assert_eq!(
-        self::texts(&other.database::<Office>("work").unwrap()),
-        texts
-    );
+    assert_eq!(restored_texts(&backup), texts);
 }

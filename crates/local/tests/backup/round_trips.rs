@@ -1,4 +1,4 @@
-//! Tests that a full backup restores all data, and of its layout, permissions and progress reports.
+//! Tests that a backup restores all data, and of its permissions and progress reports.
 
 use super::*;
 
@@ -77,43 +77,6 @@ fn a_restore_recovers_all_data() {
     let user = User::load("mira", &restored.admin()).unwrap().unwrap();
     assert_eq!(user.contents.groups, [group.header.id]);
     assert_eq!(restored.list_databases().unwrap().len(), 3);
-}
-
-#[test]
-fn a_folder_has_a_file_for_each_document() {
-    let folder = tempfile::tempdir().unwrap();
-    let backup = folder.path().join("backup");
-    let storage = open(&folder.path().join("one"));
-    let db = storage.create_database::<Office>("work", false).unwrap();
-    let stored = note("text").push_into(&db).unwrap();
-    let other = note("other").push_into(&db).unwrap();
-    db.set_key("key", &1_u8).execute().unwrap();
-    storage.backup(&backup).unwrap();
-    let work = backup.join("private.office/work");
-    let contents = std::fs::read(work.join("private.notes/7$1")).unwrap();
-    assert_eq!(
-        <Note as SerializedCollection>::deserialize(&contents).unwrap(),
-        stored.contents
-    );
-    assert!(work.join("_kv/._key._key").exists());
-
-    // The next backup replaces it, drops deleted documents, and keeps unrelated files.
-    other.delete(&db).unwrap();
-    db.delete_key("key").unwrap();
-    std::fs::write(work.join("private.notes/no id$"), "mine").unwrap();
-    std::fs::write(backup.join("notes.txt"), "mine").unwrap();
-    storage.backup(&backup).unwrap();
-    assert!(!work.join("private.notes/7$2").exists() && !work.join("_kv/._key._key").exists());
-    assert!(work.join("private.notes/no id$").exists());
-    let restored = open(&folder.path().join("other"));
-    restored.restore(&backup).unwrap();
-    assert_eq!(
-        texts(&restored.database::<Office>("work").unwrap()),
-        ["text"]
-    );
-    restored
-        .restore(&folder.path().join("missing"))
-        .unwrap_err();
 }
 
 #[test]
@@ -200,10 +163,12 @@ fn empty_databases_are_restored_and_deleted_ones_are_not() {
     }
     storage.backup(&backup).unwrap();
     storage.delete_database("before").unwrap();
+    fill(&storage.database::<Office>("first").unwrap());
+    let object = object_with(&storage, "NOTE-1-BEGINS");
     // One is deleted while it is copied, the other one before its turn.
     let handle = storage.clone();
     backup.set_hook(move |name| {
-        if name == "first" {
+        if name == object {
             handle.delete_database("first").unwrap();
             handle.delete_database("second").unwrap();
         }
@@ -241,9 +206,13 @@ fn backups_are_plaintext_and_restores_follow_the_configuration() {
         .execute()
         .unwrap();
     storage.backup(&backup).unwrap();
-    let file = backup.join("private.office/work/private.notes/7$1");
-    let plain = <Note as SerializedCollection>::serialize(&secret.contents).unwrap();
-    assert_eq!(std::fs::read(file).unwrap(), plain);
+    // It needs no vault, and its restore is not encrypted unless the configuration says so.
+    assert_eq!(restored_texts(&backup), [&*secret.contents.text]);
+    let plain = self::open(&folder.path().join("plain"));
+    plain.restore(&backup).unwrap();
+    plain.close().unwrap();
+    let stored = std::fs::read(folder.path().join("plain/work/data.btree")).unwrap();
+    assert!(!stored.starts_with(b"BonsaiEn"));
 
     let other = open("other");
     other.restore(&backup).unwrap();

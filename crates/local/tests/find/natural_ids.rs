@@ -66,7 +66,7 @@ fn older_documents_that_agree_are_found_by_id() {
     );
 }
 
-#[cfg(feature = "backup")]
+#[cfg(feature = "maintenance")]
 #[test]
 fn a_restored_field_that_differs_from_the_id_is_read() {
     use bonsaidb_core::connection::Connection;

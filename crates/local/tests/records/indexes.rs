@@ -7,6 +7,7 @@ use bonsaidb_core::connection::{AccessPolicy, Connection};
 use bonsaidb_core::schema::{Collection, SerializedCollection, SerializedView, View};
 use bonsaidb_core::transaction::Transaction;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
+use bonsaidb_local::internal::Databases;
 use bonsaidb_local::{Database, Storage};
 use bonsaidb_testkit::disk::{FaultyFolder, Random};
 use bonsaidb_testkit::seeds::with_seeds;
@@ -290,6 +291,6 @@ fn a_server_builds_indexes_before_the_first_request() {
             let _ = sender.send(progress.is_complete);
         });
     let storage = Storage::open(configuration.with_schema::<Ticket>().unwrap()).unwrap();
-    storage.open_databases(|| false);
+    Databases(&storage).open_all(|| false);
     wait_until(|| progress.try_recv() == Ok(true));
 }

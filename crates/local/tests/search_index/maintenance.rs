@@ -7,8 +7,8 @@ use bonsaidb_core::find::Findable;
 use bonsaidb_core::schema::{Collection, Ref, Schema, SerializedCollection};
 use bonsaidb_core::search::Searchable;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
-use bonsaidb_local::{Database, RestoreOptions};
-use bonsaidb_maintenance::{IncrementalBackups, recover_database};
+use bonsaidb_local::{Database, IncrementalBackups, RestoreOptions};
+use bonsaidb_maintenance::recover_database;
 use bonsaidb_testkit::disk::FaultyFolder;
 use serde::{Deserialize, Serialize};
 

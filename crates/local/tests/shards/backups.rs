@@ -1,11 +1,13 @@
 //! Tests that backups contain all shards, or report the missing ones.
 
 use std::fs;
+use std::path::Path;
 
 use bonsaidb_core::connection::StorageConnection;
+use bonsaidb_core::document::Revision;
+use bonsaidb_core::internal::support::hex;
 use bonsaidb_core::keyvalue::KeyValue;
-use bonsaidb_local::RestoreOptions;
-use bonsaidb_maintenance::IncrementalBackups;
+use bonsaidb_local::{IncrementalBackups, RestoreOptions};
 
 use super::fixtures::{Item, expect_filled, filled, in_memory, refused};
 
@@ -32,13 +34,25 @@ fn a_backup_is_restored_with_its_shards_or_into_any_other_number() {
     }
 }
 
+/// Rewrites the manifest of the first backup, as if these parts had been on other nodes.
+fn remove_parts(folder: &Path, parts: &[&str]) {
+    let mut manifest = crate::backup_manifest::read(folder);
+    let databases = manifest["databases"].as_array_mut().unwrap();
+    databases.retain(|database| parts.iter().all(|part| database["name"] != *part));
+    let (manifest, series) = (manifest.to_string(), folder.join("bonsaidb.backups/series"));
+    let name = hex::encode(&Revision::new(manifest.as_bytes()).sha256);
+    let object = format!("BonsaiBk\0{manifest}");
+    fs::write(series.join("objects").join(&name), object).unwrap();
+    fs::write(series.join("backups/000001"), name).unwrap();
+}
+
 #[test]
 fn a_backup_that_lacks_a_shard_is_restored_only_part_by_part() {
     let folder = tempfile::tempdir().unwrap();
-    let [lacking, whole] = ["lacking", "whole"].map(|name| folder.path().join(name));
+    let lacking = folder.path().join("lacking");
     let storage = in_memory();
     filled(&storage);
-    storage.backup(&whole).unwrap();
+    storage.backup(&lacking).unwrap();
     let repository = IncrementalBackups::new(&storage, folder.path().join("series"));
     let number = repository.add().unwrap().number;
     storage.delete_database("items").unwrap();
@@ -47,20 +61,10 @@ fn a_backup_that_lacks_a_shard_is_restored_only_part_by_part() {
         "each shard numbers its own",
     );
 
-    let schema = "private.items";
-    fs::create_dir_all(lacking.join(schema)).unwrap();
-    let mut parts = RestoreOptions::default();
-    for part in ["items_1of3", "items_3of3"] {
-        fs::rename(
-            whole.join(schema).join(part),
-            lacking.join(schema).join(part),
-        )
-        .unwrap();
-        parts = parts.only(part);
-    }
-    let list = lacking.join("khonsulabs.bonsaidb-admin/_admin/_backup");
-    fs::create_dir_all(&list).unwrap();
-    fs::write(list.join("databases"), "unchecked").unwrap();
+    remove_parts(&lacking, &["items_0of3", "items_2of3"]);
+    let parts = RestoreOptions::default()
+        .only("items_1of3")
+        .only("items_3of3");
     refused(storage.restore(&lacking), "lacks part `items_0of3`");
     storage.restore_with(&lacking, &parts).unwrap();
     repository

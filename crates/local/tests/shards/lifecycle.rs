@@ -10,6 +10,7 @@ use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::schema::{Collection, SerializedCollection};
 use bonsaidb_local::Storage;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
+use bonsaidb_local::internal::{Databases, StorageFiles};
 use bonsaidb_testkit::disk::{Faults, FaultyFolder};
 use serde::{Deserialize, Serialize};
 
@@ -137,12 +138,12 @@ fn a_power_loss_leaves_all_shards_or_none() {
             .map(drop)
     };
     let creations = interrupted(&disk, path, 13, create).inspect(|storage| {
-        assert!([0, 3].contains(&storage.catalog_entries().unwrap().len()));
+        assert!([0, 3].contains(&Databases(&storage).catalog_entries().unwrap().len()));
         let db = storage.create_database::<Item>("items", true).unwrap();
         assert_eq!(Item::all(&db).count().unwrap(), 0);
         assert_eq!(
-            storage.store().databases().unwrap().len(),
-            storage.catalog_entries().unwrap().len() + 1
+            StorageFiles(&storage).store().databases().unwrap().len(),
+            Databases(&storage).catalog_entries().unwrap().len() + 1
         );
     });
     assert!(creations.count() > 3);
@@ -150,10 +151,13 @@ fn a_power_loss_leaves_all_shards_or_none() {
     filled(&open(&disk, path));
     let mut seen = [false; 2];
     for storage in interrupted(&disk, path, 2, |storage| storage.delete_database("items")) {
-        let is_deleted = storage.catalog_entries().unwrap().is_empty();
+        let is_deleted = Databases(&storage).catalog_entries().unwrap().is_empty();
         seen[usize::from(is_deleted)] = true;
         if is_deleted {
-            assert_eq!(storage.store().databases().unwrap(), ["_admin"]);
+            assert_eq!(
+                StorageFiles(&storage).store().databases().unwrap(),
+                ["_admin"]
+            );
         } else {
             expect_filled(&storage, "items", 3);
         }

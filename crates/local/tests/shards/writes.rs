@@ -1,6 +1,7 @@
 //! Tests of the routing of writes to shards, and of unsupported writes.
 
 use bonsaidb_core::connection::LowLevelConnection;
+use bonsaidb_local::internal::Databases;
 use std::collections::BTreeSet;
 
 use bonsaidb_core::connection::Connection;
@@ -105,7 +106,12 @@ async fn small_async_writes_reach_the_shards() {
     assert!(Note::get_async(&id, &db).await.unwrap().is_some());
     storage.database_by_name("notes_1of64").await.unwrap_err();
     storage.delete_database("notes").await.unwrap();
-    assert!(storage.as_blocking().catalog_entries().unwrap().is_empty());
+    assert!(
+        Databases(storage.as_blocking())
+            .catalog_entries()
+            .unwrap()
+            .is_empty()
+    );
 }
 
 #[test]

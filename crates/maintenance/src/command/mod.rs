@@ -1,4 +1,4 @@
-//! The `backups` commands: add, list, verify, restore and abandon. They are values, so that a running server can execute them.
+//! The subcommands of `backup`. They are values, so that a running server can execute them.
 
 mod report;
 
@@ -6,18 +6,18 @@ use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc;
 
-use bonsaidb_local::{DynLocation, Error, RestoreOptions, Storage};
+use bonsaidb_local::internal::{DynLocation, Replication, encrypts_backups};
+use bonsaidb_local::{Error, IncrementalBackups, RestoreOptions, Storage};
 use bonsaidb_store::{DiskFolder, EntryKind, Folder};
 use serde::{Deserialize, Serialize};
 
-pub use self::report::Report;
-use crate::incremental::IncrementalBackups;
+pub use self::report::BackupReport;
 
-/// Commands for [`IncrementalBackups`].
+/// The subcommands of `backup`.
 #[derive(Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "cli", derive(clap::Subcommand))]
 #[serde(tag = "command", rename_all = "lowercase", deny_unknown_fields)]
-pub enum BackupsCommand {
+pub enum BackupCommand {
     /// Add a backup of the changes since the last one. On a node, it has the whole cluster
     Add {
         /// The backup folder, which is created if needed, or `s3://BUCKET/PREFIX`
@@ -40,7 +40,7 @@ pub enum BackupsCommand {
         /// The folder of the backups, or `s3://BUCKET/PREFIX`
         folder: PathBuf,
     },
-    /// Restore the databases of an incremental or full backup
+    /// Restore the databases of a backup, also one of BonsaiDb 0.5
     Restore {
         /// The folder of the backups, or `s3://BUCKET/PREFIX`
         folder: PathBuf,
@@ -87,9 +87,29 @@ pub enum BackupsCommand {
     },
     /// Abandon an interrupted restore. The databases that it has restored stay
     Abandon {},
+    /// Make an unencrypted backup that replaces the last such one
+    Path {
+        /// The backup folder, which is created if needed, or `s3://BUCKET/PREFIX`
+        folder: PathBuf,
+    },
 }
 
-impl BackupsCommand {
+impl BackupCommand {
+    /// Returns the command that restores all of the last backup in `folder`.
+    pub const fn restore(folder: PathBuf) -> Self {
+        Self::Restore {
+            folder,
+            backup: None,
+            with: Vec::new(),
+            only: None,
+            until: None,
+            name: None,
+            skip_unknown_collections: false,
+            replace: false,
+            ignore_placement: false,
+        }
+    }
+
     /// Runs the command, and prints its result.
     ///
     /// # Errors
@@ -100,24 +120,27 @@ impl BackupsCommand {
     }
 
     /// Returns the locations that the command names.
-    #[doc(hidden)]
     pub fn locations(&mut self) -> Vec<&mut PathBuf> {
         match self {
-            Self::Add { folder, .. } | Self::List { folder } | Self::Verify { folder } => {
-                vec![folder]
-            }
+            Self::Add { folder, .. }
+            | Self::List { folder }
+            | Self::Verify { folder }
+            | Self::Path { folder } => vec![folder],
             Self::Restore { folder, with, .. } => with.iter_mut().chain([folder]).collect(),
             Self::Abandon {} => Vec::new(),
         }
     }
 
-    /// Runs the command.
-    #[doc(hidden)]
-    pub fn run(&self, storage: &Storage) -> Result<Report, Error> {
+    /// Runs the command, and returns its result.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`IncrementalBackups`].
+    pub fn run(&self, storage: &Storage) -> Result<BackupReport, Error> {
         let open = |folder: &Path| {
             Ok::<_, Error>(IncrementalBackups::new(storage, open_existing(folder)?))
         };
-        let mut report = Report::default();
+        let mut report = BackupReport::default();
         match self {
             Self::Add {
                 folder,
@@ -194,6 +217,7 @@ impl BackupsCommand {
                 restore(storage, folder, *backup, with, &options)?;
                 report.notes.extend(notes.try_iter());
             }
+            Self::Path { folder } => report.notes = back_up(storage, folder)?,
             Self::Abandon {} => {
                 report
                     .notes
@@ -205,6 +229,25 @@ impl BackupsCommand {
         }
         Ok(report)
     }
+}
+
+/// Makes a plain backup, and returns notes on what an operator may not expect of it.
+fn back_up(storage: &Storage, folder: &Path) -> Result<Vec<String>, Error> {
+    storage.backup(&DynLocation::open(folder)?)?;
+    let mut notes = Vec::new();
+    if !Replication(storage).is_running() {
+        for name in storage.databases_elsewhere()? {
+            notes.push(format!(
+                "database `{name}` is skipped: it is stored on other nodes"
+            ));
+        }
+    }
+    if encrypts_backups(storage).unwrap_or(true) {
+        let text = "the backup is not encrypted, although the storage is: `backup add` makes \
+                    encrypted ones";
+        notes.push(text.to_owned());
+    }
+    Ok(notes)
 }
 
 fn restore(
@@ -221,14 +264,7 @@ fn restore(
         (Some(_), _) => Err(failed(
             "`with` restores the last backups, and takes no number",
         )),
-        (None, []) => match repository.list()?.pop() {
-            Some(Ok(last)) => repository.restore_backup(last.number, options),
-            // Never fall back to an older backup silently.
-            Some(Err(unreadable)) => Err(failed(format!(
-                "{unreadable}. Choose another one with --backup"
-            ))),
-            None => storage.restore_with(&location, options),
-        },
+        (None, []) => storage.restore_with(&location, options),
         (None, _) => {
             let others = with
                 .iter()
@@ -239,7 +275,7 @@ fn restore(
     restored.map_err(|error| match error {
         Error::Core(bonsaidb_core::Error::DocumentConflict(..)) => failed(
             "some of these documents already exist: restore into a new folder, or choose a \
-             database with --only and a new name with --as",
+             database and a new name with `backup restore --only --as`",
         ),
         error => error,
     })

@@ -1,18 +1,17 @@
-//! The result of a `backups` command, as JSON and as text.
+//! The result of the command `backup`, as JSON and as text.
 
-use bonsaidb_local::Error;
+use bonsaidb_local::{BackupInfo, Error, UnreadableBackup};
 use serde::{Deserialize, Serialize};
 
-use super::{BackupsCommand, failed};
-use crate::incremental::{BackupInfo, UnreadableBackup};
+use super::{BackupCommand, failed};
 
-/// The result of a command.
+/// The result of a [`BackupCommand`].
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub struct Report {
+pub struct BackupReport {
     /// The backups that were added or listed.
     backups: Vec<Summary>,
     unreadable: Vec<String>,
-    /// What a restore did to each database.
+    /// What a restore did to each database, and warnings.
     pub(super) notes: Vec<String>,
 }
 
@@ -24,7 +23,7 @@ struct Summary {
     missing: Vec<String>,
 }
 
-impl Report {
+impl BackupReport {
     pub(super) fn extend(
         &mut self,
         backups: impl IntoIterator<Item = Result<BackupInfo, UnreadableBackup>>,
@@ -47,12 +46,12 @@ impl Report {
     /// # Errors
     ///
     /// Fails if a verification has found unreadable backups.
-    pub fn print(&self, command: &BackupsCommand) -> Result<(), Error> {
+    pub fn print(&self, command: &BackupCommand) -> Result<(), Error> {
         for backup in &self.backups {
             let number = backup.number;
             match command {
-                BackupsCommand::Add { .. } => println!("added backup {number}"),
-                BackupsCommand::List { .. } => println!(
+                BackupCommand::Add { .. } => println!("added backup {number}"),
+                BackupCommand::List { .. } => println!(
                     "{number}  {} ago  {}",
                     age(backup.age_seconds),
                     backup.databases.join(", ")
@@ -69,7 +68,7 @@ impl Report {
         for line in self.unreadable.iter().chain(&self.notes) {
             println!("{line}");
         }
-        if matches!(command, BackupsCommand::Verify { .. }) {
+        if matches!(command, BackupCommand::Verify { .. }) {
             if let count @ 1.. = self.unreadable.len() {
                 return Err(failed(format!("{count} backups cannot be restored")));
             }

@@ -60,6 +60,7 @@ use bonsaidb_engine::tables::{stored_collections, table_name};
 use bonsaidb_engine::views::{StoredView, stored_views};
 use bonsaidb_engine::{stored_indexes, stored_schema};
 use bonsaidb_local::internal;
+use bonsaidb_local::internal::StorageFiles;
 use bonsaidb_local::{Error, Storage, UnreadableDocument};
 use bonsaidb_store::{Direction, Read, Scope, Snapshot};
 use serde_json::Value;
@@ -199,7 +200,7 @@ impl Inspection {
                 shards: Vec::new(),
             })
         };
-        let (stored, shards) = internal::stored_parts(storage, database)?;
+        let (stored, shards) = StorageFiles(storage).parts(database)?;
         let shards = shards.into_iter().map(open).collect::<Result<_, _>>()?;
         Ok(Self {
             shards,
@@ -353,8 +354,7 @@ impl Inspection {
         }
         let list = DatabaseAction::Document(DocumentAction::List);
         self.check(Needs::action(list, Resource::Collection(collection)))?;
-        self.storage
-            .check_stored_key(&self.name, &self.snapshot, collection)?;
+        StorageFiles(&self.storage).check_stored_key(&self.name, &self.snapshot, collection)?;
         let table = self
             .snapshot
             .find_table(&table_name(collection), Scope::Replicated)
@@ -402,8 +402,11 @@ impl Inspection {
         }
         let query = DatabaseAction::View(ViewAction::Query);
         self.check(Needs::action(query, Resource::View(view)))?;
-        self.storage
-            .check_stored_key(&self.name, &self.snapshot, &view.collection)?;
+        StorageFiles(&self.storage).check_stored_key(
+            &self.name,
+            &self.snapshot,
+            &view.collection,
+        )?;
         let mut views = stored_views(&self.snapshot)?.into_iter();
         let view = views
             .find(|stored| stored.name == *view)
@@ -441,7 +444,7 @@ impl Inspection {
     }
 
     fn check(&self, needs: Needs<'_>) -> Result<()> {
-        self.storage.check_operator(&self.name)?;
+        StorageFiles(&self.storage).check_operator(&self.name)?;
         Ok(needs.check(self.storage.session(), &self.name)?)
     }
 }

@@ -14,8 +14,7 @@ use bonsaidb_core::document::KeyId;
 use bonsaidb_core::schema::SerializedCollection;
 use bonsaidb_local::config::Builder;
 use bonsaidb_local::vault::LocalVaultKeyStorage;
-use bonsaidb_local::{RestoreOptions, Storage};
-use bonsaidb_maintenance::IncrementalBackups;
+use bonsaidb_local::{IncrementalBackups, RestoreOptions, Storage};
 use bonsaidb_testkit::disk::copy_folder;
 use bonsaidb_testkit::golden::{pack, read_or_write, unpack};
 use tempfile::TempDir;
@@ -38,7 +37,7 @@ fn open_encrypted(folder: &Path, keys: &Path) -> Storage {
     Storage::open(configuration.default_encryption_key(KeyId::Master)).unwrap()
 }
 
-/// Writes the sample as a closed and a crashed storage, and as a full, an incremental and an encrypted backup.
+/// Writes the sample as a closed and a crashed storage, and as a plain and an encrypted backup.
 fn make() -> TempDir {
     let (folder, scratch) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let at = |name| folder.path().join(name);
@@ -50,7 +49,6 @@ fn make() -> TempDir {
     fill_and_back_up(&open_encrypted(scratch.path(), &at("keys")), "encrypted");
     let storage = open(&at("closed"));
     fill_and_back_up(&storage, "incremental");
-    storage.backup(&at("full")).unwrap();
     copy_folder(&at("closed"), &at("crashed")).unwrap();
     storage.close().unwrap();
     folder
@@ -66,10 +64,6 @@ fn check_all(folder: &Path) {
     }
     // The second round restores what the first has added to the old backups.
     for round in ["first", "second"] {
-        let storage = open(&at(round).join("full"));
-        storage.restore(&at("full")).unwrap();
-        storage.backup(&at("full")).unwrap();
-        check_and_use(&storage);
         for name in ["incremental", "encrypted"] {
             let storage = match name {
                 "encrypted" => open_encrypted(&at(round).join(name), &at("keys")),
@@ -78,6 +72,9 @@ fn check_all(folder: &Path) {
             let backups = IncrementalBackups::new(&storage, at(name));
             backups.restore().unwrap();
             backups.add().unwrap();
+            if name == "incremental" {
+                storage.backup(&at(name)).unwrap();
+            }
             assert!(backups.verify().unwrap().is_empty());
             check_and_use(&storage);
             let options = RestoreOptions::default()

@@ -6,8 +6,8 @@ use std::path::Path;
 use bonsaidb_core::document::Revision;
 use bonsaidb_core::internal::support::hex;
 use bonsaidb_local::config::Builder;
-use bonsaidb_local::{Error, Storage};
-use bonsaidb_maintenance::{IncrementalBackups, recover_database};
+use bonsaidb_local::{Error, IncrementalBackups, Storage};
+use bonsaidb_maintenance::recover_database;
 use bonsaidb_store::FORMAT;
 use bonsaidb_testkit::golden::{contents, pack};
 
@@ -88,22 +88,19 @@ fn master_keys() {
     assert_is_not_salvaged(&storage, "later version");
 }
 
+/// Its files resemble those of 0.5, and their names and tokens would be misread.
 #[test]
-fn full_backups() {
+fn full_backups_of_previews() {
     let folder = unpacked();
     let (storage, backup) = (
         open(&folder.path().join("closed")),
         folder.path().join("full"),
     );
-    let list = backup.join("khonsulabs.bonsaidb-admin/_admin/_backup/databases");
-    for (text, words) in [
-        ("format 99\nanything\n", "has format 99"),
-        ("private.library/Town\n", "has format 1"),
-    ] {
-        fs::write(&list, text).unwrap();
-        assert_refused(&backup, words, || storage.restore(&backup));
-        assert_refused(&backup, words, || storage.backup(&backup));
-    }
+    let container = backup.join("khonsulabs.bonsaidb-admin/_admin/_backup");
+    fs::create_dir_all(&container).unwrap();
+    fs::write(container.join("databases"), "format 2\n").unwrap();
+    assert_refused(&backup, "earlier preview", || storage.restore(&backup));
+    assert_refused(&backup, "left unchanged", || storage.backup(&backup));
 }
 
 #[test]

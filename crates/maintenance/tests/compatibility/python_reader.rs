@@ -59,7 +59,8 @@ fn stored(folder: &Path) -> Vec<Value> {
 fn it_lists_what_the_storage_has() {
     for (version, folder) in [("golden", unpacked()), ("new", make())] {
         let at = |name| folder.path().join(name);
-        for kind in ["full", "incremental"] {
+        open(&at("closed")).backup(&at("single")).unwrap();
+        for kind in ["single", "incremental"] {
             let [found, expected] = [read(&at(kind), None).unwrap(), stored(&at("closed"))];
             assert!(
                 found.len() == expected.len() && found.len() > 45,
@@ -119,10 +120,12 @@ fn it_reads_a_backup_of_version_0_5() {
 #[cfg_attr(windows, ignore = "Wine has no Python")]
 fn it_notices_changed_and_lost_files() {
     let folder = unpacked();
-    let backup = folder.path().join("full");
-    let user = backup.join("khonsulabs.bonsaidb-admin/_admin/khonsulabs.user/7$1");
-    fs::write(&user, "other").unwrap();
+    let backup = folder.path().join("incremental");
+    let series = backup.join("bonsaidb.backups/series");
+    let name = fs::read_to_string(series.join("backups/000002")).unwrap();
+    let manifest = series.join("objects").join(name);
+    fs::write(&manifest, "BonsaiBk\0other").unwrap();
     assert!(read(&backup, None).unwrap_err().contains("has changed"));
-    fs::remove_file(user).unwrap();
+    fs::remove_file(manifest).unwrap();
     assert!(read(&backup, None).unwrap_err().contains("is missing"));
 }

@@ -147,7 +147,9 @@ impl Serve {
     #[doc(hidden)]
     pub fn prepare_process(&self) {
         self.log.install();
-        if let Err(error) = bonsaidb_local::vfs::platform::machine::raise_open_file_limit() {
+        if let Err(error) =
+            bonsaidb_local::internal::vfs::platform::machine::raise_open_file_limit()
+        {
             tracing::warn!(%error, "failed to raise the open-file limit");
         }
     }

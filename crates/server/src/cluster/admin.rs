@@ -172,7 +172,10 @@ async fn execute(
         AdminRequest::Apply(plan) => json!(node()?.apply(plan).await?),
         AdminRequest::UnfinishedRestores => {
             let storage = storage.to_blocking();
-            json!(bonsaidb_local::run_blocking(move || storage.unfinished_restores()).await?)
+            json!(
+                bonsaidb_local::internal::run_blocking(move || storage.unfinished_restores())
+                    .await?
+            )
         }
         AdminRequest::PlanBalance => json!(node()?.plan_balance().await?),
         AdminRequest::Promote(id) => json!(node()?.promote(id).await?),

@@ -9,7 +9,7 @@ use std::time::Duration;
 use bonsaidb_core::Error;
 use bonsaidb_core::pubsub::Receiver;
 use bonsaidb_engine::sync::lock;
-use bonsaidb_local::CpuMeter;
+use bonsaidb_local::internal::CpuMeter;
 use bonsaidb_wire::{Delivery, Driver, Fault, Health, Unsent, encode};
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::Instant;

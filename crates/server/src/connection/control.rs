@@ -12,7 +12,8 @@ use bonsaidb_core::internal::request::{Needs, Response, StorageRequest};
 use bonsaidb_core::internal::typed::handle::AsyncStorageHandle;
 use bonsaidb_core::pubsub::{AsyncPubSub, Receiver, Subscriber};
 use bonsaidb_core::{Error, Result};
-use bonsaidb_local::{AsyncStorage, Limiter};
+use bonsaidb_local::AsyncStorage;
+use bonsaidb_local::internal::{Clients, Credentials, Limiter};
 use bonsaidb_wire::{Control, Envelope, Fault, Login, NewSession, Secret, encode};
 
 use super::channel::{Messages, Reply};
@@ -114,7 +115,7 @@ impl Connection {
                     self.require_confidential()?;
                 }
                 (
-                    storage.authenticate_client(address, credentials).await?,
+                    Clients(storage).authenticate(address, credentials).await?,
                     None,
                 )
             }
@@ -137,7 +138,7 @@ impl Connection {
             let mut sessions = self.client.sessions();
             // Concurrent logins may all have passed the first check.
             limits::check_handles(sessions.len(), "sessions")?;
-            sessions.insert(number, (storage.for_address(address), secret));
+            sessions.insert(number, (Clients(&storage).for_address(address), secret));
         }
         if session.identity().is_some() {
             self.server
@@ -155,7 +156,7 @@ impl Connection {
     fn already_resumed(&self, secret: &Secret) -> Option<NewSession> {
         let sessions = self.client.sessions();
         let (number, (storage, _)) = sessions.iter().find(|(_, (_, other))| other == secret)?;
-        let is_valid = *secret != Secret::default() && !storage.as_blocking().is_revoked();
+        let is_valid = *secret != Secret::default() && !Credentials(storage).is_revoked();
         is_valid.then_some(NewSession {
             number: *number,
             secret: *secret,

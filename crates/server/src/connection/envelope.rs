@@ -7,6 +7,7 @@ use bonsaidb_core::internal::request::write::WriteToken;
 use bonsaidb_core::internal::request::{Bookmark, Effect, Needs, Request, RequestContext, Scope};
 use bonsaidb_core::{Error, networking};
 use bonsaidb_local::AsyncStorage;
+use bonsaidb_local::internal::Replication;
 use bonsaidb_wire::{Control, Envelope, Fault, WriteNumber, decode, encode};
 
 use super::{Connection, limits};
@@ -165,7 +166,7 @@ impl Connection {
 
     pub(super) fn bookmark(&self, database: Option<&str>) -> Bookmark {
         let storage = self.server.state.storage.as_blocking();
-        storage
+        Replication(storage)
             .bookmark(database.unwrap_or(ADMIN_DATABASE_NAME))
             .unwrap_or_default()
     }

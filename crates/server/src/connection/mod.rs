@@ -20,7 +20,8 @@ use std::time::Duration;
 
 use bonsaidb_core::internal::boxed;
 use bonsaidb_engine::sync::lock;
-use bonsaidb_local::{Limiter, Subscriber};
+use bonsaidb_local::Subscriber;
+use bonsaidb_local::internal::Limiter;
 use bonsaidb_wire::{Connection as WireConnection, Driver, Event, Identity, Limits, Side};
 use tokio::sync::Notify;
 use tokio::task::AbortHandle;

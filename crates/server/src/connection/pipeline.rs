@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use bonsaidb_core::Error;
-use bonsaidb_local::{Commit, Inline};
+use bonsaidb_local::internal::{Commit, Databases, Inline};
 use bonsaidb_wire::{Envelope, Fault, decode, encode};
 
 use super::channel::Reply;
@@ -67,10 +67,8 @@ impl Connection {
             .ok()
             .filter(Inline::is_possible)?;
         let context = self.context_of(&envelope, request.effect()).ok()?;
-        let database = self
-            .client
-            .storage_for(envelope.session)
-            .database_if_open(name)?
+        let database = Databases(self.client.storage_for(envelope.session).as_blocking())
+            .if_open(name)?
             .with_context(context);
         let (operation, since) = (request.name(), std::time::Instant::now());
         let (reply, commit) = match catch_unwind(AssertUnwindSafe(|| database.try_inline(request)))

@@ -10,7 +10,7 @@ mod tests;
 use std::io;
 use std::path::Path;
 
-use bonsaidb_local::vfs::{DiskFolder, Folder};
+use bonsaidb_local::internal::vfs::{DiskFolder, Folder};
 use futures_util::future::BoxFuture;
 
 use crate::platform::{UnixListener, connect_unix, has_mere_readers};
@@ -28,7 +28,7 @@ impl Listener {
     pub async fn bind(folder: &Path) -> io::Result<Self> {
         // Commands may run in another working directory, so the full path has to fit.
         match UnixListener::bind(
-            &bonsaidb_local::vfs::platform::resolve(folder).join(FILE_NAME),
+            &bonsaidb_local::internal::vfs::platform::resolve(folder).join(FILE_NAME),
             0o600,
         )
         .await

@@ -11,7 +11,7 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use bonsaidb_engine::sync::lock;
-use bonsaidb_local::{CpuMeter, with_cpu_meter};
+use bonsaidb_local::internal::{CpuMeter, with_cpu_meter};
 use tokio::time::{Instant, sleep_until};
 
 use super::Quota;

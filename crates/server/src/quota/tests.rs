@@ -2,7 +2,7 @@
 
 use std::pin::pin;
 
-use bonsaidb_local::CpuMeter;
+use bonsaidb_local::internal::CpuMeter;
 use tokio::time::{advance, timeout};
 
 use super::*;

@@ -25,6 +25,7 @@ use bonsaidb_core::internal::boxed;
 use bonsaidb_core::schema::{NamedCollection, NamedReference, SerializedCollection};
 use bonsaidb_core::{Error, Result};
 use bonsaidb_engine::sync::lock;
+use bonsaidb_local::internal::Credentials;
 use bonsaidb_local::{AsyncDatabase, AsyncStorage};
 use bonsaidb_wire::Secret;
 
@@ -129,7 +130,7 @@ impl SessionStore {
             secret_hash: fingerprint(secret),
             identity,
             node,
-            proof: storage.as_blocking().proof(),
+            proof: Credentials(storage).proof(),
         };
         let count = lock(&self.resumable).len();
         if count.is_power_of_two() || count >= RESUMABLE_MAX / 2 {
@@ -175,8 +176,7 @@ impl SessionStore {
             }
             _ => return Err(Error::InvalidCredentials),
         };
-        let restored = self
-            .storage
+        let restored = Credentials(&self.storage)
             .resume_session(record.identity, record.proof)
             .await;
         // The connection does not get the session, so it would never detach it.
@@ -278,7 +278,7 @@ impl SessionStore {
         };
         let user = User::load_async(user, &self.storage.admin().await).await?;
         // The session must not be bound to a password that was set after the login.
-        let user = user.filter(|_| !login.as_blocking().is_revoked());
+        let user = user.filter(|_| !Credentials(login).is_revoked());
         let user = user.ok_or(Error::InvalidCredentials)?;
         let secret = format!("{WEB_PREFIX}{random}");
         let record = WebSession::new(&secret, user.header.id, &user.contents);
@@ -348,9 +348,11 @@ impl SessionStore {
                 found = WebSession::get_async(key, &current).await?;
             }
             let found = found.ok_or(Error::InvalidCredentials)?.contents;
-            self.storage.await_accounts().await?;
+            Credentials(&self.storage).await_accounts().await?;
             let user = IdentityReference::user(found.user)?;
-            self.storage.resume_session(user, found.proof()).await?
+            Credentials(&self.storage)
+                .resume_session(user, found.proof())
+                .await?
         } else {
             let token = AuthenticationToken::from_text(secret);
             let (id, token) = token.ok_or(Error::InvalidCredentials)?;
@@ -365,7 +367,6 @@ impl SessionStore {
 
     /// Returns whether a session is neither revoked, expired nor logged out.
     pub async fn is_valid(&self, session: &BearerSession) -> Result<bool> {
-        let storage = session.storage.as_blocking();
         if let Some(key) = &session.record {
             let commits = self.records.as_blocking().commit_count();
             let (confirmed, mut expires_at) = *lock(&session.confirmed);
@@ -377,9 +378,9 @@ impl SessionStore {
                 return Ok(false);
             }
         }
-        self.storage.await_accounts().await?;
+        Credentials(&self.storage).await_accounts().await?;
         // Unlike a connection, an HTTP session does not survive its own change of the password.
-        Ok(!storage.has_stale_credentials())
+        Ok(!Credentials(&session.storage).are_stale())
     }
 
     #[boxed]

@@ -6,7 +6,7 @@ use aws_lc_rs::digest;
 use bonsaidb_core::admin::User;
 use bonsaidb_core::connection::IdentityReference;
 use bonsaidb_core::schema::Collection;
-use bonsaidb_local::Proof;
+use bonsaidb_local::internal::Proof;
 use serde::{Deserialize, Serialize};
 
 /// The lifetime of an HTTP session.

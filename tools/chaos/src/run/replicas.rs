@@ -5,6 +5,7 @@ use std::fs;
 use std::ops::Bound::Unbounded;
 
 use anyhow::{Context, Result, bail, ensure};
+use bonsaidb_local::internal::{StorageFiles};
 use bonsaidb::local::Storage;
 use bonsaidb::local::config::{Builder, StorageConfiguration};
 use bonsaidb_store::{Direction, Read, Scope, Snapshot, TableId};
@@ -59,7 +60,7 @@ fn open(server: &Server) -> Result<Storage> {
 }
 
 fn snapshots(storage: &Storage) -> Result<BTreeMap<String, Snapshot>> {
-    let store = storage.store();
+    let store = StorageFiles(storage).store();
     let snapshot = |name: String| Ok((name.clone(), store.database(&name)?.snapshot()?));
     store.databases()?.into_iter().map(snapshot).collect()
 }

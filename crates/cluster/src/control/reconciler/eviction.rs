@@ -6,6 +6,7 @@
 //! 2. The node keeps its vote, and the id of an entry that was committed without it. If it is added again, it votes for
 //!    no candidate that lacks this entry. Otherwise former members with empty logs could elect one of them.
 
+use bonsaidb_local::internal::Replication;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -28,7 +29,7 @@ impl Reconciler {
         loop {
             let (replica, name) = (running.group.replica(), running.database.clone());
             let has_readers = self.offload(move |this| {
-                let _ = this.node.storage.wake_readers(&name); // Long polls move to another node.
+                let _ = Replication(&this.node.storage).wake_readers(&name); // Long polls move to another node.
                 Ok(replica.has_readers())
             });
             if self.groups.catalog().is_assigned(id, self.node.id) {

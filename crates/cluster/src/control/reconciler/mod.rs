@@ -6,6 +6,7 @@
 
 mod eviction;
 
+use bonsaidb_local::internal::Replication;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -257,7 +258,9 @@ impl Reconciler {
                 let name = running.database.clone();
                 // A program that lacks the schema can still hold a replica.
                 let _ = self
-                    .offload(move |this| Ok(this.node.storage.build_lazy_views(&name)?))
+                    .offload(move |this| {
+                        Ok(Replication(&this.node.storage).build_lazy_views(&name)?)
+                    })
                     .await;
                 timeout(
                     self.node.timing.scale(SCAN_INTERVAL),

@@ -13,8 +13,9 @@ use bonsaidb_core as core;
 use bonsaidb_core::connection::ReadLevel;
 use bonsaidb_core::internal::request::RequestContext;
 use bonsaidb_local::Database;
-use bonsaidb_local::internal::{DamageCounts, LocalSnapshot, SnapshotReader};
-use bonsaidb_local::node_support::LocalService;
+use bonsaidb_local::internal::{
+    DamageCounts, Databases, LocalService, LocalSnapshot, SnapshotReader,
+};
 use tokio::time::Instant;
 
 use self::client::{RemoteSnapshot, Response};
@@ -124,7 +125,7 @@ impl Forwarder {
             .map_err(core::Error::unavailable)?;
         let name = &running.database;
         let replica = block_on(async {
-            let local = LocalService::from(&self.node.storage.open_local(name)?);
+            let local = LocalService::from(&Databases(&self.node.storage).open_local(name)?);
             if is_stale {
                 return Result::<_>::Ok(running.is_initialized().then_some(local));
             }
@@ -163,7 +164,7 @@ impl Forwarder {
         if !running.group.is_leading() {
             return Err(self.unavailable(&running.database).into());
         }
-        let local = self.node.storage.open_local(&running.database)?;
+        let local = Databases(&self.node.storage).open_local(&running.database)?;
         local.access().engine.housekeeper.trimmer.trim_history(last)
     }
 }

@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use bonsaidb_local::config::{Builder, StorageConfiguration};
+use bonsaidb_local::internal::StorageFiles;
 use bonsaidb_local::{AsyncStorage, Storage};
 use bonsaidb_store::Replica;
 use bonsaidb_testkit::disk::{Faults, FaultyFolder};
@@ -197,7 +198,7 @@ impl Machine {
 
     /// Returns the replica of a database, unless it is empty. Fails while the machine cannot tell.
     pub fn replica(&self, database: &str) -> Result<Option<Replica>> {
-        let store = self.storage.get().ok_or(Error::Stopped)?.store();
+        let store = StorageFiles(self.storage.get().ok_or(Error::Stopped)?).store();
         let replica = self.ask(|_| {
             if !(store.database_exists(database)? && store.database(database)?.is_replicated()) {
                 return Ok(None);

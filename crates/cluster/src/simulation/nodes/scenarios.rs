@@ -7,7 +7,7 @@ use bonsaidb_core::connection::AsyncStorageConnection;
 use bonsaidb_core::internal::request::RequestContext;
 use bonsaidb_core::internal::request::write::WriteToken;
 use bonsaidb_core::schema::SerializedCollection;
-use bonsaidb_local::node_support::LocalService;
+use bonsaidb_local::internal::LocalService;
 
 use super::workload::{Action, EVERYWHERE, Outcome, PLACED, Request, USERS};
 use super::world::World;

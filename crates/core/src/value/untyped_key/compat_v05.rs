@@ -1,4 +1,4 @@
-//! Translation between our key encoding and that of BonsaiDb 0.5, whose backups use encoded document ids as file names.
+//! Translation from the key encoding of BonsaiDb 0.5, whose backups use encoded document ids as file names.
 //!
 //! The encodings differ only here:
 //!
@@ -12,40 +12,21 @@
 use std::borrow::Cow;
 
 use crate::value::key::{
-    ByteSource, CompositeKeyDecoder, CompositeKeyNullHandler, EscapeNullBytes, KeyField, KeyKind,
-    KeyLayout, KeyVariant, is_fieldless,
+    CompositeKeyNullHandler, EscapeNullBytes, KeyField, KeyKind, KeyLayout, KeyVariant,
+    is_fieldless,
 };
-
-/// The encoding of the input.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Encoding {
-    Current,
-    V05,
-}
 
 impl KeyLayout {
     /// Converts a key from the encoding of BonsaiDb 0.5. Returns `None` if it is invalid.
     #[doc(hidden)]
     #[must_use]
     pub fn from_v05(&self, bytes: &[u8]) -> Option<Vec<u8>> {
-        translate(self, self.length(), bytes, Encoding::V05)
-    }
-
-    /// Converts a key to the encoding of BonsaiDb 0.5. Returns `None` if it is invalid.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn to_v05(&self, bytes: &[u8]) -> Option<Vec<u8>> {
-        translate(self, self.length(), bytes, Encoding::Current)
+        translate(self, self.length(), bytes)
     }
 }
 
-/// Returns a key of the encoding `from` in the other one.
-fn translate(
-    layout: &KeyLayout,
-    length: Option<usize>,
-    bytes: &[u8],
-    from: Encoding,
-) -> Option<Vec<u8>> {
+/// Returns a key in our encoding.
+fn translate(layout: &KeyLayout, length: Option<usize>, bytes: &[u8]) -> Option<Vec<u8>> {
     Some(match layout {
         KeyLayout::Basic(
             KeyKind::I8 | KeyKind::I16 | KeyKind::I32 | KeyKind::I64 | KeyKind::I128,
@@ -55,25 +36,20 @@ fn translate(
             }
             flip_sign(bytes)
         }
-        KeyLayout::Option(value) => match (bytes.split_first(), from) {
-            (None | Some((0, _)), Encoding::Current) => vec![0],
-            (None | Some((0, _)), Encoding::V05) => vec![0; length.unwrap_or(1)],
-            (Some((_, rest)), _) => {
+        KeyLayout::Option(value) => match bytes.split_first() {
+            None | Some((0, _)) => vec![0; length.unwrap_or(1)],
+            Some((_, rest)) => {
                 let length = length.map(|length| length.saturating_sub(1));
-                [vec![1], translate(value, length, rest, from)?].concat()
+                [vec![1], translate(value, length, rest)?].concat()
             }
         },
         KeyLayout::Result(ok, error) => {
             let (variant, rest) = bytes.split_first()?;
             let value = if *variant == 0 { ok } else { error };
-            [
-                vec![*variant],
-                translate(value, value.length(), rest, from)?,
-            ]
-            .concat()
+            [vec![*variant], translate(value, value.length(), rest)?].concat()
         }
         KeyLayout::Composite(fields) => {
-            let mut composite = Composite::new(bytes, from);
+            let mut composite = Composite::new(bytes);
             composite.translate_all(fields)?;
             composite.finish()?
         }
@@ -81,20 +57,16 @@ fn translate(
             let find = |discriminant: &[u8]| {
                 let is_flipped = length.is_some() && has_sign(variants);
                 let flipped = is_flipped.then(|| flip_sign(discriminant));
-                let other = flipped.unwrap_or_else(|| discriminant.to_vec());
-                let current = match from {
-                    Encoding::Current => discriminant,
-                    Encoding::V05 => &other,
-                };
+                let current = flipped.unwrap_or_else(|| discriminant.to_vec());
                 let variant = variants
                     .iter()
                     .find(|variant| variant.discriminant == current)?;
-                Some((variant, other))
+                Some((variant, current))
             };
             if is_fieldless(variants) {
                 return find(bytes).map(|(_, discriminant)| discriminant);
             }
-            let mut composite = Composite::new(bytes, from);
+            let mut composite = Composite::new(bytes);
             let discriminant = composite.take(*length, false)?;
             let (variant, discriminant) = find(&discriminant)?;
             composite.push(*length, &discriminant)?;
@@ -137,21 +109,16 @@ fn has_sign(variants: &[KeyVariant]) -> bool {
 
 /// The state of translating a composite key.
 struct Composite<'a> {
-    from: Encoding,
     /// The unread input.
     rest: &'a [u8],
     translated: Vec<u8>,
-    /// The lengths of fields of variable length, for 0.5.
-    lengths: Vec<usize>,
 }
 
 impl<'a> Composite<'a> {
-    fn new(key: &'a [u8], from: Encoding) -> Self {
+    fn new(key: &'a [u8]) -> Self {
         Self {
-            from,
             rest: key,
             translated: Vec::with_capacity(key.len() + 4),
-            lengths: Vec::new(),
         }
     }
 
@@ -159,7 +126,7 @@ impl<'a> Composite<'a> {
         for KeyField { length, layout, .. } in fields {
             let is_option = matches!(layout, KeyLayout::Option(_));
             let field = self.take(*length, is_option)?;
-            let field = translate(layout, *length, &field, self.from)?;
+            let field = translate(layout, *length, &field)?;
             self.push(*length, &field)?;
         }
         Some(())
@@ -167,12 +134,6 @@ impl<'a> Composite<'a> {
 
     /// Consumes the next field. `length` is the fixed length of its type, if any.
     fn take(&mut self, length: Option<usize>, is_option: bool) -> Option<Cow<'a, [u8]>> {
-        if self.from == Encoding::Current {
-            let mut decoder = CompositeKeyDecoder::default_for(ByteSource::Borrowed(self.rest));
-            let field = decoder.field(length).ok()?.into_owned();
-            self.rest = &self.rest[decoder.consumed()..];
-            return Some(field.into());
-        }
         let Some(length) = length else {
             let length = self.take_length()?;
             let (field, rest) = self.rest.split_at_checked(length)?;
@@ -207,34 +168,14 @@ impl<'a> Composite<'a> {
             self.translated.extend_from_slice(field);
             return Some(());
         }
-        let start = self.translated.len();
-        if self.from == Encoding::V05 {
-            EscapeNullBytes
-                .append(field.into(), &mut self.translated)
-                .ok()?;
-        } else {
-            for byte in field {
-                self.translated
-                    .extend(std::iter::repeat_n(*byte, 1 + usize::from(*byte == 0)));
-            }
-            let length = u16::try_from(self.translated.len() - start).ok()?;
-            self.lengths.push(length.into());
-        }
+        EscapeNullBytes
+            .append(field.into(), &mut self.translated)
+            .ok()?;
         self.translated.push(0);
         Some(())
     }
 
-    fn finish(mut self) -> Option<Vec<u8>> {
-        for length in self.lengths.into_iter().rev() {
-            let [first, second, third] = [length >> 14, length >> 7 & 0x7f, length & 0x7f];
-            #[allow(clippy::cast_possible_truncation)] // seven bits each
-            let (first, second, third) = (first as u8, second as u8, third as u8);
-            match length {
-                0..=0x7f => self.translated.push(third),
-                0x80..=0x3fff => self.translated.extend([second, 0x80 | third]),
-                _ => self.translated.extend([first, 0x80 | second, 0x80 | third]),
-            }
-        }
+    fn finish(self) -> Option<Vec<u8>> {
         self.rest.is_empty().then_some(self.translated)
     }
 }
@@ -265,11 +206,6 @@ mod tests {
         assert_eq!(
             layout.from_v05(published).as_deref(),
             Some(&*current),
-            "{layout}"
-        );
-        assert_eq!(
-            layout.to_v05(&current).as_deref(),
-            Some(published),
             "{layout}"
         );
     }

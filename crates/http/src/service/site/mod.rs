@@ -12,7 +12,7 @@ use axum::extract::ConnectInfo;
 use axum::response::IntoResponse;
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::HasSession;
-use bonsaidb_local::Limiter;
+use bonsaidb_local::internal::Limiter;
 use bonsaidb_server::internal::{Meter, Principal};
 use futures_util::{FutureExt, TryStreamExt};
 use http_body_util::BodyExt;

@@ -133,7 +133,7 @@ async fn halves_of_end_users_are_reported_and_kept() {
     // The databases of two moments, with more profiles than one batch has.
     let lost = Profile::get_async(&ada, &database).await.unwrap().unwrap();
     lost.delete_async(&database).await.unwrap();
-    let strays: Vec<_> = bonsaidb_local::END_USER_IDS
+    let strays: Vec<_> = bonsaidb_local::internal::END_USER_IDS
         .step_by(1 << 30)
         .take(1_001)
         .collect();

@@ -42,7 +42,9 @@ pub enum Command {
 }
 
 impl Command {
-    pub(super) const fn only_reads(&self) -> bool {
+    /// Returns whether the command is read-only.
+    #[must_use]
+    pub const fn only_reads(&self) -> bool {
         match self {
             Self::User(UserCommand::List)
             | Self::Group(GroupCommand::List)

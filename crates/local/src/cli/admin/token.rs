@@ -27,7 +27,7 @@ pub enum TokenCommand {
         #[arg(long, conflicts_with = "username")]
         role: Option<String>,
         /// The lifetime, such as 90d or 12h; unlimited by default
-        #[arg(long, value_name = "TIME", value_parser = crate::cli::parse_time)]
+        #[arg(long, value_name = "TIME", value_parser = crate::cli::time::parse_time)]
         expires_in: Option<std::time::Duration>,
     },
     /// Revoke a token

@@ -1,0 +1,299 @@
+//! The batching writer of restored documents and key-value entries.
+
+use std::mem::take;
+use std::sync::Arc;
+
+use bonsaidb_core::admin::{self, ADMIN_DATABASE_NAME};
+use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::internal::request::Scope;
+use bonsaidb_core::internal::request::write::Write;
+use bonsaidb_core::keyvalue::{Command, KeyOperation, KeyTransaction, SetCommand, Timestamp};
+use bonsaidb_core::schema::{Collection, CollectionName, Schematic};
+use bonsaidb_core::transaction::{Operation, Transaction};
+use bonsaidb_engine::tables::split_row_key;
+use bonsaidb_engine::write::{IdCounters, Restored, Submission};
+
+use super::journal;
+use super::options::RestoreOptions;
+use super::selection::is_system;
+use crate::config::{BackupProgress, ProgressReporter};
+use crate::kv::Entry;
+use crate::{Database, Error, Result, Storage};
+
+/// The batch size for a new database.
+const BATCH_BYTES: usize = 8 << 20;
+/// The size limit of a restore into an existing database.
+const TRANSACTION_BYTES_MAX: usize = 1 << 30;
+/// The memory overhead of an insert.
+const OPERATION_BYTES: usize = 200;
+
+/// The destination of a writer.
+#[derive(Clone, Copy)]
+pub(super) enum Target<'a> {
+    /// A database in use. It takes one transaction, unless it has shards.
+    Live(&'a Database),
+    /// A staged database or shard.
+    Staged(&'a Database),
+    /// A staged database and its shards, which are not those of the backup.
+    Resharded(&'a Database, &'a [Database]),
+    /// A dry run.
+    Nowhere,
+}
+
+/// The writer of a database that is being restored.
+pub struct RestoreWriter<'a> {
+    name: &'a str,
+    target: Target<'a>,
+    schematic: Arc<Schematic>,
+    reporter: ProgressReporter<BackupProgress>,
+    options: &'a RestoreOptions,
+    batch_bytes: usize,
+    /// The pending batch.
+    documents: Transaction,
+    keys: KeyTransaction,
+    restored: Restored,
+    bytes: usize,
+    pub(super) copied: u64,
+}
+
+impl<'a> RestoreWriter<'a> {
+    pub(super) fn new(
+        storage: &Storage,
+        name: &'a str,
+        target: Target<'a>,
+        schematic: &Arc<Schematic>,
+        options: &'a RestoreOptions,
+    ) -> Self {
+        let memory_bytes = storage.registry().admin().store.memory().bytes();
+        Self {
+            name,
+            target,
+            schematic: Arc::clone(match target {
+                Target::Live(database) => &database.state.schematic,
+                _ => schematic,
+            }),
+            reporter: storage.backup_reporter(),
+            options,
+            batch_bytes: BATCH_BYTES.min(memory_bytes / 16),
+            documents: Transaction::new(),
+            keys: KeyTransaction::new(),
+            restored: Restored::default(),
+            bytes: 0,
+            copied: 0,
+        }
+    }
+
+    /// Begins the first batch with other writes.
+    pub(super) fn begin_with(&mut self, documents: Transaction, keys: KeyTransaction) {
+        self.restored.revisions = vec![0; documents.operations.len()];
+        (self.documents, self.keys) = (documents, keys);
+    }
+
+    /// Reports that the backup has an earlier state of the database or shard `stored`, and returns the message. Fails if
+    /// that state is to replace present data.
+    pub fn report_stale(&self, stored: &str) -> Result<String> {
+        let text = format!(
+            "`{stored}` had no quorum during the backup or was damaged, and may lack its last \
+             writes"
+        );
+        if matches!(self.target, Target::Nowhere) {
+            let text = format!("{text}: restore another backup, or delete the database first");
+            return Err(bonsaidb_core::Error::invalid_request(text).into());
+        }
+        self.options.warn(self.name, &text);
+        Ok(text)
+    }
+
+    /// Reports that the backup has earlier versions of some documents or entries, or lacks them.
+    pub fn report_damage(&self) {
+        if !matches!(self.target, Target::Nowhere) {
+            let text = "some documents or entries were damaged during the backup, and are older \
+                        or missing";
+            self.options.warn(self.name, text);
+        }
+    }
+
+    pub fn schematic(&self) -> Arc<Schematic> {
+        Arc::clone(&self.schematic)
+    }
+
+    /// Fails unless the documents of a collection that [`schematic`](Self::schematic) lacks may be left out.
+    pub fn skip(&self, collection: CollectionName) -> Result<()> {
+        let database = self.name.to_owned();
+        // The collections of system databases depend on Cargo features, and programs can add only that of end users.
+        let is_optional = is_system(&database) && collection.to_string() != "bonsaidb.end-users";
+        if !self.options.skips_unknown && !is_optional {
+            return Err(Error::UnknownCollectionInBackup {
+                database,
+                collection,
+            });
+        }
+        tracing::warn!(db.namespace = database, %collection, "a collection that the schema does not have is not restored");
+        Ok(())
+    }
+
+    /// Adds the id counters of collections. They come before the documents.
+    pub fn add_counters(&mut self, counters: &[IdCounters]) {
+        let schematic = &self.schematic;
+        self.restored.counters.extend(
+            counters
+                .iter()
+                .filter(|counters| counters.fits(schematic))
+                .cloned(),
+        );
+    }
+
+    /// Adds a document with its revision number.
+    pub fn add(
+        &mut self,
+        collection: &CollectionName,
+        id: DocumentId,
+        revision: u32,
+        contents: Vec<u8>,
+    ) -> Result<()> {
+        if *collection == admin::Database::collection_name() {
+            return Ok(()); // Creating the databases rebuilds the catalog.
+        }
+        let bytes = id.len() + contents.len();
+        let insertion = Operation::insert(collection.clone(), Some(id), contents);
+        self.documents.push(insertion);
+        self.restored.revisions.push(revision);
+        self.flush_if_full(bytes)
+    }
+
+    /// Adds an entry of the key-value store, given by the key of its row.
+    pub fn add_key(&mut self, row: &[u8], entry: Entry) -> Result<()> {
+        let has_expired = entry.has_expired(Timestamp::now());
+        let Some((namespace, key)) = split_row_key(row).filter(|_| !has_expired) else {
+            return Ok(());
+        };
+        if self.name == ADMIN_DATABASE_NAME && namespace == journal::NAMESPACE {
+            return Ok(());
+        }
+        let bytes = row.len() + entry.bytes();
+        let command = Command::Set(SetCommand {
+            expiration: entry.expiration,
+            ..SetCommand::new(entry.value)
+        });
+        self.keys.operations.push(KeyOperation {
+            namespace: (!namespace.is_empty()).then(|| namespace.to_owned()),
+            key: key.to_owned(),
+            command,
+        });
+        self.flush_if_full(bytes)
+    }
+
+    fn flush_if_full(&mut self, bytes: usize) -> Result<()> {
+        self.bytes += bytes + OPERATION_BYTES;
+        let is_atomic = matches!(self.target, Target::Live(database) if database.shards() == 1);
+        if !is_atomic && self.bytes >= self.batch_bytes {
+            self.flush()
+        } else if self.bytes > TRANSACTION_BYTES_MAX {
+            let database = self.name.to_owned();
+            Err(Error::RestoreTooLarge { database })
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Commits the pending batch durably.
+    pub(super) fn flush(&mut self) -> Result<()> {
+        self.reporter.check()?;
+        let (mut documents, keys) = (take(&mut self.documents), take(&mut self.keys));
+        self.bytes = 0;
+        let count = documents.operations.len() + keys.operations.len();
+        let mut restored = take(&mut self.restored);
+        match self.target {
+            Target::Live(database) => {
+                if database.shards() > 1 {
+                    let parts = split(take(&mut documents), take(&mut restored), database.shards());
+                    for (number, (documents, restored)) in (1..).zip(parts) {
+                        database.shard(number)?.apply_restored(
+                            documents,
+                            KeyTransaction::new(),
+                            restored,
+                        )?;
+                    }
+                }
+                database.apply_restored(documents, keys, restored)?;
+            }
+            Target::Staged(database) => database.write_restored(documents, keys, &restored)?,
+            Target::Resharded(database, shards) => {
+                let count = u16::try_from(shards.len()).unwrap_or(u16::MAX);
+                for (shard, (documents, restored)) in
+                    shards.iter().zip(split(documents, restored, count))
+                {
+                    shard.write_restored(documents, KeyTransaction::new(), &restored)?;
+                }
+                database.write_restored(Transaction::new(), keys, &Restored::default())?;
+            }
+            Target::Nowhere => return Ok(()),
+        }
+        if count > 0 {
+            self.copied += count as u64;
+            let progress = BackupProgress::new(self.name, self.copied, false);
+            self.reporter.report(progress);
+        }
+        Ok(())
+    }
+}
+
+/// Splits a batch by shard. Each shard gets all id counters.
+fn split(documents: Transaction, restored: Restored, shards: u16) -> Vec<(Transaction, Restored)> {
+    let counters = restored
+        .counters
+        .into_iter()
+        .map(IdCounters::without_gaps)
+        .collect();
+    let empty = (
+        Transaction::new(),
+        Restored {
+            counters,
+            ..Restored::default()
+        },
+    );
+    let mut parts = vec![empty; shards.into()];
+    for (operation, revision) in documents.operations.into_iter().zip(restored.revisions) {
+        let number = operation.document_id().map_or(1, |id| id.shard(shards));
+        let (documents, restored) = &mut parts[usize::from(number) - 1];
+        documents.push(operation);
+        restored.revisions.push(revision);
+    }
+    parts
+}
+
+impl Database {
+    /// Applies a transaction of a restore to a database that is in use.
+    pub(crate) fn apply_restored(
+        &self,
+        documents: Transaction,
+        keys: KeyTransaction,
+        restored: Restored,
+    ) -> Result<()> {
+        if documents.operations.is_empty()
+            && keys.operations.is_empty()
+            && restored.counters.is_empty()
+        {
+            return Ok(());
+        }
+        match self.cluster_for(Scope::Leader) {
+            Some(cluster) => Ok(cluster.restore(self, documents, keys, restored)?),
+            None => self.write_restored(documents, keys, &restored),
+        }
+    }
+
+    /// Writes to this node's engine, without routing.
+    fn write_restored(
+        &self,
+        documents: Transaction,
+        keys: KeyTransaction,
+        restored: &Restored,
+    ) -> Result<()> {
+        let write = Write::with_keys(documents, keys);
+        let submission = Submission {
+            restored: Some(restored),
+            ..Submission::new(&write)
+        };
+        self.state.writer.submit(submission)?.wait().map(drop)
+    }
+}
