@@ -154,6 +154,13 @@ pub mod keystorage {
     pub use bonsaidb_keystorage_s3 as s3;
 }
 
+/// What the binary `bonsaidb` needs. It is not part of the API, and may change in any release.
+#[cfg(all(feature = "cli", feature = "client", feature = "server"))]
+#[doc(hidden)]
+pub mod internal {
+    pub use bonsaidb_cli::internal::run_binary;
+}
+
 #[cfg(all(doctest, feature = "cli", feature = "client", feature = "http"))]
 #[doc = include_str!("../../../docs/operations/command-line.md")]
 struct OnTheCommandLine;

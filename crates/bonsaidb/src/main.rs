@@ -3,5 +3,5 @@
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    bonsaidb::cli::run_binary()
+    bonsaidb::internal::run_binary()
 }

@@ -28,7 +28,7 @@ mod target;
 pub use backups::BackupCommand;
 pub use command::Command;
 pub use failure::exit_code;
-pub use program::{main, run_binary};
+pub use program::main;
 
 /// What BonsaiDb's own crates need. It is not part of the API, and may change in any release.
 #[doc(hidden)]
@@ -37,5 +37,6 @@ pub mod internal {
 
     pub use crate::failure::unwrap_backend;
     pub use crate::invocation::{Application, Invocation, check_not_served, read_certificate};
+    pub use crate::program::run_binary;
     pub use crate::serve::ServeCommand;
 }

@@ -52,7 +52,7 @@ use std::fmt::Debug;
 
 use anyhow::Context;
 use bonsaidb_cli::internal::{check_not_served, unwrap_backend};
-pub use bonsaidb_cli::{BackupCommand, Command as BuiltinCommand, exit_code, main, run_binary};
+pub use bonsaidb_cli::{BackupCommand, Command as BuiltinCommand, exit_code, main};
 use bonsaidb_core::async_trait::async_trait;
 use bonsaidb_server::{Backend, CustomServer, NoBackend, ServerConfiguration};
 use clap::{Parser, Subcommand};
