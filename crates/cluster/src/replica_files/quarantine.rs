@@ -38,8 +38,8 @@ impl ReplicaFiles {
             let (mut file, mut transactions) = (BufWriter::new(file), 0);
             for (id, name, replica) in replicas {
                 Self::apply_all(replica)?;
-                transactions +=
-                    Replication(&self.node.storage).export_after(name, last_common(*id), &mut file)?;
+                let replication = Replication(&self.node.storage);
+                transactions += replication.export_after(name, last_common(*id), &mut file)?;
             }
             tracing::warn!(transactions, path = %files.locate(&path).display(), "this node has writes that the cluster has lost");
             Ok(file.flush()?)
