@@ -70,7 +70,10 @@ fn run(data: &Path, file: Option<&Path>) -> Output {
 }
 
 fn report(id: &str, magnitude: f64) -> Value {
-    json!({ "id": id, "properties": { "mag": magnitude, "time": 0, "updated": 10, "place": "here" } })
+    json!({
+        "id": id,
+        "properties": { "mag": magnitude, "time": 0, "updated": 10, "place": "here" }
+    })
 }
 
 #[test]
@@ -99,9 +102,19 @@ fn unknown_values_are_omitted() {
     let printed = folder.import_features(&[
         json!({ "id": "bare" }),
         json!({ "id": "null", "properties": null, "geometry": null }),
-        json!({ "id": "nulls", "properties": { "mag": null, "place": null, "time": null, "felt": null } }),
-        json!({ "id": "types", "properties": { "mag": "5", "place": 1, "time": "now", "felt": -1 } }),
-        json!({ "id": 17, "properties": { "mag": 5.06 }, "geometry": { "coordinates": [1, null] } }),
+        json!({
+            "id": "nulls",
+            "properties": { "mag": null, "place": null, "time": null, "felt": null }
+        }),
+        json!({
+            "id": "types",
+            "properties": { "mag": "5", "place": 1, "time": "now", "felt": -1 }
+        }),
+        json!({
+            "id": 17,
+            "properties": { "mag": 5.06 },
+            "geometry": { "coordinates": [1, null] }
+        }),
     ]);
     assert_eq!(
         printed,

@@ -41,7 +41,13 @@ fn add_founder(_: &mut Team, old: Option<&Team>, write: &mut Write<'_>) -> Resul
 #[derive(Debug, Serialize, Deserialize, JsonSchema, Collection)]
 #[collection(name = "members", id = uuid_v7)]
 #[membership(user, team, role)]
-#[access(scope = team, members = Member, read = member, write = Role::Owner, delete = Role::Owner | user(user))]
+#[access(
+    scope = team,
+    members = Member,
+    read = member,
+    write = Role::Owner,
+    delete = Role::Owner | user(user)
+)]
 #[index(team, user, unique)]
 struct Member {
     #[references(on_delete = cascade)]
@@ -96,7 +102,13 @@ fn check_issue(issue: &mut Issue, old: Option<&Issue>, write: &mut Write<'_>) ->
 
 #[derive(Debug, Serialize, Deserialize, JsonSchema, Collection)]
 #[collection(name = "comments", id = uuid_v7)]
-#[access(scope = team, members = Member, read = member, write = user(author), delete = user(author) | Role::Owner)]
+#[access(
+    scope = team,
+    members = Member,
+    read = member,
+    write = user(author),
+    delete = user(author) | Role::Owner
+)]
 #[index(team, issue)]
 struct Comment {
     text: String,
@@ -109,7 +121,11 @@ struct Comment {
 }
 
 #[derive(Schema)]
-#[schema(name = "tracker", collections = [Issue, Comment, Team, Member, Profile], include = [Attachments<Issue>])]
+#[schema(
+    name = "tracker",
+    collections = [Issue, Comment, Team, Member, Profile],
+    include = [Attachments<Issue>]
+)]
 struct Tracker;
 
 fn main() -> std::process::ExitCode {

@@ -22,7 +22,12 @@ enum Status {
 #[index(assignee, opened)]
 #[index(each(labels))]
 #[index(slug, unique)]
-#[index(status, each(labels), name = by_state, reduce = (count, sum(hours), max(hours), last(title)))]
+#[index(
+    status,
+    each(labels),
+    name = by_state,
+    reduce = (count, sum(hours), max(hours), last(title))
+)]
 struct Bug {
     title: String,
     slug: String,

@@ -587,9 +587,10 @@ fn mappings_and_view_errors_are_values() {
     );
     let error = view::Error::key_serialization(std::io::Error::other("bad key"));
     let error = Error::from(error);
-    assert!(
-        matches!(&error, Error::Other { origin, error } if origin == "view" && error.contains("bad key"))
-    );
+    assert!(matches!(
+        &error,
+        Error::Other { origin, error } if origin == "view" && error.contains("bad key")
+    ));
     let error = Error::from(view::Error::from(Error::ReduceUnimplemented));
     assert!(matches!(error, Error::ReduceUnimplemented));
 }

@@ -140,7 +140,12 @@ struct Bare;
 struct Sealed;
 
 #[derive(Collection)]
-#[collection(name = "locked", encryption_key = Some(KeyId::Id(Cow::Borrowed("k"))), encryption_required = true, serialization = None)]
+#[collection(
+    name = "locked",
+    encryption_key = Some(KeyId::Id(Cow::Borrowed("k"))),
+    encryption_required = true,
+    serialization = None
+)]
 struct Locked;
 
 /// Generic over what it holds; the bounds are the user's.

@@ -15,7 +15,11 @@ use bonsaidb::local::{Database, Error as LocalError, Storage};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Collection)]
-#[collection(name = "things", primary_key = String, natural_id = |thing: &Self| Some(thing.0.clone()))]
+#[collection(
+    name = "things",
+    primary_key = String,
+    natural_id = |thing: &Self| Some(thing.0.clone())
+)]
 struct Thing(String);
 
 fn thing() -> Thing {

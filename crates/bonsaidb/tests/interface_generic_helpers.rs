@@ -27,7 +27,12 @@ use bonsaidb::local::{AsyncDatabase, AsyncStorage, Database, Storage};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, Collection)]
-#[collection(name = "items", primary_key = String, natural_id = |item: &Self| Some(item.name.clone()), views = [ByName, BySize])]
+#[collection(
+    name = "items",
+    primary_key = String,
+    natural_id = |item: &Self| Some(item.name.clone()),
+    views = [ByName, BySize]
+)]
 struct Item {
     name: String,
     size: i32,

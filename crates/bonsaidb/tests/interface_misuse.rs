@@ -310,7 +310,8 @@ fn schemas_may_share_collections_and_have_none() {
     ));
     assert!(matches!(
         storage.register_schema::<First>(),
-        Err(bonsaidb::local::Error::Core(Error::SchemaAlreadyRegistered(name))) if name == First::schema_name()
+        Err(bonsaidb::local::Error::Core(Error::SchemaAlreadyRegistered(name)))
+            if name == First::schema_name()
     ));
     assert_eq!(empty.last_transaction_id().unwrap(), None);
     empty.compact().unwrap();

@@ -27,7 +27,11 @@ use serde::{Deserialize, Serialize};
 use crate::local_blocking::cluster::{Cluster, Role};
 
 #[derive(Debug, Schema)]
-#[schema(name = "whole", collections = [Secret, Label, Folder, Remark], include = [Attachments<Secret>])]
+#[schema(
+    name = "whole",
+    collections = [Secret, Label, Folder, Remark],
+    include = [Attachments<Secret>]
+)]
 struct Whole;
 
 /// Shards have no foreign keys.
@@ -281,9 +285,10 @@ async fn a_client_that_may_only_encrypt_reads_nothing_back() {
         .await
         .unwrap_err()
         .error;
-    assert!(
-        matches!(conflict, Error::DocumentConflict(_, header) if header.revision != stored.header.revision)
-    );
+    assert!(matches!(
+        conflict,
+        Error::DocumentConflict(_, header) if header.revision != stored.header.revision
+    ));
 }
 
 #[tokio::main(flavor = "current_thread")]

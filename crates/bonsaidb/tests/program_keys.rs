@@ -10,7 +10,11 @@ use bonsaidb::local::config::{Builder, StorageConfiguration};
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Schema)]
-#[schema(name = "keys", authority = "example", collections = [Reading, User, Invoice, Measure, Tag])]
+#[schema(
+    name = "keys",
+    authority = "example",
+    collections = [Reading, User, Invoice, Measure, Tag]
+)]
 struct Everything;
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, Key)]
@@ -45,7 +49,11 @@ struct User {
 
 /// The id is computed by an expression.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Collection)]
-#[collection(name = "invoices", primary_key = u64, natural_id = Some(self.year * 1_000 + self.number))]
+#[collection(
+    name = "invoices",
+    primary_key = u64,
+    natural_id = Some(self.year * 1_000 + self.number)
+)]
 struct Invoice {
     year: u64,
     number: u64,
@@ -53,7 +61,11 @@ struct Invoice {
 
 /// The id is computed by a closure.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Collection)]
-#[collection(name = "measures", primary_key = (u8, String), natural_id = |measure: &Self| Some((measure.bar, measure.text.clone())))]
+#[collection(
+    name = "measures",
+    primary_key = (u8, String),
+    natural_id = |measure: &Self| Some((measure.bar, measure.text.clone()))
+)]
 struct Measure {
     bar: u8,
     text: String,

@@ -52,7 +52,9 @@ impl Table {
             let is_form = |name: &str| name.starts_with('$');
             match (&*section, value.fields()) {
                 ("rev" | "version", _) => {}
-                ("doc" | "fields" | "key" | "value", Some(fields)) if !matches!(&fields[..], [(name, _)] if is_form(name)) => {
+                ("doc" | "fields" | "key" | "value", Some(fields))
+                    if !(fields.len() == 1 && is_form(&fields[0].0)) =>
+                {
                     for (name, value) in fields {
                         self.set(&section, &name, value);
                     }
@@ -206,7 +208,12 @@ pub(crate) fn escape_all(text: &str) -> String {
     let mut escaped = String::new();
     for character in text.chars() {
         if character.is_control()
-            || matches!(character, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+            || matches!(
+                character,
+                '\u{61c}' | '\u{200e}' | '\u{200f}'
+                    | '\u{2028}'..='\u{202e}'
+                    | '\u{2066}'..='\u{2069}'
+            )
         {
             let _ = write!(escaped, "{}", character.escape_default());
         } else {

@@ -94,9 +94,13 @@ impl<Mode> Builder<Mode> {
 
     bonsaidb_core::internal::setters! {
         /// Sets the timeout of a request, including its retries. The default is 60 seconds.
-        pub fn with_request_timeout(timeout: impl Into<Duration>) { request_timeout = timeout.into() }
+        pub fn with_request_timeout(timeout: impl Into<Duration>) {
+            request_timeout = timeout.into()
+        }
         /// Sets the timeout for connecting. The default is 60 seconds.
-        pub fn with_connect_timeout(timeout: impl Into<Duration>) { connect_timeout = timeout.into() }
+        pub fn with_connect_timeout(timeout: impl Into<Duration>) {
+            connect_timeout = timeout.into()
+        }
         /// Sets whether sessions are resumed after a reconnect within ten minutes, also across a restart of the server. The
         /// default is `true`. Otherwise their handles become anonymous.
         pub const fn resume_sessions(resume: bool) { resumes_sessions = resume }

@@ -200,7 +200,11 @@ proptest! {
     #[test]
     fn arbitrary_bytes_do_not_panic(bytes: Vec<u8>) {
         let layouts = [
-            Location::layout(), Shape::layout(), Wide::layout(), Color::layout(), Duration::layout(),
+            Location::layout(),
+            Shape::layout(),
+            Wide::layout(),
+            Color::layout(),
+            Duration::layout(),
             SystemTime::layout(), TimestampAsDays::layout(), Timestamp::layout(), usize::layout(),
         ];
         for layout in layouts {

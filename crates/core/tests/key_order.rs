@@ -219,9 +219,12 @@ keys! {
     milliseconds: Milliseconds = integer!(i64).prop_map(Milliseconds::new);
     microseconds: Microseconds = integer!(i64).prop_map(Microseconds::new);
     nanoseconds: Nanoseconds = integer!(i64).prop_map(LimitedResolutionDuration::new);
-    week_timestamp: TimestampAsWeeks = integer!(i32).prop_map(LimitedResolutionTimestamp::from_representation);
-    day_timestamp: DaysSinceUnixEpoch = integer!(i32).prop_map(LimitedResolutionTimestamp::from_representation);
-    nanosecond_timestamp: TimestampAsNanoseconds = integer!(i64).prop_map(LimitedResolutionTimestamp::from_representation);
+    week_timestamp: TimestampAsWeeks =
+        integer!(i32).prop_map(LimitedResolutionTimestamp::from_representation);
+    day_timestamp: DaysSinceUnixEpoch =
+        integer!(i32).prop_map(LimitedResolutionTimestamp::from_representation);
+    nanosecond_timestamp: TimestampAsNanoseconds =
+        integer!(i64).prop_map(LimitedResolutionTimestamp::from_representation);
 
     tuple_1: (Vec<u8>,) = (bytes(),);
     tuple_2: (Vec<u8>, Vec<u8>) = (bytes(), bytes());
@@ -241,7 +244,11 @@ keys! {
         (prop::option::of((bytes(), integer!(u8))), bytes());
     option_of_fixed_tuple: Option<(u8, i8)> = prop::option::of((integer!(u8), integer!(i8)));
     tuple_of_borrowed: (Cow<'_, [u8]>, CowBytes<'_>, Cow<'_, str>) =
-        (bytes().prop_map(Cow::Owned), bytes().prop_map(CowBytes::from), text().prop_map(Cow::Owned));
+        (
+            bytes().prop_map(Cow::Owned),
+            bytes().prop_map(CowBytes::from),
+            text().prop_map(Cow::Owned)
+        );
     tuple_5: (u8, (), Vec<u8>, i8, Vec<u8>) =
         (integer!(u8), Just(()), bytes(), integer!(i8), bytes());
     tuple_6: (bool, bool, Vec<u8>, bool, Vec<u8>, bool) =
@@ -249,7 +256,14 @@ keys! {
     tuple_7: (bool, bool, Vec<u8>, bool, Vec<u8>, bool, String) =
         (any::<bool>(), any::<bool>(), bytes(), any::<bool>(), bytes(), any::<bool>(), text());
     tuple_8: (bool, bool, Vec<u8>, bool, Vec<u8>, bool, String, i8) = (
-        any::<bool>(), any::<bool>(), bytes(), any::<bool>(), bytes(), any::<bool>(), text(), integer!(i8)
+        any::<bool>(),
+        any::<bool>(),
+        bytes(),
+        any::<bool>(),
+        bytes(),
+        any::<bool>(),
+        text(),
+        integer!(i8)
     );
 }
 

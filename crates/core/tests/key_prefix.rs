@@ -53,7 +53,8 @@ proptest! {
             // These borrow, so they are no keys for every lifetime.
             macro_rules! assert_contains {
                 ($bytes:ty) => {
-                    let (prefix, candidate) = (<$bytes>::from(&prefix[..]), <$bytes>::from(&candidate[..]));
+                    let (prefix, candidate) =
+                        (<$bytes>::from(&prefix[..]), <$bytes>::from(&candidate[..]));
                     prop_assert_eq!(prefix.to_prefix_range().contains(&candidate), expected);
                 };
             }
@@ -69,7 +70,10 @@ proptest! {
         for candidate in [other, longer] {
             let expected = candidate.starts_with(&prefix);
             prop_assert_eq!(contains(&prefix.to_prefix_range(), &candidate), expected);
-            prop_assert_eq!(contains(&prefix.as_str().to_prefix_range(), candidate.as_str()), expected);
+            prop_assert_eq!(
+                contains(&prefix.as_str().to_prefix_range(), candidate.as_str()),
+                expected
+            );
         }
     }
 }

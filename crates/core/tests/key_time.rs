@@ -169,9 +169,15 @@ proptest! {
     fn text_reads_back(seconds in 0..4_000_000_000_i64, nanos in 0..1_000_000_000_i64) {
         let nanoseconds =
             NanosecondsSinceUnixEpoch::from_representation(seconds * 1_000_000_000 + nanos);
-        prop_assert_eq!(nanoseconds.to_string().parse::<NanosecondsSinceUnixEpoch>().unwrap(), nanoseconds);
+        prop_assert_eq!(
+            nanoseconds.to_string().parse::<NanosecondsSinceUnixEpoch>().unwrap(),
+            nanoseconds
+        );
         let milliseconds = MillisecondsSinceUnixEpoch::from_representation(seconds);
-        prop_assert_eq!(milliseconds.to_string().parse::<MillisecondsSinceUnixEpoch>().unwrap(), milliseconds);
+        prop_assert_eq!(
+            milliseconds.to_string().parse::<MillisecondsSinceUnixEpoch>().unwrap(),
+            milliseconds
+        );
         // A coarser type reads the text of a finer one.
         prop_assert_eq!(
             nanoseconds.to_string().parse::<SecondsSinceUnixEpoch>().unwrap().representation(),

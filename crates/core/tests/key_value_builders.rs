@@ -330,9 +330,10 @@ async fn change_async() {
     let new = fake.decrement_key_by("a", 2_i64).allow_overflow();
     assert_eq!(new.execute().await.unwrap(), -3);
     let expected = Numeric::Integer(2);
-    assert!(
-        matches!(fake.taken().2, Command::Decrement { amount, saturating: false } if amount == expected)
-    );
+    assert!(matches!(
+        fake.taken().2,
+        Command::Decrement { amount, saturating: false } if amount == expected
+    ));
     let new = fake.increment_key_by(String::from("a"), 0.25);
     assert!((new.execute().await.unwrap() - 0.5).abs() < f64::EPSILON);
     assert_conversion(fake.increment_key_by("a", 1_i64).execute().await);

@@ -332,7 +332,11 @@ proptest! {
     }
 
     #[test]
-    fn sums_are_numbers_of_the_amounts_type(stored in any_number(), amount in any_number(), saturating: bool) {
+    fn sums_are_numbers_of_the_amounts_type(
+        stored in any_number(),
+        amount in any_number(),
+        saturating: bool,
+    ) {
         for result in [
             stored.incremented_by(&amount, saturating),
             stored.decremented_by(&amount, saturating),
@@ -352,7 +356,9 @@ proptest! {
 
     #[test]
     fn numbers_survive_serialization(number in any_number()) {
-        let back: Numeric = bonsaidb_core::serialization::from_slice(&bonsaidb_core::serialization::to_vec(&number).unwrap()).unwrap();
+        let back: Numeric = bonsaidb_core::serialization::from_slice(
+            &bonsaidb_core::serialization::to_vec(&number).unwrap()
+        ).unwrap();
         if let (Numeric::Float(back), Numeric::Float(float)) = (&back, &number) {
             prop_assert_eq!(back.to_bits(), float.to_bits());
         } else {

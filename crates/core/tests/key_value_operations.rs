@@ -47,7 +47,11 @@ fn operations_have_a_stable_serialized_form() {
     };
     assert_form(
         &operation(Some("n"), "k", Command::Set(set)),
-        r#"{"namespace":"n","key":"k","command":{"Set":{"value":{"Bytes":[1]},"expiration":{"seconds":1,"nanos":2},"keep_existing_expiration":false,"check":"OnlyIfPresent","return_previous_value":true}}}"#,
+        concat!(
+            r#"{"namespace":"n","key":"k","command":{"Set":{"value":{"Bytes":[1]},"#,
+            r#""expiration":{"seconds":1,"nanos":2},"keep_existing_expiration":false,"#,
+            r#""check":"OnlyIfPresent","return_previous_value":true}}}"#
+        ),
     );
     assert_form(
         &operation(None, "k", Command::Get { delete: true }),

@@ -103,8 +103,10 @@ pub(crate) fn is_upload(method: Method, target: &str) -> bool {
 /// Returns the handle for the parameter `as_user`.
 async fn assume_user(storage: &AsyncStorage, name: &str) -> Result<AsyncStorage, Problem> {
     // A live query is evaluated with its original target, and the assumed session.
-    if matches!(storage.session().and_then(Session::identity), Some(Identity::User { username, .. }) if username == name)
-    {
+    if matches!(
+        storage.session().and_then(Session::identity),
+        Some(Identity::User { username, .. }) if username == name
+    ) {
         return Ok(storage.clone());
     }
     match storage

@@ -99,7 +99,11 @@ impl Components {
         };
         let mut patch = self.partial(definition);
         if let Some(Value::Object(fields)) = patch.get_mut("properties") {
-            let operands = json!({ "type": "object", "additionalProperties": true, "description": "The paths of fields, with their operands" });
+            let operands = json!({
+                "type": "object",
+                "additionalProperties": true,
+                "description": "The paths of fields, with their operands"
+            });
             fields.extend(
                 ["$set", "$increment", "$push", "$remove"]
                     .map(|operator| (operator.to_owned(), operands.clone())),

@@ -174,7 +174,10 @@ async fn groups_are_listed_as_they_are_put() {
     let fixture = Fixture::new().await;
     let group = json!({"statements": [
         {"resources": ["*"], "actions": "all"},
-        {"resources": ["bonsaidb.shop", r"bonsaidb.my\.shop"], "actions": ["Database.Document", "Shop.Refund"]},
+        {
+            "resources": ["bonsaidb.shop", r"bonsaidb.my\.shop"],
+            "actions": ["Database.Document", "Shop.Refund"],
+        },
     ]});
     fixture
         .succeeds(Method::Put, "/groups/all", group.clone())

@@ -47,7 +47,10 @@ async fn request_metrics_need_the_permission_to_list_databases() {
     assert!(metrics.starts_with("HTTP/1.1 200"), "{metrics}");
     for line in [
         r#"bonsaidb_requests_total{transport="http",operation="GET /db",result="ok"} 1"#,
-        r#"bonsaidb_requests_total{transport="http",operation="GET /db/{database}/docs/{collection}/{id}",result="refused"} 1"#,
+        concat!(
+            r#"bonsaidb_requests_total{transport="http","#,
+            r#"operation="GET /db/{database}/docs/{collection}/{id}",result="refused"} 1"#
+        ),
         "bonsaidb_writable 1",
     ] {
         assert!(metrics.contains(&format!("\n{line}\n")), "{metrics}");

@@ -142,8 +142,8 @@ mod tests {
         finds(&environment(&home, &[]), ["", "", "", ""]);
 
         fs::create_dir(home.path().join(".aws")).unwrap();
-        let credentials = "# ours\n[default]\naws_access_key_id = one\naws_secret_access_key=1==\n\n[ other \
-             ]\naws_access_key_id=two\naws_secret_access_key=2\naws_session_token=t\n";
+        let credentials = "# ours\n[default]\naws_access_key_id = one\naws_secret_access_key=1==\n\
+            \n[ other ]\naws_access_key_id=two\naws_secret_access_key=2\naws_session_token=t\n";
         let settings = "[profile other]\nservices = x\n  region = nested\nregion = \
                         eu-west-1\n[profile \
                         inline]\naws_access_key_id=three\naws_secret_access_key=3\n";

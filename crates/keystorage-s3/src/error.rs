@@ -10,7 +10,8 @@ type Cause = Box<dyn StdError + Send + Sync>;
 pub enum Error {
     /// No credentials were given, and the standard AWS sources have none.
     #[error(
-        "there are no credentials for {bucket}: set `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`, or run `aws configure` ({})",
+        "there are no credentials for {bucket}: set `AWS_ACCESS_KEY_ID` and \
+         `AWS_SECRET_ACCESS_KEY`, or run `aws configure` ({})",
         root_cause(&**cause)
     )]
     NoCredentials {

@@ -6,7 +6,11 @@
 macro_rules! enter_operation {
     ($name:expr, $database:expr) => {
         #[cfg(feature = "instrument")]
-        let _span = tracing::trace_span!("bonsaidb", db.operation.name = %$name, db.namespace = %$database.state.name).entered();
+        let _span = tracing::trace_span!(
+            "bonsaidb",
+            db.operation.name = %$name,
+            db.namespace = %$database.state.name
+        ).entered();
     };
 }
 pub(crate) use enter_operation;

@@ -54,7 +54,7 @@ impl<const VERSION: u64, const EAGER: bool> View for ByVersion<VERSION, EAGER> {
     }
 }
 
-impl<const VERSION: u64, const EAGER: bool> DefaultViewSerialization for ByVersion<VERSION, EAGER> {}
+impl<const V: u64, const EAGER: bool> DefaultViewSerialization for ByVersion<V, EAGER> {}
 
 impl<const VERSION: u64, const EAGER: bool> ViewSchema for ByVersion<VERSION, EAGER> {
     type MappedKey<'doc> = u64;

@@ -133,7 +133,8 @@ fn reading_trimmed_changes_is_an_error() {
     let trimmed = database.changes_after(oldest - 2).next_change();
     assert!(matches!(
         trimmed,
-        Err(ChangesError::Trimmed { after, oldest_retained }) if after == oldest - 2 && oldest_retained == oldest
+        Err(ChangesError::Trimmed { after, oldest_retained })
+            if after == oldest - 2 && oldest_retained == oldest
     ));
     let kept = database.changes_after(oldest - 1).take(10);
     let kept = kept.map(|executed| executed.unwrap().id);

@@ -288,7 +288,8 @@ fn check_outcomes(storage: &Storage) {
     assert_eq!(stored.header.revision.id, 1);
     assert!(matches!(
         &applied.documents[..],
-        [OperationResult::DocumentUpdated { header, .. }] if header.revision == stored.header.revision
+        [OperationResult::DocumentUpdated { header, .. }]
+            if header.revision == stored.header.revision
     ));
 }
 

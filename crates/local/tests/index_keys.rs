@@ -106,7 +106,10 @@ fn first_fields_take_a_range_of_the_next() {
                 let expected = sales.iter().filter($matches).map(key).collect::<Vec<_>>();
                 let found = Sale::counted(db).$method $arguments.query().unwrap();
                 assert_eq!(found.into_iter().map(|one| one.key).collect::<Vec<_>>(), expected);
-                assert_eq!(Sale::counted(db).$method $arguments.count().unwrap(), expected.len() as u64);
+                assert_eq!(
+                    Sale::counted(db).$method $arguments.count().unwrap(),
+                    expected.len() as u64
+                );
             };
         }
         assert_finds!(with_first_fields(("ann",)), |s| s.shop == "ann");
@@ -382,7 +385,10 @@ macro_rules! release {
             Parcel::wide(&db).count(),
         ];
         let schematic = Parcel::schematic().unwrap();
-        (counts.map(Result::unwrap), schematic.views().map(|view| view.version()).collect::<Vec<_>>())
+        (
+            counts.map(Result::unwrap),
+            schematic.views().map(|view| view.version()).collect::<Vec<_>>()
+        )
     }};
 }
 

@@ -12,7 +12,12 @@ use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_testkit::disk::Random;
 
 #[derive(Clone, Debug, Collection)]
-#[collection(name = "blobs", primary_key = Vec<u8>, serialization = None, views = [ByLength, ByLengthAtOnce])]
+#[collection(
+    name = "blobs",
+    primary_key = Vec<u8>,
+    serialization = None,
+    views = [ByLength, ByLengthAtOnce]
+)]
 struct Blob;
 
 /// The length of each document, and how many bytes there are in all.

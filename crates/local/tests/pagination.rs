@@ -114,15 +114,44 @@ impl LowLevelConnection for Wrapper {
     forward! {
         apply_transaction(transaction: Transaction) -> Vec<OperationResult>;
         get_from_collection(id: DocumentId, name: &CollectionName) -> Option<OwnedDocument>;
-        get_multiple_from_collection(ids: &[DocumentId], name: &CollectionName) -> Vec<OwnedDocument>;
-        list_from_collection(ids: Range<DocumentId>, order: Sort, limit: Option<u32>, name: &CollectionName) -> Vec<OwnedDocument>;
-        list_headers_from_collection(ids: Range<DocumentId>, order: Sort, limit: Option<u32>, name: &CollectionName) -> Vec<Header>;
+        get_multiple_from_collection(
+            ids: &[DocumentId],
+            name: &CollectionName
+        ) -> Vec<OwnedDocument>;
+        list_from_collection(
+            ids: Range<DocumentId>,
+            order: Sort,
+            limit: Option<u32>,
+            name: &CollectionName
+        ) -> Vec<OwnedDocument>;
+        list_headers_from_collection(
+            ids: Range<DocumentId>,
+            order: Sort,
+            limit: Option<u32>,
+            name: &CollectionName
+        ) -> Vec<Header>;
         count_from_collection(ids: Range<DocumentId>, name: &CollectionName) -> u64;
         compact_collection_by_name(name: CollectionName) -> ();
-        query_by_name(view: &ViewName, keys: Keys, order: Sort, limit: Option<u32>, policy: AccessPolicy) -> Vec<Serialized>;
-        query_by_name_with_docs(view: &ViewName, keys: Keys, order: Sort, limit: Option<u32>, policy: AccessPolicy) -> MappedSerializedDocuments;
+        query_by_name(
+            view: &ViewName,
+            keys: Keys,
+            order: Sort,
+            limit: Option<u32>,
+            policy: AccessPolicy
+        ) -> Vec<Serialized>;
+        query_by_name_with_docs(
+            view: &ViewName,
+            keys: Keys,
+            order: Sort,
+            limit: Option<u32>,
+            policy: AccessPolicy
+        ) -> MappedSerializedDocuments;
         reduce_by_name(view: &ViewName, keys: Keys, policy: AccessPolicy) -> Vec<u8>;
-        reduce_grouped_by_name(view: &ViewName, keys: Keys, policy: AccessPolicy) -> Vec<MappedSerializedValue>;
+        reduce_grouped_by_name(
+            view: &ViewName,
+            keys: Keys,
+            policy: AccessPolicy
+        ) -> Vec<MappedSerializedValue>;
         delete_docs_by_name(view: &ViewName, keys: Keys, policy: AccessPolicy) -> u64;
     }
 }

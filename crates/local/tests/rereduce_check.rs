@@ -19,7 +19,17 @@ use tempfile::TempDir;
 #[collection(
     name = "scores",
     views = [
-        ScoresByRank, ScoresByRankEagerly, LatestRank, Count, Sum, ByTeam, Players, Variance, Roughly, FirstOnly, Unreduced
+        ScoresByRank,
+        ScoresByRankEagerly,
+        LatestRank,
+        Count,
+        Sum,
+        ByTeam,
+        Players,
+        Variance,
+        Roughly,
+        FirstOnly,
+        Unreduced
     ]
 )]
 struct Score {

@@ -98,7 +98,18 @@ struct Thing {
 
 #[derive(Debug, Schema)]
 #[schema(name = "everything", collections = [
-    ByNumber, BySigned, ByText, ByBytes, ByPair, ByThree, ByAddress, ByRaw, ByLevel, ByShape, ByOption, ByTime,
+    ByNumber,
+    BySigned,
+    ByText,
+    ByBytes,
+    ByPair,
+    ByThree,
+    ByAddress,
+    ByRaw,
+    ByLevel,
+    ByShape,
+    ByOption,
+    ByTime,
     ByVariable, ByNested, ByLong, Thing
 ])]
 struct Everything;
@@ -136,8 +147,9 @@ macro_rules! check {
 
 fn check(db: &Database) {
     check! {
-        db; BySigned 5 ByText 6 ByBytes 3 ByPair 3 ByThree 2 ByAddress 3 ByRaw 1 ByLevel 2 ByShape 3 ByOption 3 ByTime 1
-        ByVariable 3 ByNested 2 ByLong 1
+        db;
+        BySigned 5 ByText 6 ByBytes 3 ByPair 3 ByThree 2 ByAddress 3 ByRaw 1 ByLevel 2 ByShape 3
+        ByOption 3 ByTime 1 ByVariable 3 ByNested 2 ByLong 1
     }
     let signed = ids!(db, BySigned);
     assert_eq!(signed, [i32::MIN, -1, 0, 1, i32::MAX]);

@@ -16,7 +16,11 @@ use serde_json::json;
 
 /// Defines a program with a lazy, an eager and a unique view. The programs differ only in their document type.
 macro_rules! program {
-    ($name:ident, $(#[$previous:meta])* { $($field:ident: $type:ty),* }, |$note:ident| $key:expr) => {
+    (
+        $name:ident,
+        $(#[$previous:meta])* { $($field:ident: $type:ty),* },
+        |$note:ident| $key:expr
+    ) => {
         mod $name {
             use super::*;
 

@@ -80,7 +80,9 @@ fn serialization(
     match format {
         None => Some(quote! {
             #[automatically_derived]
-            impl #generics #core::schema::DefaultViewSerialization for #ident #type_generics #bounds {}
+            impl #generics #core::schema::DefaultViewSerialization for #ident #type_generics
+            #bounds
+            {}
         }),
         Some(word) if word.path.is_ident("None") => None,
         Some(format) => Some(quote! {

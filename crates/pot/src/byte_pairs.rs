@@ -12,14 +12,22 @@ pub(crate) const SLACK_BYTES: usize = 2 * CHUNK;
 /// The pairs that saved most in a sample of manuals, licenses and descriptions of programs. They are part of the file format.
 #[rustfmt::skip]
 const PAIRS: [[u8; 2]; 128] = [
-    *b" (", *b" D", *b" S", *b" T", *b" a", *b" b", *b" c", *b" d", *b" e", *b" f", *b" g", *b" h", *b" i", *b" m", *b" o", *b" p",
-    *b" s", *b" t", *b" w", *b" y", *b"* ", *b", ", *b". ", *b": ", *b"a ", *b"ab", *b"ac", *b"ad", *b"ag", *b"ak", *b"al", *b"am",
-    *b"an", *b"ap", *b"ar", *b"as", *b"at", *b"av", *b"ce", *b"ch", *b"ck", *b"co", *b"ct", *b"d ", *b"de", *b"di", *b"e ", *b"ec",
-    *b"ed", *b"em", *b"en", *b"er", *b"es", *b"et", *b"ex", *b"fi", *b"g ", *b"gh", *b"gr", *b"he", *b"hi", *b"ho", *b"ic", *b"if",
-    *b"il", *b"im", *b"in", *b"is", *b"it", *b"la", *b"le", *b"li", *b"ll", *b"lo", *b"lu", *b"mo", *b"mp", *b"n ", *b"ne", *b"ng",
-    *b"no", *b"nt", *b"o ", *b"oc", *b"of", *b"ol", *b"om", *b"on", *b"oo", *b"op", *b"or", *b"os", *b"ou", *b"ow", *b"pl", *b"pu",
-    *b"qu", *b"r ", *b"ra", *b"re", *b"ri", *b"ro", *b"s ", *b"se", *b"sh", *b"si", *b"sp", *b"st", *b"t ", *b"te", *b"th", *b"ti",
-    *b"tr", *b"ts", *b"ul", *b"um", *b"un", *b"up", *b"ur", *b"us", *b"ut", *b"ve", *b"vi", *b"we", *b"wh", *b"wi", *b"y ", *b"yp",
+    *b" (", *b" D", *b" S", *b" T", *b" a", *b" b", *b" c", *b" d",
+    *b" e", *b" f", *b" g", *b" h", *b" i", *b" m", *b" o", *b" p",
+    *b" s", *b" t", *b" w", *b" y", *b"* ", *b", ", *b". ", *b": ",
+    *b"a ", *b"ab", *b"ac", *b"ad", *b"ag", *b"ak", *b"al", *b"am",
+    *b"an", *b"ap", *b"ar", *b"as", *b"at", *b"av", *b"ce", *b"ch",
+    *b"ck", *b"co", *b"ct", *b"d ", *b"de", *b"di", *b"e ", *b"ec",
+    *b"ed", *b"em", *b"en", *b"er", *b"es", *b"et", *b"ex", *b"fi",
+    *b"g ", *b"gh", *b"gr", *b"he", *b"hi", *b"ho", *b"ic", *b"if",
+    *b"il", *b"im", *b"in", *b"is", *b"it", *b"la", *b"le", *b"li",
+    *b"ll", *b"lo", *b"lu", *b"mo", *b"mp", *b"n ", *b"ne", *b"ng",
+    *b"no", *b"nt", *b"o ", *b"oc", *b"of", *b"ol", *b"om", *b"on",
+    *b"oo", *b"op", *b"or", *b"os", *b"ou", *b"ow", *b"pl", *b"pu",
+    *b"qu", *b"r ", *b"ra", *b"re", *b"ri", *b"ro", *b"s ", *b"se",
+    *b"sh", *b"si", *b"sp", *b"st", *b"t ", *b"te", *b"th", *b"ti",
+    *b"tr", *b"ts", *b"ul", *b"um", *b"un", *b"up", *b"ur", *b"us",
+    *b"ut", *b"ve", *b"vi", *b"we", *b"wh", *b"wi", *b"y ", *b"yp",
 ];
 
 /// The bytes of each code.

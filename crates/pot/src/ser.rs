@@ -210,7 +210,10 @@ macro_rules! compounds {
             type Error = Error;
 
             #[inline]
-            fn $method<T: Serialize + ?Sized>(&mut self, $($name: &'static str,)? value: &T) -> Result<()> {
+            fn $method<T: Serialize + ?Sized>(
+                &mut self,
+                $($name: &'static str,)? value: &T
+            ) -> Result<()> {
                 self.$write($($name,)? value)
             }
 

@@ -10,7 +10,12 @@ use crate::{reads_back, types};
 types! {
     #[derive(Default)]
     #[serde(default)]
-    struct Note { tags: Vec<String>, bytes: serde_bytes::ByteBuf, next: Option<Box<Self>>, json: serde_json::Value }
+    struct Note {
+        tags: Vec<String>,
+        bytes: serde_bytes::ByteBuf,
+        next: Option<Box<Self>>,
+        json: serde_json::Value
+    }
     enum Chain { End, Link(Box<Self>), Pair(u8, Box<Self>) }
 }
 
@@ -74,7 +79,10 @@ fn truncated_input_and_trailing_bytes_are_errors() {
 fn a_long_name_is_not_repeated_by_reference() {
     types! {
         enum Long {
-            #[serde(rename = "a name with far more than the sixty-four bytes that one byte of the input may stand for")]
+            #[serde(
+                rename = "a name with far more than the sixty-four bytes that one byte of the \
+                    input may stand for"
+            )]
             Name,
         }
     }
@@ -101,14 +109,25 @@ fn an_error_does_not_repeat_all_of_the_input() {
 
 proptest! {
     #[test]
-    fn corrupt_input_does_not_panic(changes in vec(any::<(prop::sample::Index, u8)>(), 1..4), version in 0..2_u8) {
-        let note = Note { tags: vec!["a".to_owned()], next: Some(Box::default()), json: serde_json::json!([1, -1, 0.1, {"a": true}]), ..Note::default() };
+    fn corrupt_input_does_not_panic(
+        changes in vec(any::<(prop::sample::Index, u8)>(), 1..4),
+        version in 0..2_u8,
+    ) {
+        let note = Note {
+            tags: vec!["a".to_owned()],
+            next: Some(Box::default()),
+            json: serde_json::json!([1, -1, 0.1, {"a": true}]),
+            ..Note::default()
+        };
         let mut bytes = to_vec(&(note, nested(3, Chain::Link))).unwrap();
         bytes[3] = version;
         for (index, byte) in changes {
             *index.get_mut(&mut bytes[4..]) = byte;
         }
         let _ = from_slice::<(Note, Chain)>(&bytes);
-        prop_assert_eq!(from_slice::<IgnoredAny>(&bytes).is_ok(), Value::from_slice(&bytes).is_ok());
+        prop_assert_eq!(
+            from_slice::<IgnoredAny>(&bytes).is_ok(),
+            Value::from_slice(&bytes).is_ok()
+        );
     }
 }

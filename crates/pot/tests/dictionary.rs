@@ -54,7 +54,8 @@ proptest! {
     fn names_move_to_the_dictionary_and_data_does_not(values in vec(record(), 1..6)) {
         let mut dictionary = Dictionary::default();
         assert_eq!(dictionary.strip(&values[0], 0), Err(Unstripped::Unknown));
-        let stripped: Vec<_> = values.iter().map(|value| dictionary.learn(value, 0).unwrap()).collect();
+        let stripped: Vec<_> =
+            values.iter().map(|value| dictionary.learn(value, 0).unwrap()).collect();
         let dictionary = Dictionary::from_bytes(dictionary.as_bytes()).unwrap();
         assert!(!String::from_utf8_lossy(dictionary.as_bytes()).contains("secret"));
         for (value, stripped) in values.iter().zip(&stripped) {
@@ -72,22 +73,29 @@ proptest! {
         let [first, second] = [&one, &other].map(|value| dictionary.learn(value, 0).unwrap());
         let mut names = Vec::new();
         let compared = dictionary.diff(&first, &second, &mut |name| names.push(name.to_vec()));
-        let [one, other] = [one, other].map(|value| bonsaidb_pot::from_slice::<Record>(&value).unwrap());
+        let [one, other] =
+            [one, other].map(|value| bonsaidb_pot::from_slice::<Record>(&value).unwrap());
         assert_eq!(compared.is_some(), one.optional.is_some() == other.optional.is_some());
-        let fields = [("optional", one.optional != other.optional), ("parts", one.parts != other.parts)];
-        let differing = fields.iter().filter(|(_, differs)| *differs).map(|(name, _)| name.as_bytes());
+        let fields =
+            [("optional", one.optional != other.optional), ("parts", one.parts != other.parts)];
+        let differing =
+            fields.iter().filter(|(_, differs)| *differs).map(|(name, _)| name.as_bytes());
         assert!(compared.is_none() || differing.eq(&names));
     }
 
     /// Contents may be arbitrary bytes, even with Pot's prefix.
     #[test]
-    fn malformed_values_are_restored_or_left_alone(value in record(), rounds in vec(vec(any::<(Index, u8)>(), 1..4), 100)) {
+    fn malformed_values_are_restored_or_left_alone(
+        value in record(),
+        rounds in vec(vec(any::<(Index, u8)>(), 1..4), 100),
+    ) {
         let mut dictionary = Dictionary::default();
         for changes in rounds {
             let mut value = damaged(value.clone(), &changes);
             value.truncate(usize::from(changes[0].1));
             if let Some(stripped) = dictionary.learn(&value, 0) {
-                let other = restored(&dictionary, &damaged(stripped.clone(), &changes), value.len());
+                let other =
+                    restored(&dictionary, &damaged(stripped.clone(), &changes), value.len());
                 assert!(other.is_none_or(|other| other.len() == value.len()));
                 assert_eq!(restored(&dictionary, &stripped, value.len()), Some(value));
             }

@@ -14,7 +14,9 @@ use serde::de::DeserializeOwned;
 
 /// Declares types that can be written, read and compared.
 macro_rules! types {
-    ($($item:item)*) => { $(#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)] $item)* };
+    ($($item:item)*) => {
+        $(#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)] $item)*
+    };
 }
 pub(crate) use types;
 

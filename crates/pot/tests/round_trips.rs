@@ -105,7 +105,13 @@ prop_compose! {
             text,
             arc_bytes: bytes.clone().into(),
             bytes: bytes.into(),
-            integers: (integers.0, integers.1, integers.2 >> shift, integers.3, integers.4 >> shift),
+            integers: (
+                integers.0,
+                integers.1,
+                integers.2 >> shift,
+                integers.3,
+                integers.4 >> shift
+            ),
             floats,
             duration: Duration::new(seconds.into(), nanos),
             chrono: chrono::DateTime::from_timestamp(seconds.into(), nanos).unwrap(),

@@ -48,7 +48,11 @@ pub trait Backend: Debug + Send + Sync + Sized + 'static {
         client: &ConnectedClient<Self>,
         _server: &CustomServer<Self>,
     ) -> BackendResult<Self, ConnectionHandling> {
-        tracing::debug!(address = %client.address(), transport = ?client.transport(), "a client has connected");
+        tracing::debug!(
+            address = %client.address(),
+            transport = ?client.transport(),
+            "a client has connected"
+        );
         Ok(ConnectionHandling::Accept)
     }
 
@@ -82,7 +86,12 @@ pub trait Backend: Debug + Send + Sync + Sized + 'static {
         _server: &CustomServer<Self>,
     ) -> BackendResult<Self> {
         let identity = session.identity();
-        tracing::debug!(address = %client.address(), ?identity, disconnecting, "a session has ended");
+        tracing::debug!(
+            address = %client.address(),
+            ?identity,
+            disconnecting,
+            "a session has ended"
+        );
         Ok(())
     }
 

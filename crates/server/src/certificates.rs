@@ -318,7 +318,11 @@ impl Certificates {
     /// Logs a failed update of the exported file. The server works without it, also on a full disk.
     fn warn_if_outdated(&self, updated: Result<()>) {
         if let Err(error) = updated {
-            tracing::warn!(%error, path = %self.pinned.path().display(), "cannot update the certificate for clients");
+            tracing::warn!(
+                %error,
+                path = %self.pinned.path().display(),
+                "cannot update the certificate for clients"
+            );
         }
     }
 }

@@ -84,11 +84,15 @@ impl<B: Backend> ServerConfiguration<B> {
     bonsaidb_core::internal::setters! {
         /// Sets the strategy that chooses the nodes of new databases in a cluster.
         #[cfg(feature = "cluster")]
-        pub fn select_nodes(selector: impl crate::cluster::SelectNodes) { selector = Some(std::sync::Arc::new(selector)) }
+        pub fn select_nodes(selector: impl crate::cluster::SelectNodes) {
+            selector = Some(std::sync::Arc::new(selector))
+        }
         /// Sets [`server_name`](Self::server_name).
         pub fn server_name(name: impl Into<String>) { server_name = name.into() }
         /// Sets [`client_simultaneous_request_limit`](Self::client_simultaneous_request_limit).
-        pub const fn client_simultaneous_request_limit(limit: usize) { client_simultaneous_request_limit = limit }
+        pub const fn client_simultaneous_request_limit(limit: usize) {
+            client_simultaneous_request_limit = limit
+        }
         /// Sets [`request_workers`](Self::request_workers).
         pub const fn request_workers(workers: usize) { request_workers = workers }
         /// Sets [`default_permissions`](Self::default_permissions).
@@ -99,7 +103,9 @@ impl<B: Backend> ServerConfiguration<B> {
         pub fn accept_missing_log(accept: bool) { storage.accept_missing_log = accept }
         /// Sets [`contact_email`](AcmeConfiguration::contact_email).
         #[cfg(feature = "acme")]
-        pub fn acme_contact_email(address: impl Into<String>) { acme.contact_email = Some(address.into()) }
+        pub fn acme_contact_email(address: impl Into<String>) {
+            acme.contact_email = Some(address.into())
+        }
         /// Sets [`directory`](AcmeConfiguration::directory).
         #[cfg(feature = "acme")]
         pub fn acme_directory(url: impl Into<String>) { acme.directory = url.into() }

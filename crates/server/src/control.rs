@@ -97,7 +97,8 @@ impl ControlSocket {
                         }),
                         Err(_) => tokio::time::sleep(ACCEPT_RETRY_DELAY).await,
                     },
-                    Some(stream) = authenticated.recv() => drop(connections.spawn(serve.clone()(stream))),
+                    Some(stream) = authenticated.recv() =>
+                        drop(connections.spawn(serve.clone()(stream))),
                 }
                 while connections.try_join_next().is_some() {}
             }
@@ -105,7 +106,11 @@ impl ControlSocket {
         self.listener.get_or_init(|| {
             JoinSet::from_iter([async {
                 let Err(error): io::Result<std::convert::Infallible> = accept.await;
-                tracing::warn!(%error, "failed to open the control socket: commands cannot reach this server by its folder");
+                tracing::warn!(
+                    %error,
+                    "failed to open the control socket: commands cannot reach this server by its \
+                     folder"
+                );
             }])
         });
     }

@@ -37,8 +37,8 @@ pub enum Error {
     DatabaseNotFound(String),
     /// The file belongs to a database of another name: its folder was renamed or copied.
     #[error(
-        "{} is the file of database `{database}`: give its folder that name again, or remove it if it \
-         is a copy",
+        "{} is the file of database `{database}`: give its folder that name again, or remove it if \
+         it is a copy",
         path.display()
     )]
     OtherDatabase {
@@ -51,16 +51,19 @@ pub enum Error {
     #[error("`{0}` cannot be the name of a database")]
     InvalidName(String),
     /// Another process or another handle holds the lock.
-    #[error("{} is in use: another process, or another handle of this one, has it open", path.display())]
+    #[error(
+        "{} is in use: another process, or another handle of this one, has it open",
+        path.display()
+    )]
     InUse {
         /// The file that is locked.
         path: PathBuf,
     },
     /// WAL segments are missing that hold the last writes of databases which were not closed.
     #[error(
-        "{} is missing or incomplete, and held the last writes of databases that were not closed: {}. \
-         Or their files were replaced by older ones. \
-         Put the missing WAL files back, or accept that these writes are lost (`accept_missing_log`)",
+        "{} is missing or incomplete, and held the last writes of databases that were not closed: \
+         {}. Or their files were replaced by older ones. Put the missing WAL files back, or accept \
+         that these writes are lost (`accept_missing_log`)",
         path.display(),
         databases.join(", ")
     )]
@@ -72,8 +75,9 @@ pub enum Error {
     },
     /// The file of a database lacks writes that it once had, and the WAL no longer has them.
     #[error(
-        "{} is older than its last writes: it was replaced by an older copy, or the disk has lost a write. \
-         Put the right file back, salvage it (`recover_database`, with the feature `maintenance`), or accept the loss (`accept_missing_log`)",
+        "{} is older than its last writes: it was replaced by an older copy, or the disk has lost \
+         a write. Put the right file back, salvage it (`recover_database`, with the feature \
+         `maintenance`), or accept the loss (`accept_missing_log`)",
         path.display()
     )]
     OutdatedFile {
@@ -92,7 +96,8 @@ pub enum Error {
     },
     /// The structure of the file of a database is damaged.
     #[error(
-        "{} is damaged: {detail}. Restore it from a backup, or salvage its readable data (`recover_database`, with the feature `maintenance`)",
+        "{} is damaged: {detail}. Restore it from a backup, or salvage its readable data \
+         (`recover_database`, with the feature `maintenance`)",
         path.display()
     )]
     Corrupted {
@@ -103,7 +108,9 @@ pub enum Error {
     },
     /// A WAL segment is corrupt beyond a torn last write.
     #[error(
-        "{} is damaged: {detail}. Restore a backup into a new folder, or keep the writes before the damage and accept the loss of the others (`accept_missing_log`, or `recover_database`)",
+        "{} is damaged: {detail}. Restore a backup into a new folder, or keep the writes before \
+         the damage and accept the loss of the others (`accept_missing_log`, or \
+         `recover_database`)",
         path.display()
     )]
     CorruptedLog {
@@ -114,7 +121,8 @@ pub enum Error {
     },
     /// A file cannot be [salvaged](crate::salvage()), because its catalog is lost.
     #[error(
-        "nothing can be salvaged from {}: the names of its tables are lost, or its key if it was encrypted. Restore it from a backup",
+        "nothing can be salvaged from {}: the names of its tables are lost, or its key if it was \
+         encrypted. Restore it from a backup",
         path.display()
     )]
     Lost {
@@ -144,7 +152,10 @@ pub enum Error {
         detail: String,
     },
     /// The file was written by another version of this crate.
-    #[error("{} has format {found}, and this version reads {supported}: use the one that wrote it", path.display())]
+    #[error(
+        "{} has format {found}, and this version reads {supported}: use the one that wrote it",
+        path.display()
+    )]
     OtherFormat {
         /// The file.
         path: PathBuf,

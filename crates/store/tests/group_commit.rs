@@ -374,7 +374,10 @@ fn when_a_checkpoint_panics_writes_are_refused() {
     let mut keys = (0..10_000_u32).map(u32::to_be_bytes);
     let refused = keys.find_map(|key| try_put(&database, table, &key, &[0; 200]).err());
     assert!(
-        matches!(&refused, Some(Error::Poisoned { cause, .. }) if matches!(**cause, Error::Panicked)),
+        matches!(
+            &refused,
+            Some(Error::Poisoned { cause, .. }) if matches!(**cause, Error::Panicked)
+        ),
         "{refused:?}"
     );
 }

@@ -55,10 +55,14 @@ async fn forms_change_only_what_is_touched() -> Result<()> {
         .await?;
     page.expect(REVISION, "rev 2").await?;
     let changed = json!({
-        "customer": page.order(3).await?["customer"], "title": "Fine saw", "status": "Paid", "serial": u64::MAX - 1,
+        "customer": page.order(3).await?["customer"],
+        "title": "Fine saw",
+        "status": "Paid",
+        "serial": u64::MAX - 1,
         "placed": -133_470_707_000_000_000_i64, "due": "2032-01-01T08:30:00+05:30",
         "seen": { "secs_since_epoch": 1_900_000_001, "nanos_since_epoch": 0 },
-        "payment": { "kind": "Barter", "quantity": 0, "parts": [] }, "delivery": { "Post": { "express": true } },
+        "payment": { "kind": "Barter", "quantity": 0, "parts": [] },
+        "delivery": { "Post": { "express": true } },
         "lines": [{ "quantity": 2, "parts": [{ "quantity": 0, "parts": [] }] }],
         "extras": { SCRIPT: { "$number": "inf" } }, "remark": order["remark"],
     });

@@ -18,7 +18,11 @@ use tempfile::TempDir;
 use super::*;
 
 #[derive(Debug, Schema)]
-#[schema(name = "shop", collections = [Customer, Order], include = [Attachments<Order>, FilesSchema])]
+#[schema(
+    name = "shop",
+    collections = [Customer, Order],
+    include = [Attachments<Order>, FilesSchema]
+)]
 struct Shop;
 
 #[derive(Debug, Serialize, Deserialize, JsonSchema, Collection)]
@@ -133,17 +137,23 @@ impl Console {
             ("ben", "Ben Okri", &["Saw", "Wire"][..]),
             ("eve", SCRIPT, &["Pot"]),
         ] {
-            let user = json!({ "username": user, "password": "a juniper in a pot", "profile": { "name": name } });
+            let user = json!({
+                "username": user,
+                "password": "a juniper in a pot",
+                "profile": { "name": name }
+            });
             let user = console.request("POST", "/sign-up", Some(user)).await?;
             for title in titles {
                 // JavaScript or an input would change most of these values.
                 let order = json!({
                     "customer": user["id"], "title": title, "status": "Open", "serial": u64::MAX,
-                    "placed": -133_470_707_445_950_703_i64, "due": "2031-03-01T12:00:07.123456789+05:30",
+                    "placed": -133_470_707_445_950_703_i64,
+                    "due": "2031-03-01T12:00:07.123456789+05:30",
                     "seen": { "secs_since_epoch": 1_900_000_000, "nanos_since_epoch": 123_456_789 },
                     "payment": { "kind": "Card", "number": 9_007_199_254_740_993_u64 },
                     "lines": [{ "quantity": 1, "parts": [] }, { "quantity": 2, "parts": [] }],
-                    "extras": { "__proto__": 0.1, SCRIPT: { "$number": "inf" } }, "remark": "=1\r\n\"two\"\r",
+                    "extras": { "__proto__": 0.1, SCRIPT: { "$number": "inf" } },
+                    "remark": "=1\r\n\"two\"\r",
                 });
                 console.request("POST", ORDERS, Some(order)).await?;
             }

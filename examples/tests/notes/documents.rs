@@ -91,7 +91,10 @@ fn documents_are_changed_on_a_folder() {
 fn use_filters(folder: &Folder) {
     let words = |line: &'static str| line.split(' ').collect::<Vec<_>>();
     let text = |line| folder.text(&words(line));
-    let notes = r#"[{"text": "b", "color": "red"}, {"text": "盆栽\n", "color": "red"}, {"text": "a", "color": "green"}]"#;
+    let notes = concat!(
+        r#"[{"text": "b", "color": "red"}, {"text": "盆栽\n", "color": "red"}, "#,
+        r#"{"text": "a", "color": "green"}]"#
+    );
     folder.text_of(&["import", "notes"], notes);
     assert_eq!(
         text("find notes --where color=='red' --order -text --fields text --table"),

@@ -70,7 +70,8 @@ async fn follow(database: &AsyncRemoteDatabase, list: &List) -> Result<Infallibl
                 change?;
                 list.show(&Task::all_async(database).await?);
             }
-            _ = subscriber.receiver().receive_async() => return Err(Error::other("page", "the connection is lost")),
+            _ = subscriber.receiver().receive_async() =>
+                return Err(Error::other("page", "the connection is lost")),
         }
     }
 }

@@ -20,7 +20,8 @@ pub(crate) fn contender() -> Contender {
         row: "bare: id, contents",
         settings: "each batch with SyncData (fdatasync); cache 1 GiB; LZ4 blocks as it comes",
         view: Some(
-            "second keyspace, written by the program: at once in batches of 1,000, later with each document; sums by iterating",
+            "second keyspace, written by the program: at once in batches of 1,000, later with each \
+             document; sums by iterating",
         ),
         open,
     }

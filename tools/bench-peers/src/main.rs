@@ -25,7 +25,8 @@ fn main() -> ExitCode {
         bonsai::contender(
             "bonsaidb-0.5",
             "0.5.0 as published",
-            "a write returns after fsync (two); assigned ids in single inserts; caches as they come",
+            "a write returns after fsync (two); assigned ids in single inserts; caches as they \
+             come",
         ),
         sqlite::contender(),
         sqlite_same_rows::contender(),

@@ -19,7 +19,8 @@ pub(crate) fn contender() -> Contender {
         row: "bare: id, contents",
         settings: "durability immediate (the default), one-phase; cache 1 GiB",
         view: Some(
-            "second table, written by the program: at once in transactions of 1,000, later with each document; sums by iterating",
+            "second table, written by the program: at once in transactions of 1,000, later with \
+             each document; sums by iterating",
         ),
         open,
     }

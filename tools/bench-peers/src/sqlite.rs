@@ -15,7 +15,9 @@ const UPDATE: &str = "UPDATE documents SET key = ?2, value = ?3, rest = ?4 WHERE
 const HEADER_BYTES: usize = 16;
 const BUSY_TIMEOUT: Duration = Duration::from_secs(30);
 
-pub(crate) const SETTINGS: &str = "bundled, WAL, synchronous=FULL (fsync per commit), a connection per thread, cache 1 GiB; threads take turns at writing by a mutex of the program, since waiting in SQLite's busy handler is far slower";
+pub(crate) const SETTINGS: &str = "bundled, WAL, synchronous=FULL (fsync per commit), a connection \
+    per thread, cache 1 GiB; threads take turns at writing by a mutex of the program, since \
+    waiting in SQLite's busy handler is far slower";
 pub(crate) const VIEW: &str =
     "CREATE INDEX over key and value, kept by SQLite with each document; sum() by iterating";
 

@@ -110,7 +110,8 @@ fn update(transaction: &Transaction<'_>, first: u64, documents: &[Contents]) -> 
         let hash = Sha256::digest(contents);
         let columns = Columns::of(contents)?;
         let mut statement = transaction.prepare_cached(
-            "UPDATE documents SET revision = ?2, hash = ?3, key = ?4, value = ?5, rest = ?6 WHERE id = ?1",
+            "UPDATE documents SET revision = ?2, hash = ?3, key = ?4, value = ?5, rest = ?6 WHERE \
+             id = ?1",
         )?;
         statement.execute(params![
             id,

@@ -23,8 +23,10 @@ type Result<T = ()> = std::result::Result<T, Box<dyn std::error::Error>>;
 
 const USAGE: &str = "usage: bonsaidb-bench-search CORPUS [--only WORD,..] [--rounds N]
   CORPUS    the output of `fetch-corpus`
-  --only    parts: build, queries, updates, inserts, teams; and ranking, which runs only if it is named
-            systems: bonsaidb, fts5, tantivy, tantivy-flat; unless they are named, the last two skip updates, inserts and teams
+  --only    parts: build, queries, updates, inserts, teams; and ranking, which runs only if it is \
+      named
+            systems: bonsaidb, fts5, tantivy, tantivy-flat; unless they are named, the last two \
+                skip updates, inserts and teams
   --rounds  repeats the measurements, and prints their medians";
 const PARTS: [&str; 6] = ["build", "queries", "ranking", "updates", "inserts", "teams"];
 

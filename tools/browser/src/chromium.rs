@@ -188,7 +188,13 @@ impl Chromium {
             }
         };
         for kind in ["mousePressed", "mouseReleased"] {
-            let click = json!({ "type": kind, "x": middle[0], "y": middle[1], "button": "left", "clickCount": 1 });
+            let click = json!({
+                "type": kind,
+                "x": middle[0],
+                "y": middle[1],
+                "button": "left",
+                "clickCount": 1
+            });
             self.call(Some(tab), "Input.dispatchMouseEvent", click)
                 .await?;
         }

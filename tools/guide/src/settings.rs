@@ -129,7 +129,10 @@ fn words(text: &'static str, are_true: bool) -> &'static str {
 /// Lists fields, each with its value as the page would write it.
 macro_rules! shown {
     ($of:expr; $($first:ident $(.$second:ident)?: $show:expr,)*) => {
-        vec![$((concat!(stringify!($first) $(, ".", stringify!($second))?), show($of.$first $(.$second)?, $show)),)*]
+        vec![$((
+            concat!(stringify!($first) $(, ".", stringify!($second))?),
+            show($of.$first $(.$second)?, $show)
+        ),)*]
     };
 }
 
@@ -175,7 +178,11 @@ fn defaults() -> Vec<(&'static str, String)> {
         scan_budget: number,
         argon.algorithm: |algorithm| format!("{algorithm:?}"),
         argon.params: |params| match params {
-            ArgonParams::Timed(timed) => format!("{}, {} lanes", time(timed.minimum_duration), timed.lanes),
+            ArgonParams::Timed(timed) => format!(
+                "{}, {} lanes",
+                time(timed.minimum_duration),
+                timed.lanes
+            ),
             other => format!("{other:?}"),
         },
         argon.hashers: |count| words("1 per 4 cores", count as usize == cores.div_ceil(4)),

@@ -223,7 +223,10 @@ macro_rules! with_field {
             Note: root.note, |_, item| item.note;
         )
     }};
-    (@match $column:expr, $field:ident, $value:ident, $body:expr; $($name:ident: $path:expr, $take:expr;)*) => {
+    (
+        @match $column:expr, $field:ident, $value:ident, $body:expr;
+        $($name:ident: $path:expr, $take:expr;)*
+    ) => {
         match $column {
             $(Column::$name => {
                 let ($field, $value): (_, fn(u64, Item) -> _) = ($path, $take);

@@ -16,6 +16,7 @@ mod paths;
 mod platform;
 mod rules;
 mod vocabulary;
+mod width;
 mod workspace;
 
 use std::fmt::{self, Display};

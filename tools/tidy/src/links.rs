@@ -192,7 +192,8 @@ mod tests {
 
     #[test]
     fn links_lead_to_files_and_headings() {
-        let good = "# The `One`, & two\n[a](a.rs) [b](#the-one--two) [c](https://example.com/x)\n`[d](d)`\n```\n[e](e)\n```";
+        let good = "# The `One`, & two\n[a](a.rs) [b](#the-one--two) [c](https://example.com/x)\n\
+            `[d](d)`\n```\n[e](e)\n```";
         assert_eq!(problems(&[("a.md", good)]), [""; 0]);
         assert_eq!(
             problems(&[("a.md", "[`a`](b.rs)\n[b](a.md#c)")]),

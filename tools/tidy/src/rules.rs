@@ -5,6 +5,7 @@ use std::io;
 
 use crate::Finding;
 use crate::lexer::{code_of, is_part_of_name};
+use crate::width::{MAX_WIDTH, wide_lines};
 use crate::workspace::Workspace;
 
 /// Macros that are for work in progress.
@@ -60,6 +61,11 @@ pub(crate) fn source(path: &str, text: &str) -> Vec<Finding> {
         problems.push(format!(
             "line {line}: an error has its cause in its message, or is `transparent`: a `source` \
              would be printed twice"
+        ));
+    }
+    for line in wide_lines(text) {
+        problems.push(format!(
+            "line {line}: code extends beyond column {MAX_WIDTH}; break it by hand"
         ));
     }
     let findings = problems.into_iter();

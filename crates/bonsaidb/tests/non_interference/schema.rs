@@ -39,7 +39,13 @@ pub struct Team {
 #[derive(Debug, Serialize, Deserialize, Collection)]
 #[collection(name = "members")]
 #[membership(user, team, role)]
-#[access(scope = team, members = Member, read = member, write = Role::Owner, delete = Role::Owner | user(user))]
+#[access(
+    scope = team,
+    members = Member,
+    read = member,
+    write = Role::Owner,
+    delete = Role::Owner | user(user)
+)]
 #[index(votes, title)]
 #[search(title)]
 pub struct Member {
@@ -53,7 +59,13 @@ pub struct Member {
 #[derive(Debug, Serialize, Deserialize, Collection)]
 #[collection(name = "issues")]
 #[allow(clippy::duplicated_attributes, clippy::struct_field_names)] // Indexes and collections share fields.
-#[access(scope = team, members = Member, read = member, write = Role::Editor | Role::Owner, delete = Role::Owner | user(user))]
+#[access(
+    scope = team,
+    members = Member,
+    read = member,
+    write = Role::Editor | Role::Owner,
+    delete = Role::Owner | user(user)
+)]
 #[index(votes)]
 #[index(team, votes, reduce = sum(votes))]
 #[index(team, title)]

@@ -33,7 +33,10 @@ async fn assert_refused(folder: &Path) {
         recover_database(usual(), "_admin").unwrap_err(),
     ] {
         assert!(
-            matches!(&error, Error::OlderFormat { path } if path.ends_with(folder.file_name().unwrap())),
+            matches!(
+                &error,
+                Error::OlderFormat { path } if path.ends_with(folder.file_name().unwrap())
+            ),
             "{error}"
         );
     }

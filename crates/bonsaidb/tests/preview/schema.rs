@@ -96,7 +96,11 @@ impl From<ShelfV1> for Shelf {
 }
 
 #[derive(Debug, Schema)]
-#[schema(name = "library", collections = [Member, Loan, Shelf], include = [FilesSchema, Attachments<Loan>])]
+#[schema(
+    name = "library",
+    collections = [Member, Loan, Shelf],
+    include = [FilesSchema, Attachments<Loan>]
+)]
 pub struct Library;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Collection)]

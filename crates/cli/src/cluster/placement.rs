@@ -44,7 +44,13 @@ pub enum PlacementCommand {
         /// Its name
         database: String,
         /// All nodes that get a replica; the first one leads
-        #[arg(long, required = true, value_name = "NODE,NODE,...", value_delimiter = ',', value_parser = parse_node)]
+        #[arg(
+            long,
+            required = true,
+            value_name = "NODE,NODE,...",
+            value_delimiter = ',',
+            value_parser = parse_node
+        )]
         to: Vec<NodeId>,
         /// Allow fewer than three replicas
         #[arg(long)]
@@ -85,7 +91,11 @@ pub struct Set {
     #[arg(long, value_name = "NAME")]
     spread_by: Option<String>,
     /// The window for automatic balancing, in UTC, such as 02:00-04:00
-    #[arg(long, value_name = "FROM-TO|never", value_parser = |text: &str| or_never(text, str::parse::<Hours>))]
+    #[arg(
+        long,
+        value_name = "FROM-TO|never",
+        value_parser = |text: &str| or_never(text, str::parse::<Hours>)
+    )]
     maintenance: Option<OrNever<Hours>>,
     /// The delay before a missing node is replaced, such as 15m
     #[arg(long, value_name = "TIME|never", value_parser = |text: &str| or_never(text, parse_time))]

@@ -81,7 +81,9 @@ mod tests {
     #[test]
     fn only_highlights_are_terminal_escapes() {
         let hit = json!({"id": "a\u{7}", "score": 1.5, "snippets": [{
-            "field": "body", "text": "🌳 tree\r\n \u{1b}[2J\u{9b}\u{202e}", "matches": [{"start": 3, "end": 7}],
+            "field": "body",
+            "text": "🌳 tree\r\n \u{1b}[2J\u{9b}\u{202e}",
+            "matches": [{"start": 3, "end": 7}],
             "cut_before": true, "cut_after": false,
         }]});
         let hit = Hit::deserialize(hit).unwrap();

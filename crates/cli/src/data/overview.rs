@@ -28,7 +28,11 @@ pub(crate) async fn database(target: &Target, selected: Option<String>) -> Resul
         return Ok(name);
     }
     let databases = match target.request_json(get(["db"])).await {
-        Err(error) if matches!(error.downcast_ref(), Some(ApiError(problem)) if problem.status == 403) =>
+        Err(error)
+            if matches!(
+                error.downcast_ref(),
+                Some(ApiError(problem)) if problem.status == 403
+            ) =>
         {
             let text = "this user may not list databases: name one by `--database`";
             return Err(failure(FORBIDDEN, text));

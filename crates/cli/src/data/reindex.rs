@@ -91,7 +91,12 @@ pub(super) async fn reindex(target: &Target, database: &str, output: &Output) ->
         let seconds = begun.elapsed().as_secs_f64();
         let bytes = statistic(indexes(target, database).await?, "bytes");
         if output.is_machine_readable {
-            output.print(&json!({ "collection": collection, "view": view, "bytes": bytes, "seconds": seconds }));
+            output.print(&json!({
+                "collection": collection,
+                "view": view,
+                "bytes": bytes,
+                "seconds": seconds
+            }));
         } else {
             let size = bytes.map_or_else(String::new, |bytes| format!(", {}", HumanBytes(bytes)));
             output.line(&format!(

@@ -23,7 +23,13 @@ pub struct Backups {
     #[arg(long = "backups", env = "BONSAIDB_BACKUPS", value_name = "FOLDER")]
     folder: Option<PathBuf>,
     /// The interval between backups, such as 1d, 6h or 30m
-    #[arg(long = "backup-every", value_name = "TIME", default_value = "1d", value_parser = parse_time, requires = "folder")]
+    #[arg(
+        long = "backup-every",
+        value_name = "TIME",
+        default_value = "1d",
+        value_parser = parse_time,
+        requires = "folder"
+    )]
     every: Duration,
     /// The number of backups to retain
     #[arg(
@@ -73,7 +79,12 @@ impl Backups {
                 let pause = match done.await {
                     Ok(Ok(pause)) => pause,
                     Ok(Err(error)) => {
-                        tracing::error!(folder = %folder.display(), %error, again_in = ?CHECK_INTERVAL, "the backup has failed");
+                        tracing::error!(
+                            folder = %folder.display(),
+                            %error,
+                            again_in = ?CHECK_INTERVAL,
+                            "the backup has failed"
+                        );
                         CHECK_INTERVAL
                     }
                     Err(_) => CHECK_INTERVAL, // The thread has panicked, and the panic was printed.
@@ -114,7 +125,10 @@ fn back_up_if_due(
     match repository.add() {
         Ok(backup) => tracing::info!(number = backup.number, "backup completed"),
         Err(error @ local::Error::IncompleteBackup { .. }) => {
-            tracing::error!(%error, "backup completed, but damaged or unavailable data was skipped");
+            tracing::error!(
+                %error,
+                "backup completed, but damaged or unavailable data was skipped"
+            );
         }
         Err(error) => return Err(error),
     }

@@ -88,7 +88,13 @@ struct Options {
     #[arg(long, env = "BONSAIDB_METRICS", value_name = "HOST:PORT", value_parser = parse_address)]
     metrics: Option<SocketAddr>,
     /// Trust reverse proxies that terminate TLS: those on this machine, or these addresses, such as 10.0.0.0/8,192.168.1.5
-    #[arg(long, env = "BONSAIDB_BEHIND_PROXY", value_name = "ADDRESSES", num_args = 0..=1, default_missing_value = "loopback")]
+    #[arg(
+        long,
+        env = "BONSAIDB_BEHIND_PROXY",
+        value_name = "ADDRESSES",
+        num_args = 0..=1,
+        default_missing_value = "loopback"
+    )]
     behind_proxy: Option<TrustedProxies>,
     /// Allow cross-origin requests from this site, such as `https://notes.example.org`
     #[arg(

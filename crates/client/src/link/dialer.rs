@@ -60,7 +60,8 @@ impl Dialer {
         let time = self.options.connect_timeout;
         tokio::select! {
             connected = race::first(attempts, disconnected(), time) => connected,
-            () = sleep(time) => Err(core::Error::Networking(networking::Error::ConnectTimeout).into()),
+            () = sleep(time) =>
+                Err(core::Error::Networking(networking::Error::ConnectTimeout).into()),
         }
     }
 

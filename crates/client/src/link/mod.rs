@@ -154,7 +154,8 @@ impl Link {
         };
         tokio::select! {
         connected = self.connection() => connected,
-        () = pause(&self.runtime, limit.saturating_duration_since(Instant::now())) => Err(disconnected()),
+        () = pause(&self.runtime, limit.saturating_duration_since(Instant::now())) =>
+            Err(disconnected()),
         }
     }
 

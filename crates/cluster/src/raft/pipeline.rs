@@ -67,7 +67,8 @@ impl<S: Stream<Item = AppendEntriesRequest<Types>> + Unpin> Session<S> {
                 ack = self.stream.read(), if is_waiting => {
                     return self.acknowledge(&ack?.ok_or(io::ErrorKind::UnexpectedEof)?).map(Some);
                 }
-                () = &mut self.deadline, if is_waiting => return Err(io::ErrorKind::TimedOut.into()),
+                () = &mut self.deadline, if is_waiting =>
+                    return Err(io::ErrorKind::TimedOut.into()),
                 request = async { requests.as_mut()?.next().await }, if may_send => match request {
                     Some(request) => self.send(request).await?,
                     None => self.requests = None,

@@ -77,7 +77,10 @@ impl GroupRegistry {
             && self.admin()?.is_initialized()
             && !std::mem::replace(&mut guard.is_error_logged, true)
         {
-            tracing::error!(%error, "this node cannot read the list of databases, and takes no writes until it can");
+            tracing::error!(
+                %error,
+                "this node cannot read the list of databases, and takes no writes until it can"
+            );
         }
         self.start_members(reloaded?, guard).await;
         guard.is_error_logged = false;
@@ -208,7 +211,11 @@ impl GroupRegistry {
         let name = database.to_owned();
         let deleted = self.offload(move |this| this.files.delete(&this.catalog(), id, &name));
         if let Err(error) = deleted.await {
-            tracing::warn!(db.namespace = database, %error, "failed to remove the files of a deleted database");
+            tracing::warn!(
+                db.namespace = database,
+                %error,
+                "failed to remove the files of a deleted database"
+            );
         }
     }
 
@@ -262,7 +269,11 @@ impl GroupRegistry {
             if let Some(error) = running.group.failure()
                 && !self.failed().contains(database)
             {
-                tracing::warn!(db.namespace = database, %error, "replication failed: restarting it");
+                tracing::warn!(
+                    db.namespace = database,
+                    %error,
+                    "replication failed: restarting it"
+                );
             }
             running.group.stop().await;
         }
@@ -273,7 +284,11 @@ impl GroupRegistry {
             }
             Err(error) => {
                 if lock(&self.failed).insert(database.to_owned()) {
-                    tracing::error!(db.namespace = database, %error, "this node cannot replicate the database");
+                    tracing::error!(
+                        db.namespace = database,
+                        %error,
+                        "this node cannot replicate the database"
+                    );
                 }
             }
         }

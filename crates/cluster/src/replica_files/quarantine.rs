@@ -41,7 +41,11 @@ impl ReplicaFiles {
                 let replication = Replication(&self.node.storage);
                 transactions += replication.export_after(name, last_common(*id), &mut file)?;
             }
-            tracing::warn!(transactions, path = %files.locate(&path).display(), "this node has writes that the cluster has lost");
+            tracing::warn!(
+                transactions,
+                path = %files.locate(&path).display(),
+                "this node has writes that the cluster has lost"
+            );
             Ok(file.flush()?)
         })
     }
@@ -95,7 +99,11 @@ impl ReplicaFiles {
         }
         files.sync(&parent)?;
         files.sync(folder)?;
-        tracing::warn!(db.namespace = name, path = %files.locate(&target).display(), "quarantined a database");
+        tracing::warn!(
+            db.namespace = name,
+            path = %files.locate(&target).display(),
+            "quarantined a database"
+        );
         self.reset(name)
     }
 

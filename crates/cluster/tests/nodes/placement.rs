@@ -399,7 +399,10 @@ fn a_combined_restore_reports_a_database_that_no_backup_has() {
     let repository = IncrementalBackups::new(&alone.storage, folder.path().join("backups"));
     for result in [together, repository.restore()] {
         assert!(
-            matches!(&result, Err(Error::IncompleteBackup { first, .. }) if first.contains("`readings`")),
+            matches!(
+                &result,
+                Err(Error::IncompleteBackup { first, .. }) if first.contains("`readings`")
+            ),
             "{result:?}"
         );
     }

@@ -110,7 +110,10 @@ fn an_old_leader_drops_no_field_that_a_follower_knows() {
             host.delete(db),
         ] {
             assert!(
-                matches!(&refused, Err(Error::NewerDocument(newer)) if newer.unknown_fields == ["phone"]),
+                matches!(
+                    &refused,
+                    Err(Error::NewerDocument(newer)) if newer.unknown_fields == ["phone"]
+                ),
                 "{refused:?}"
             );
         }

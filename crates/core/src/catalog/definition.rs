@@ -51,7 +51,9 @@ pub struct CollectionDefinition {
     reencode_id: fn(&DocumentId) -> Result<DocumentId>,
 }
 
-crate::support::debug_fields!(self => CollectionDefinition { name: self.name, version: self.version });
+crate::support::debug_fields!(
+    self => CollectionDefinition { name: self.name, version: self.version }
+);
 
 /// The functions of a collection's type. As constant data, they cost a program less build time than calls do.
 pub(super) struct CollectionFunctions {

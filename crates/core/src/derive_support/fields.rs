@@ -97,11 +97,13 @@ macro_rules! common {
         }
 
         impl Common for Option<$type> {
-            const LEVELS: &'static [Level] = &[Level(None, Probe::<Self>::CODEC, Self::SHAPE), <$type>::LEVELS[0]];
+            const LEVELS: &'static [Level] =
+                &[Level(None, Probe::<Self>::CODEC, Self::SHAPE), <$type>::LEVELS[0]];
         }
 
         impl Common for Vec<$type> {
-            const LEVELS: &'static [Level] = &[Level(Probe::<Self>::KEY, Probe::<Self>::CODEC, Self::SHAPE), <$type>::LEVELS[0]];
+            const LEVELS: &'static [Level] =
+                &[Level(Probe::<Self>::KEY, Probe::<Self>::CODEC, Self::SHAPE), <$type>::LEVELS[0]];
         }
     )*};
 }

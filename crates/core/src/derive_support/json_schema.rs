@@ -76,9 +76,12 @@ fn with(mut schema: Schema, keywords: Vec<(&str, serde_json::Value)>) -> Schema 
 }
 
 schemas! {
-    [C: Collection<PrimaryKey: JsonSchema>] Ref<C> as C::PrimaryKey, "x-collection": C::collection_name().to_string();
-    [R: TimeResolution<Representation: JsonSchema>] LimitedResolutionDuration<R> as R::Representation, "x-time": units::<Self>();
-    [R: TimeResolution<Representation: JsonSchema>, E: TimeEpoch] LimitedResolutionTimestamp<R, E> as R::Representation, "x-time": units::<Self>();
+    [C: Collection<PrimaryKey: JsonSchema>] Ref<C> as C::PrimaryKey,
+        "x-collection": C::collection_name().to_string();
+    [R: TimeResolution<Representation: JsonSchema>]
+        LimitedResolutionDuration<R> as R::Representation, "x-time": units::<Self>();
+    [R: TimeResolution<Representation: JsonSchema>, E: TimeEpoch]
+        LimitedResolutionTimestamp<R, E> as R::Representation, "x-time": units::<Self>();
     [T: VariableInteger + JsonSchema] VarInt<T> as T;
     [] SensitiveString as String, "format": "password";
     [] SensitiveBytes as Vec<u8>;
@@ -88,7 +91,10 @@ schemas! {
 fn units<T: crate::value::key::KeyEncoding>() -> serde_json::Value {
     match T::layout() {
         crate::value::key::KeyLayout::Units { nanos, epoch } => {
-            serde_json::json!({"unit_nanos": nanos, "epoch_seconds": epoch.map(|nanos| nanos / 1_000_000_000)})
+            serde_json::json!({
+                "unit_nanos": nanos,
+                "epoch_seconds": epoch.map(|nanos| nanos / 1_000_000_000)
+            })
         }
         _ => serde_json::Value::Null,
     }
@@ -107,7 +113,10 @@ impl JsonSchema for Timestamp {
         json_schema!({
             "description": "The time since the Unix epoch.",
             "type": "object",
-            "properties": {"seconds": generator.subschema_for::<u64>(), "nanos": generator.subschema_for::<u32>()},
+            "properties": {
+                "seconds": generator.subschema_for::<u64>(),
+                "nanos": generator.subschema_for::<u32>()
+            },
             "required": ["seconds", "nanos"],
         })
     }

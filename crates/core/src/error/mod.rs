@@ -33,8 +33,9 @@ pub type Result<T, E = Error> = std::result::Result<T, E>;
 pub enum Error {
     /// A database was opened as one schema, but holds another.
     #[error(
-        "database `{database_name}` was made with the schema `{stored_schema}`, and is opened with `{schema}`: if you renamed \
-         the schema, give it the former name, `#[schema(name = \"{}\", ..)]`; else use another database", stored_schema.name
+        "database `{database_name}` was made with the schema `{stored_schema}`, and is opened with \
+         `{schema}`: if you renamed the schema, give it the former name, `#[schema(name = \"{}\", \
+         ..)]`; else use another database", stored_schema.name
     )]
     SchemaMismatch {
         /// The database that was opened.
@@ -97,7 +98,8 @@ pub enum Error {
     DocumentIdTooLong,
     /// An optimistic concurrency check failed: the id is taken, or the revision is outdated. Holds the stored header.
     #[error(
-        "conflict on {} (stored revision {}): read it again and retry the update, or insert with another id",
+        "conflict on {} (stored revision {}): read it again and retry the update, or insert with \
+         another id",
         display::Document(.0, &.1.id),
         .1.revision.id
     )]
@@ -257,7 +259,10 @@ pub enum Error {
     NewerDocument(Box<NewerDocument>),
     /// Too many writes wait for a database of a cluster, or a write under access rules or validators keeps conflicting with others.
     /// Nothing was written. A client retries by itself, and returns this error when its timeout leaves no time for that.
-    #[error("database `{database}` is overloaded, and nothing was written: try again in {} ms", retry_after.as_millis())]
+    #[error(
+        "database `{database}` is overloaded, and nothing was written: try again in {} ms",
+        retry_after.as_millis()
+    )]
     Overloaded {
         /// The database that was written to.
         database: String,

@@ -6,7 +6,10 @@
 #[doc(hidden)]
 #[macro_export]
 macro_rules! __debug_fields {
-    ($([$($generics:tt)*])? $self:ident => $name:ident $(<$($argument:tt),+>)? { $($field:ident: $value:expr),* $(,)? }) => {
+    (
+        $([$($generics:tt)*])? $self:ident => $name:ident $(<$($argument:tt),+>)?
+        { $($field:ident: $value:expr),* $(,)? }
+    ) => {
         impl<$($($generics)*)?> ::std::fmt::Debug for $name $(<$($argument),+>)? {
             fn fmt(&$self, f: &mut ::std::fmt::Formatter<'_>) -> ::std::fmt::Result {
                 f.debug_struct(stringify!($name))

@@ -6,7 +6,11 @@
 #[doc(hidden)]
 #[macro_export]
 macro_rules! __impl_from {
-    (for $target:ty: $($(#[$attribute:meta])* $([$($generics:tt)*])? |$value:tt: $source:ty| $body:expr;)+) => {$(
+    (
+        for $target:ty: $(
+            $(#[$attribute:meta])* $([$($generics:tt)*])? |$value:tt: $source:ty| $body:expr;
+        )+
+    ) => {$(
         $(#[$attribute])*
         impl<$($($generics)*)?> From<$source> for $target {
             fn from($value: $source) -> Self {

@@ -7,7 +7,8 @@
 macro_rules! __setters {
     ($(
         $(#[$attribute:meta])*
-        $visibility:vis $($words:ident)+ $(<$generic:ident: $bound:path>)? ($($parameters:tt)*) { $($assignment:tt)+ }
+        $visibility:vis $($words:ident)+ $(<$generic:ident: $bound:path>)?
+        ($($parameters:tt)*) { $($assignment:tt)+ }
     )+) => {$(
         $(#[$attribute])*
         #[must_use = "the method returns the changed builder"]

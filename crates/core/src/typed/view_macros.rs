@@ -25,11 +25,30 @@
 /// ```
 #[macro_export]
 macro_rules! define_basic_unique_mapped_view {
-    ($view_name:ident, $collection:ty, $version:literal, $name:literal, $key:ty, $mapping:expr $(,)?) => {
-        $crate::define_mapped_view! { $view_name, $collection, $version, $name, $key, (), true, $mapping }
+    (
+        $view_name:ident,
+        $collection:ty,
+        $version:literal,
+        $name:literal,
+        $key:ty,
+        $mapping:expr $(,)?
+    ) => {
+        $crate::define_mapped_view! {
+            $view_name, $collection, $version, $name, $key, (), true, $mapping
+        }
     };
-    ($view_name:ident, $collection:ty, $version:literal, $name:literal, $key:ty, $value:ty, $mapping:expr $(,)?) => {
-        $crate::define_mapped_view! { $view_name, $collection, $version, $name, $key, $value, true, $mapping }
+    (
+        $view_name:ident,
+        $collection:ty,
+        $version:literal,
+        $name:literal,
+        $key:ty,
+        $value:ty,
+        $mapping:expr $(,)?
+    ) => {
+        $crate::define_mapped_view! {
+            $view_name, $collection, $version, $name, $key, $value, true, $mapping
+        }
     };
 }
 
@@ -37,11 +56,30 @@ macro_rules! define_basic_unique_mapped_view {
 /// documents may emit the same key. See [`define_basic_unique_mapped_view!`] for an example.
 #[macro_export]
 macro_rules! define_basic_mapped_view {
-    ($view_name:ident, $collection:ty, $version:literal, $name:literal, $key:ty, $mapping:expr $(,)?) => {
-        $crate::define_mapped_view! { $view_name, $collection, $version, $name, $key, (), false, $mapping }
+    (
+        $view_name:ident,
+        $collection:ty,
+        $version:literal,
+        $name:literal,
+        $key:ty,
+        $mapping:expr $(,)?
+    ) => {
+        $crate::define_mapped_view! {
+            $view_name, $collection, $version, $name, $key, (), false, $mapping
+        }
     };
-    ($view_name:ident, $collection:ty, $version:literal, $name:literal, $key:ty, $value:ty, $mapping:expr $(,)?) => {
-        $crate::define_mapped_view! { $view_name, $collection, $version, $name, $key, $value, false, $mapping }
+    (
+        $view_name:ident,
+        $collection:ty,
+        $version:literal,
+        $name:literal,
+        $key:ty,
+        $value:ty,
+        $mapping:expr $(,)?
+    ) => {
+        $crate::define_mapped_view! {
+            $view_name, $collection, $version, $name, $key, $value, false, $mapping
+        }
     };
 }
 
@@ -49,7 +87,16 @@ macro_rules! define_basic_mapped_view {
 /// [`define_basic_unique_mapped_view!`] for an example.
 #[macro_export]
 macro_rules! define_mapped_view {
-    ($view_name:ident, $collection:ty, $version:literal, $name:literal, $key:ty, $value:ty, $unique:literal, $mapping:expr) => {
+    (
+        $view_name:ident,
+        $collection:ty,
+        $version:literal,
+        $name:literal,
+        $key:ty,
+        $value:ty,
+        $unique:literal,
+        $mapping:expr
+    ) => {
         #[allow(missing_docs)]
         #[derive(Debug, Clone)]
         pub struct $view_name;

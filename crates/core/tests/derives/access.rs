@@ -42,7 +42,13 @@ fn refuse<T>(_: &mut T, _: Option<&T>, _: &mut Write<'_>) -> Result<()> {
 #[derive(Serialize, Deserialize, Collection)]
 #[collection(name = "members")]
 #[membership(user, team, role)]
-#[access(scope = team, members = Member, read = member, create = Role::Owner, delete = Role::Owner | user(user))]
+#[access(
+    scope = team,
+    members = Member,
+    read = member,
+    create = Role::Owner,
+    delete = Role::Owner | user(user)
+)]
 struct Member {
     user: u64,
     #[references(on_delete = cascade)]
@@ -72,7 +78,9 @@ macro_rules! define {
 
         All::schematic().map(|schematic| {
             let views = schematic.eager_views_in_collection(&Added::collection_name());
-            views.map(|view| (view.view_name().name.to_string(), view.version())).unzip::<_, _, Vec<_>, Vec<_>>()
+            views
+                .map(|view| (view.view_name().name.to_string(), view.version()))
+                .unzip::<_, _, Vec<_>, Vec<_>>()
         })
     }};
 }
@@ -89,14 +97,16 @@ fn grants_default_to_write_and_then_to_nobody() {
     let [teams, members] = [Team::collection_name(), Member::collection_name()]
         .map(|name| schematic.rules(&name).unwrap());
     assert!(matches!(teams.create[..], [Grant::Users]));
-    assert!(
-        matches!(&teams.delete[..], [Grant::Role(role)] if *role == *Role::Owner.as_ord_bytes().unwrap())
-    );
+    assert!(matches!(
+        &teams.delete[..],
+        [Grant::Role(role)] if *role == *Role::Owner.as_ord_bytes().unwrap()
+    ));
     assert_eq!(teams.scope.as_ref().unwrap().column.path(), [Segment::Id]);
     assert!(members.update.is_empty());
-    assert!(
-        matches!(&members.delete[..], [Grant::Role(_), Grant::User(user)] if user.path() == ["user".into()])
-    );
+    assert!(matches!(
+        &members.delete[..],
+        [Grant::Role(_), Grant::User(user)] if user.path() == ["user".into()]
+    ));
     assert!(
         schematic
             .validators(&Team::collection_name())
@@ -140,9 +150,13 @@ fn a_scope_has_one_index() {
     let referring =
         define!(#[access(scope = team, members = Member)] { #[references] team: Ref<Team> });
     assert_eq!(referring.unwrap().0, ["_references-team"]);
-    let shared = define!(#[membership(user, team)] #[access(scope = team, members = Self)] { user: u64, team: u8 });
+    let shared = define!(
+        #[membership(user, team)] #[access(scope = team, members = Self)] { user: u64, team: u8 }
+    );
     assert_eq!(shared.unwrap().0, ["_scope", "_members"]);
-    let apart = define!(#[membership(user, team)] #[access(scope = user, read = owner)] { user: u64, team: u8 });
+    let apart = define!(
+        #[membership(user, team)] #[access(scope = user, read = owner)] { user: u64, team: u8 }
+    );
     assert_eq!(apart.unwrap().0, ["_scope", "_members-scope", "_members"]);
 }
 
@@ -191,7 +205,10 @@ fn a_scope_must_fit_its_members() {
 fn users_cannot_write_their_own_memberships_without_a_validator() {
     macro_rules! members {
         ($($attributes:tt)*) => {
-            define!(#[membership(user, team, role)] $($attributes)* { user: u64, team: u64, role: String })
+            define!(
+                #[membership(user, team, role)]
+                $($attributes)* { user: u64, team: u64, role: String }
+            )
         };
     }
     for open in [
@@ -210,7 +227,11 @@ fn users_cannot_write_their_own_memberships_without_a_validator() {
     }
     members!(#[collection(validate = refuse)] #[access(create = users)]).unwrap();
     members!(#[access(scope = team, write = owner)]).unwrap();
-    define!(#[membership(user, team)] #[access(scope = team, members = Self, write = member)] { user: u64, team: u8 }).unwrap();
+    define!(
+        #[membership(user, team)]
+        #[access(scope = team, members = Self, write = member)] { user: u64, team: u8 }
+    )
+    .unwrap();
 }
 
 fn session(statements: Vec<Statement>) -> Session {
@@ -269,7 +290,9 @@ fn all_actions_of_databases_make_no_operator() {
 
 #[test]
 fn rules_that_let_one_user_obstruct_or_outrank_others_are_refused() {
-    let bookmark = define!(#[access(scope = user, write = owner)] { user: u64, #[references] team: Ref<Team> });
+    let bookmark = define!(
+        #[access(scope = user, write = owner)] { user: u64, #[references] team: Ref<Team> }
+    );
     refused(bookmark, "block deletions");
     let ranks = define!(
         #[membership(user, team, rank)]

@@ -108,7 +108,10 @@ mod without_primitives {
     }
 
     #[derive(::bonsaidb_core::schema::Schema)]
-    #[schema(name = "d", collections = [super::hostile::Collection, super::hostile::Formatted, Unnamed])]
+    #[schema(
+        name = "d",
+        collections = [super::hostile::Collection, super::hostile::Formatted, Unnamed]
+    )]
     pub struct Schema;
 
     #[derive(::bonsaidb_macros::Key, ::std::clone::Clone)]

@@ -93,7 +93,19 @@ fn fields_have_their_rust_names_and_weights() {
 fn every_kind_of_text_is_found() {
     #[derive(Debug, Serialize, Deserialize, Collection)]
     #[collection(name = "kinds")]
-    #[search(title, color, lists, sorted, hashed, pair, slice, author.name, absent.name, flat.name, within = author.name)]
+    #[search(
+        title,
+        color,
+        lists,
+        sorted,
+        hashed,
+        pair,
+        slice,
+        author.name,
+        absent.name,
+        flat.name,
+        within = author.name
+    )]
     struct Kinds {
         title: Title,
         color: Color,
@@ -109,7 +121,13 @@ fn every_kind_of_text_is_found() {
     }
 
     let document = json!({
-        "title": "a", "color": "Red", "lists": [[null, "b"]], "sorted": ["c"], "hashed": ["d"], "pair": ["", "e"], "slice": ["f"],
+        "title": "a",
+        "color": "Red",
+        "lists": [[null, "b"]],
+        "sorted": ["c"],
+        "hashed": ["d"],
+        "pair": ["", "e"],
+        "slice": ["f"],
         "author": {"n": "g"}, "n": "h",
     });
     let db = open::<Kinds>();

@@ -87,7 +87,12 @@ fn order() -> Order {
         "contact": {"address": "a@b", "at": at},
         "line": {"quantity": 2, "author": "ann", "at": at, "fee": "10.0"},
         "price": "10.0",
-        "nested": {"pair": [1, audit], "audits": {"a": audit}, "price": "10.0", "free": {"a": [{"b": "10.0"}]}},
+        "nested": {
+            "pair": [1, audit],
+            "audits": {"a": audit},
+            "price": "10.0",
+            "free": {"a": [{"b": "10.0"}]},
+        },
         "reflected": {"due": at, "size": 3},
         "hashed": {"all": [1, 2]},
         "sorted": {"all": [1, 2]},

@@ -244,11 +244,20 @@ fn seeds() -> impl Strategy<Value = Vec<Vec<u8>>> {
 
 proptest! {
     #[test]
-    fn conditions_agree(seeds in seeds(), fields in vec(0..13_u8, 1..4), choices in vec(any::<u8>(), 200)) {
+    fn conditions_agree(
+        seeds in seeds(),
+        fields in vec(0..13_u8, 1..4),
+        choices in vec(any::<u8>(), 200),
+    ) {
         let (table, records) = table(seeds);
         let (condition, holds) = Choices(choices.into_iter()).case(&fields, 3);
         let expected: Vec<_> = (0..records.len()).filter(|row| holds(&records[*row])).collect();
-        prop_assert_eq!(table.matching::<Record>(condition.clone()).unwrap(), expected, "{}", condition);
+        prop_assert_eq!(
+            table.matching::<Record>(condition.clone()).unwrap(),
+            expected,
+            "{}",
+            condition
+        );
     }
 
     #[test]
@@ -263,8 +272,14 @@ proptest! {
                         row.key(&column, &mut key).unwrap();
                         prop_assert_eq!(&key, &*KeyEncoding::as_ord_bytes(&record.$field).unwrap());
                         let value = Value::from_serialize(&record.$field).unwrap();
-                        prop_assert_eq!(format!("{:?}", row.value(&column).unwrap()), format!("{value:?}"));
-                        prop_assert_eq!(column.encode_key(&column.decode_key(&key).unwrap()).unwrap(), key);
+                        prop_assert_eq!(
+                            format!("{:?}", row.value(&column).unwrap()),
+                            format!("{value:?}")
+                        );
+                        prop_assert_eq!(
+                            column.encode_key(&column.decode_key(&key).unwrap()).unwrap(),
+                            key
+                        );
                     }
                 }
             )*};
@@ -273,13 +288,19 @@ proptest! {
     }
 
     #[test]
-    fn damaged_rows_do_not_panic(seeds in seeds(), field in 0..13_u8, damage in vec(any::<(usize, u8)>(), 1..40)) {
+    fn damaged_rows_do_not_panic(
+        seeds in seeds(),
+        field in 0..13_u8,
+        damage in vec(any::<(usize, u8)>(), 1..40),
+    ) {
         let ((table, _), mut evaluator) = (table(seeds), Evaluator::of::<Record>());
         let (condition, _) = Choices(Vec::new().into_iter()).case(&[field], 0);
         let predicate = evaluator.predicate(&condition.into()).unwrap();
         let (length, mut stripped) = (table.rows[0].0.len(), table.rows[0].1.clone().unwrap());
         for (offset, byte) in damage {
-            let _ = evaluator.row(&[], Contents::Stripped(&table.dictionary, &stripped, length)).matches(&predicate);
+            let _ = evaluator
+                .row(&[], Contents::Stripped(&table.dictionary, &stripped, length))
+                .matches(&predicate);
             let offset = offset % stripped.len();
             stripped[offset] = byte;
         }

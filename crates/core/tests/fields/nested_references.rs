@@ -22,8 +22,14 @@ macro_rules! warned {
 warned! {
     nested: #[derive(Fields)] struct Assignment<T> { team: Option<Ref<Team>>, other: T }
     variant: #[derive(Fields)] enum Owner { Team(Ref<Team>) }
-    tuple: #[derive(Collection)] #[collection(name = "a", serialization = None)] struct Game { scores: [(u8, Ref<Team>); 2] }
-    collection: #[derive(Collection)] #[collection(name = "a", serialization = None)] enum Event { Won { team: Ref<Team> } }
+    tuple:
+        #[derive(Collection)]
+        #[collection(name = "a", serialization = None)]
+        struct Game { scores: [(u8, Ref<Team>); 2] }
+    collection:
+        #[derive(Collection)]
+        #[collection(name = "a", serialization = None)]
+        enum Event { Won { team: Ref<Team> } }
 }
 
 #[derive(Fields)]

@@ -17,17 +17,28 @@ fn names_are_those_that_serde_writes() {
             #[derive(Serialize, Fields)]
             #[serde(rename_all = $rule, rename_all_fields = $rule)]
             enum Renamed {
-                HttpV2OK { first_2nd_x: u8, r#type: u8, #[serde(rename(serialize = "a b"))] own: u8 },
+                HttpV2OK {
+                    first_2nd_x: u8,
+                    r#type: u8,
+                    #[serde(rename(serialize = "a b"))] own: u8
+                },
             }
-            let json = serde_json::to_value(Renamed::HttpV2OK { first_2nd_x: 1, r#type: 1, own: 1 }).unwrap();
+            let json = serde_json::to_value(
+                Renamed::HttpV2OK { first_2nd_x: 1, r#type: 1, own: 1 }
+            ).unwrap();
             let variant = &root::<Renamed>().HttpV2OK;
             for path in [variant.first_2nd_x.path(), variant.r#type.path(), variant.own.path()] {
-                let [Segment::Name(outer), Segment::Name(inner)] = &*path else { panic!("{path:?}") };
+                let [Segment::Name(outer), Segment::Name(inner)] = &*path else {
+                    panic!("{path:?}")
+                };
                 assert_eq!(json[outer][inner], 1, "{path:?} in {json}");
             }
         })*};
     }
-    check!("lowercase" "UPPERCASE" "PascalCase" "camelCase" "snake_case" "SCREAMING_SNAKE_CASE" "kebab-case" "SCREAMING-KEBAB-CASE");
+    check!(
+        "lowercase" "UPPERCASE" "PascalCase" "camelCase" "snake_case"
+            "SCREAMING_SNAKE_CASE" "kebab-case" "SCREAMING-KEBAB-CASE"
+    );
 }
 
 #[derive(Serialize, Deserialize, Collection)]

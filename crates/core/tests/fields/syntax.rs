@@ -111,7 +111,9 @@ fn a_field_has_no_order_with_the_whole_document() {
 
 proptest! {
     #[test]
-    fn no_text_panics(text in r#"(n|@|\.|\[|\]|\(|\)|!|&&|==|<|in| |1|-|e|'|"|\\|é|any|tags|,){0,12}"#) {
+    fn no_text_panics(
+        text in r#"(n|@|\.|\[|\]|\(|\)|!|&&|==|<|in| |1|-|e|'|"|\\|é|any|tags|,){0,12}"#,
+    ) {
         if text.parse::<Filter>().is_ok() {
             // Binding may refuse what parses, such as `n < @`.
             let _ = evaluate(&text, BUG);
@@ -119,7 +121,11 @@ proptest! {
     }
 
     #[test]
-    fn integers_and_floats_compare_as_their_exact_values(whole in any::<i32>(), shift in 0..90_u32, off in -1..=1_i128) {
+    fn integers_and_floats_compare_as_their_exact_values(
+        whole in any::<i32>(),
+        shift in 0..90_u32,
+        off in -1..=1_i128,
+    ) {
         // The float is exact, and its neighbours among the integers mostly have none.
         let float = Number::Float(f64::from(whole) * 2_f64.powi(shift.cast_signed()));
         let integer = Number::Signed((i128::from(whole) << shift) + off);
@@ -127,7 +133,8 @@ proptest! {
         prop_assert_eq!(float.partial_cmp(&integer), Some(0.cmp(&off)));
         let table = Table::new(vec![to_vec(&Value::from(integer)).unwrap()]);
         for (comparison, holds) in [(Comparison::Less, off < 0), (Comparison::Equal, off == 0)] {
-            let filter = Filter::Field(Vec::new(), Test::Compare(comparison, Literal::Number(float)));
+            let filter =
+                Filter::Field(Vec::new(), Test::Compare(comparison, Literal::Number(float)));
             prop_assert_eq!(table.matching::<Untyped>(filter).unwrap() == [0], holds);
         }
     }

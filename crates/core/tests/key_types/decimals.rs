@@ -26,7 +26,8 @@ fn sum(values: &[Decimal]) -> Option<Decimal> {
 proptest! {
     #[test]
     fn decimals_keep_their_order(parts in vec((any::<i128>(), 32..128, 0..=28_u32), 8)) {
-        let decimal = |(mantissa, shift, scale)| Decimal::from_i128_with_scale(mantissa >> shift, scale);
+        let decimal =
+            |(mantissa, shift, scale)| Decimal::from_i128_with_scale(mantissa >> shift, scale);
         assert_keys(&parts.into_iter().map(decimal).collect::<Vec<_>>());
     }
 

@@ -67,7 +67,12 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(4_000))]
 
     #[test]
-    fn ranges_hold_exactly_the_matching_keys(text in awkward(), mut fixed in awkward(), start in bound(), end in bound()) {
+    fn ranges_hold_exactly_the_matching_keys(
+        text in awkward(),
+        mut fixed in awkward(),
+        start in bound(),
+        end in bound(),
+    ) {
         fixed.resize(2, 0);
         let number = u16::from_be_bytes([fixed[0], fixed[1]]);
         let bounds = (start.as_ref().map(Vec::as_slice), end.as_ref().map(Vec::as_slice));

@@ -77,7 +77,10 @@ proptest! {
     }
 
     #[test]
-    fn sort_keys_compare_field_by_field(one in [awkward(), awkward()], other in [awkward(), awkward()]) {
+    fn sort_keys_compare_field_by_field(
+        one in [awkward(), awkward()],
+        other in [awkward(), awkward()],
+    ) {
         let sort_key = |fields: &[Vec<u8>; 2]| {
             let mut key = Vec::new();
             append_sort_key(&mut key, &fields[0], true);

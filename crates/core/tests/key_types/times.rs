@@ -31,7 +31,10 @@ fn assert_agreement(seconds: i64, nanos: u32, offset: i32) {
     let local = seconds + i64::from(offset);
     let days = i32::try_from(local.div_euclid(86_400)).unwrap();
     assert_all!((seconds, nanos); jiff.timestamp(), time, time.to_utc(), chrono, chrono.to_utc());
-    assert_all!((local, nanos); jiff.datetime(), time.date().with_time(time.time()), chrono.naive_local());
+    assert_all!(
+        (local, nanos);
+        jiff.datetime(), time.date().with_time(time.time()), chrono.naive_local()
+    );
     assert_all!(days; jiff.date(), time.date(), chrono.date_naive());
     assert_all!((local.rem_euclid(86_400), nanos); jiff.time(), time.time(), chrono.time());
     assert_eq!(

@@ -191,9 +191,15 @@ pub enum Error {
     },
     /// The file with the storage's id is damaged, or is missing from a folder that has data.
     #[error(
-        "{} is missing or damaged: make sure that no process has the storage open, then restore the file from a copy, or write the storage's id into it: {}",
+        "{} is missing or damaged: make sure that no process has the storage open, then restore \
+         the file from a copy, or write the storage's id into it: {}",
         path.display(),
-        id.map_or("in decimal, the hexadecimal name of its vault key, or any number if it has no vault key".to_owned(), |id| id.to_string())
+        id.map_or(
+            "in decimal, the hexadecimal name of its vault key, or any number if it has no vault \
+             key"
+                .to_owned(),
+            |id| id.to_string()
+        )
     )]
     InvalidStorageId {
         /// The file.
@@ -202,7 +208,11 @@ pub enum Error {
         id: Option<u64>,
     },
     /// The catalog lists a database whose files are missing.
-    #[error("the database in {} is missing: put its file back, or delete the database and then restore it from a backup", path.display())]
+    #[error(
+        "the database in {} is missing: put its file back, or delete the database and then restore \
+         it from a backup",
+        path.display()
+    )]
     MissingDatabase {
         /// The folder of the database.
         path: PathBuf,
@@ -212,7 +222,9 @@ pub enum Error {
     Elsewhere(String),
     /// Databases exist, but the admin database with their catalog is missing.
     #[error(
-        "{} or its file is missing, which lists the databases of the storage, and there are databases: {}. Restore a backup into a new folder, or rebuild the list with `Storage::recover`",
+        "{} or its file is missing, which lists the databases of the storage, and there are \
+         databases: {}. Restore a backup into a new folder, or rebuild the list with \
+         `Storage::recover`",
         path.display(),
         databases.join(", ")
     )]
@@ -233,8 +245,8 @@ pub enum Error {
     },
     /// A database of this name has documents on disk, but is not in the catalog.
     #[error(
-        "{} has documents, but is not on the list of databases: add it with `Storage::recover`, or move \
-         the folder away",
+        "{} has documents, but is not on the list of databases: add it with `Storage::recover`, or \
+         move the folder away",
         path.display()
     )]
     UnlistedDatabase {
@@ -243,7 +255,8 @@ pub enum Error {
     },
     /// The schema of a database outside of the catalog cannot be inferred from its file.
     #[error(
-        "{} does not record its schema, and its collections match no single registered schema: register the one that it was created with",
+        "{} does not record its schema, and its collections match no single registered schema: \
+         register the one that it was created with",
         path.display()
     )]
     UnknownSchema {
@@ -252,8 +265,8 @@ pub enum Error {
     },
     /// The folder has files of the published BonsaiDb 0.5, which this version does not read.
     #[error(
-        "{} was written by BonsaiDb 0.5, whose files this version does not read: make a backup with 0.5, and \
-         restore it into a new folder with `Storage::restore`",
+        "{} was written by BonsaiDb 0.5, whose files this version does not read: make a backup \
+         with 0.5, and restore it into a new folder with `Storage::restore`",
         path.display()
     )]
     PublishedFormat {
@@ -262,8 +275,9 @@ pub enum Error {
     },
     /// The folder has the format of an earlier preview of 0.6, which this version does not read. It is left unchanged.
     #[error(
-        "{} has an earlier format, which this version does not read: make an incremental backup (`backups add`) with \
-         the version that wrote it, but at least commit 5e431dfc, and restore that into a new folder",
+        "{} has an earlier format, which this version does not read: make an incremental backup \
+         (`backups add`) with the version that wrote it, but at least commit 5e431dfc, and restore \
+         that into a new folder",
         path.display()
     )]
     OlderFormat {

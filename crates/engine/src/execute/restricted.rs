@@ -46,18 +46,30 @@ impl<'a> Restricted<'a> {
             Request::Reduce(query, level) => {
                 return self.view(query, &|query| inner.dispatch(Request::Reduce(query, *level)));
             }
-            Request::Aggregate(query, aggregation) => return find(query, &|query| Request::Aggregate(query, aggregation.clone())),
-            Request::Include(query, fields) => return find(query, &|query| Request::Include(query, fields.clone())),
-            Request::PinSearch(query, pin) => return find(query, &|query| Request::PinSearch(query, *pin)),
+            Request::Aggregate(query, aggregation) => {
+                return find(query, &|query| Request::Aggregate(query, aggregation.clone()));
+            }
+            Request::Include(query, fields) => {
+                return find(query, &|query| Request::Include(query, fields.clone()));
+            }
+            Request::PinSearch(query, pin) => {
+                return find(query, &|query| Request::PinSearch(query, *pin));
+            }
             Request::Change(request) => return Ok(self.change(request)?.into()),
             Request::GetMultiple(collection, _) => {
                 self.rights.check_read(collection, DocumentAction::Get)?;
                 return inner.dispatch(request);
             }
             // Its counters depend on the segments, which all scopes share.
-            Request::Explain(query, _) if query.search.is_some() => self.require_whole(&query.collection, "explain a search of")?,
-            Request::Explain(query, aggregation) => return find(query, &|query| Request::Explain(query, aggregation.clone())),
-            Request::IdCounter(collection) => self.require_whole(collection, "read the id counter of")?,
+            Request::Explain(query, _) if query.search.is_some() => {
+                self.require_whole(&query.collection, "explain a search of")?;
+            }
+            Request::Explain(query, aggregation) => {
+                return find(query, &|query| Request::Explain(query, aggregation.clone()));
+            }
+            Request::IdCounter(collection) => {
+                self.require_whole(collection, "read the id counter of")?;
+            }
             // Their own entry points apply the rules.
             Request::Get(..) | Request::Select(_) | Request::Write(_) | Request::ClosureRead(_)
             // These read no hidden document.

@@ -163,7 +163,8 @@ impl Trimmer {
             tracing::warn!(
                 db.namespace = %self.context.name,
                 bytes,
-                "history is kept until an incremental backup (feature `maintenance`) has it: add a backup, or open the storage without `keep_history`"
+                "history is kept until an incremental backup (feature `maintenance`) has it: add a \
+                 backup, or open the storage without `keep_history`"
             );
         }
         Ok(())

@@ -125,7 +125,11 @@ impl KeyValueStore {
             // Writes wait until these entries are flushed. Reads work even if the disk is full.
             self.cache.lock().is_failing = true;
             if let Err(error) = self.flush() {
-                tracing::warn!(db.namespace = %self.context.name, %error, "flushing the replayed key-value journal failed");
+                tracing::warn!(
+                    db.namespace = %self.context.name,
+                    %error,
+                    "flushing the replayed key-value journal failed"
+                );
             }
         }
         self.remove_journal()
@@ -234,7 +238,11 @@ impl KeyValueStore {
                 Ok(next) => next.into_iter().for_each(|next| self.schedule(next)),
                 Err(error) if self.context.check_open().is_err() || error.is_closed() => return,
                 Err(error) => {
-                    tracing::warn!(db.namespace = %self.context.name, %error, "key-value flush or expiry failed");
+                    tracing::warn!(
+                        db.namespace = %self.context.name,
+                        %error,
+                        "key-value flush or expiry failed"
+                    );
                     self.schedule(now + RETRY_AFTER);
                 }
             }

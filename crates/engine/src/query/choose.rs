@@ -97,7 +97,11 @@ pub(super) fn choose(
             Err(Failure(None, error)) => return Err(error),
             Err(Failure(Some(number), error)) => {
                 context.check_open()?;
-                tracing::debug!(view = %chooser.views[number].name, %error, "a query cannot use the index");
+                tracing::debug!(
+                    view = %chooser.views[number].name,
+                    %error,
+                    "a query cannot use the index"
+                );
                 chooser.indexes.retain(|index| index.number != Some(number));
                 unusable = Some(error);
             }

@@ -213,19 +213,20 @@ impl Reducer<'_> {
                 state => vec![state],
             };
         }
-        let result = |(origin, (aggregate, column)): (&Origin, &(Aggregate, Option<Column>))| match (
-            *origin, column,
-        ) {
-            (Origin::Stored(position), Some(column)) => {
-                let state = states
-                    .get(position)
-                    .ok_or_else(|| Error::damaged("a reduction of an index"))?;
-                user_code::call("a reduction of an index", || {
-                    from_state(aggregate, column, state)
-                })
+        let result = |(origin, (aggregate, column)): (&Origin, &(Aggregate, Option<Column>))| {
+            // A reduction that is not stored comes from the ends of the range, or is its count.
+            match (*origin, column) {
+                (Origin::Stored(position), Some(column)) => {
+                    let state = states
+                        .get(position)
+                        .ok_or_else(|| Error::damaged("a reduction of an index"))?;
+                    user_code::call("a reduction of an index", || {
+                        from_state(aggregate, column, state)
+                    })
+                }
+                (Origin::Edge, Some(column)) => self.edge(aggregate, column, range.clone()),
+                _ => self.tree.count(range).map(Partial::Count),
             }
-            (Origin::Edge, Some(column)) => self.edge(aggregate, column, range.clone()),
-            _ => self.tree.count(range).map(Partial::Count),
         };
         self.plan
             .origins

@@ -107,7 +107,11 @@ impl Index for SearchIndex {
             page.touches(id) && (id == changes || table == name || is_segment(table))
         });
         if let Some(main) = self.table.filter(|_| is_touched) {
-            tracing::warn!(db.namespace = context.name, view = %self.name, "a page of the index is damaged: rebuilding it");
+            tracing::warn!(
+                db.namespace = context.name,
+                view = %self.name,
+                "a page of the index is damaged: rebuilding it"
+            );
             let identity = Identity::of(&self.definition)?;
             let empty = context.store.derive(|plan| {
                 plan.use_reserve();

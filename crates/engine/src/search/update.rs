@@ -62,7 +62,10 @@ impl<'a> Update<'a> {
             self.state.cache_lengths(self.context);
             let snapshot = self.catch_up(reporter)?;
             if self.has_drifted(&snapshot)? {
-                tracing::info!(view = %self.index.name, "the program reads other text from the documents: rebuilding the index");
+                tracing::info!(
+                    view = %self.index.name,
+                    "the program reads other text from the documents: rebuilding the index"
+                );
                 *self.manifest() = Manifest::empty(snapshot.documents.index());
             } else {
                 self.retry_unreadable(&snapshot)?;

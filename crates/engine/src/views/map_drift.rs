@@ -34,7 +34,10 @@ impl Indexer<'_> {
         let (snapshot, state) = self.read_state()?;
         let is_stale = self.sample_differs(&snapshot, &state)?;
         if is_stale {
-            tracing::info!(view = %index.name, "the index differs from its map function: it is rebuilt");
+            tracing::info!(
+                view = %index.name,
+                "the index differs from its map function: it is rebuilt"
+            );
             self.write_state(&state.rescan(&snapshot), |_| Ok(()))?;
             index.current_before.store(0, Ordering::Release);
         }

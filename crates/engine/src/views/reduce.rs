@@ -69,7 +69,10 @@ impl<'a> Reduction<'a> {
             if let Some(output) = self.query_reduce_tree(request, checked)? {
                 return Ok(output);
             }
-            tracing::info!(view = %self.index.name, "the reduce function has changed: rebuilding the reduce tree");
+            tracing::info!(
+                view = %self.index.name,
+                "the reduce function has changed: rebuilding the reduce tree"
+            );
             user_code::may_wait_for(&self.index.name)?;
             let _flight = self.index.updates.begin();
             maintainer(self.index, self.context)?

@@ -35,7 +35,11 @@ impl ViewIndex {
         if !touches(&tables.all()) && (is_eager || !touches(&[self.states, changes])) {
             return Ok(Vec::new());
         }
-        tracing::warn!(db.namespace = context.name, view = %self.name, "a page of the index is damaged: rebuilding it");
+        tracing::warn!(
+            db.namespace = context.name,
+            view = %self.name,
+            "a page of the index is damaged: rebuilding it"
+        );
         if !is_eager {
             return self.restart(context).map(|()| Vec::new());
         }

@@ -80,7 +80,10 @@ impl SkippedDocuments {
         let reason = reason.chars().take(REASON_MAX).collect::<String>();
         if let Some(number) = self.reported.add(header) {
             tracing::warn!(
-                document = %header.id, db.collection.name = %self.name.collection, view = %self.name, %reason,
+                document = %header.id,
+                db.collection.name = %self.name.collection,
+                view = %self.name,
+                %reason,
                 "the view skipped a document"
             );
             if number == REPORTED_MAX {

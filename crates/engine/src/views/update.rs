@@ -269,7 +269,10 @@ impl<'a> Indexer<'a> {
 
     fn report(&mut self, is_complete: bool) {
         tracing::info!(
-            db.namespace = self.context.name, view = %self.index.name, documents = self.documents, is_complete,
+            db.namespace = self.context.name,
+            view = %self.index.name,
+            documents = self.documents,
+            is_complete,
             "building a view"
         );
         self.reporter.report(IndexingProgress {

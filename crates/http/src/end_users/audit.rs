@@ -138,7 +138,8 @@ impl Orphans {
                 tracing::warn!(
                     count = ids.len(),
                     first = ?&ids[..ids.len().min(LOGGED_MAX)],
-                    "some {what}, as after a restore or a forced failover: restore the missing half, or delete the other"
+                    "some {what}, as after a restore or a forced failover: restore the missing \
+                     half, or delete the other"
                 );
             }
         }

@@ -72,7 +72,8 @@ impl Outbox {
         };
         if !is_confidential || public_url.contains(['?', '#', '@']) {
             return Err(Error::invalid_request(format!(
-                "`{public_url}` is not a public URL such as https://example.com or http://localhost:5645"
+                "`{public_url}` is not a public URL such as https://example.com or \
+                 http://localhost:5645"
             )));
         }
         Ok(Self {

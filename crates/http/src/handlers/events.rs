@@ -213,7 +213,8 @@ impl BodyStream for EventStream {
                 },
                 // A heartbeat, since proxies close idle connections. NDJSON readers skip empty lines.
                 () = sleep(HEARTBEAT_INTERVAL) => return match self.check_permissions().await {
-                    Ok(()) => Ok(Some(if self.is_sse { self.position_event() } else { b"\n".to_vec() })),
+                    Ok(()) =>
+                        Ok(Some(if self.is_sse { self.position_event() } else { b"\n".to_vec() })),
                     Err(error) => self.end(&error.into()).map(Some),
                 },
             };

@@ -84,7 +84,8 @@ impl Group {
             loop {
                 tokio::select! {
                     _ = &mut changed => break,
-                    () = self.reservation.evicted.notified() => return self.publish(Evaluation::new(Err(too_many()))),
+                    () = self.reservation.evicted.notified() =>
+                        return self.publish(Evaluation::new(Err(too_many()))),
                     () = self.latest.closed() => if self.live.remove_unused(&self) {
                         return;
                     },

@@ -10,16 +10,21 @@ super::metrics! {
     IS_LEADER Gauge "cluster_is_leader" "Whether this node is the leader: 1 or 0";
     VOTERS Gauge "cluster_voters" "The number of voting nodes";
     EPOCH Gauge "cluster_epoch" "The number of forced failovers";
-    LEADER_CHANGES Counter "cluster_leader_changes_total" "Leader changes that this node has seen, over all its databases";
-    ELECTION_TIMEOUT Gauge "cluster_election_timeout_seconds" "The effective election timeout of this node, for its slowest peer";
-    ROUND_TRIP Gauge "cluster_round_trip_seconds" "The round trip from this node to its most distant peer";
+    LEADER_CHANGES Counter "cluster_leader_changes_total"
+        "Leader changes that this node has seen, over all its databases";
+    ELECTION_TIMEOUT Gauge "cluster_election_timeout_seconds"
+        "The effective election timeout of this node, for its slowest peer";
+    ROUND_TRIP Gauge "cluster_round_trip_seconds"
+        "The round trip from this node to its most distant peer";
     UP Gauge "cluster_node_up" "Whether a node is reachable from this one: 1 or 0";
     LAG Gauge "cluster_node_lag_entries" "Committed entries that a node lacks";
     BYTES Gauge "cluster_node_bytes" "The size of the replicas of a node";
     LEADERS Gauge "cluster_node_leaders" "The number of databases for which a node is the leader";
-    REFUSED Counter "cluster_writes_refused_total" "Writes that this node has refused because their database was overloaded";
+    REFUSED Counter "cluster_writes_refused_total"
+        "Writes that this node has refused because their database was overloaded";
     STEPS Gauge "cluster_steps" "The number of databases and nodes being reconfigured";
-    WITHOUT_QUORUM Gauge "cluster_databases_without_quorum" "The number of databases that reject writes because nodes are down";
+    WITHOUT_QUORUM Gauge "cluster_databases_without_quorum"
+        "The number of databases that reject writes because nodes are down";
 }
 
 /// The metrics for a caller whose login cannot be checked. They tell no more than `/readyz`, which needs none.

@@ -40,20 +40,26 @@ metrics! {
     CONNECTIONS Gauge "connections" "Connections of clients";
     LOGINS Counter "logins_total" "Logins with a password or a token";
     COMMITS Counter "commits_total" "Transactions that were committed";
-    COMMIT_DURATION Histogram "commit_duration_seconds" "The duration of commits, from planning to durability";
+    COMMIT_DURATION Histogram "commit_duration_seconds"
+        "The duration of commits, from planning to durability";
     LOG_SYNCS Counter "log_syncs_total" "Syncs of the WAL";
     LOG_SYNC_DURATION Histogram "log_sync_duration_seconds" "The duration of WAL syncs";
-    CONFLICTS Counter "conflicts_total" "Transactions that failed with a conflict, or were planned again because of others";
+    CONFLICTS Counter "conflicts_total"
+        "Transactions that failed with a conflict, or were planned again because of others";
     WRITABLE Gauge "writable" "Whether the storage accepts writes: 1 or 0";
     FILE_BYTES Gauge "file_bytes" "The size of a database file";
     LOG_BYTES Gauge "log_bytes" "The size of the WAL";
     MEMTABLE_BYTES Gauge "memtable_bytes" "The size of all memtables";
     DISK_FREE_BYTES Gauge "disk_free_bytes" "Free disk space";
-    VIEW_LAG Gauge "view_behind_documents" "Documents that the index of a view does not have yet, up to 100000";
-    VIEW_ERRORS Counter "view_errors_total" "Documents that a view could not read or map, each time";
+    VIEW_LAG Gauge "view_behind_documents"
+        "Documents that the index of a view does not have yet, up to 100000";
+    VIEW_ERRORS Counter "view_errors_total"
+        "Documents that a view could not read or map, each time";
     MESSAGES_LOST Counter "messages_lost_total" "Pub/sub messages dropped for slow subscribers";
-    LAST_BACKUP Gauge "backup_last_success_timestamp_seconds" "The time of the last complete backup";
-    CERTIFICATE_EXPIRY Gauge "certificate_expiry_timestamp_seconds" "The expiration time of the certificate";
+    LAST_BACKUP Gauge "backup_last_success_timestamp_seconds"
+        "The time of the last complete backup";
+    CERTIFICATE_EXPIRY Gauge "certificate_expiry_timestamp_seconds"
+        "The expiration time of the certificate";
     BUILD_INFO Gauge "build_info" "The version of the server; always 1";
 }
 

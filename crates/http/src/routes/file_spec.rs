@@ -32,7 +32,12 @@ pub const DOWNLOAD: &[Parameter] = &[
 
 macro_rules! one_file {
     () => {
-        r#"{"name": "tree.png", "size": 65536, "type": "image/png", "created": "2031-03-20T04:31:47Z"}"#
+        r#"{
+            "name": "tree.png",
+            "size": 65536,
+            "type": "image/png",
+            "created": "2031-03-20T04:31:47Z"
+        }"#
     };
 }
 

@@ -71,7 +71,8 @@ fn description() -> Value {
         "info": {
             "title": "BonsaiDb",
             "version": env!("CARGO_PKG_VERSION"),
-            "description": "Documents, views, the key-value store, pub/sub and administration of the databases of a server.",
+            "description": "Documents, views, the key-value store, pub/sub and administration of \
+                the databases of a server.",
         },
         // Relative, so that it works under any mount point.
         "servers": [{ "url": "../api" }],
@@ -81,7 +82,11 @@ fn description() -> Value {
             "schemas": { "Problem": shape::parse(PROBLEM).map(|shape| schema(&shape, false)) },
             "responses": problems.collect::<Map<_, _>>(),
             "securitySchemes": {
-                "token": { "type": "http", "scheme": "bearer", "description": "The token of a login, or one of `/tokens`" },
+                "token": {
+                    "type": "http",
+                    "scheme": "bearer",
+                    "description": "The token of a login, or one of `/tokens`",
+                },
                 "cookie": { "type": "apiKey", "in": "cookie", "name": "__Host-bonsaidb" },
             },
         },

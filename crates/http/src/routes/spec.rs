@@ -53,7 +53,10 @@ pub enum Presence {
 /// Builds an array of parameters from rows of `presence name = example, description;`.
 macro_rules! parameters {
     ($($presence:ident $name:literal = $value:literal, $description:literal;)+) => {
-        [$(Parameter { presence: Presence::$presence, ..Parameter::optional($name, $value, $description) }),+]
+        [$(Parameter {
+            presence: Presence::$presence,
+            ..Parameter::optional($name, $value, $description)
+        }),+]
     };
 }
 
@@ -100,7 +103,8 @@ pub const BRIEF: &[Parameter] = &parameters! {
 };
 
 pub const TYPES: &[Parameter] = &parameters! {
-    Optional "database" = r#""notes""#, "The database whose collections get typed paths: the caller's first unless set";
+    Optional "database" = r#""notes""#,
+        "The database whose collections get typed paths: the caller's first unless set";
 };
 
 pub const COLLECTIONS: &[Parameter] = &parameters! {
@@ -108,11 +112,23 @@ pub const COLLECTIONS: &[Parameter] = &parameters! {
 };
 
 pub const END_USER_SEARCH: &[Parameter] = &parameters! {
-    Optional "search" = r#""ad""#, "An id, the beginning of a name, or that of an address including its `@`";
+    Optional "search" = r#""ad""#,
+        "An id, the beginning of a name, or that of an address including its `@`";
     Optional "limit" = "100", "The maximum number of items: 100 unless set, up to 1000";
-    Optional "after" = r#""2a.5b1e0c7d9f3a6481.7c01e5d2""#, "The field `after` of the previous page";
+    Optional "after" = r#""2a.5b1e0c7d9f3a6481.7c01e5d2""#,
+        "The field `after` of the previous page";
 };
-pub const END_USERS: &str = r#"{"items": [{"id": 1, "name": "ada", "email": {"..": "ada@example.com"}, "verified": true, "created": "2031-03-20T04:31:47Z"}], "after": {"..": null}, "total": 1}"#;
+pub const END_USERS: &str = r#"{
+    "items": [{
+        "id": 1,
+        "name": "ada",
+        "email": {"..": "ada@example.com"},
+        "verified": true,
+        "created": "2031-03-20T04:31:47Z"
+    }],
+    "after": {"..": null},
+    "total": 1
+}"#;
 pub const LINK_USE: &str = r#"{"secret": "secret", "password": "correct horse"}"#;
 
 pub const CONFIRM: &[Parameter] = &parameters! {
@@ -144,25 +160,31 @@ pub const RANGE: &[Parameter] = &parameters! {
 pub const PAGE: &[Parameter] = &parameters! {
     Optional "desc" = "true", "In descending order";
     Optional "limit" = "100", "The maximum number of items: 100 unless set, up to 1000 in a page";
-    Optional "after" = r#""2a.5b1e0c7d9f3a6481.7c01e5d2""#, "The field `after` of the previous page";
+    Optional "after" = r#""2a.5b1e0c7d9f3a6481.7c01e5d2""#,
+        "The field `after` of the previous page";
 };
 
 pub const FILTER: &[Parameter] = &parameters! {
     Optional "where" = r#""color == 'green'""#, "A filter that documents have to match";
-    Optional "order" = r#""-color,text""#, "The fields to sort by; `-` is descending. The id breaks ties";
+    Optional "order" = r#""-color,text""#,
+        "The fields to sort by; `-` is descending. The id breaks ties";
 };
 
 /// A full-text search.
 pub const SEARCH: &[Parameter] = &parameters! {
-    Optional "search" = r#""water tree""#, "The words to find in the full-text index. Without `order`, the best match comes first";
+    Optional "search" = r#""water tree""#,
+        "The words to find in the full-text index. Without `order`, the best match comes first";
     Optional "as_you_type" = "true", "Treat an unfinished last word of `search` as a prefix";
-    Optional "snippets" = "20", "Add an excerpt of each searched field, of at most so many words (up to 65535). Its positions count UTF-16 code units";
+    Optional "snippets" = "20",
+        "Add an excerpt of each searched field, of at most so many words (up to 65535). Its \
+         positions count UTF-16 code units";
 };
 
 /// The limits on the plan of a query.
 pub const PLAN: &[Parameter] = &parameters! {
     Optional "require_index" = "true", "Fail instead of scanning the collection";
-    Optional "scan_budget" = "10000", "The most documents to read, if that is less than the server's budget";
+    Optional "scan_budget" = "10000",
+        "The most documents to read, if that is less than the server's budget";
     Optional "skip_unreadable" = "true", "Succeed although some documents cannot be read";
 };
 
@@ -172,7 +194,8 @@ pub const RESULT: &[Parameter] = &parameters! {
     Optional "fields" = r#""text,color""#, "Return these fields instead of the documents";
     Optional "include" = r#""author""#, "Add the documents that these foreign keys refer to";
     Optional "count" = "true", "Return only the count";
-    Optional "reduce" = r#""count,max(text)""#, "Return these reductions: `count`, and `sum`, `min`, `max` or `average` of a field";
+    Optional "reduce" = r#""count,max(text)""#,
+        "Return these reductions: `count`, and `sum`, `min`, `max` or `average` of a field";
     Optional "group" = r#""color""#, "Count or reduce for each value of these fields";
     Optional "explain" = "true", "Run the query, and return its plan";
 };
@@ -182,23 +205,31 @@ pub const MODIFY: &[Parameter] = &parameters! {
     Optional "all" = "true", "Change all documents. A request needs either this or `where`";
     Optional "limit" = "1000", "The maximum number of documents";
     Optional "dry_run" = "true", "Count the documents, and change nothing";
-    Optional "non_atomic" = "true", "Use a transaction for every 1,000 documents, as shards and large changes need";
+    Optional "non_atomic" = "true",
+        "Use a transaction for every 1,000 documents, as shards and large changes need";
 };
 
 pub const VIEW_OPTIONS: &[Parameter] = &parameters! {
     Optional "docs" = "true", "Include the documents";
     Optional "reduce" = "true", "Return the reduced value of all mappings";
     Optional "group" = "true", "Return the reduced value of each key";
-    Optional "skip_unreadable" = "true", "Succeed although the view lacks documents that could not be read";
+    Optional "skip_unreadable" = "true",
+        "Succeed although the view lacks documents that could not be read";
     Optional "stale" = "true", "Read the view as it is, although it may lack the latest changes";
 };
 
 /// The options of an NDJSON import.
 pub const IMPORT: &[Parameter] = &parameters! {
-    Optional "existing" = r#"{"|": ["fail", "skip", "replace"]}"#, "The policy for existing ids in an NDJSON import";
-    Optional "skip_reference_checks" = "true", "Store lines whose references have no target yet. It needs the permission to compact the database";
-    Optional "atomic" = "true", "In a sharded database, store all lines in one transaction on one shard, instead of spreading them";
-    Optional "renumber" = "true", "Give the documents in the lines new ids, whatever their `id` or `_id` is";
+    Optional "existing" = r#"{"|": ["fail", "skip", "replace"]}"#,
+        "The policy for existing ids in an NDJSON import";
+    Optional "skip_reference_checks" = "true",
+        "Store lines whose references have no target yet. It needs the permission to compact the \
+         database";
+    Optional "atomic" = "true",
+        "In a sharded database, store all lines in one transaction on one shard, instead of \
+         spreading them";
+    Optional "renumber" = "true",
+        "Give the documents in the lines new ids, whatever their `id` or `_id` is";
 };
 
 pub const NAMESPACE: &[Parameter] = &parameters! {
@@ -340,13 +371,32 @@ pub const MAPPINGS: &str = r#"{"|": [
 ]}"#;
 pub const DOCUMENT: &str = r#"{"..": {"text": "Water the tree", "color": "green"}}"#;
 /// The shape of a problem.
-pub const PROBLEM: &str = r#"{"type": "urn:bonsaidb:document-not-found", "status": 404, "detail": "there is no such document", "revision?": "3-9f0c", "line?": 7, "field?": "title", "parameter?": "where", "column?": 9, "error?": {"..": {}}}"#;
+pub const PROBLEM: &str = r#"{
+    "type": "urn:bonsaidb:document-not-found",
+    "status": 404,
+    "detail": "there is no such document",
+    "revision?": "3-9f0c",
+    "line?": 7,
+    "field?": "title",
+    "parameter?": "where",
+    "column?": 9,
+    "error?": {"..": {}}
+}"#;
 /// The result of a document write.
 pub const WRITTEN: &str = r#"{"id": {"..": 42}, "rev": "0-9f0c", "ignored?": ["colour"]}"#;
 
 macro_rules! task {
     () => {
-        r#"{"id": "7", "name": {"|": ["backup", "compact", "verify"]}, "state": {"|": ["running", "done", "failed", "cancelled"]}, "progress": {"|": [0.74, null]}, "seconds": 12, "database?": "notes", "detail?": "notes: 1200 rows read", "problems?": [{"..": {}}]}"#
+        r#"{
+            "id": "7",
+            "name": {"|": ["backup", "compact", "verify"]},
+            "state": {"|": ["running", "done", "failed", "cancelled"]},
+            "progress": {"|": [0.74, null]},
+            "seconds": 12,
+            "database?": "notes",
+            "detail?": "notes: 1200 rows read",
+            "problems?": [{"..": {}}]
+        }"#
     };
 }
 

@@ -14,7 +14,8 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; i
 macro_rules! files {
     ($($name:literal)*) => {
         /// The files.
-        const FILES: &[(&str, &[u8])] = &[$(($name, include_bytes!(concat!("../../console/", $name)))),*];
+        const FILES: &[(&str, &[u8])] =
+            &[$(($name, include_bytes!(concat!("../../console/", $name)))),*];
     };
 }
 

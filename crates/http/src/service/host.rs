@@ -30,7 +30,8 @@ impl Http {
             return Ok(host);
         }
         let detail = format!(
-            "this server is not known as `{host}`: allow that host with `--allow-origin http://{host}`"
+            "this server is not known as `{host}`: allow that host with `--allow-origin \
+             http://{host}`"
         );
         Err(Problem::new(421, "unknown-host", detail))
     }

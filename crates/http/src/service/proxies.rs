@@ -52,12 +52,24 @@ impl TrustedProxies {
 
         if !self.has_peer(peer.ip()) {
             if headers.contains_key("x-forwarded-for") {
-                UNTRUSTED.call_once(|| tracing::warn!(%peer, "X-Forwarded-For is ignored, since the peer is not a trusted proxy: if it is yours, add it with --behind-proxy"));
+                UNTRUSTED.call_once(|| {
+                    tracing::warn!(
+                        %peer,
+                        "X-Forwarded-For is ignored, since the peer is not a trusted proxy: if it \
+                         is yours, add it with --behind-proxy"
+                    );
+                });
             }
             return peer;
         }
         let Some(client) = self.client(headers) else {
-            MISSING.call_once(|| tracing::warn!(%peer, "a trusted proxy sends no X-Forwarded-For, so all its clients share the limits of one address"));
+            MISSING.call_once(|| {
+                tracing::warn!(
+                    %peer,
+                    "a trusted proxy sends no X-Forwarded-For, so all its clients share the limits \
+                     of one address"
+                );
+            });
             return peer;
         };
         // Port 0 is reserved for Unix sockets.

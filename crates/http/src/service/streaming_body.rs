@@ -49,7 +49,8 @@ impl BodyStream for GuardedStream {
         let chunk = tokio::select! {
             biased;
             () = server.shutdown.begun(), if is_endless => return Ok(None),
-            () = server.shutdown.closed() => return end(Error::unavailable("the server is shutting down")),
+            () = server.shutdown.closed() =>
+                return end(Error::unavailable("the server is shutting down")),
             chunk = self.next_within_quota() => chunk?,
         };
         // Check after the wait, which can take hours.

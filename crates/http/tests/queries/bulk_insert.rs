@@ -7,7 +7,13 @@ use super::*;
 /// Returns a request with `count` lines without an id, and then one for each of `ids`.
 fn post(query: &str, count: usize, ids: &[u64]) -> Request {
     let bug = json!({
-        "title": "New", "status": "open", "createdAt": "2026-03-01T12:00:00Z", "author": ADA, "origin": {"kind": "Web"}, "votes": 0, "watchers": [],
+        "title": "New",
+        "status": "open",
+        "createdAt": "2026-03-01T12:00:00Z",
+        "author": ADA,
+        "origin": {"kind": "Web"},
+        "votes": 0,
+        "watchers": [],
     });
     let mut lines = vec![bug.to_string(); count];
     lines.extend(

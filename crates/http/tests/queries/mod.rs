@@ -107,7 +107,11 @@ impl Fixture {
                 "status": status,
                 "createdAt": format!("2026-03-{:02}T12:00:00Z", 20 - id),
                 "author": author,
-                "origin": if id > 10 { json!({"kind": "Mail", "sender": "eve"}) } else { json!({"kind": "Web"}) },
+                "origin": if id > 10 {
+                    json!({"kind": "Mail", "sender": "eve"})
+                } else {
+                    json!({"kind": "Web"})
+                },
                 "votes": id * 10,
                 "watchers": [author],
             });

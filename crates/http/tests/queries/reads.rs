@@ -80,7 +80,12 @@ async fn fields_and_groups_have_the_json_of_the_documents() {
         .await;
     assert_eq!(
         page["items"][0]["fields"],
-        json!({"origin.sender": "eve", "closedAt": null, "lower(title)": "bug 11", "watchers[-1]": BEN})
+        json!({
+            "origin.sender": "eve",
+            "closedAt": null,
+            "lower(title)": "bug 11",
+            "watchers[-1]": BEN,
+        })
     );
 }
 

@@ -117,7 +117,11 @@ async fn operators_take_the_json_of_their_fields() {
         1
     );
     let expected = json!({
-        "title": "Bug 11", "status": "done", "createdAt": "2026-03-09T12:00:00Z", "author": ADA, "origin": {"kind": "Web"},
+        "title": "Bug 11",
+        "status": "done",
+        "createdAt": "2026-03-09T12:00:00Z",
+        "author": ADA,
+        "origin": {"kind": "Web"},
         "votes": 100, "watchers": [ADA], "closedAt": "2026-04-01T00:00:00Z",
     });
     assert_eq!(
@@ -142,7 +146,10 @@ async fn concurrent_increments_all_count() {
         .fails(patch("bugs/99", "", &add(1)), 404, "99")
         .await;
     let transfer = |votes: i32| {
-        let steps = json!([{"patch": "bugs", "id": 1, "doc": add(votes)}, {"patch": "bugs", "id": 2, "doc": add(-votes)}]);
+        let steps = json!([
+            {"patch": "bugs", "id": 1, "doc": add(votes)},
+            {"patch": "bugs", "id": 2, "doc": add(-votes)}
+        ]);
         Request::new(Method::Post, ["db", "work", "transaction"]).with_body(steps.to_string())
     };
     fixture.fails(transfer(21), 400, "votes").await;
@@ -244,7 +251,8 @@ async fn openapi_describes_the_shards_of_a_new_database() {
     let description = fixture
         .ok(Request::new(Method::Get, ["openapi.json"]))
         .await;
-    let body = &description["paths"]["/db"]["post"]["requestBody"]["content"]["application/json"]["schema"];
+    let create = &description["paths"]["/db"]["post"];
+    let body = &create["requestBody"]["content"]["application/json"]["schema"];
     assert!(body["properties"]["shards"].is_object(), "{body}");
     assert_eq!(body["required"], json!(["name", "schema"]));
 }

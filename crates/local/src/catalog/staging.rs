@@ -109,7 +109,11 @@ impl<H> Drop for StagedDatabase<'_, H> {
             // Another node may have created a database of this name meanwhile, whose replica has replaced these files.
             if !self.is_published && !part.store.is_replicated() {
                 if let Err(error) = self.catalog.registry.store.delete_database(&part.name) {
-                    tracing::warn!(db.namespace = %part.name, %error, "deleting a staged database failed");
+                    tracing::warn!(
+                        db.namespace = %part.name,
+                        %error,
+                        "deleting a staged database failed"
+                    );
                 }
                 part.key_value.abandon();
             }

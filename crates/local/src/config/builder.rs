@@ -71,23 +71,33 @@ pub trait Builder: Sized {
         /// Sets [`StorageConfiguration::check_key_permissions`].
         fn check_key_permissions(checks: bool) { storage_mut().check_key_permissions = checks }
         /// Sets [`Tasks::worker_count`](crate::config::Tasks::worker_count).
-        fn tasks_worker_count(worker_count: usize) { storage_mut().workers.worker_count = worker_count }
+        fn tasks_worker_count(worker_count: usize) {
+            storage_mut().workers.worker_count = worker_count
+        }
         /// Sets [`Tasks::parallelization`](crate::config::Tasks::parallelization).
-        fn tasks_parallelization(parallelization: usize) { storage_mut().workers.parallelization = parallelization }
+        fn tasks_parallelization(parallelization: usize) {
+            storage_mut().workers.parallelization = parallelization
+        }
         /// Sets [`Views::check_integrity_on_open`](crate::config::Views::check_integrity_on_open).
-        fn check_view_integrity_on_open(verify: bool) { storage_mut().views.check_integrity_on_open = verify }
+        fn check_view_integrity_on_open(verify: bool) {
+            storage_mut().views.check_integrity_on_open = verify
+        }
         /// Sets [`StorageConfiguration::transactions_kept`].
         fn transactions_kept(count: u64) { storage_mut().transactions_kept = count }
         /// Sets [`StorageConfiguration::keep_history`].
         fn keep_history(keep: bool) { storage_mut().keep_history = keep }
         /// Sets [`StorageConfiguration::key_value_persistence`].
-        fn key_value_persistence(persistence: KeyValuePersistence) { storage_mut().key_value_persistence = persistence }
+        fn key_value_persistence(persistence: KeyValuePersistence) {
+            storage_mut().key_value_persistence = persistence
+        }
         /// Sets [`StorageConfiguration::argon`].
         #[cfg(feature = "password-hashing")]
         fn argon(configuration: ArgonConfiguration) { storage_mut().argon = configuration }
         /// Sets [`StorageConfiguration::default_compression`].
         #[cfg(feature = "compression")]
-        fn default_compression(compression: Compression) { storage_mut().default_compression = Some(compression) }
+        fn default_compression(compression: Compression) {
+            storage_mut().default_compression = Some(compression)
+        }
         /// Sets [`StorageConfiguration::scan_budget`].
         fn scan_budget(rows: u64) { storage_mut().scan_budget = rows }
         /// Sets [`StorageConfiguration::subscriber_bytes`].
@@ -98,7 +108,9 @@ pub trait Builder: Sized {
             storage_mut().progress = ProgressListener::new(listener)
         }
         /// Calls `listener` periodically, on its own thread, while a database is verified.
-        fn on_verification_progress(listener: impl Fn(&VerificationProgress) + Send + Sync + 'static) {
+        fn on_verification_progress(
+            listener: impl Fn(&VerificationProgress) + Send + Sync + 'static
+        ) {
             storage_mut().verification = ProgressListener::new(listener)
         }
         /// Calls `listener` on its own thread during a backup or restore: periodically, and after each database.

@@ -135,7 +135,10 @@ impl Registry {
                 open
             }
             Err(error) => {
-                tracing::debug!(%error, "failed to reopen the admin database: keeping the current handle");
+                tracing::debug!(
+                    %error,
+                    "failed to reopen the admin database: keeping the current handle"
+                );
                 Arc::clone(current)
             }
         }
@@ -304,7 +307,11 @@ impl Drop for Registry {
             if let Err(error) = database.key_value.close()
                 && !error.is_closed()
             {
-                tracing::warn!(db.namespace = %database.name, %error, "failed to flush key-value entries");
+                tracing::warn!(
+                    db.namespace = %database.name,
+                    %error,
+                    "failed to flush key-value entries"
+                );
             }
             database.close();
         }

@@ -14,7 +14,12 @@ impl Verifier<'_> {
         let stored = || stored.iter().filter(|view| view.state.policy == Unique);
         let Some(schematic) = self.schematic else {
             for view in stored().filter(|view| view.state.cursor.scan_from.is_some()) {
-                tracing::warn!(db.namespace = self.database, view = %view.name, "a unique view is not built: only the program with its types can check it for duplicates");
+                tracing::warn!(
+                    db.namespace = self.database,
+                    view = %view.name,
+                    "a unique view is not built: only the program with its types can check it for \
+                     duplicates"
+                );
             }
             return Ok(());
         };

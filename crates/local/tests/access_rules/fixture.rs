@@ -51,7 +51,13 @@ impl Team {
 #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
 #[collection(name = "members")]
 #[membership(user, team, role)]
-#[access(scope = team, members = Member, read = member, write = Role::Owner, delete = Role::Owner | user(user))]
+#[access(
+    scope = team,
+    members = Member,
+    read = member,
+    write = Role::Owner,
+    delete = Role::Owner | user(user)
+)]
 pub struct Member {
     pub user: u64,
     #[references(on_delete = cascade)]
@@ -62,7 +68,13 @@ pub struct Member {
 /// Its team is no foreign key.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, Collection)]
 #[collection(name = "issues", validate = Self::validate, validate_delete = Self::on_delete)]
-#[access(scope = team, members = Member, read = member, create = member, write = user(author) | Role::Owner)]
+#[access(
+    scope = team,
+    members = Member,
+    read = member,
+    create = member,
+    write = user(author) | Role::Owner
+)]
 #[index(title, unique)]
 #[index(team, author)]
 pub struct Issue {

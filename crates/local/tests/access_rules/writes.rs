@@ -68,7 +68,10 @@ fn conflicts_do_not_describe_hidden_documents() {
     ] {
         let error = issue(team, "first of 1").push_into(user).unwrap_err().error;
         assert!(
-            matches!(&error, Error::UniqueKeyViolation { existing_document, .. } if existing_document.id == id),
+            matches!(
+                &error,
+                Error::UniqueKeyViolation { existing_document, .. } if existing_document.id == id
+            ),
             "{error}"
         );
     }

@@ -148,7 +148,10 @@ fn damaged_data_is_skipped_and_reported() {
     let storage = open(&path);
     let error = storage.backup(&backup).unwrap_err();
     assert!(
-        matches!(&error, Error::IncompleteBackup { count: 2, first } if first.contains("between 1 and 3")),
+        matches!(
+            &error,
+            Error::IncompleteBackup { count: 2, first } if first.contains("between 1 and 3")
+        ),
         "{error}"
     );
     let other = open(&folder.path().join("other"));

@@ -51,7 +51,10 @@ fn an_unregistered_schema_fails_before_anything_is_restored() {
     let other = Storage::open(StorageConfiguration::new(folder.path().join("other"))).unwrap();
     let error = other.restore(&backup).unwrap_err();
     assert!(
-        matches!(&error, Error::Core(CoreError::SchemaNotRegistered(name)) if *name == Office::schema_name()),
+        matches!(
+            &error,
+            Error::Core(CoreError::SchemaNotRegistered(name)) if *name == Office::schema_name()
+        ),
         "{error}"
     );
     assert!(User::load("mira", &other.admin()).unwrap().is_none());

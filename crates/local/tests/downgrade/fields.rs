@@ -96,12 +96,22 @@ fn unknown_fields_are_listed_and_protected_at_any_depth() {
         ),
         (json!({ "styles": styles, "zoom": 1 }), "zoom"),
         (
-            json!({ "blocks": [{ "type": "Text", "text": "a" }, { "type": "Image", "url": "b", "text": "c" }] }),
+            json!({
+                "blocks": [
+                    { "type": "Text", "text": "a" },
+                    { "type": "Image", "url": "b", "text": "c" },
+                ]
+            }),
             "blocks.text",
         ),
         // Regression: the alias in one variant hid the new field of the other.
         (
-            json!({ "blocks": [{ "type": "Text", "caption": "a" }, { "type": "Image", "url": "b", "caption": "c" }] }),
+            json!({
+                "blocks": [
+                    { "type": "Text", "caption": "a" },
+                    { "type": "Image", "url": "b", "caption": "c" },
+                ]
+            }),
             "blocks.caption",
         ),
     ] {
@@ -122,9 +132,13 @@ fn unknown_fields_are_listed_and_protected_at_any_depth() {
 
 #[test]
 fn aliases_skipped_fields_and_map_keys_are_known() {
-    let db = with_document::<Note>(
-        json!({ "name": "a", "blocks": [], "misc": { "any": 1 }, "height": 2, "styles": { "h1": { "height": 1 } } }),
-    );
+    let db = with_document::<Note>(json!({
+        "name": "a",
+        "blocks": [],
+        "misc": { "any": 1 },
+        "height": 2,
+        "styles": { "h1": { "height": 1 } }
+    }));
     assert_eq!(unknown_fields::<Note>(&db).unwrap(), [""; 0]);
     Note::update_fields(&1, &db, |n| n.title.set("x")).unwrap();
     Note::default().overwrite_into(&1, &db).unwrap();

@@ -102,7 +102,10 @@ fn the_state_after_each_transaction_can_be_restored() {
             .restore_until("work", last + 1, "later")
             .unwrap_err();
         assert!(
-            matches!(error, Error::StateNotInBackups { transaction, .. } if transaction == last + 1),
+            matches!(
+                error,
+                Error::StateNotInBackups { transaction, .. } if transaction == last + 1
+            ),
             "{error}"
         );
     }

@@ -24,7 +24,13 @@ pub struct Item {
 
 /// Views in which each document has two keys.
 macro_rules! view {
-    ($name:ident, $policy:ident, $value:ty, |$item:ident| $emitted:expr, |$values:ident| $reduced:expr) => {
+    (
+        $name:ident,
+        $policy:ident,
+        $value:ty,
+        |$item:ident| $emitted:expr,
+        |$values:ident| $reduced:expr
+    ) => {
         #[derive(Clone, Debug, View, ViewSchema)]
         #[view(collection = Item, key = u8, value = $value)]
         #[view_schema(policy = $policy)]

@@ -209,9 +209,10 @@ fn shards_allow_only_batches_and_single_documents() -> Result<()> {
         deposit(db, id, id.cast_signed())?;
     }
     assert!(matches!(transfer(db, 1, 1, 1), Err(Error::Unsupported(_))));
-    assert!(
-        matches!(Account::find(db).delete(), Err(Error::Unsupported(text)) if text.contains("non_atomic"))
-    );
+    assert!(matches!(
+        Account::find(db).delete(),
+        Err(Error::Unsupported(text)) if text.contains("non_atomic")
+    ));
     assert_eq!(
         Account::find(db)
             .order_by(|a| a.balance.desc())
@@ -272,8 +273,9 @@ fn the_queries_of_a_transaction_share_a_limit() -> Result<()> {
         .into_query()?;
     let delete = Modification::new(Target::Query(nothing), Mutation::Delete);
     let operations = vec![Operation::modify(Account::collection_name(), delete); 1_000];
-    assert!(
-        matches!(Transaction { operations }.apply(db), Err(Error::LimitExceeded(text)) if text.contains("4 scan budgets"))
-    );
+    assert!(matches!(
+        Transaction { operations }.apply(db),
+        Err(Error::LimitExceeded(text)) if text.contains("4 scan budgets")
+    ));
     Ok(())
 }

@@ -83,11 +83,14 @@ impl Requests<'_> {
         quote! {
             #[doc = #doc]
             #[#actionable::async_trait]
-            #visibility trait #dispatcher #generics: ::core::marker::Send + ::core::marker::Sync #bounds {
+            #visibility trait #dispatcher #generics:
+                ::core::marker::Send + ::core::marker::Sync #bounds
+            {
                 /// The response type.
                 type Output: ::core::marker::Send;
                 /// The error type.
-                type Error: ::core::convert::From<#actionable::PermissionDenied> + ::core::marker::Send;
+                type Error: ::core::convert::From<#actionable::PermissionDenied>
+                    + ::core::marker::Send;
 
                 /// Routes a request to its handler.
                 ///

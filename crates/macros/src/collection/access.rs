@@ -65,12 +65,19 @@ fn validators(arguments: &super::Arguments, core: &Path) -> Option<TokenStream> 
     let (write, delete) = (arguments.validate.get(), arguments.validate_delete.get());
     write.or(delete)?;
     let validators = quote!(#core::internal::typed::Validators);
-    let write = option(write.map(|path| quote!(|__new, __old, __write| #validators::run::<Self>(#path, __new, __old, __write))));
+    let write = option(write.map(|path| {
+        quote!(
+            |__new, __old, __write| #validators::run::<Self>(#path, __new, __old, __write)
+        )
+    }));
     let delete = option(delete.map(
         |path| quote!(|__old, __write| #validators::run_delete::<Self>(#path, __old, __write)),
     ));
     Some(quote! {
-        #validators { write: #write, delete: #delete }.define(schema, <Self as #core::schema::Collection>::collection_name());
+        #validators { write: #write, delete: #delete }.define(
+            schema,
+            <Self as #core::schema::Collection>::collection_name()
+        );
     })
 }
 
@@ -147,7 +154,14 @@ impl Derive<'_> {
         let [create, update, delete] = writes.map(|grants| list(grants.or(write.get()), false));
         let (read, create, update, delete) = (list(read.get(), true)?, create?, update?, delete?);
         Ok(quote! {
-            let __rules = #core::internal::catalog::rules::Rules { scope: #scope, members: #members, read: #read, create: #create, update: #update, delete: #delete };
+            let __rules = #core::internal::catalog::rules::Rules {
+                scope: #scope,
+                members: #members,
+                read: #read,
+                create: #create,
+                update: #update,
+                delete: #delete,
+            };
             __declaration.rules(__rules);
         })
     }
@@ -305,7 +319,10 @@ impl Derive<'_> {
     /// Returns a closure that decodes `__contents`, and evaluates `key`.
     fn reader(&self, key: &TokenStream) -> TokenStream {
         let core = self.core;
-        quote!(|__bytes| <Self as #core::schema::SerializedCollection>::deserialize(__bytes).map(|__contents| #key))
+        quote!(
+            |__bytes| <Self as #core::schema::SerializedCollection>::deserialize(__bytes)
+                .map(|__contents| #key)
+        )
     }
 
     fn field(&self, name: &Ident) -> Result<&Field> {

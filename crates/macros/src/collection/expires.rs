@@ -45,7 +45,9 @@ fn define(marked: &MarkedField<'_>, core: &Path) -> Result<TokenStream> {
             <Self as #core::schema::Collection>::collection_name(),
             #version ^ <#ty as #core::schema::ExpiryTime>::INDEX_VERSION,
             #after,
-            |bytes| ::core::result::Result::Ok(<#ty as #core::schema::ExpiryTime>::unix_nanos(&#contents.#name)),
+            |bytes| ::core::result::Result::Ok(
+                <#ty as #core::schema::ExpiryTime>::unix_nanos(&#contents.#name)
+            ),
         )?;
     })
 }

@@ -207,7 +207,9 @@ fn id_methods(
     let id_generator = arguments.id.get().map(|_| {
         quote! {
             fn id_generator() -> ::core::option::Option<fn() -> #primary_key> {
-                ::core::option::Option::Some(|| ::core::convert::From::from(#core::uuid::Uuid::now_v7()))
+                ::core::option::Option::Some(
+                    || ::core::convert::From::from(#core::uuid::Uuid::now_v7())
+                )
             }
         }
     });
@@ -359,7 +361,9 @@ fn serialization(
             let serde_warning = derive_lints::serde(input, core);
             return Ok(Some(quote! {
                 #[automatically_derived]
-                impl #generics #core::schema::DefaultSerialization for #ident #type_generics #bounds {
+                impl #generics #core::schema::DefaultSerialization for #ident #type_generics
+                #bounds
+                {
                     #natural_id
                 }
 

@@ -112,7 +112,9 @@ impl<'a> NaturalId<'a> {
                 // The type annotation lets a closure omit its own.
                 let call = quote_spanned!(Span::mixed_site()=> natural_id);
                 quote! {
-                    let #call: fn(&Self) -> ::core::option::Option<<Self as #core::schema::Collection>::PrimaryKey>
+                    let #call: fn(
+                        &Self
+                    ) -> ::core::option::Option<<Self as #core::schema::Collection>::PrimaryKey>
                         = #function;
                     #call(#value)
                 }

@@ -130,7 +130,8 @@ impl Arguments {
         calls.extend(self.version.iter().map(|number| quote!(.version(#number))));
         Ok(quote!({
             use #core::field::root as __root;
-            let __declaration: #core::search::SearchDeclaration<Self> = ::core::default::Default::default();
+            let __declaration: #core::search::SearchDeclaration<Self> =
+                ::core::default::Default::default();
             #core::schema::Schematic::define_search::<Self>(schema, __declaration #(#calls)*)?;
         }))
     }

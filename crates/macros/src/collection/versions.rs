@@ -105,7 +105,11 @@ impl<'a> Versions<'a> {
     fn conversions(&self, input: &DeriveInput, core: &Path, format: &TypePath) -> TokenStream {
         let versions = quote!(#core::internal::catalog::versions);
         let stored = Ident::new("stored", Span::call_site());
-        let convert = |previous: &Type, next: &TokenStream| quote_spanned!(previous.span()=> #versions::convert::<#previous, #next>);
+        let convert = |previous: &Type, next: &TokenStream| {
+            quote_spanned!(
+                previous.span()=> #versions::convert::<#previous, #next>
+            )
+        };
         let conversion = self.types.first().zip(self.types.last());
         let conversion = conversion.map(|(oldest, newest)| {
             let version = self.retired + 1;

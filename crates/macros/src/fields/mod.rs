@@ -55,7 +55,13 @@ fn reference_lints(input: &DeriveInput, core: &Path) -> Option<TokenStream> {
 
 /// Names the kind of type whose fields cannot be passed as `&dyn Any`.
 pub fn unsupported(input: &DeriveInput) -> Option<&'static str> {
-    let is_packed = |meta: &Meta| matches!(meta, Meta::List(list) if list.path.is_ident("repr") && list.tokens.to_string().contains("packed"));
+    let is_packed = |meta: &Meta| {
+        matches!(
+            meta,
+            Meta::List(list)
+                if list.path.is_ident("repr") && list.tokens.to_string().contains("packed")
+        )
+    };
     let is_unsized = |ty: &Type| {
         matches!(ty, Type::Slice(_) | Type::TraitObject(_))
             || matches!(ty, Type::Path(path) if path.path.is_ident("str"))
@@ -195,15 +201,27 @@ fn accessor(members: &[Member<'_>], is_mut: bool) -> TokenStream {
     let members = members
         .iter()
         .filter(|member| member.role != "Skipped" && !(is_mut && member.field.is_none()));
-    let arms: Vec<_> = members.map(|Member { number, ident, field, variant, .. }| match (variant.map(|variant| &variant.ident), field) {
+    let arms: Vec<_> = members.map(|member| {
+    let Member { number, ident, field, variant, .. } = member;
+    match (variant.map(|variant| &variant.ident), field) {
         (None, _) => quote!(#number => #borrow __this.#ident),
-        (Some(variant), None) => quote!(#number => match __this { Self::#variant { .. } => __this, _ => return __::None }),
-        (Some(variant), Some(_)) => quote!(#number => match __this { Self::#variant { #ident: __field, .. } => __field, _ => return __::None }),
-    }).collect();
+        (Some(variant), None) => quote!(
+            #number => match __this { Self::#variant { .. } => __this, _ => return __::None }
+        ),
+        (Some(variant), Some(_)) => quote!(
+            #number => match __this {
+                Self::#variant { #ident: __field, .. } => __field,
+                _ => return __::None
+            }
+        ),
+    }}).collect();
     if arms.is_empty() {
         return TokenStream::new();
     }
-    quote!(fn #name(__this: #borrow dyn __::Any, __number: __::usize) -> __::Option<#borrow dyn __::Any> {
+    quote!(fn #name(
+        __this: #borrow dyn __::Any,
+        __number: __::usize,
+    ) -> __::Option<#borrow dyn __::Any> {
         let __this = __::#cast::<Self>(__this);
         __::Some(match __number { #(#arms,)* _ => return __::None })
     })

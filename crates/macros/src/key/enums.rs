@@ -105,7 +105,8 @@ fn plain(key: &Derived, data: &DataEnum, repr: &Type) -> Implementation {
         },
         can_own_bytes: quote!(#can_own_bytes),
         decode: quote! {
-            let discriminant = <#repr as #core::key::Key<'_>>::from_ord_bytes(bytes).map_err(#error::new)?;
+            let discriminant =
+                <#repr as #core::key::Key<'_>>::from_ord_bytes(bytes).map_err(#error::new)?;
             match discriminant {
                 #(#decoded)*
                 _ => #unknown,
@@ -145,7 +146,11 @@ fn composite(key: &Derived, data: &DataEnum, repr: &Type) -> Implementation {
         error: key.composite_error(),
         length: quote!(::core::option::Option::None),
         describe: quote! {
-            #core::key::KeyVisitor::visit_composite(visitor, #core::key::CompositeKind::Tuple, #count);
+            #core::key::KeyVisitor::visit_composite(
+                visitor,
+                #core::key::CompositeKind::Tuple,
+                #count
+            );
             #(#descriptions)*
         },
         layout: layout(key, data, repr),
@@ -203,9 +208,11 @@ fn describe_variant(key: &Derived, variant: &Variant) -> Vec<TokenStream> {
 fn unknown_discriminant(key: &Derived) -> TokenStream {
     let (core, error) = (key.core, key.composite_error());
     quote! {
-        ::core::result::Result::Err(<#error as ::core::convert::From<_>>::from(::std::io::Error::new(
-            ::std::io::ErrorKind::InvalidData,
-            #core::key::UnknownEnumVariant,
-        )))
+        ::core::result::Result::Err(<#error as ::core::convert::From<_>>::from(
+            ::std::io::Error::new(
+                ::std::io::ErrorKind::InvalidData,
+                #core::key::UnknownEnumVariant,
+            )
+        ))
     }
 }

@@ -58,7 +58,10 @@ impl Implementation {
 
                 fn as_ord_bytes(
                     &self,
-                ) -> ::core::result::Result<::std::borrow::Cow<'_, [::core::primitive::u8]>, <Self as #core::key::KeyEncoding<Self>>::Error> {
+                ) -> ::core::result::Result<
+                    ::std::borrow::Cow<'_, [::core::primitive::u8]>,
+                    <Self as #core::key::KeyEncoding<Self>>::Error,
+                > {
                     #encode
                 }
             }

@@ -360,7 +360,10 @@ fn methods_of_one_flavor_are_not_paired() {
         "methods, optional",
         "impl A { #[only(async)] fn b_async() {} fn b() {} fn c_async() {} }",
         "",
-        r#"impl A { #[cfg(feature = "async")] fn b_async() {} fn b() {} fn c() {} #[cfg(feature = "async")] fn c_async() {} }"#,
+        concat!(
+            r#"impl A { #[cfg(feature = "async")] fn b_async() {} fn b() {} fn c() {} "#,
+            r#"#[cfg(feature = "async")] fn c_async() {} }"#
+        ),
     );
 }
 

@@ -48,7 +48,15 @@ pub enum BackupCommand {
         #[cfg_attr(feature = "cli", arg(long, value_name = "NUMBER"))]
         backup: Option<u32>,
         /// The backups that other nodes made with `--this-node`. Each database comes from the newest one that has it
-        #[cfg_attr(feature = "cli", arg(long, value_name = "FOLDER", num_args = 1.., conflicts_with_all = ["backup", "until"]))]
+        #[cfg_attr(
+            feature = "cli",
+            arg(
+                long,
+                value_name = "FOLDER",
+                num_args = 1..,
+                conflicts_with_all = ["backup", "until"]
+            )
+        )]
         #[serde(default)]
         with: Vec<PathBuf>,
         /// Restore only this database

@@ -128,7 +128,10 @@ pub fn recover_database(
     if may_lack_databases
         && let Err(error) = Storage::recover(configuration).and_then(Storage::close)
     {
-        tracing::warn!(%error, "the list of databases may be incomplete: call `Storage::recover` once this is repaired");
+        tracing::warn!(
+            %error,
+            "the list of databases may be incomplete: call `Storage::recover` once this is repaired"
+        );
     }
     Ok(recovered)
 }

@@ -128,10 +128,21 @@ fn incremental_backups_without_revisions() {
     let backups = IncrementalBackups::new(&open(&at("new")), at("incremental"));
     for has_revisions in [true, false] {
         let manifest = serde_json::json!({
-            "number": 3, "series": "", "storage": "", "epoch": 1, "is_recorded": false, "made_at_ms": 1,
+            "number": 3,
+            "series": "",
+            "storage": "",
+            "epoch": 1,
+            "is_recorded": false,
+            "made_at_ms": 1,
             "databases": [{
-                "name": "Town", "schema": {"authority": "private", "name": "library"}, "collections": {}, "runs": [],
-                "has_revisions": has_revisions, "is_encrypted": false, "counters": [], "transaction": 1,
+                "name": "Town",
+                "schema": {"authority": "private", "name": "library"},
+                "collections": {},
+                "runs": [],
+                "has_revisions": has_revisions,
+                "is_encrypted": false,
+                "counters": [],
+                "transaction": 1,
             }],
         })
         .to_string();

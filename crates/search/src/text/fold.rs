@@ -49,7 +49,8 @@ fn is_accent(code: char, base: Option<char>) -> bool {
         (Some('\u{400}'..='\u{52F}'), _) => false,
         (_, code_point) => {
             matches!(code_point,
-                0x300..=0x36F | 0x1AB0..=0x1AFF | 0x1DC0..=0x1DFF | 0x20D0..=0x20FF | 0xFE20..=0xFE2F // diacritics
+                0x300..=0x36F | 0x1AB0..=0x1AFF | 0x1DC0..=0x1DFF // diacritics
+                | 0x20D0..=0x20FF | 0xFE20..=0xFE2F // more diacritics
                 | 0x590..=0x74F | 0x870..=0x8FF | 0xFB1E // Hebrew, Arabic, Syriac
             ) && is_combining_mark(code)
         }

@@ -49,7 +49,10 @@ pub(super) const LANGUAGES: [&str; 36] = [
 
 /// There is no stemmer for a language.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("there is no stemmer for the language `{name}`: leave the language out, or use one of {}", LANGUAGES.join(", "))]
+#[error(
+    "there is no stemmer for the language `{name}`: leave the language out, or use one of {}",
+    LANGUAGES.join(", ")
+)]
 pub struct UnknownLanguage {
     /// The name that was given.
     pub name: String,

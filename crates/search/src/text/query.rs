@@ -176,7 +176,11 @@ impl Phrase {
 
     /// Whether the last term is one CJK character, which matches the first half of a pair.
     pub(super) fn ends_in_single_character(&self) -> bool {
-        matches!(self.terms.last(), Some(Term::Prefix { prefix, .. }) if paired_character_bytes(prefix) == Some(prefix.len()))
+        matches!(
+            self.terms.last(),
+            Some(Term::Prefix { prefix, .. })
+                if paired_character_bytes(prefix) == Some(prefix.len())
+        )
     }
 }
 

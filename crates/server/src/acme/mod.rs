@@ -138,7 +138,13 @@ impl Acme {
                     let pause = timing::backoff(failures);
                     let (host, authority) =
                         (self.certificates.host(), &self.configuration.directory);
-                    tracing::warn!(%host, %authority, %error, again_in = ?pause, "failed to order a certificate");
+                    tracing::warn!(
+                        %host,
+                        %authority,
+                        %error,
+                        again_in = ?pause,
+                        "failed to order a certificate"
+                    );
                     pause
                 }
             };

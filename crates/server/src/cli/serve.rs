@@ -36,16 +36,32 @@ pub struct Serve<B: Backend = NoBackend> {
     #[arg(value_parser = parse_domain)]
     pub domain: Option<String>,
     /// The QUIC address; defaults to port 5645 on all interfaces
-    #[arg(short, long, env = "BONSAIDB_LISTEN_ON", value_name = "HOST:PORT", value_parser = parse_address)]
+    #[arg(
+        short,
+        long,
+        env = "BONSAIDB_LISTEN_ON",
+        value_name = "HOST:PORT",
+        value_parser = parse_address
+    )]
     pub listen_on: Option<SocketAddr>,
     /// Let other processes bind the same address [default: false]
     #[arg(long, value_name = "BOOL")]
     pub reuse_address: Option<bool>,
     /// The HTTP and WebSocket address; defaults to localhost:5645. With a domain, port 80, which redirects to HTTPS
-    #[arg(long = "http", env = "BONSAIDB_HTTP", value_name = "HOST:PORT", value_parser = parse_address)]
+    #[arg(
+        long = "http",
+        env = "BONSAIDB_HTTP",
+        value_name = "HOST:PORT",
+        value_parser = parse_address
+    )]
     pub http_port: Option<SocketAddr>,
     /// The HTTPS and secure WebSocket address; with a domain, defaults to port 443
-    #[arg(long = "https", env = "BONSAIDB_HTTPS", value_name = "HOST:PORT", value_parser = parse_address)]
+    #[arg(
+        long = "https",
+        env = "BONSAIDB_HTTPS",
+        value_name = "HOST:PORT",
+        value_parser = parse_address
+    )]
     pub https_port: Option<SocketAddr>,
     /// Log format
     #[arg(
@@ -236,7 +252,10 @@ impl Serve {
                 .install_self_signed(false, Origin::Provisional)
                 .await?;
             let path = server.pinned_certificate_path();
-            tracing::info!(path = %path.display(), "generated a certificate, which QUIC and HTTPS clients must trust");
+            tracing::info!(
+                path = %path.display(),
+                "generated a certificate, which QUIC and HTTPS clients must trust"
+            );
         }
         // An earlier attempt may have stored one despite reporting a failure.
         certificates.load_and_export().await

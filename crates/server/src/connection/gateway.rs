@@ -102,7 +102,9 @@ impl Connection {
             sleep(SHUTDOWN_TIMEOUT).await;
         };
         tokio::select! {
-            chunk = async { self.quota.current().with_capacity(body.next().as_mut()).await } => chunk,
+            chunk = async {
+                self.quota.current().with_capacity(body.next().as_mut()).await
+            } => chunk,
             () = shutdown => Err(Error::unavailable("the server is shutting down")),
         }
     }

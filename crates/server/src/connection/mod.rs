@@ -136,7 +136,8 @@ impl Connection {
         tokio::pin!(driven);
         tokio::select! {
             end = &mut driven => return end,
-            () = self.quota.close_signal.notified() => return "it was replaced, or has exceeded a limit".to_owned(),
+            () = self.quota.close_signal.notified() =>
+                return "it was replaced, or has exceeded a limit".to_owned(),
             () = shutdown.begun() => {}
         }
         self.channel
@@ -145,7 +146,8 @@ impl Connection {
         let goodbye = tokio::time::sleep(GOODBYE_TIMEOUT);
         tokio::select! {
             end = driven => end,
-            _ = async { tokio::join!(shutdown.closed(), goodbye) } => "the server has shut down".to_owned(),
+            _ = async { tokio::join!(shutdown.closed(), goodbye) } =>
+                "the server has shut down".to_owned(),
         }
     }
 

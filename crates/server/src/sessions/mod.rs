@@ -419,5 +419,10 @@ fn identity_of(storage: &AsyncStorage) -> Option<IdentityReference<'static>> {
 }
 
 fn is_same_identity(one: &IdentityReference<'_>, other: &IdentityReference<'_>) -> bool {
-    matches!((one, other), (IdentityReference::User(one), IdentityReference::User(other)) | (IdentityReference::Role(one), IdentityReference::Role(other)) if one == other)
+    matches!(
+        (one, other),
+        (IdentityReference::User(one), IdentityReference::User(other))
+            | (IdentityReference::Role(one), IdentityReference::Role(other))
+            if one == other
+    )
 }

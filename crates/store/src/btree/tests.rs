@@ -101,27 +101,46 @@ fn run() -> impl Strategy<Value = (u32, u32, u32, u32, Option<u32>)> {
 
 fn bound() -> impl Strategy<Value = Bound<(u32, u32)>> {
     let span = || (PLAIN..PLAIN + 4, 0..4_000_u32);
-    prop_oneof![1 => Just(Bound::Unbounded), 4 => span().prop_map(Bound::Included), 4 => span().prop_map(Bound::Excluded)]
+    prop_oneof![
+        1 => Just(Bound::Unbounded),
+        4 => span().prop_map(Bound::Included),
+        4 => span().prop_map(Bound::Excluded)
+    ]
 }
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(effort(40, 3_000)))]
 
     #[test]
-    fn trees_match_the_model(batches in prop::collection::vec((prop::collection::vec(run(), 0..5), [bound(), bound()], 0..8_u8), 1..14)) {
+    fn trees_match_the_model(
+        batches in prop::collection::vec(
+            (prop::collection::vec(run(), 0..5), [bound(), bound()], 0..8_u8),
+            1..14,
+        ),
+    ) {
         let (file, mut model, mut held) = (file(), Model::new(), Vec::new());
         let mut btree = open(&file);
         for (runs, bounds, choice) in batches {
             let bounds = bounds.map(|bound| bound.map(|(table, number)| key(table, number)));
-            let range = Some(KeyRange::from(bounds.each_ref().map(|bound| bound.as_ref().map(Vec::as_slice)))).filter(|range| !is_empty_range(*range));
+            let range = Some(
+                KeyRange::from(bounds.each_ref().map(|bound| bound.as_ref().map(Vec::as_slice)))
+            ).filter(|range| !is_empty_range(*range));
             let cleared = range.filter(|_| choice < 2);
-            model.retain(|key, _| cleared.is_none_or(|range| !std::ops::RangeBounds::<[u8]>::contains(&range, &key[..])));
+            model.retain(
+                |key, _| cleared.is_none_or(
+                    |range| !std::ops::RangeBounds::<[u8]>::contains(&range, &key[..])
+                )
+            );
             let mut edits = Edits::new();
             for (table, first, count, step, length) in runs {
                 let count_max = 400_000 / (key(table, 0).len() + length.unwrap_or(0) as usize);
                 for number in (0..count).take(count_max).map(|index| first + index * step) {
                     let seed = (number ^ count).wrapping_mul(0x9e37_79b9);
-                    let value = length.map(|length| (0..(seed >> 8) % length).map(|at| (seed >> (at % 29) & 1) as u8).collect());
+                    let value = length.map(
+                        |length| (0..(seed >> 8) % length)
+                            .map(|at| (seed >> (at % 29) & 1) as u8)
+                            .collect()
+                    );
                     edits.insert(key(table, number), value);
                 }
             }
@@ -134,7 +153,12 @@ proptest! {
                 };
             }
             check_sections(&tree);
-            assert!(model.iter().step_by(7).all(|(key, value)| tree.get(key).unwrap().as_ref() == Some(value)));
+            assert!(
+                model
+                    .iter()
+                    .step_by(7)
+                    .all(|(key, value)| tree.get(key).unwrap().as_ref() == Some(value))
+            );
             check(&tree, &model, range.unwrap_or(ALL));
             held.push((tree, model.clone()));
             for (tree, model) in &held {
@@ -154,11 +178,22 @@ proptest! {
     }
 
     #[test]
-    fn any_bytes_can_be_read_as_a_page(kind in 1..6_u8, rest in prop::collection::vec(prop_oneof![Just(0), 0..40_u8, any::<u8>()], 0..200)) {
+    fn any_bytes_can_be_read_as_a_page(
+        kind in 1..6_u8,
+        rest in prop::collection::vec(prop_oneof![Just(0), 0..40_u8, any::<u8>()], 0..200),
+    ) {
         let page = [&[kind][..], &rest, &[0; BLOCK_BYTES]].concat();
         let (branch, packed) = (page::Branch::new(&page), packed::PackedLeaf::new(&page));
-        let _ = (page::used_bytes(&page), leaf::Leaf::new(&page).rows().count(), branch.child(branch.separators), branch.separator(0));
-        packed.decode(packed.find_group(b"key")..packed.groups(), &mut row_buffer::RowBuffer::default());
+        let _ = (
+            page::used_bytes(&page),
+            leaf::Leaf::new(&page).rows().count(),
+            branch.child(branch.separators),
+            branch.separator(0),
+        );
+        packed.decode(
+            packed.find_group(b"key")..packed.groups(),
+            &mut row_buffer::RowBuffer::default(),
+        );
         assert!(!packed.is_intact() && FreeList::decode(&page).is_none());
     }
 }

@@ -289,7 +289,10 @@ proptest! {
     /// Salvage of arbitrary bytes yields a valid database, and no row that was never written.
     #[test]
     fn random_damage_ends_in_a_sound_database_or_an_error(
-        damages in prop::collection::vec((any::<Index>(), 1..9_000_usize, any::<Option<u8>>()), 1..6),
+        damages in prop::collection::vec(
+            (any::<Index>(), 1..9_000_usize, any::<Option<u8>>()),
+            1..6,
+        ),
         length in any::<Option<Index>>(),
     ) {
         static FILLED: LazyLock<(Vec<u8>, Entries)> = LazyLock::new(filled);
@@ -314,7 +317,11 @@ proptest! {
                 let lost = FILLED.1.keys().filter(|place| !found.contains_key(*place));
                 let unreported = lost.filter(|place| !is_reported(&salvaged, place)).count();
                 let may_be_unreported = salvaged.is_uncertain || salvaged.orphaned_rows > 0;
-                prop_assert!(may_be_unreported || unreported <= salvaged.damaged.len(), "{}", unreported);
+                prop_assert!(
+                    may_be_unreported || unreported <= salvaged.damaged.len(),
+                    "{}",
+                    unreported
+                );
                 for (place, value) in found {
                     let is_of_now = FILLED.1.get(&place) == Some(&value);
                     prop_assert!(is_of_now || salvaged.is_uncertain, "{:?}", place);

@@ -30,7 +30,11 @@ pub enum ExportError {
     #[error("the export was cancelled")]
     Cancelled,
     /// Some documents are damaged, or not of their type. All others were exported, and each file that lacks some ends in `.part`.
-    #[error("{count} documents cannot be read. All others were exported, and a file that lacks some ends in `.part`:\n{}", first.join("\n"))]
+    #[error(
+        "{count} documents cannot be read. All others were exported, and a file that lacks some \
+         ends in `.part`:\n{}",
+        first.join("\n")
+    )]
     Unreadable {
         /// The number of such documents.
         count: u64,

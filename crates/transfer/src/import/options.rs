@@ -62,7 +62,9 @@ impl Import {
         /// Takes the ids from a column. Several calls give the fields of a composite id.
         pub fn id(column: impl Into<String>) { ids.push(column.into()) }
         /// Stores a column in a field of another name.
-        pub fn rename(column: impl Into<String>, field: impl Into<String>) { renamed.push((column.into(), field.into())) }
+        pub fn rename(column: impl Into<String>, field: impl Into<String>) {
+            renamed.push((column.into(), field.into()))
+        }
         /// Leaves a column out. Otherwise, a value that no field takes is an error.
         pub fn ignore(column: impl Into<String>) { ignored.push(column.into()) }
     }

@@ -183,9 +183,11 @@ fn unreadable_documents_are_named_and_mark_their_file() {
         export().write_sqlite(&file.path),
         export().write_folder(TextFormat::JsonLines, &file.folder),
     ] {
-        assert!(
-            matches!(written, Err(ExportError::Unreadable { count: 1, first }) if first[0].starts_with("../credits 601: "))
-        );
+        assert!(matches!(
+            written,
+            Err(ExportError::Unreadable { count: 1, first })
+                if first[0].starts_with("../credits 601: ")
+        ));
     }
     assert_eq!(
         listing(&file),

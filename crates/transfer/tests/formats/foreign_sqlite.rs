@@ -84,7 +84,10 @@ fn tables_of_sqlite3_keep_their_ids_and_values() {
     assert_eq!(
         books.collect::<Vec<_>>(),
         [
-            r#"3 R.U.R. Some("Čapek") true 12.5 2023-11-14T22:13:20Z Some([0, 255]) ["play", "robots"] 6"#,
+            concat!(
+                r#"3 R.U.R. Some("Čapek") true 12.5 2023-11-14T22:13:20Z "#,
+                r#"Some([0, 255]) ["play", "robots"] 6"#
+            ),
             r#"7 Iliad Some("Homer") false 8 2023-11-14T22:13:20Z Some([]) [] 5"#,
             "9 1984 None true 0.1 2023-11-14T22:13:20Z None [] 4",
         ]
@@ -274,8 +277,11 @@ fn a_column_of_json_has_scalars_too() {
     }
 
     let file = File::new();
-    file.execute(r#"CREATE TABLE settings (value TEXT, raw TEXT AS (value), word TEXT, code TEXT);
-        INSERT INTO settings VALUES ('true', 'true', '1'), ('null', 'no', '2'), ('"dark"', '1', '3'), ('1.50', '', '4')"#);
+    file.execute(
+        r#"CREATE TABLE settings (value TEXT, raw TEXT AS (value), word TEXT, code TEXT);
+        INSERT INTO settings VALUES ('true', 'true', '1'), ('null', 'no', '2'),
+            ('"dark"', '1', '3'), ('1.50', '', '4')"#,
+    );
     let settings = all::<Setting>(&file.import::<Setting>())
         .into_iter()
         .map(|(_, one)| format!("{} {} {} {}", one.value, one.raw, one.word, one.code));

@@ -96,7 +96,12 @@ fn rare_types_are_converted_or_refused_by_name() {
     let text = fs::read_to_string(fixture("rare.canonical.json")).unwrap();
     let line = |part| text.lines().find(|line| line.contains(part)).unwrap();
     let expected = json!({
-        "_id": 1, "pattern": {"pattern": "^a", "options": "i"}, "clock": {"t": 5, "i": 2}, "code": "f()", "symbol": "s", "nothing": null,
+        "_id": 1,
+        "pattern": {"pattern": "^a", "options": "i"},
+        "clock": {"t": 5, "i": 2},
+        "code": "f()",
+        "symbol": "s",
+        "nothing": null,
         "link": {"$ref": "orders", "$id": "65a1b2c3d4e5f60718293a4b"}, "large": 1e300, "zero": -0.,
     });
     assert_eq!(

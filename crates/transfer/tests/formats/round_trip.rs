@@ -213,15 +213,50 @@ fn name() -> impl Strategy<Value = String> {
 
 prop_compose! {
     fn hard()(
-        (id, wide, double, single, text, letter) in (unsigned(), wide(), float(), any::<f32>(), text(), any::<char>()),
-        (flag, nested, omitted, list, bytes) in (any::<Option<bool>>(), of(of(Just(()))), of(6..8_u8), vec(any::<u8>(), 0..3), of(vec(any::<u8>(), 0..3))),
+        (id, wide, double, single, text, letter) in (
+            unsigned(),
+            wide(),
+            float(),
+            any::<f32>(),
+            text(),
+            any::<char>()
+        ),
+        (flag, nested, omitted, list, bytes) in (
+            any::<Option<bool>>(),
+            of(of(Just(()))),
+            of(6..8_u8),
+            vec(any::<u8>(), 0..3),
+            of(vec(any::<u8>(), 0..3))
+        ),
         by_number in btree_map(any::<i8>(), float(), 0..2),
         by_pair in btree_map((any::<bool>(), text()), any::<u128>(), 0..2),
         (shape, tagged, untagged, json) in (shape(), tagged(), untagged(), json()),
-        (seconds, ticks, digits, scale, address) in (0..300_000_000_000_u64, 0..10_000_000_u32, any::<i64>(), 0..5_u32, any::<IpAddr>()),
+        (seconds, ticks, digits, scale, address) in (
+            0..300_000_000_000_u64,
+            0..10_000_000_u32,
+            any::<i64>(),
+            0..5_u32,
+            any::<IpAddr>()
+        ),
     ) -> Hard {
         Hard {
-            id, wide, double, single, text, letter, flag, nested, omitted, list, by_number, by_pair, shape, tagged, untagged, address, json,
+            id,
+            wide,
+            double,
+            single,
+            text,
+            letter,
+            flag,
+            nested,
+            omitted,
+            list,
+            by_number,
+            by_pair,
+            shape,
+            tagged,
+            untagged,
+            address,
+            json,
             unit: (),
             bytes: bytes.map(Bytes::from),
             system_time: SystemTime::UNIX_EPOCH + Duration::new(seconds, ticks * 100),
@@ -232,7 +267,12 @@ prop_compose! {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: ProptestConfig::default().cases / 4, failure_persistence: None, max_shrink_iters: 64, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig {
+        cases: ProptestConfig::default().cases / 4,
+        failure_persistence: None,
+        max_shrink_iters: 64,
+        ..ProptestConfig::default()
+    })]
 
     #[test]
     fn hard_values_come_back(documents in vec((unsigned(), hard()), 0..5)) {
@@ -240,18 +280,28 @@ proptest! {
     }
 
     #[test]
-    fn documents_with_any_fields_come_back(documents in vec((unsigned(), btree_map(name(), json(), 0..4)), 0..6)) {
+    fn documents_with_any_fields_come_back(
+        documents in vec((unsigned(), btree_map(name(), json(), 0..4)), 0..6),
+    ) {
         check!(u64, BTreeMap<String, Value>, documents);
     }
 
     #[test]
-    fn enums_come_back(shapes in vec((text(), shape()), 0..4), users in vec((wide(), tagged()), 0..4)) {
+    fn enums_come_back(
+        shapes in vec((text(), shape()), 0..4),
+        users in vec((wide(), tagged()), 0..4),
+    ) {
         check!(String, Shape, shapes);
         check!(i128, Tagged, users);
     }
 
     #[test]
-    fn scalars_come_back(documents in vec(((wide(), of(text())).prop_map(|(row, name)| Seat { row, name }), of(untagged())), 0..4)) {
+    fn scalars_come_back(
+        documents in vec(
+            ((wide(), of(text())).prop_map(|(row, name)| Seat { row, name }), of(untagged())),
+            0..4,
+        ),
+    ) {
         check!(Seat, Option<Untagged>, documents);
     }
 }
@@ -269,7 +319,11 @@ fn unusual_ids_come_back() {
         Vec<u8>,
         [(vec![], vec![1]), (vec![0, 255], vec![])]
     );
-    check!((bool, Uuid, SystemTime), BTreeMap<u8, u8>, [((true, Uuid::max(), SystemTime::UNIX_EPOCH), [(1, 2)].into())]);
+    check!(
+        (bool, Uuid, SystemTime),
+        BTreeMap<u8, u8>,
+        [((true, Uuid::max(), SystemTime::UNIX_EPOCH), [(1, 2)].into())]
+    );
 }
 
 #[test]

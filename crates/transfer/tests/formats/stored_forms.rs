@@ -181,13 +181,15 @@ fn definitions_of_format_1_are_read() {
 
     let file = File::new();
     file.execute(
-        r#"CREATE TABLE _bonsaidb AS SELECT 't' name, 1 format, '{"collection": "things", "version": 1, "columns": [
+        r#"CREATE TABLE _bonsaidb AS SELECT 't' name, 1 format,
+            '{"collection": "things", "version": 1, "columns": [
             {"name": "a", "type": "integer", "role": {"id_part": null}}, {"name": "b", "type": "text", "role": {"id_part": null}},
             {"name": "c", "type": "boolean", "role": {"field": "flag"}}, {"name": "d", "type": "real", "role": {"field": "gone"}},
             {"name": "e", "type": "byte_list", "role": {"sparse_field": "list"}}, {"name": "f", "type": "system_time", "role": "document"},
             {"name": "g", "type": "json", "role": "more_fields"}, {"name": "h", "type": "json", "role": "absent"},
             {"name": "i", "type": "number", "role": "version"}, {"name": "j", "type": "bytes", "role": "stored"}]}' definition;
-        CREATE TABLE t AS SELECT 4 a, 'x' b, 1 c, NULL d, x'07' e, NULL f, '{"more": 2}' g, '["gone"]' h, 1 i, NULL j"#,
+        CREATE TABLE t AS SELECT 4 a, 'x' b, 1 c, NULL d, x'07' e, NULL f,
+            '{"more": 2}' g, '["gone"]' h, 1 i, NULL j"#,
     );
     let (id, thing) = all::<Thing>(&file.import::<Thing>()).remove(0);
     assert_eq!(

@@ -55,7 +55,13 @@ fn a_file_of_mongoexport_keeps_ids_and_nested_fields() {
         zip: u32,
     }
     collection!(key = String; {
-        struct Person { joined: SystemTime, active: bool, tags: Vec<String>, boss: Option<String>, address: Option<Address> }
+        struct Person {
+            joined: SystemTime,
+            active: bool,
+            tags: Vec<String>,
+            boss: Option<String>,
+            address: Option<Address>
+        }
     });
     let db = open::<Person>();
     run(
@@ -148,10 +154,17 @@ fn each_element_of_an_array_is_a_row() {
 
 proptest! {
     #[test]
-    fn written_records_read_back_with_their_lines(records in vec(vec("[aé ,\"\r\n]{0,6}|b{1020,1030}", 2), 0..30), end in "\n|\r\n|\r") {
+    fn written_records_read_back_with_their_lines(
+        records in vec(vec("[aé ,\"\r\n]{0,6}|b{1020,1030}", 2), 0..30),
+        end in "\n|\r\n|\r",
+    ) {
         let (mut csv, mut line, mut expected) = ("a,b".to_owned(), 2, Vec::new());
         for record in records {
-            let quoted = |cell: &String| if cell.contains([',', '"', '\r', '\n']) { format!("\"{}\"", cell.replace('"', "\"\"")) } else { cell.clone() };
+            let quoted = |cell: &String| if cell.contains([',', '"', '\r', '\n']) {
+                format!("\"{}\"", cell.replace('"', "\"\""))
+            } else {
+                cell.clone()
+            };
             let text = record.iter().map(quoted).collect::<Vec<_>>().join(",");
             expected.push((line, record));
             line += text.split('\n').count() as u64;

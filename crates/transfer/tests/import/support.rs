@@ -12,7 +12,14 @@ use serde::{Deserialize, Serialize};
 /// Defines a collection that is called `rows`.
 macro_rules! collection {
     ($(key = $key:ty;)? { $($definition:tt)* }) => {
-        #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize, bonsaidb_core::schema::Collection)]
+        #[derive(
+            Clone,
+            Debug,
+            PartialEq,
+            serde::Serialize,
+            serde::Deserialize,
+            bonsaidb_core::schema::Collection
+        )]
         #[collection(name = "rows" $(, primary_key = $key)?)]
         $($definition)*
     };

@@ -14,7 +14,8 @@ use crate::query::{Filter, Query};
 
 const SETUP: &str = "
     PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA cache_size = -196608;
-    CREATE TABLE IF NOT EXISTS entries (id INTEGER PRIMARY KEY, team INTEGER, title TEXT, body TEXT, tag AS ('team' || team))";
+    CREATE TABLE IF NOT EXISTS entries (id INTEGER PRIMARY KEY, team INTEGER, title TEXT, body \
+        TEXT, tag AS ('team' || team))";
 /// It is faster than `ORDER BY rank`, which sorts all matches.
 const TOP_TEN: &str = "
     SELECT id, team, title, body, score
@@ -24,7 +25,8 @@ const FILTERED: &str = "
     SELECT id, team, entries.title, entries.body, bm25(words, 1, 3) AS score
     FROM words(?1) CROSS JOIN entries ON id = words.rowid WHERE team < ?2 ORDER BY score LIMIT 10";
 const SNIPPETS: &str = "
-    SELECT rowid, 0, snippet(words, 1, '<mark>', '</mark>', '…', 20), snippet(words, 0, '<mark>', '</mark>', '…', 20), rank
+    SELECT rowid, 0, snippet(words, 1, '<mark>', '</mark>', '…', 20), snippet(words, 0, '<mark>', \
+        '</mark>', '…', 20), rank
     FROM words(?1, 'bm25(1, 3)') ORDER BY rank LIMIT 10";
 const INDEX: &str = "INSERT INTO words (rowid, title, body) VALUES (?, ?, ?)";
 
@@ -40,7 +42,8 @@ pub fn open(folder: &Path, layout: Layout) -> Result<Box<dyn Engine>> {
         let tag = if layout == Layout::Teams { "tag," } else { "" };
         connection.execute_batch(&format!(
             "CREATE VIRTUAL TABLE IF NOT EXISTS words
-             USING fts5(body, title, {tag} content = entries, content_rowid = id, tokenize = 'porter unicode61')"
+             USING fts5(body, title, {tag} content = entries, content_rowid = id, tokenize = \
+                 'porter unicode61')"
         ))?;
     }
     Ok(Box::new(Fts5 { connection, layout }))
@@ -50,7 +53,8 @@ pub fn open(folder: &Path, layout: Layout) -> Result<Box<dyn Engine>> {
 pub fn stems(words: &[&str]) -> Result<Vec<String>> {
     let connection = Connection::open_in_memory()?;
     connection.execute_batch(
-        "CREATE VIRTUAL TABLE words USING fts5(word, content = '', columnsize = 0, tokenize = 'porter unicode61');
+        "CREATE VIRTUAL TABLE words USING fts5(word, content = '', columnsize = 0, tokenize = \
+         'porter unicode61');
          CREATE VIRTUAL TABLE stems USING fts5vocab(words, instance); BEGIN",
     )?;
     let mut insert = connection.prepare("INSERT INTO words (rowid, word) VALUES (?, ?)")?;

@@ -57,7 +57,9 @@ macro_rules! issues {
             async fn load(last: u64, database: &impl AsyncConnection) -> Result<()> {
                 Team::push_all_async((0..=last).map(|id| Team { id }), database).await?;
                 for rank in 0..ISSUES_PER_TEAM {
-                    let issues = (0..=last).map(|team| Self { team: Ref::new(team), rank, title: TITLE.to_owned() });
+                    let issues = (0..=last).map(
+                        |team| Self { team: Ref::new(team), rank, title: TITLE.to_owned() }
+                    );
                     Self::push_all_async(issues, database).await?;
                 }
                 Ok(database.compact().await?)

@@ -37,7 +37,8 @@ pub(crate) fn plot(summary: &Summary) -> String {
     element(
         &mut body,
         &format!(
-            r#"<text class="title" x="0" y="{top:.0}">Rates, longer is faster; each group has its own scale</text>"#
+            "<text class=\"title\" x=\"0\" y=\"{top:.0}\">Rates, longer is faster; \
+             each group has its own scale</text>"
         ),
     );
     top += GAP;
@@ -89,7 +90,8 @@ fn group(body: &mut String, workload: Workload, rows: &[&ResultRow], ours: &str,
         element(
             body,
             &format!(
-                r#"<rect class="{class}" x="{NAMES:.0}" y="{y:.0}" width="{length:.1}" height="{BAR_HEIGHT:.0}" rx="2"/>"#
+                "<rect class=\"{class}\" x=\"{NAMES:.0}\" y=\"{y:.0}\" width=\"{length:.1}\" \
+                 height=\"{BAR_HEIGHT:.0}\" rx=\"2\"/>"
             ),
         );
         element(

@@ -59,7 +59,8 @@ pub fn check_available(events: &[Event], timeline: &Timeline) -> Result<String> 
     }
     let count = failed.len();
     Ok(format!(
-        "clients with all addresses: {count} failed requests, none in planned changes or from a slow network"
+        "clients with all addresses: {count} failed requests, none in planned changes or from a \
+         slow network"
     ))
 }
 
@@ -78,7 +79,8 @@ pub fn check_coverage(events: &[Event], nodes: usize) -> Result<String> {
     }
     let count = |test: fn(&Event) -> bool| events.iter().filter(|event| test(event)).count();
     Ok(format!(
-        "every node has served every kind of request\n        totals: requests={} acknowledged_reads={} acknowledged_writes={} unknown_outcomes={}",
+        "every node has served every kind of request\n        totals: requests={} \
+         acknowledged_reads={} acknowledged_writes={} unknown_outcomes={}",
         events.len(),
         count(|event| event.call == Call::Read && !event.is_unknown()),
         count(Event::is_acknowledged_write),

@@ -139,7 +139,8 @@ fn prepare(options: &Options, folder: &Path) -> Result<(Cluster, Vec<Fault>)> {
         match Network::create(options.nodes) {
             Err(error) if may_skip => {
                 println!(
-                    "skipped: partitions, delay and loss, since the network cannot be emulated: {error:#}"
+                    "skipped: partitions, delay and loss, since the network cannot be emulated: \
+                     {error:#}"
                 );
                 faults.retain(|fault| !fault.needs_namespaces());
             }

@@ -98,7 +98,10 @@ mod behaviours_async {
         Note::push_async(Note::new("x"), &db).await.unwrap();
         let last = last_id(&db).await;
         let ahead = db.changes_after(last + 6).next_change().await;
-        assert_error!(ahead, ChangesError::Ahead { after, newest } if (after, newest) == (last + 6, last));
+        assert_error!(
+            ahead,
+            ChangesError::Ahead { after, newest } if (after, newest) == (last + 6, last)
+        );
         assert_error!(
             db.changes_after(7).next_change().await,
             ChangesError::OtherHistory { after: 7 }

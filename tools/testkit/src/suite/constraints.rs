@@ -54,7 +54,10 @@ mod behaviours_async {
     pub async fn a_reference_to_a_missing_document_is_refused<F: AsyncFixture>(fixture: &F) {
         let db = folders_async(fixture).await;
         let refused = folder(None, &[1, 9]).push_into_async(&db).await;
-        assert_error!(refused.map_err(Error::from), Error::ReferenceNotFound(broken) if broken.field == "links");
+        assert_error!(
+            refused.map_err(Error::from),
+            Error::ReferenceNotFound(broken) if broken.field == "links"
+        );
     }
 
     pub async fn a_deletion_cascades_and_clears<F: AsyncFixture>(fixture: &F) {

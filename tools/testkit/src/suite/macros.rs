@@ -146,7 +146,8 @@ macro_rules! sample {
         $crate::sample! { $how, $fixture,
             documents: pushed_documents_are_read_back documents_may_be_empty_or_large;
             updates: concurrent_modifications_lose_no_update;
-            transactions: a_conflict_carries_the_stored_header many_operations_fit compaction_keeps_everything;
+            transactions: a_conflict_carries_the_stored_header many_operations_fit
+                compaction_keeps_everything;
             transact: a_phantom_causes_another_attempt;
             versions: a_migration_converts_each_document_once;
             ids: concurrent_pushes_never_share_an_id;
@@ -163,7 +164,8 @@ macro_rules! sample {
             change_feed: changes_come_once_and_in_order;
             live_queries: a_live_count_follows_concurrent_writers;
             key_value: keys_may_have_half_a_mebibyte documents_and_kv_entries_change_atomically;
-            pubsub: messages_come_in_the_order_of_their_publisher a_subscriber_ends_with_its_session;
+            pubsub: messages_come_in_the_order_of_their_publisher
+                a_subscriber_ends_with_its_session;
             files: any_part_of_a_file_can_be_read;
             storage: a_deleted_database_is_gone;
             admin: identities_are_assumed;

@@ -182,7 +182,11 @@ mod behaviours_async {
                 .overwrite_into_async(&u64::from(version), &db)
                 .await
                 .map_err(Error::from);
-            assert_error!(refused, Error::NewerDocument(newer) if (newer.stored_version, newer.known_version) == (version, 1));
+            assert_error!(
+                refused,
+                Error::NewerDocument(newer)
+                    if (newer.stored_version, newer.known_version) == (version, 1)
+            );
         }
         assert_eq!(stored_async(&db).await, [1, 2, 3]);
     }
@@ -192,7 +196,10 @@ mod behaviours_async {
         let later = Later(1).push_into_async(&db).await.map_err(Error::from);
         if fixture.is_remote() {
             // The server is updated first.
-            return assert_error!(later, Error::InvalidDocument { reason, .. } if reason.contains("version 4"));
+            return assert_error!(
+                later,
+                Error::InvalidDocument { reason, .. } if reason.contains("version 4")
+            );
         }
         let later = later.unwrap();
         let refused = Memo::get_async(&later.header.id, &db).await;

@@ -33,7 +33,11 @@ pub(super) struct Import {
     /// document whose field "id" or "_id" becomes its id. A JSON array of documents also works
     file: Option<PathBuf>,
     /// Read the tables of a SQLite file, each into the collection of its name
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["collection", "mongodb", "csv", "delimiter", "columns", "from_line"])]
+    #[arg(
+        long,
+        value_name = "FILE",
+        conflicts_with_all = ["collection", "mongodb", "csv", "delimiter", "columns", "from_line"]
+    )]
     sqlite: Option<PathBuf>,
     /// A table or view of the SQLite file; defaults to all tables
     #[arg(long, value_name = "TABLE[=COLLECTION]", conflicts_with = "collection")]

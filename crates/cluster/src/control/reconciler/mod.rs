@@ -237,7 +237,12 @@ impl Reconciler {
             if let Some(next_action) = next_action()
                 && let Err(error) = self.perform(&running, &next_action).await
             {
-                tracing::debug!(db.namespace = running.database, ?next_action, %error, "reconciliation has failed, and is retried");
+                tracing::debug!(
+                    db.namespace = running.database,
+                    ?next_action,
+                    %error,
+                    "reconciliation has failed, and is retried"
+                );
             }
             sleep(RETRY_INTERVAL * 2).await;
         }

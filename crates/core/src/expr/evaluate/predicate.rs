@@ -205,8 +205,17 @@ impl Predicate {
                 }
                 (Self::Ranges(test), _) if !(is_and && test.is_each()) => {
                     let mut earlier = operands.iter_mut().rev().take(MERGE_WINDOW);
-                    match earlier.find(|(other, _)| matches!(other, Self::Ranges(other) if other.has_keys_of(&test))) {
-                        Some((_, more)) => more.extend(if is_and { ranges::complement(test.ranges) } else { test.ranges }),
+                    match earlier.find(|(other, _)| {
+                        matches!(
+                            other,
+                            Self::Ranges(other) if other.has_keys_of(&test)
+                        )
+                    }) {
+                        Some((_, more)) => more.extend(if is_and {
+                            ranges::complement(test.ranges)
+                        } else {
+                            test.ranges
+                        }),
                         None => operands.push((Self::Ranges(test), Vec::new())),
                     }
                 }

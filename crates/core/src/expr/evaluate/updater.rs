@@ -249,7 +249,12 @@ impl FieldEdit {
         match self.codec.overwrite(&to_vec(&value)?, location) {
             // Only a constant from JSON can have other fields than its type.
             #[cfg(feature = "json")]
-            Ok(()) if matches!(&self.operation, Operation::Set(new) | Operation::Push(new) if matches!(new, Value::Map(_) | Value::List(_))) =>
+            Ok(())
+                if matches!(
+                    &self.operation,
+                    Operation::Set(new) | Operation::Push(new)
+                        if matches!(new, Value::Map(_) | Value::List(_))
+                ) =>
             {
                 let unknown =
                     super::dropped::unknown_name(self.codec, &value, &self.codec.write(location)?);

@@ -103,6 +103,7 @@ reflect!(
     => Shape::Map(container!(values, |key| cast::<K>(key)), &Codec::of::<K>())
 );
 reflect!(
-    [K: Eq + Hash + Serialize + DeserializeOwned + Send + Sync + 'static, S: BuildHasher + 'static] HashMap<K, T, S>
+    [K: Eq + Hash + Serialize + DeserializeOwned + Send + Sync + 'static, S: BuildHasher + 'static]
+        HashMap<K, T, S>
     => Shape::Map(container!(values, |key| cast::<K>(key)), &Codec::of::<K>())
 );

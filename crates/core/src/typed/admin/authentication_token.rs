@@ -15,7 +15,12 @@ use crate::{Error, Result};
 
 /// A credential with which a program authenticates as a user or role.
 #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
-#[collection(name = "authentication-tokens", authority = "bonsaidb", serialization = None, core = crate)]
+#[collection(
+    name = "authentication-tokens",
+    authority = "bonsaidb",
+    serialization = None,
+    core = crate
+)]
 pub struct AuthenticationToken {
     /// The identity that the token proves.
     pub identity: IdentityId,

@@ -91,7 +91,11 @@ macro_rules! document {
                 C: SerializedCollection,
             {
                 <C as SerializedCollection>::deserialize(&self.contents).map_err(|error| {
-                    crate::value::document::decode_failure::record(C::collection_name, &self.header, error)
+                    crate::value::document::decode_failure::record(
+                        C::collection_name,
+                        &self.header,
+                        error
+                    )
                 })
             }
 

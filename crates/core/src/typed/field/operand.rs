@@ -69,8 +69,10 @@ constants! {
     [T: Serialize + 'static] &T => T, |this| literal(*this);
     [T: Serialize + 'static] T => Option<T>, |this| some(this);
     [T: Serialize + 'static] &T => Option<T>, |this| some(*this);
-    [D: SerializedCollection<PrimaryKey: Serialize> + 'static] &CollectionDocument<D> => Ref<D>, |this| literal(&this.header.id);
-    [D: SerializedCollection<PrimaryKey: Serialize> + 'static] &CollectionDocument<D> => Option<Ref<D>>, |this| some(&this.header.id);
+    [D: SerializedCollection<PrimaryKey: Serialize> + 'static]
+        &CollectionDocument<D> => Ref<D>, |this| literal(&this.header.id);
+    [D: SerializedCollection<PrimaryKey: Serialize> + 'static]
+        &CollectionDocument<D> => Option<Ref<D>>, |this| some(&this.header.id);
     [] &str => String, |this| Literal::Text((*this).to_owned());
     [] &&str => String, |this| Literal::Text((**this).to_owned());
     [] &str => Option<String>, |this| Literal::Text((*this).to_owned());

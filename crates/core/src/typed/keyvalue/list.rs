@@ -60,7 +60,8 @@ impl<'a, K: AsyncKeyValue> AsyncBuilder<'a, K> {
 #[cfg(feature = "async")]
 awaitable! {
     impl ['a, K] for AsyncBuilder<'a, K> => Vec<String>,
-    |this| AsyncBuilder { kv: this.kv, range: std::mem::take(&mut this.range), running: None }, query
+    |this| AsyncBuilder { kv: this.kv, range: std::mem::take(&mut this.range), running: None },
+    query
     where
         K: AsyncKeyValue,
 }

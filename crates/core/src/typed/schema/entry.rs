@@ -177,7 +177,8 @@ where
 
 #[cfg(feature = "async")]
 awaitable! {
-    impl ['a, 'name, Cn, Col, EI, EU] for AsyncEntry<'a, 'name, Cn, Col, EI, EU> => Option<CollectionDocument<Col>>,
+    impl ['a, 'name, Cn, Col, EI, EU] for AsyncEntry<'a, 'name, Cn, Col, EI, EU>
+        => Option<CollectionDocument<Col>>,
     |entry| Self {
         name: entry.name.take(),
         insert: entry.insert.take(),

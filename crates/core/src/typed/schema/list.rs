@@ -120,7 +120,8 @@ where
 
 #[cfg(feature = "async")]
 awaitable! {
-    impl ['a, Cn, Cl, PrimaryKey] for AsyncList<'a, Cn, Cl, PrimaryKey> => Vec<CollectionDocument<Cl>>,
+    impl ['a, Cn, Cl, PrimaryKey] for AsyncList<'a, Cn, Cl, PrimaryKey>
+        => Vec<CollectionDocument<Cl>>,
     |this| AsyncList { list: this.list.take(), running: None }, query
     where
         Cn: AsyncLowLevelConnection,

@@ -199,7 +199,13 @@ impl<'k> Key<'k> for DocumentId {
     }
 }
 
-crate::value::key::basic::basic_encoding!([K: for<'k> Key<'k>] DocumentId => K, Bytes, None, Error, |this| Ok(Cow::Borrowed(this)));
+crate::value::key::basic::basic_encoding!(
+    [K: for<'k> Key<'k>] DocumentId => K,
+    Bytes,
+    None,
+    Error,
+    |this| Ok(Cow::Borrowed(this))
+);
 
 impl Serialize for DocumentId {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {

@@ -306,8 +306,14 @@ impl<'de> Deserializer<'de> for Reader<'_, 'de> {
 
     exact! {
         deserialize_bool visit_bool;
-        deserialize_i8 visit_i64; deserialize_i16 visit_i64; deserialize_i32 visit_i64; deserialize_i64 visit_i64;
-        deserialize_u8 visit_u64; deserialize_u16 visit_u64; deserialize_u32 visit_u64; deserialize_u64 visit_u64;
+        deserialize_i8 visit_i64;
+        deserialize_i16 visit_i64;
+        deserialize_i32 visit_i64;
+        deserialize_i64 visit_i64;
+        deserialize_u8 visit_u64;
+        deserialize_u16 visit_u64;
+        deserialize_u32 visit_u64;
+        deserialize_u64 visit_u64;
         deserialize_i128 visit_i128; deserialize_u128 visit_u128;
     }
 

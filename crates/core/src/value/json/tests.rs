@@ -391,7 +391,8 @@ proptest! {
         let mut pending = vec![(Json::parse(text.as_bytes()).unwrap(), raw)];
         while let Some((json, raw)) = pending.pop() {
             prop_assert_eq!(json.as_str(), raw.get());
-            let expected = serde::Deserializer::deserialize_any(raw, RawChildren).unwrap_or_default();
+            let expected =
+                serde::Deserializer::deserialize_any(raw, RawChildren).unwrap_or_default();
             prop_assert_eq!(json.children().count(), expected.len());
             pending.extend(json.children().zip(expected));
         }

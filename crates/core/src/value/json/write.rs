@@ -425,7 +425,11 @@ macro_rules! fields {
             type Error = Error;
             type Ok = ();
 
-            fn serialize_field<T: Serialize + ?Sized>(&mut self, name: &'static str, value: &T) -> Result<()> {
+            fn serialize_field<T: Serialize + ?Sized>(
+                &mut self,
+                name: &'static str,
+                value: &T
+            ) -> Result<()> {
                 self.writer.name(&mut self.object, name)?;
                 value.serialize(&mut *self.writer)
             }

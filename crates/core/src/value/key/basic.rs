@@ -3,7 +3,13 @@
 
 /// Implements `KeyEncoding<$key>` for `$type`, given its kind, fixed length, error type and encoder.
 macro_rules! basic_encoding {
-    ([$($generics:tt)*] $type:ty => $key:ty, $kind:ident, $length:expr, $error:ty, |$this:pat_param| $encode:expr) => {
+    (
+        [$($generics:tt)*] $type:ty => $key:ty,
+        $kind:ident,
+        $length:expr,
+        $error:ty,
+        |$this:pat_param| $encode:expr
+    ) => {
         impl<$($generics)*> $crate::key::KeyEncoding<$key> for $type {
             type Error = $error;
 

@@ -54,4 +54,10 @@ impl<'k, const N: usize> Key<'k> for [u8; N] {
     }
 }
 
-basic_encoding!([const N: usize] [u8; N] => Self, Bytes, Some(N), IncorrectByteLength, |this| Ok(Cow::Borrowed(this)));
+basic_encoding!(
+    [const N: usize] [u8; N] => Self,
+    Bytes,
+    Some(N),
+    IncorrectByteLength,
+    |this| Ok(Cow::Borrowed(this))
+);

@@ -8,7 +8,12 @@ pub struct InvalidKey(pub(super) &'static str);
 
 /// Makes `$type` a key that is stored as a `$stored`. `$encode` must keep the order, and `$decode` returns an `Option`.
 macro_rules! converted_key {
-    ($type:ty as $stored:ty, $layout:ident, $encode:expr, $decode:expr $(, where $parameter:ident: $($bounds:tt)+)?) => {
+    (
+        $type:ty as $stored:ty,
+        $layout:ident,
+        $encode:expr,
+        $decode:expr $(, where $parameter:ident: $($bounds:tt)+)?
+    ) => {
         impl$(<$parameter>)? $crate::key::KeyEncoding for $type $(where $parameter: $($bounds)+)? {
             type Error = $crate::key::InvalidKey;
 
@@ -33,7 +38,9 @@ macro_rules! converted_key {
         impl<'k $(, $parameter)?> $crate::key::Key<'k> for $type $(where $parameter: $($bounds)+)? {
             const CAN_OWN_BYTES: bool = false;
 
-            fn from_ord_bytes<'e>(bytes: $crate::key::ByteSource<'k, 'e>) -> Result<Self, Self::Error> {
+            fn from_ord_bytes<'e>(
+                bytes: $crate::key::ByteSource<'k, 'e>
+            ) -> Result<Self, Self::Error> {
                 let stored = <$stored as $crate::key::Key<'k>>::from_ord_bytes(bytes).ok();
                 stored.and_then($decode).ok_or($crate::key::InvalidKey(stringify!($type)))
             }

@@ -28,7 +28,10 @@ pub trait FirstFields<K> {
 /// Implements the trait for each split of a tuple. A field is its key type, the type that encodes it, and its position.
 macro_rules! impl_first_fields {
     ([$($first:tt)*]) => {};
-    ([$($key:ident $given:ident $index:tt)*] $next:ident $next_given:ident $count:tt $($rest:ident $rest_given:ident $rest_index:tt)*) => {
+    (
+        [$($key:ident $given:ident $index:tt)*] $next:ident $next_given:ident $count:tt
+        $($rest:ident $rest_given:ident $rest_index:tt)*
+    ) => {
         impl<$($key: KeyEncoding, $given: KeyEncoding<$key>,)* $next: KeyEncoding, $($rest),*>
             FirstFields<($($key,)* $next, $($rest),*)> for ($($given,)*)
         {
@@ -44,7 +47,9 @@ macro_rules! impl_first_fields {
             }
         }
 
-        impl_first_fields!([$($key $given $index)* $next $next_given $count] $($rest $rest_given $rest_index)*);
+        impl_first_fields!(
+            [$($key $given $index)* $next $next_given $count] $($rest $rest_given $rest_index)*
+        );
     };
 }
 

@@ -38,10 +38,16 @@ macro_rules! impl_integer_key {
             }
         }
 
-        basic_encoding!([] $integer => Self, $kind, Some(size_of::<$integer>()), IncorrectByteLength, |this| {
-            let distance = this.wrapping_sub(Self::MIN);
-            Ok(Cow::Owned(distance.to_be_bytes().to_vec()))
-        });
+        basic_encoding!(
+            [] $integer => Self,
+            $kind,
+            Some(size_of::<$integer>()),
+            IncorrectByteLength,
+            |this| {
+                let distance = this.wrapping_sub(Self::MIN);
+                Ok(Cow::Owned(distance.to_be_bytes().to_vec()))
+            }
+        );
     )+};
 }
 

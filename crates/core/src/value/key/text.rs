@@ -31,7 +31,13 @@ impl<'k> Key<'k> for Cow<'k, str> {
 
 macro_rules! impl_text_encoding {
     ($text:ty, $key:ty, $error:ty) => {
-        basic_encoding!([] $text => $key, String, None, $error, |this| Ok(Cow::Borrowed(this.as_bytes())));
+        basic_encoding!(
+            [] $text => $key,
+            String,
+            None,
+            $error,
+            |this| Ok(Cow::Borrowed(this.as_bytes()))
+        );
     };
 }
 

@@ -24,4 +24,10 @@ impl<'k> Key<'k> for bool {
     }
 }
 
-basic_encoding!([] bool => Self, Bool, Some(1), Infallible, |this| Ok(Cow::Borrowed(if *this { &[1] } else { &[0] })));
+basic_encoding!(
+    [] bool => Self,
+    Bool,
+    Some(1),
+    Infallible,
+    |this| Ok(Cow::Borrowed(if *this { &[1] } else { &[0] }))
+);

@@ -152,7 +152,8 @@ impl Reducer<'_> {
         if !self.warned.swap(true, Ordering::Relaxed) {
             tracing::warn!(
                 view = %self.name, bytes,
-                "the view's reduced values are too large to store: reduce queries will read more entries"
+                "the view's reduced values are too large to store: reduce queries will read more \
+                 entries"
             );
         }
     }

@@ -40,9 +40,12 @@ struct Description {
 impl Description {
     fn json(&self) -> Result<Value> {
         let created = rfc3339(self.created_at.try_into().map_err(Error::from)?)?;
-        Ok(
-            json!({ "name": self.name, "size": self.size, "type": self.media_type, "created": created }),
-        )
+        Ok(json!({
+            "name": self.name,
+            "size": self.size,
+            "type": self.media_type,
+            "created": created
+        }))
     }
 }
 

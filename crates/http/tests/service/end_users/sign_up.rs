@@ -27,7 +27,13 @@ async fn the_profile_is_validated_as_the_new_user_who_is_no_operator() {
         (&*profile.motto, profile.writer),
         ("kind", format!("{id} false"))
     );
-    let expected = json!({"id": id, "user": "ada", "end_user": true, "email": "ada@example.com", "verified": false});
+    let expected = json!({
+        "id": id,
+        "user": "ada",
+        "end_user": true,
+        "email": "ada@example.com",
+        "verified": false
+    });
     assert_eq!(site.get(&login, "login").await.expect(200), expected);
 
     let ben = site.post("sign-up?cookie", new_user("ben")).await;

@@ -66,7 +66,11 @@ struct News {
 }
 
 #[derive(Schema)]
-#[schema(name = "tracker", collections = [Team, Member, Issue, News], include = [Attachments<Issue, { 20 << 20 }, 3>, FilesSchema])]
+#[schema(
+    name = "tracker",
+    collections = [Team, Member, Issue, News],
+    include = [Attachments<Issue, { 20 << 20 }, 3>, FilesSchema]
+)]
 struct Tracker;
 
 struct World {

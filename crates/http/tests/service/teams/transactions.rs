@@ -10,7 +10,11 @@ async fn a_refusal_names_its_change_or_line() {
         json!({"team": 2, "title": ""}),
     );
     for command in ["patch", "overwrite"] {
-        let changes = json!([{"insert": "issues", "doc": good}, {command: "issues", "id": 1, "doc": moved}, {"check": "issues", "id": 1}]);
+        let changes = json!([
+            {"insert": "issues", "doc": good},
+            {command: "issues", "id": 1, "doc": moved},
+            {"check": "issues", "id": 1}
+        ]);
         let response = world
             .expect(422, "ada", &format!("POST /api/db/t/transaction {changes}"))
             .await;

@@ -161,7 +161,11 @@ pub(super) fn add(
     claim.commit(archive, &mut manifest, &mut writer.dedup)?;
     for (name, last) in histories {
         if let Err(error) = Source::trim_history(storage, name, last, options.is_this_node_only) {
-            tracing::warn!(db.namespace = name, %error, "the history was not trimmed, so the next backup repeats it");
+            tracing::warn!(
+                db.namespace = name,
+                %error,
+                "the history was not trimmed, so the next backup repeats it"
+            );
         }
     }
     Ok((manifest, omissions))

@@ -45,8 +45,10 @@ impl<'a> Claim<'a> {
                 .objects
                 .store(at(CLAIMS), &format!("{}-{id}", format_number(number)), &[])?;
             // In a tie, the greater id claims again, so that one of the two succeeds.
-            if !matches!(latest_foreign_claim(archive, &id)?, (other, rival) if other == number && rival < id)
-            {
+            if !matches!(
+                latest_foreign_claim(archive, &id)?,
+                (other, rival) if other == number && rival < id
+            ) {
                 break;
             }
         }

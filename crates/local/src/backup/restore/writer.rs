@@ -128,7 +128,11 @@ impl<'a> RestoreWriter<'a> {
                 collection,
             });
         }
-        tracing::warn!(db.namespace = database, %collection, "a collection that the schema does not have is not restored");
+        tracing::warn!(
+            db.namespace = database,
+            %collection,
+            "a collection that the schema does not have is not restored"
+        );
         Ok(())
     }
 

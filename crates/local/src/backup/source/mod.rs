@@ -164,7 +164,11 @@ impl Source {
                                 break;
                             }
                             if may_restart {
-                                tracing::warn!(db.namespace = database.name, %error, "the backup of a database restarts");
+                                tracing::warn!(
+                                    db.namespace = database.name,
+                                    %error,
+                                    "the backup of a database restarts"
+                                );
                                 source = take(database, &damage);
                                 continue;
                             }

@@ -241,7 +241,10 @@ impl Value {
             return Ok(());
         };
         let ty = &field_named(fields, field)?.ty;
-        let is_number = !matches!(last_segment(ty), Some((name, _)) if name == "String" || name == "bool" || name == "char");
+        let is_number = !matches!(
+            last_segment(ty),
+            Some((name, _)) if name == "String" || name == "bool" || name == "char"
+        );
         if is_number || (self.reduction != "sum" && self.reduction != "average") {
             return Ok(());
         }

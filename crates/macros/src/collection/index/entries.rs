@@ -57,7 +57,13 @@ impl Index<'_> {
         let of = (name != "Average").then(|| quote!(<#of>));
         let ty = quote!(#core::schema::reductions::#name #of);
         let value = optional.map_or(quote!(<#ty>::of(#value)), |(_, value)| {
-            quote!(::core::option::Option::map_or_else(#value, ::core::default::Default::default, <#ty>::of))
+            quote!(
+                ::core::option::Option::map_or_else(
+                    #value,
+                    ::core::default::Default::default,
+                    <#ty>::of,
+                )
+            )
         });
         Some((ty, value))
     }

@@ -151,9 +151,21 @@ impl<'a> Index<'a> {
             quote!(#core::internal::derive_support::index),
         );
         let columns = self.arguments.keys.iter().map(|key| {
-        let (names, each, lower, descending) = (key.field.names(), key.is_each, key.is_lower, key.is_descending);
-        quote!(#support::DeclaredColumn { names: &[#(#names),*], each: #each, lower: #lower, descending: #descending })
-    });
+            let (names, each, lower, descending) = (
+                key.field.names(),
+                key.is_each,
+                key.is_lower,
+                key.is_descending,
+            );
+            quote!(
+                #support::DeclaredColumn {
+                    names: &[#(#names),*],
+                    each: #each,
+                    lower: #lower,
+                    descending: #descending
+                }
+            )
+        });
         let count = [Value {
             reduction: format_ident!("count"),
             field: None,
@@ -171,14 +183,24 @@ impl<'a> Index<'a> {
                 );
                 quote!((#core::internal::catalog::index::ReductionKind::#kind, &[#(#names),*]))
             });
-        let condition = self.arguments.condition.as_ref().map_or(quote!(None), |closure| quote! {
-                Some(|| {
-                    let condition: fn(&'static #core::field::Root<#collection>) -> #core::field::Condition<#collection> = #closure;
-                    condition(#core::field::root::<#collection>()).into_filter()
-                })
-    });
+        let condition = self
+            .arguments
+            .condition
+            .as_ref()
+            .map_or(quote!(None), |closure| {
+                quote! {
+                    Some(|| {
+                        let condition: fn(
+                            &'static #core::field::Root<#collection>
+                        ) -> #core::field::Condition<#collection> = #closure;
+                        condition(#core::field::root::<#collection>()).into_filter()
+                    })
+                }
+            });
         quote! {
-                fn index_declaration(&self) -> ::core::option::Option<&'static #support::Declaration> {
+                fn index_declaration(
+                    &self
+                ) -> ::core::option::Option<&'static #support::Declaration> {
                     ::core::option::Option::Some(&#support::Declaration {
                         columns: &[#(#columns),*],
                         reductions: &[#(#reductions),*],
@@ -223,6 +245,7 @@ impl<'a> Index<'a> {
         let version = self.arguments.version.iter();
         let docs = format!("The index `{name}` of [`{}`].", collection.unraw());
         let query = format!("Returns the builder for queries of the index `{name}`.");
+        let view_key = quote!(<#view as #core::schema::View>::Key);
         quote! {
             #[doc = #docs]
             #[derive(::core::clone::Clone, ::core::marker::Copy, ::core::fmt::Debug)]
@@ -283,7 +306,7 @@ impl<'a> Index<'a> {
                 #[doc = #query]
                 #vis fn #function<Database: #core::connection::Connection>(
                     database: &Database,
-                ) -> #core::connection::View<'_, Database, #view, <#view as #core::schema::View>::Key> {
+                ) -> #core::connection::View<'_, Database, #view, #view_key> {
                     #core::connection::Connection::view::<#view>(database)
                 }
 
@@ -291,7 +314,7 @@ impl<'a> Index<'a> {
                     #[doc = #query]
                     #vis fn #function_async<Database: #core::connection::AsyncConnection>(
                         database: &Database,
-                    ) -> #core::connection::AsyncView<'_, Database, #view, <#view as #core::schema::View>::Key> {
+                    ) -> #core::connection::AsyncView<'_, Database, #view, #view_key> {
                         #core::connection::AsyncConnection::view::<#view>(database)
                     }
                 }

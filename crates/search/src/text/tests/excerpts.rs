@@ -89,15 +89,22 @@ proptest! {
     ) {
         let analyzer = analyzer("");
         let query = TextQuery::parse(&query, &analyzer, &FIELDS, false);
-        let phrases: HashSet<_> = query.required.iter().flatten().filter(|phrase| phrase.field.is_none()).collect();
-        let found: Vec<_> = phrases.iter().map(|phrase| occurrences(&analyzer, phrase, &text)).collect();
+        let phrases: HashSet<_> =
+            query.required.iter().flatten().filter(|phrase| phrase.field.is_none()).collect();
+        let found: Vec<_> =
+            phrases.iter().map(|phrase| occurrences(&analyzer, phrase, &text)).collect();
         let ranges: Vec<_> = split(&text).collect();
         let excerpt = Highlighter::new(&analyzer, &query).excerpt(0, &[text], words);
         prop_assert_eq!(split(&excerpt.text).count(), words.min(ranges.len()));
 
-        let bytes = found.iter().flatten().flat_map(|at| ranges[at.start].start..ranges[at.end - 1].end);
-        let visible = bytes.filter_map(|byte| byte.checked_sub(excerpt.offset)).filter(|&byte| byte < excerpt.text.len());
-        prop_assert!(excerpt.matches.iter().cloned().flatten().eq(visible.collect::<BTreeSet<_>>()));
+        let bytes =
+            found.iter().flatten().flat_map(|at| ranges[at.start].start..ranges[at.end - 1].end);
+        let visible = bytes
+            .filter_map(|byte| byte.checked_sub(excerpt.offset))
+            .filter(|&byte| byte < excerpt.text.len());
+        prop_assert!(
+            excerpt.matches.iter().cloned().flatten().eq(visible.collect::<BTreeSet<_>>())
+        );
 
         let distinct = |start: usize| {
             let is_inside = |at: &Range<usize>| start <= at.start && at.end <= start + words;
@@ -119,7 +126,8 @@ proptest! {
         prop_assert!(values[excerpt.element][excerpt.offset..].starts_with(&excerpt.text));
         prop_assert!(excerpt.matches.is_sorted_by(|one, next| one.end < next.start));
         prop_assert!(excerpt.matches.iter().all(|range| !excerpt.text[range.clone()].is_empty()));
-        let occurs = |phrase| values.iter().any(|value| !occurrences(&analyzer, phrase, value).is_empty());
+        let occurs =
+            |phrase| values.iter().any(|value| !occurrences(&analyzer, phrase, value).is_empty());
         prop_assert_eq!(!excerpt.matches.is_empty(), query.required.iter().flatten().any(occurs));
     }
 }

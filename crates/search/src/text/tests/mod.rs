@@ -32,7 +32,9 @@ fn any_text() -> impl Strategy<Value = String> {
     let piece = prop_oneof![
         6 => regex("[a-cA-C1]{1,3}|saving|saved| | "),
         3 => regex("[-\"*+#'’.:_\\x00\r\n]|\\+\\+| OR | AND | -|title:"),
-        3 => regex("[東京がｶﾞ한กิำကာéßİςйאַ👍🏽🇩🇪ﬁＣ\u{301}\u{AD}\u{200B}\u{200D}\u{600}\u{D4E}\u{FE0F}]{1,3}"),
+        3 => regex(
+            "[東京がｶﾞ한กิำကာéßİςйאַ👍🏽🇩🇪ﬁＣ\u{301}\u{AD}\u{200B}\u{200D}\u{600}\u{D4E}\u{FE0F}]{1,3}"
+        ),
         1 => any::<char>().prop_map(String::from),
     ];
     prop::collection::vec(piece, 0..24).prop_map(|pieces| pieces.concat())

@@ -136,7 +136,11 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(500))]
 
     #[test]
-    fn any_text_is_a_well_formed_query(analyzer in any_analyzer(), text in any_text(), as_you_type: bool) {
+    fn any_text_is_a_well_formed_query(
+        analyzer in any_analyzer(),
+        text in any_text(),
+        as_you_type: bool,
+    ) {
         let query = TextQuery::parse(&text, &analyzer, &FIELDS, as_you_type);
         prop_assert!(!query.required.iter().any(Vec::is_empty));
         for phrase in query.required.iter().flatten().chain(&query.excluded) {
@@ -153,13 +157,20 @@ proptest! {
     }
 
     #[test]
-    fn a_text_is_found_while_it_is_typed(analyzer in any_analyzer(), typed in "a(ing|[aelsé東京' .]){0,9}", rest in "[aes京 ]{0,3}") {
+    fn a_text_is_found_while_it_is_typed(
+        analyzer in any_analyzer(),
+        typed in "a(ing|[aelsé東京' .]){0,9}",
+        rest in "[aes京 ]{0,3}",
+    ) {
         let query = TextQuery::parse(&typed, &analyzer, &[], true);
         prop_assert!(is_hit(&analyzer, &query, &(typed + &rest)));
     }
 
     #[test]
-    fn exactly_the_substrings_of_unspaced_text_are_found(text in "([東かが하한。x]|กิ){0,30}", query in "([東かが하한]|กิ){1,3}") {
+    fn exactly_the_substrings_of_unspaced_text_are_found(
+        text in "([東かが하한。x]|กิ){0,30}",
+        query in "([東かが하한]|กิ){1,3}",
+    ) {
         prop_assert_eq!(finds("english", &query, &text), text.contains(&query));
     }
 }

@@ -126,13 +126,18 @@ proptest! {
 
     #[test]
     fn normalization_changes_no_word(text in any_text()) {
-        prop_assert_eq!(forms(&text.nfc().collect::<String>()), forms(&text.nfd().collect::<String>()));
+        prop_assert_eq!(
+            forms(&text.nfc().collect::<String>()),
+            forms(&text.nfd().collect::<String>())
+        );
     }
 
     #[test]
     fn words_are_ordered_and_fit_an_index(analyzer in any_analyzer(), text in any_text()) {
         let ranges: Vec<_> = split(&text).collect();
-        prop_assert!(ranges.is_sorted_by(|one, next| one.start < next.start && one.end <= next.end));
+        prop_assert!(
+            ranges.is_sorted_by(|one, next| one.start < next.start && one.end <= next.end)
+        );
         for raw in ranges.into_iter().map(|range| &text[range]).chain([&*text]) {
             let word = analyzer.word(raw);
             for part in [word.form, word.stem] {
@@ -142,7 +147,10 @@ proptest! {
     }
 
     #[test]
-    fn a_stem_keeps_the_initial_where_the_matcher_relies_on_it(analyzer in any_analyzer(), raw in "(ge|di|bh)?[a-z]{1,8}") {
+    fn a_stem_keeps_the_initial_where_the_matcher_relies_on_it(
+        analyzer in any_analyzer(),
+        raw in "(ge|di|bh)?[a-z]{1,8}",
+    ) {
         let is_kept = analyzer.word(&raw).stem.starts_with(&raw[..1]);
         prop_assert!(is_kept || !analyzer.language.as_ref().is_none_or(Language::keeps_initial));
     }

@@ -75,7 +75,10 @@ impl<'a> Search<'a> {
         for index in 0..self.fields.len() {
             let field = &self.fields[index];
             if self.learned[index].kind.is_none()
-                && matches!(cells[field.column], Cell::Text(text) | Cell::Untyped(text) if !text.is_empty())
+                && matches!(
+                    cells[field.column],
+                    Cell::Text(text) | Cell::Untyped(text) if !text.is_empty()
+                )
                 && !document.ignored.contains(&field.path)
             {
                 let kind = match (

@@ -29,8 +29,8 @@ use self::workloads::{ROWS, Scale};
 type Result<T = ()> = std::result::Result<T, Box<dyn Error>>;
 
 const DATABASES: [&str; 2] = ["BonsaiDb", "SQLite"];
-const USAGE: &str = "the options are --events N, --rounds N, --seconds S, --memory MIB, --only NAME, \
-    --growth FILE, --retention FILE and --minutes N";
+const USAGE: &str = "the options are --events N, --rounds N, --seconds S, --memory MIB, --only \
+    NAME, --growth FILE, --retention FILE and --minutes N";
 
 #[derive(Clone, Copy)]
 enum Report<'a> {

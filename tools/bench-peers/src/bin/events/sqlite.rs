@@ -28,7 +28,8 @@ impl Events for Sqlite {
         connection.execute_batch(&format!(
             "PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA cache_size = -{};
             CREATE TABLE IF NOT EXISTS events
-                (id BLOB PRIMARY KEY, device INTEGER, at INTEGER, kind TEXT, value REAL, counter INTEGER, path TEXT);
+                (id BLOB PRIMARY KEY, device INTEGER, at INTEGER, kind TEXT, value REAL, counter \
+                    INTEGER, path TEXT);
             CREATE INDEX IF NOT EXISTS by_device ON events (device, at);
             CREATE INDEX IF NOT EXISTS by_time ON events (at);",
             memory >> 10

@@ -22,7 +22,8 @@ pub const ROWS: [&str; 9] = [
     "percent of that time that the first queries wait",
     "pages a second: the newest ten of a device",
     "100 counters changed, then such a page, a second",
-    "retention steps a second, after a fifth of the counters have changed: insert 100, delete the oldest 100, then a page",
+    "retention steps a second, after a fifth of the counters have changed: insert 100, delete the \
+     oldest 100, then a page",
     "the slowest such step, ms",
 ];
 

@@ -47,7 +47,8 @@ async fn run_connection(
     let body = format!(r#"{{"text":"{}"}}"#, "x".repeat(200));
     let length = body.len();
     let insert = format!(
-        "POST {PATH} HTTP/1.1\r\n{headers}Content-Type: application/json\r\nContent-Length: {length}\r\n\r\n{body}"
+        "POST {PATH} HTTP/1.1\r\n{headers}Content-Type: application/json\r\n\
+         Content-Length: {length}\r\n\r\n{body}"
     );
     let mut response = Vec::new();
     let mut id = first;

@@ -98,11 +98,13 @@ fn serve(runtime: &Runtime, folder: &Path, _: Cell) -> Outcome<String> {
 
 async fn fill(pool: &Pool) -> Outcome {
     let client = pool.get().await?;
-    let table = "create table if not exists notes (id bigint generated always as identity primary key, doc jsonb not null)";
+    let table = "create table if not exists notes (id bigint generated always as identity primary \
+        key, doc jsonb not null)";
     client.execute(table, &[]).await?;
     let count = client.query_one("select count(*) from notes", &[]).await?;
     if count.get::<_, i64>(0) == 0 {
-        let fill = "insert into notes (doc) select jsonb_build_object('text', repeat('x', 200)) from generate_series(1, $1::bigint)";
+        let fill = "insert into notes (doc) select jsonb_build_object('text', repeat('x', 200)) \
+            from generate_series(1, $1::bigint)";
         client.execute(fill, &[&i64::try_from(DOCUMENTS)?]).await?;
         client.execute("vacuum analyze notes", &[]).await?;
     }

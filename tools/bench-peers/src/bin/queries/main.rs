@@ -52,7 +52,8 @@ fn main() -> Result {
     let folder = tempfile::tempdir()?;
     let databases = Databases::load(folder.path(), records)?;
     println!(
-        "| {records} tickets, operations a second | BonsaiDb | SQLite | times SQLite |\n|---|--:|--:|--:|"
+        "| {records} tickets, operations a second | BonsaiDb | SQLite | times SQLite |\n\
+         |---|--:|--:|--:|"
     );
     for (name, reads) in READS.iter().filter(|(name, _)| name.contains(only)) {
         for seed in 0..5 {

@@ -72,7 +72,11 @@ pub const READS: [(&str, [Read; 2]); 9] = [
             },
             // SQLite would otherwise scan the covering index of the sums.
             |dbs, _| {
-                dbs.rows("SELECT * FROM records NOT INDEXED ORDER BY estimate_hours DESC, id DESC LIMIT 20", [])
+                dbs.rows(
+                    "SELECT * FROM records NOT INDEXED ORDER BY estimate_hours DESC, id DESC LIMIT \
+                     20",
+                    [],
+                )
             },
         ],
     ),
@@ -106,7 +110,11 @@ pub const READS: [(&str, [Read; 2]); 9] = [
                 ))
             },
             |dbs, random| {
-                dbs.rows("SELECT * FROM records WHERE author = ? AND priority <= 2 ORDER BY created_at DESC LIMIT 20", [random.below(AUTHORS)])
+                dbs.rows(
+                    "SELECT * FROM records WHERE author = ? AND priority <= 2 ORDER BY created_at \
+                     DESC LIMIT 20",
+                    [random.below(AUTHORS)],
+                )
             },
         ],
     ),
@@ -121,7 +129,11 @@ pub const READS: [(&str, [Read; 2]); 9] = [
                 Ok(checksum(&query.documents()?))
             },
             |dbs, random| {
-                dbs.rows("SELECT * FROM records WHERE author = ? OR project = ? AND status = 0 AND priority = 0", [random.below(AUTHORS), random.below(PROJECTS)])
+                dbs.rows(
+                    "SELECT * FROM records WHERE author = ? OR project = ? AND status = 0 AND \
+                     priority = 0",
+                    [random.below(AUTHORS), random.below(PROJECTS)],
+                )
             },
         ],
     ),
@@ -173,7 +185,11 @@ pub const READS: [(&str, [Read; 2]); 9] = [
                 Ok(query.sum(|t| t.estimate_hours)? as i64)
             },
             |dbs, random| {
-                dbs.number("SELECT CAST(sum(estimate_hours) AS INTEGER) FROM records WHERE created_at >= ? AND created_at < ?", dbs.tenth(random))
+                dbs.number(
+                    "SELECT CAST(sum(estimate_hours) AS INTEGER) FROM records WHERE created_at >= \
+                     ? AND created_at < ?",
+                    dbs.tenth(random),
+                )
             },
         ],
     ),

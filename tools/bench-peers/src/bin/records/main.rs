@@ -60,7 +60,8 @@ fn main() -> Result {
             [name, value] if name == "--one" => child = value.split_once(','),
             _ => {
                 return Err(
-                    "the options are --records N, --rounds N, --seconds S, --memory MIB and --only WORDS".into(),
+                    "the options are --records N, --rounds N, --seconds S, --memory MIB and --only \
+                     WORDS".into(),
                 );
             }
         }

@@ -33,7 +33,11 @@ macro_rules! modelled {
     ($record:ident) => {
         #[derive(Clone, Debug, Serialize, Deserialize)]
         #[native_model(id = 1, version = 1)]
-        #[native_db(secondary_key(author -> u128), secondary_key(group -> u64), secondary_key(reference -> String, unique))]
+        #[native_db(
+                                            secondary_key(author -> u128),
+                                            secondary_key(group -> u64),
+                                            secondary_key(reference -> String, unique)
+                                        )]
         pub struct Stored {
             #[primary_key]
             id: u64,

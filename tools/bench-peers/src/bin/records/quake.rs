@@ -131,8 +131,9 @@ impl Indexed for Quake {
 
 /// Nested fields have columns of their own, and lists are JSON.
 impl Columns for Quake {
-    const COLUMNS: &str = "reference TEXT, project INTEGER, author INTEGER, status INTEGER, priority INTEGER, created_at INTEGER, \
-        magnitude REAL, scale TEXT, place TEXT, longitude REAL, latitude REAL, depth REAL, felt_by INTEGER, networks TEXT, products TEXT";
+    const COLUMNS: &str = "reference TEXT, project INTEGER, author INTEGER, status INTEGER, \
+        priority INTEGER, created_at INTEGER, magnitude REAL, scale TEXT, place TEXT, longitude \
+        REAL, latitude REAL, depth REAL, felt_by INTEGER, networks TEXT, products TEXT";
 
     fn insert(&self, statement: &mut Statement<'_>) -> Result {
         let [longitude, latitude, depth] = self.place.coordinates;

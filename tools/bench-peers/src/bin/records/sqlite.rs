@@ -110,7 +110,8 @@ impl<R: Columns> Database<R> for Sqlite {
     }
 
     fn count(&mut self, Range { start, end }: Range<Group>) -> Result<u64> {
-        let sql = "SELECT count(*) FROM records WHERE (project, status, priority) >= (?, ?, ?) AND (project, status, priority) < (?, ?, ?)";
+        let sql = "SELECT count(*) FROM records WHERE (project, status, priority) >= (?, ?, ?) AND \
+            (project, status, priority) < (?, ?, ?)";
         // A single key is faster to count by equality.
         let one = "SELECT count(*) FROM records WHERE project = ? AND status = ? AND priority = ?";
         let count: i64 = if end == (start.0, start.1, start.2 + 1) {

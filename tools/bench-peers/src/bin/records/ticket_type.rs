@@ -9,7 +9,16 @@ macro_rules! define_ticket {
         use rusqlite::{Row, Statement, params};
         use serde::{Deserialize, Serialize};
         use $crate::Result;
-        use $crate::record::{AUTHORS, Group, PRIORITIES, PROJECTS, Random, Record, STATUSES, reference};
+        use $crate::record::{
+            AUTHORS,
+            Group,
+            PRIORITIES,
+            PROJECTS,
+            Random,
+            Record,
+            STATUSES,
+            reference
+        };
         use $crate::sqlite::Columns;
         use $crate::ticket_type::words;
 
@@ -71,8 +80,9 @@ macro_rules! define_ticket {
         }
 
         impl Columns for Ticket {
-            const COLUMNS: &str = "reference TEXT, project INTEGER, author INTEGER, assignee INTEGER, status INTEGER, priority INTEGER, \
-                created_at INTEGER, updated_at INTEGER, estimate_hours REAL, confidential INTEGER, title TEXT, description TEXT";
+            const COLUMNS: &str = "reference TEXT, project INTEGER, author INTEGER, assignee \
+                INTEGER, status INTEGER, priority INTEGER, created_at INTEGER, updated_at INTEGER, \
+                estimate_hours REAL, confidential INTEGER, title TEXT, description TEXT";
 
             fn insert(&self, statement: &mut Statement<'_>) -> Result {
                 statement.execute(params![

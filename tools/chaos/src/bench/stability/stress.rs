@@ -168,7 +168,8 @@ fn measure<End: FnOnce()>(
             .unwrap_or(0);
     }
     println!(
-        "| {title} | {} | {} | {} | {} | {shed} | {:.2} s | {:.2} s | {cores:.3} | {peak_mib} MiB |",
+        "| {title} | {} | {} | {} | {} | {shed} | {:.2} s | {:.2} s | {cores:.3} | {peak_mib} MiB \
+         |",
         deployment.system.title(),
         deployment.elections()? - elections_before,
         tally.acknowledged,

@@ -6,7 +6,11 @@ use serde::{Deserialize, Serialize};
 
 /// A schema with nothing but files.
 #[derive(Debug, Schema)]
-#[schema(name = "album", authority = "suite", include = [FilesSchema<BonsaiFiles>, FilesSchema<Photos>])]
+#[schema(
+    name = "album",
+    authority = "suite",
+    include = [FilesSchema<BonsaiFiles>, FilesSchema<Photos>]
+)]
 pub struct Album;
 
 /// Files of their own, in blocks of ten bytes.

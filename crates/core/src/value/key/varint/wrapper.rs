@@ -10,6 +10,7 @@ use std::ops::{Add, BitAnd, BitOr, BitXor, Deref, DerefMut, Div, Mul, Not, Rem, 
 use ordered_varint::Variable;
 use serde::{Deserialize, Serialize};
 
+use self::sealed::Sealed;
 use super::{decode, encode};
 use crate::value::key::{
     ByteSource, CompositeKind, Key, KeyEncoding, KeyKind, KeyLayout, KeyVisitor,
@@ -25,7 +26,7 @@ mod sealed {
 
 /// A primitive integer that can be the value of a [`VarInt`].
 pub trait VariableInteger:
-    sealed::Sealed + Variable + Copy + Ord + Hash + Debug + Display + Default + Send + Sync + 'static
+    Sealed + Variable + Copy + Ord + Hash + Debug + Display + Default + Send + Sync + 'static
 {
 }
 
@@ -136,7 +137,7 @@ impl_operators! {
 
 macro_rules! impl_variable_integers {
     ($kind:ident: $($integer:ty),+ $(,)?) => {$(
-        impl sealed::Sealed for $integer {
+        impl Sealed for $integer {
             const KIND: KeyKind = KeyKind::$kind;
         }
 

@@ -46,7 +46,9 @@ pub trait TimeResolution: Debug + Send + Sync {
 const SECOND: i128 = 1_000_000_000;
 
 macro_rules! impl_resolutions {
-    ($($resolution:ident($representation:ty), $suffix:literal, $unit:literal = $nanos:expr;)+) => {$(
+    (
+        $($resolution:ident($representation:ty), $suffix:literal, $unit:literal = $nanos:expr;)+
+    ) => {$(
         #[doc = concat!("Counts ", $unit, ".")]
         #[derive(Debug)]
         pub enum $resolution {}

@@ -232,4 +232,7 @@ impl<R: TimeResolution, E: TimeEpoch> Default for LimitedResolutionTimestamp<R, 
     }
 }
 
-crate::support::by_key::ord_by!([R: TimeResolution, E: TimeEpoch] LimitedResolutionTimestamp<R, E>, |this| this.0);
+crate::support::by_key::ord_by!(
+    [R: TimeResolution, E: TimeEpoch] LimitedResolutionTimestamp<R, E>,
+    |this| this.0
+);
