@@ -5,9 +5,9 @@ use std::fs;
 use std::ops::Bound::Unbounded;
 
 use anyhow::{Context, Result, bail, ensure};
-use bonsaidb_local::internal::{StorageFiles};
 use bonsaidb::local::Storage;
 use bonsaidb::local::config::{Builder, StorageConfiguration};
+use bonsaidb_local::internal::StorageFiles;
 use bonsaidb_store::{Direction, Read, Scope, Snapshot, TableId};
 
 use crate::cluster::Server;

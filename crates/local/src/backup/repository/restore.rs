@@ -75,7 +75,10 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
         for (repository, backup) in &backups {
             for database in &backup.databases {
                 if backup.is_deleted_in(latest, &database.name) {
-                    tracing::warn!(db.namespace = %database.name, "the backup of a deleted database is left out");
+                    tracing::warn!(
+                        db.namespace = %database.name,
+                        "the backup of a deleted database is left out"
+                    );
                     continue;
                 }
                 let last = last_transactions.entry(database.name.clone()).or_default();

@@ -29,15 +29,16 @@ pub fn group_key((project, status, priority): Group) -> u64 {
     u64::from(project) << 16 | u64::from(status) << 8 | u64::from(priority)
 }
 
+#[rustfmt::skip] // rustfmt indents the long attribute further on each run.
 macro_rules! modelled {
     ($record:ident) => {
         #[derive(Clone, Debug, Serialize, Deserialize)]
         #[native_model(id = 1, version = 1)]
         #[native_db(
-                                            secondary_key(author -> u128),
-                                            secondary_key(group -> u64),
-                                            secondary_key(reference -> String, unique)
-                                        )]
+            secondary_key(author -> u128),
+            secondary_key(group -> u64),
+            secondary_key(reference -> String, unique)
+        )]
         pub struct Stored {
             #[primary_key]
             id: u64,
