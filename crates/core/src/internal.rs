@@ -1,4 +1,4 @@
-//! What BonsaiDb's own crates and derives need, by folder. It is not part of the API, and may change in any release.
+//! The items that BonsaiDb's own crates and derives need, by folder. They are not part of the API, and may change in any release.
 
 pub use bonsaidb_macros::{Inject, boxed};
 

@@ -1,8 +1,6 @@
 //! Macros and small helpers, which know nothing of databases.
 
 pub mod any_error;
-#[cfg(feature = "async")]
-pub(crate) mod awaitable;
 pub(crate) mod by_key;
 pub(crate) mod clock;
 mod debug_fields;

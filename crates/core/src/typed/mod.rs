@@ -5,6 +5,8 @@
 #[cfg(feature = "access")]
 pub mod access;
 pub mod admin;
+#[cfg(feature = "async")]
+mod awaitable;
 pub mod circulate;
 pub mod connection;
 pub mod document;

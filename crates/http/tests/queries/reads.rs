@@ -175,7 +175,7 @@ async fn a_token_fits_only_its_collection_order_and_constants() {
     };
     for query in ["from=1", "where=$id != 0"] {
         let query = format!("{query}; {}", after(query).await);
-        assert_eq!(fixture.ids(&query).await, Vec::from_iter(3..=12));
+        assert_eq!(fixture.ids(&query).await, (3..=12).collect::<Vec<_>>());
         let comments = request(Method::Get, "comments", &query);
         fixture.fails(comments, 400, REFUSAL).await;
         let reversed = get(&format!("{query}; desc"));

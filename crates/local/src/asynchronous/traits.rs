@@ -1,6 +1,5 @@
 //! The implementations of the connection traits for `AsyncDatabase`, the embedded async handle.
 
-use std::borrow::Cow;
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -26,21 +25,10 @@ impl AsyncDatabase {
         }
     }
 
-    /// Returns the service of this database, or of the one that a restore has put in its place.
-    pub(crate) async fn latest(&self) -> Result<LocalService> {
-        let (mut service, database) = (self.service(), &self.database);
-        if database.state.is_superseded() {
-            let slots = &database.storage.registry().slots;
-            service.database = match slots.try_database(&database.state.name) {
-                Some(open) => database.with_successor(open)?,
-                None => Box::pin(service.run(|old| old.latest().map(Cow::into_owned))).await?,
-            };
-        }
-        Ok(service)
-    }
-
     async fn execute(&self, request: Request) -> Result<Response> {
-        Stack(&self.latest().await?).execute(request).await
+        Stack(&self.service().into_latest().await?)
+            .execute(request)
+            .await
     }
 
     /// Returns a handle that must execute only `request`, which a cluster node then forwards as the client's `encoded` bytes.
@@ -130,7 +118,7 @@ impl AsyncService for AsyncDatabase {
             Inline::Executed(result, None) => result,
             Inline::Executed(result, Some(commit)) => commit.await.map(|()| result)?,
             Inline::Declined(Request::Change(poll)) if poll.is_long_poll() => {
-                Box::pin(long_poll_async(self, *poll)).await
+                Box::pin(long_poll_async(&self.service(), *poll)).await
             }
             Inline::Declined(request) => self
                 .execute(request)
@@ -141,7 +129,7 @@ impl AsyncService for AsyncDatabase {
 
     async fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn AsyncPages>> {
         let pages = async {
-            Stack(&self.latest().await?)
+            Stack(&self.service().into_latest().await?)
                 .scan(selection, page_bytes)
                 .await
         };

@@ -5,6 +5,7 @@
 //!
 //! The offloading branches are boxed. That keeps the future of an inline request small, and cheap to allocate and move.
 
+use std::borrow::Cow;
 use std::ops::Deref;
 use std::sync::Arc;
 
@@ -60,6 +61,17 @@ impl LocalService {
             Some(replica) => replica,
             None => self.run(Database::current_replica).await?,
         }))
+    }
+
+    /// Returns the service of this database, or of the one that a restore has put in its place.
+    pub(crate) async fn into_latest(mut self) -> bonsaidb_core::Result<Self> {
+        if self.state.is_superseded() {
+            self.database = match self.storage.registry().slots.try_database(&self.state.name) {
+                Some(open) => self.with_successor(open)?,
+                None => Box::pin(self.run(|old| old.latest().map(Cow::into_owned))).await?,
+            };
+        }
+        Ok(self)
     }
 
     /// Runs `work` on a thread that may block.

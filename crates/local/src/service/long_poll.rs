@@ -12,7 +12,7 @@ use bonsaidb_engine::changes::{Registration, Topic};
 use bonsaidb_macros::twin;
 
 #[cfg(feature = "async")]
-use crate::AsyncDatabase;
+use super::LocalService;
 use crate::Database;
 
 /// The interval at which a long poll looks for the database that a restore is bringing.
@@ -24,13 +24,11 @@ type Waiting = (Vec<Registration>, Vec<Database>);
 /// Repeats `request` without its wait, until the position differs or the time is over.
 #[twin(optional)]
 pub(crate) async fn long_poll_async(
-    handle: &AsyncDatabase,
+    #[only(blocking)] handle: &Database,
+    #[only(async)] handle: &LocalService,
     mut request: ChangeRequest,
 ) -> Result<Response> {
-    #[only(blocking)]
-    let database = handle;
-    #[only(async)]
-    let database = handle.as_blocking();
+    let database: &Database = handle;
     let deadline = Instant::now().checked_add(std::mem::take(&mut request.wait));
     loop {
         let (sender, woken) = flume::bounded(1);
@@ -76,11 +74,11 @@ fn attempt(
 
 #[cfg(feature = "async")]
 async fn attempt_async(
-    handle: &AsyncDatabase,
+    handle: &LocalService,
     request: &ChangeRequest,
     sender: &Sender<()>,
 ) -> Result<(Change, Waiting)> {
-    let service = handle.latest().await?;
+    let service = handle.clone().into_latest().await?;
     let shards = match service.shards() {
         1 => Vec::new(),
         _ => service.run_for_watch(open_shards).await?,

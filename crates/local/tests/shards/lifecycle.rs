@@ -138,12 +138,12 @@ fn a_power_loss_leaves_all_shards_or_none() {
             .map(drop)
     };
     let creations = interrupted(&disk, path, 13, create).inspect(|storage| {
-        assert!([0, 3].contains(&Databases(&storage).catalog_entries().unwrap().len()));
+        assert!([0, 3].contains(&Databases(storage).catalog_entries().unwrap().len()));
         let db = storage.create_database::<Item>("items", true).unwrap();
         assert_eq!(Item::all(&db).count().unwrap(), 0);
         assert_eq!(
-            StorageFiles(&storage).store().databases().unwrap().len(),
-            Databases(&storage).catalog_entries().unwrap().len() + 1
+            StorageFiles(storage).store().databases().unwrap().len(),
+            Databases(storage).catalog_entries().unwrap().len() + 1
         );
     });
     assert!(creations.count() > 3);

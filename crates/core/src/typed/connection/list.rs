@@ -10,7 +10,7 @@ use crate::request::Request;
 use crate::request::page::NextItem;
 use crate::request::query::{Aggregate, Projection, Query};
 #[cfg(feature = "async")]
-use crate::support::awaitable::{Running, awaitable};
+use crate::typed::awaitable::{Running, awaitable};
 #[cfg(feature = "async")]
 use crate::typed::connection::{AsyncLowLevelConnection, AsyncStream};
 use crate::typed::connection::{LowLevelConnection, Range, RangeRef, Sort, Stream, stream};

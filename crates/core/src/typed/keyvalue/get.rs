@@ -5,7 +5,7 @@ use serde::Deserialize;
 
 use crate::request::keyvalue::{Command, Value};
 #[cfg(feature = "async")]
-use crate::support::awaitable::{Running, awaitable};
+use crate::typed::awaitable::{Running, awaitable};
 #[cfg(feature = "async")]
 use crate::typed::keyvalue::AsyncKeyValue;
 use crate::typed::keyvalue::KeyValue;

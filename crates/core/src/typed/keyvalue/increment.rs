@@ -6,7 +6,7 @@ use bonsaidb_macros::twin;
 
 use crate::request::keyvalue::{Command, IncompatibleTypeError, Numeric};
 #[cfg(feature = "async")]
-use crate::support::awaitable::{Running, awaitable};
+use crate::typed::awaitable::{Running, awaitable};
 #[cfg(feature = "async")]
 use crate::typed::keyvalue::AsyncKeyValue;
 use crate::typed::keyvalue::KeyValue;

@@ -5,7 +5,7 @@ use bonsaidb_macros::twin;
 use crate::Result;
 use crate::request::keyvalue::KeyRange;
 #[cfg(feature = "async")]
-use crate::support::awaitable::{Running, awaitable};
+use crate::typed::awaitable::{Running, awaitable};
 #[cfg(feature = "async")]
 use crate::typed::keyvalue::AsyncKeyValue;
 use crate::typed::keyvalue::KeyValue;

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::Result;
 use crate::request::keyvalue::{KeyCheck, KeyStatus, Output, SetCommand, Value};
 #[cfg(feature = "async")]
-use crate::support::awaitable::{Running, awaitable};
+use crate::typed::awaitable::{Running, awaitable};
 #[cfg(feature = "async")]
 use crate::typed::keyvalue::AsyncKeyValue;
 use crate::typed::keyvalue::KeyValue;

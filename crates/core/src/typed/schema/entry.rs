@@ -3,7 +3,7 @@
 use bonsaidb_macros::twin;
 
 #[cfg(feature = "async")]
-use crate::support::awaitable::{Running, awaitable};
+use crate::typed::awaitable::{Running, awaitable};
 #[cfg(feature = "async")]
 use crate::typed::connection::AsyncConnection;
 use crate::typed::connection::Connection;

@@ -6,7 +6,7 @@ use bonsaidb_macros::twin;
 
 use crate::Result;
 #[cfg(feature = "async")]
-use crate::support::awaitable::{Running, awaitable};
+use crate::typed::awaitable::{Running, awaitable};
 use crate::typed::connection;
 #[cfg(feature = "async")]
 use crate::typed::connection::{AsyncLowLevelConnection, AsyncStream};
