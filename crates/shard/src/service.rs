@@ -101,6 +101,9 @@ impl Sharded<'_> {
         if !write.reads.is_empty() {
             return Err(self.refuse_closure());
         }
+        if write.operations.is_empty() && write.keys.is_none() && !write.id_counters.is_empty() {
+            return Ok(None);
+        }
         if let Some(shard) = write.shard.filter(|shard| self.belongs_to(write, *shard)) {
             return Ok(Some(shard));
         }
@@ -110,7 +113,6 @@ impl Sharded<'_> {
                  cannot commit together with documents: use two transactions"
             ))),
             Some(_) => Ok(Some(0)),
-            None if write.operations.is_empty() && !write.id_counters.is_empty() => Ok(None),
             None => self.shard_of(write).map(Some),
         }
     }

@@ -23,7 +23,7 @@ pub struct Write {
     pub view_deletion: Option<Box<ViewQuery>>,
     /// The reads that must still hold. Without anything else, the write only confirms that they are durable.
     pub reads: ReadSets,
-    /// The id counters to raise, as if these ids had been inserted. Without operations, this applies to every shard.
+    /// The id counters to raise, as if these ids had been inserted. Without operations and keys, this applies to every shard.
     pub id_counters: Vec<(CollectionName, DocumentId)>,
     /// The collections whose new references need no target yet.
     pub unchecked_references: Vec<CollectionName>,
@@ -90,7 +90,9 @@ impl Write {
             return Ok(());
         }
         let is_alone = match (&self.view_deletion, &self.operations[..]) {
-            (Some(_), []) => !self.dry_run,
+            (Some(_), []) => {
+                !self.dry_run && self.unchecked_references.is_empty() && self.shard.is_none()
+            }
             (None, [one]) => matches!(one.command, Command::Modify(_)),
             _ => false,
         };

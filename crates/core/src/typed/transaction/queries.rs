@@ -34,6 +34,8 @@ impl AsyncService for AsyncTx<'_> {
         if let Request::Write(write) = &request
             && write.is_of_documents()
             && !write.dry_run
+            && write.reads.is_empty()
+            && write.collections_of_options().next().is_none()
             && let [
                 Operation {
                     command: Command::Modify(modification),
