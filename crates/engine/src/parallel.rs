@@ -7,7 +7,8 @@ use crate::sync::lock;
 
 /// Calls `work` with each item on a thread of its own, and returns the outputs in order.
 ///
-/// The first item runs on the calling thread. So do those for which no thread can start.
+/// The first item runs on the calling thread. So do those for which no thread can start. A panic on any thread is raised in the
+/// caller once all have ended, so `work` calls user code through [`user_code`](crate::user_code).
 pub fn map<T: Send, U: Send>(
     items: impl IntoIterator<Item = T>,
     work: impl Fn(T) -> U + Sync,

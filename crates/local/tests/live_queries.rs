@@ -346,3 +346,23 @@ fn each_subject_wakes_its_long_poll() {
         });
     }
 }
+
+#[test]
+fn a_limited_page_of_one_collection_ends_at_its_last_transaction() {
+    let (_storage, db) = open();
+    for team in 0..3 {
+        bug(team).push_into(&db).unwrap();
+    }
+    let mut request = ChangeRequest::new(Subject::Transactions {
+        collection: Some(Bug::collection_name()),
+        limit: 2,
+    });
+    for expected in [2, 1, 0] {
+        let change = Change::try_from(db.call(request.clone().into()).unwrap()).unwrap();
+        assert_eq!(
+            (change.executed.len(), change.discontinuity),
+            (expected, None)
+        );
+        request.after = Some(change.position);
+    }
+}

@@ -151,17 +151,24 @@ impl TransactionLog {
         if id > newest {
             change.discontinuity = Some(Discontinuity::Ahead(newest));
         }
+        // A small limit must not multiply the seeks of a search for one collection.
+        let batch = collection.map_or(limit, |_| LIST_TRANSACTIONS_MAX_RESULTS);
         while change.position < newest
             && change.executed.is_empty()
             && change.discontinuity.is_none()
         {
-            let mut executed = list(snapshot, self.table, Some(change.position + 1), Some(limit))?;
+            let mut executed = list(snapshot, self.table, Some(change.position + 1), Some(batch))?;
             let first = executed.first().map_or(newest + 1, |first| first.id);
             change.discontinuity = self.discontinuity(snapshot, change.position, first)?;
             change.position = executed.last().map_or(newest, |last| last.id);
             executed
                 .retain(|executed| collection.is_none_or(|wanted| has_changed(executed, wanted)));
             change.executed = executed;
+        }
+        let kept = limit.max(1) as usize;
+        if change.executed.len() > kept {
+            change.executed.truncate(kept);
+            change.position = change.executed[kept - 1].id;
         }
         Ok(change)
     }
