@@ -6,7 +6,9 @@
 
 use bonsaidb_core::connection::AsyncConnection;
 use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::internal::request::page::{Position, Token};
 use bonsaidb_core::key::time::TimestampAsNanoseconds;
+use bonsaidb_core::key::{ByteSource, Key};
 use bonsaidb_core::schema::{Schematic, SerializedCollection, SerializedView};
 use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_core::{Error, Result};
@@ -37,6 +39,14 @@ pub async fn page<D: AsyncConnection + Clone>(
     limit: u32,
     database: &D,
 ) -> Result<(Vec<File<D>>, Option<String>)> {
+    // A prefix is a range, which does not bind a token.
+    if let Some(token) = Token::parse(after)? {
+        let key = Position::of(&token)?.key;
+        let path = <(String, String)>::from_ord_bytes(ByteSource::Borrowed(&key[..]));
+        if !path.is_ok_and(|(folder, _)| folder.starts_with(prefix)) {
+            return Err(Error::invalid_request("`after` belongs to another prefix"));
+        }
+    }
     let view = ByPath::<BonsaiFiles>::entries_async(database).with_key_range(prefix_range(prefix));
     let view = view.after(after).limit(limit.saturating_add(1));
     let (mut entries, mut files) = (view.stream_with_collection_docs().await?, Vec::new());

@@ -66,6 +66,9 @@ async fn end_users_have_their_own_list_with_search_and_pages() {
         (names(&second["items"]), &second["after"]),
         (vec!["Adele"], &Value::Null)
     );
+    let token = first["after"].as_str().unwrap();
+    let other_search = format!("end-users?search=b&after={token}");
+    site.get(&boss, &other_search).await.expect(400);
     assert_eq!(names(&list("search=ada@ex").await["items"]), ["ada"]);
     assert_eq!(
         names(&list(&format!("search={}", ben["id"])).await["items"]),

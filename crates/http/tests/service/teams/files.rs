@@ -159,6 +159,8 @@ async fn plain_files_are_listed_in_pages_and_need_permissions() {
     );
     let token = first["after"].as_str().unwrap();
     let next = format!("GET /api/db/t/files?prefix=/a/&limit=1&after={token}");
+    let other_prefix = format!("GET /api/db/t/files?prefix=/b/&after={token}");
+    world.expect(400, "root", &other_prefix).await;
     let last = world.expect(200, "root", &next).await.json();
     assert_eq!(
         (last["items"][0]["name"].as_str(), last.get("after")),
