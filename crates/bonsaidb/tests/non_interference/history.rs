@@ -4,7 +4,7 @@ use bonsaidb::core::Error;
 use bonsaidb::core::document::OwnedDocument;
 use bonsaidb::core::internal::expr::syntax::Filter;
 use bonsaidb::core::internal::request::change::Change;
-use bonsaidb::core::internal::request::page::Page;
+use bonsaidb::core::internal::request::page::{Binding, Page};
 use bonsaidb::core::internal::request::query::{Aggregate, GroupLevel, Projection, Query};
 use bonsaidb::core::internal::request::write::Write;
 use bonsaidb::core::internal::request::write::reads::{
@@ -278,7 +278,10 @@ impl World<'_> {
             let groups = service
                 .call(Request::Aggregate(Box::new(query), aggregation.clone()))
                 .unwrap();
-            format!("{} {groups:?}", describe_page(&page.try_into().unwrap()))
+            // The operator's query has one more condition, and so other tokens.
+            let mut page = Page::try_from(page).unwrap();
+            page.binding = Binding::default();
+            format!("{} {groups:?}", describe_page(&page))
         };
         // Noise has documents that fail an operator's query.
         if self.noise.is_none() {
