@@ -137,6 +137,7 @@ pub fn exit_code(error: &anyhow::Error) -> ExitCode {
         let error = match local {
             Some(local::Error::NameNotFound { .. }) => return Some(NOT_FOUND),
             Some(local::Error::NameTaken { .. }) => return Some(CONFLICT),
+            Some(local::Error::InvalidAccountName { .. }) => return Some(USAGE),
             Some(
                 local::Error::Core(error)
                 | local::Error::View(core::schema::view::Error::Core(error)),
@@ -167,6 +168,12 @@ pub fn unwrap_backend<E: std::error::Error + Send + Sync + 'static>(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_invalid_account_name_is_a_usage_error() {
+        let error = local::Error::InvalidAccountName { bytes_max: 255 };
+        assert_eq!(exit_code(&error.into()), ExitCode::from(USAGE));
+    }
 
     #[test]
     fn advice_names_no_rust_api_that_has_a_command() {

@@ -71,7 +71,7 @@ pub async fn list_async(admin: &impl AsyncConnection) -> Result<Vec<Summary>> {
     Ok(summaries.collect())
 }
 
-/// Creates a user, and returns its id. If a setting fails, no user remains.
+/// Creates a user, and returns its id. If a setting fails, it deletes the user again, provided that the session may do so.
 #[twin]
 pub async fn create_async<SC: AsyncStorageConnection>(
     name: &str,

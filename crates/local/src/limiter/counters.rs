@@ -92,13 +92,19 @@ impl Counters {
         self.0.iter_mut()
     }
 
-    /// Removes the half of a full table that matters least, so that a scan is rare.
+    /// Makes room in a full table: removes the lower half of the larger kind of counters, so that a scan is rare.
+    ///
+    /// Hourly events cost no password hash, so a flood of them must not evict the counts of failed logins.
     pub fn make_room(&mut self, now: Instant) {
         if self.0.len() + PER_LOGIN <= COUNTERS_MAX {
             return;
         }
+        let is_hourly = |key: &Key| matches!(key, Key::Hourly(_));
+        let hourly = self.0.keys().filter(|key| is_hourly(key)).count();
+        let evicts_hourly = hourly > self.0.len() / 2;
         let mut keys = self
             .iter_mut()
+            .filter(|(key, _)| is_hourly(key) == evicts_hourly)
             .map(|(key, counter)| ((counter.decay(*key, now).count(), counter.last), *key))
             .collect::<Vec<_>>();
         let half = keys.len() / 2;

@@ -100,6 +100,17 @@ mod tests {
         assert!(!limiter.admit("victim", 2, now));
     }
 
+    #[test]
+    fn a_flood_of_events_evicts_no_failed_login() {
+        let (limiter, now) = (Limiter::default(), Instant::now());
+        let guesser = std::net::IpAddr::from([10, 0, 0, 1]);
+        limiter.end_login(Account::User(1), Some(guesser), false, now);
+        for event in 0..=counters::COUNTERS_MAX {
+            assert!((0..2).all(|_| limiter.admit(event, 2, now)));
+        }
+        assert_eq!(limiter.failures_of(guesser), 1);
+    }
+
     #[cfg(feature = "async")]
     #[test]
     fn the_logins_of_an_address_wait_for_each_other_and_for_no_others() {
