@@ -145,6 +145,10 @@ fn a_backup_does_not_replace_a_later_one_or_hide_one_of_v05() {
     location
         .store(&schema, "notes", "private.notes", "7$1", &contents)
         .unwrap();
+    let admin = "khonsulabs.bonsaidb-admin".parse().unwrap();
+    location
+        .store(&admin, "_admin", "bonsaidb.databases", "7$1", b"")
+        .unwrap();
     let migrated = open(&folder, "migrated");
     assert!(migrated.backup(&location).is_err());
     migrated.restore(&location).unwrap();

@@ -68,6 +68,7 @@ fn restoring_does_not_create_the_database_first() {
     folder.error(&["new", "backup", "restore", "nowhere"], "");
     assert!(!folder.path().join("new/notes").exists());
     folder.text(&["new", "backup", "restore", "copies"]);
+    folder.fails(&["new", "restore", "path", "copies"], 4, "a new folder");
     assert_eq!(folder.text(&["new", "get", "notes", "1"]).trim_end(), WATER);
 }
 

@@ -109,7 +109,9 @@ fn back_up_if_due(
 ) -> Result<Duration, local::Error> {
     // Another storage's backups must not postpone ours, or count as a success.
     repository.check_lineage()?;
-    let last = repository.list()?.into_iter().rev().find_map(Result::ok);
+    // Nor does one of `backup path`, which keeps no generations and takes no history.
+    let mut backups = repository.list()?.into_iter().flatten();
+    let last = backups.rfind(|backup| !backup.is_replaceable);
     if let Some(last) = &last
         && (this_node || last.missing.is_empty())
     {

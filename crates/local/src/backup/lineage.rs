@@ -5,7 +5,7 @@
 //! replace or prune the good backups of the real one. The file belongs to the folder and not to a database, so that it is copied and
 //! rolled back with the data, and is not replicated.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 use bonsaidb_core as core;
 use serde::{Deserialize, Serialize};
@@ -22,6 +22,8 @@ pub struct Lineage {
     /// from.
     #[serde(rename = "series")]
     pub repositories: BTreeMap<String, BTreeMap<u32, String>>,
+    /// The manifest ids of this storage's last replaceable backups, oldest first.
+    pub replaceable: VecDeque<String>,
     /// Whether a backup of BonsaiDb 0.5 was restored. Those have no id.
     #[serde(rename = "has_published")]
     pub has_v05: bool,

@@ -267,7 +267,7 @@ fn restore(
 ) -> Result<(), Error> {
     let location = open_existing(folder)?;
     let repository = IncrementalBackups::new(storage, location.clone());
-    let restored = match (backup, with) {
+    match (backup, with) {
         (Some(number), []) => repository.restore_backup(number, options),
         (Some(_), _) => Err(failed(
             "`with` restores the last backups, and takes no number",
@@ -279,14 +279,7 @@ fn restore(
                 .map(|path| Ok(IncrementalBackups::new(storage, open_existing(path)?)));
             repository.restore_together(&others.collect::<Result<Vec<_>, Error>>()?, options)
         }
-    };
-    restored.map_err(|error| match error {
-        Error::Core(bonsaidb_core::Error::DocumentConflict(..)) => failed(
-            "some of these documents already exist: restore into a new folder, or choose a \
-             database and a new name with `backup restore --only --as`",
-        ),
-        error => error,
-    })
+    }
 }
 
 /// Opens a location, but refuses a missing folder.

@@ -99,6 +99,9 @@ fn full_backups_of_previews() {
     let container = backup.join("khonsulabs.bonsaidb-admin/_admin/_backup");
     fs::create_dir_all(&container).unwrap();
     fs::write(container.join("databases"), "format 2\n").unwrap();
+    let catalog = container.with_file_name("bonsaidb.databases");
+    fs::create_dir(&catalog).unwrap();
+    fs::write(catalog.join("7$1"), "").unwrap();
     assert_refused(&backup, "earlier preview", || storage.restore(&backup));
     assert_refused(&backup, "left unchanged", || storage.backup(&backup));
 }

@@ -7,7 +7,7 @@ mod parallel_load;
 
 use std::collections::BTreeMap;
 
-use bonsaidb_core::admin::{ADMIN_DATABASE_NAME, Admin, AuthenticationToken};
+use bonsaidb_core::admin::{self, ADMIN_DATABASE_NAME, Admin, AuthenticationToken};
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::internal::catalog::upgrade::Upgrade;
 use bonsaidb_core::schema::{
@@ -25,8 +25,18 @@ use crate::{Error, Result, Storage};
 /// The number of objects that an upgrade buffers, to process them in order.
 const UPGRADE_BATCH: usize = 256;
 
+/// Whether a location has a backup. Each one has the catalog, unlike an unrelated folder.
+pub(super) fn exists(objects: &dyn ObjectStore) -> Result<bool> {
+    let at = Container {
+        schema: &Admin::schema_name(),
+        database: ADMIN_DATABASE_NAME,
+        name: &admin::Database::collection_name().encoded(),
+    };
+    Ok(!objects.stored(at)?.is_empty())
+}
+
 /// Lists the databases of the backup in a location, or fails if there is none.
-pub(super) fn databases(objects: &dyn ObjectStore) -> Result<Vec<(SchemaName, String)>> {
+fn databases(objects: &dyn ObjectStore) -> Result<Vec<(SchemaName, String)>> {
     let mut found = Vec::new();
     for schema in objects.schemas()? {
         if schema.encoded() != REPOSITORY_SCHEMA {

@@ -10,11 +10,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bonsaidb_core::schema::{Qualified, SchemaName};
-use bonsaidb_store::{DiskFolder, EntryKind, Folder, OpenMode, platform};
+use bonsaidb_store::{DiskFolder, EntryKind, Folder, OpenMode, environment, platform};
 
 use super::BackupLocation;
 
-/// The name of a file that is being written.
+/// The prefix of a file that is being written. A random suffix keeps concurrent processes apart.
 const TEMPORARY: &str = "$$new";
 
 /// A backup location in any folder, such as a simulated one. A path stands for the one on disk.
@@ -144,6 +144,9 @@ impl Files<'_> {
         if obsolete.is_empty() {
             return Ok(());
         }
+        // Interrupted backups have left these.
+        let names = self.at(folder, self.0.list(folder))?.into_iter();
+        obsolete.extend(names.filter(|name| name.starts_with(TEMPORARY)));
         for path in obsolete.iter().map(|name| join(folder, name)) {
             self.at(&path, self.0.remove(&path))?;
         }
@@ -173,7 +176,8 @@ impl Files<'_> {
 
     /// Writes a temporary file beside `path`. Files are never overwritten in place, since they may have hard links.
     fn write_temporary(&self, path: &str, bytes: &[u8]) -> io::Result<String> {
-        let temporary = join(parent(path), TEMPORARY);
+        let name = format!("{TEMPORARY}{:016x}", environment::random());
+        let temporary = join(parent(path), &name);
         let create = || self.0.open(&temporary, OpenMode::CreatePrivate);
         let file = match create() {
             Err(error) if error.kind() == ErrorKind::NotFound => {
@@ -200,7 +204,7 @@ impl Files<'_> {
                 Err(_) if !wants_folders => false,
                 kind => self.at(&path, kind)? == Some(EntryKind::Folder),
             };
-            if is_folder == wants_folders && name != TEMPORARY {
+            if is_folder == wants_folders && !name.starts_with(TEMPORARY) {
                 names.push(name);
             }
         }
@@ -224,10 +228,9 @@ impl Files<'_> {
 
 /// Returns the path of a container or an object. The folder refuses other names that are no file names on its system.
 fn path_of(names: &[&str]) -> io::Result<String> {
-    match names
-        .iter()
-        .find(|name| ["", ".", "..", TEMPORARY].contains(name) || name.contains('/'))
-    {
+    match names.iter().find(|name| {
+        ["", ".", ".."].contains(name) || name.starts_with(TEMPORARY) || name.contains('/')
+    }) {
         None => Ok(names.join("/")),
         Some(name) => {
             let text = format!("{name:?} cannot be the name of a file");

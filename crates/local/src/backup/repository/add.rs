@@ -276,8 +276,7 @@ impl BackupWriter<'_> {
             collections,
             runs,
             has_revisions: true,
-            // As in 0.5, the configuration decides how `Storage::backup` is restored: it may have no vault.
-            is_encrypted: info.is_encrypted && !self.is_replaceable,
+            is_encrypted: info.is_encrypted,
             counters: info.counters.clone(),
             placement: source.placement.clone(),
             is_stale: info.is_stale,

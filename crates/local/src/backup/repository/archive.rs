@@ -29,6 +29,8 @@ const DATABASE: &str = "series";
 const OBJECTS: &str = "objects";
 /// The container of references, each under the number of its backup.
 const BACKUPS: &str = "backups";
+/// The name of the empty object that [creates](create_containers) a container.
+const PROBE: &str = "probe";
 /// The container of the [keys](super::keyring).
 pub(super) const KEYS: &str = "keys";
 /// The container of the [claims](super::claim).
@@ -174,6 +176,11 @@ impl Archive<'_> {
             .store_durably(at(BACKUPS), &format_number(number), name.as_bytes())
     }
 
+    /// Whether the location has failed to list a missing container.
+    pub fn was_probed(&self) -> Result<bool> {
+        self.objects.contains(at(BACKUPS), PROBE)
+    }
+
     /// Whether the location has backups, and can remove them. One that cannot never asks what to keep.
     pub fn can_remove(&self) -> Result<bool> {
         let has_asked = Cell::new(false);
@@ -204,7 +211,7 @@ pub(super) fn create_containers(objects: &dyn ObjectStore) -> Result<()> {
     };
     [OBJECTS, KEYS, CLAIMS, BACKUPS]
         .into_iter()
-        .try_for_each(|container| objects.store_durably(at(container), "probe", &[]))
+        .try_for_each(|container| objects.store_durably(at(container), PROBE, &[]))
         .map_err(|_| error)
 }
 

@@ -11,6 +11,7 @@
 
 use bonsaidb_core as core;
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
+use bonsaidb_store::environment;
 
 use super::archive::{Archive, CLAIMS, Damage, ObjectId, at, format_number};
 use super::dedup::DedupWriter;
@@ -18,15 +19,21 @@ use super::manifest::Manifest;
 use super::marks;
 use crate::backup::compat_v05;
 use crate::backup::lineage::{Lineage, foreign_backup};
+use crate::backup::location::ObjectStore;
 use crate::backup::source::local_snapshot::read_marks;
 use crate::{Error, Result, Storage};
 
 /// The number of repositories in the lineage. A program may use a new folder for each backup.
 const REPOSITORIES_MAX: usize = 1024;
 
-/// A claim on the number of the next backup: an empty object named `NUMBER-STORAGE`.
+/// The number of replaceable backups in the lineage.
+const REPLACEABLE_MAX: usize = 256;
+
+/// A claim on the number of the next backup: an empty object named `NUMBER-CLAIMANT`.
 pub(super) struct Claim<'a> {
     storage: &'a Storage,
+    /// The id of the storage. Several processes may share a read-only one, so each of its claims adds a random suffix.
+    claimant: String,
     pub number: u32,
     /// The last backup when the claim was made.
     last: Option<u32>,
@@ -37,7 +44,12 @@ impl<'a> Claim<'a> {
     pub fn take(storage: &'a Storage, archive: Archive<'_>) -> Result<Self> {
         let backups = archive.backups()?;
         check_descendant(storage, archive, &backups)?;
-        let (id, last) = (storage.unique_id().to_string(), backups.last().copied());
+        let (id, last) = (storage.unique_id(), backups.last().copied());
+        let id = if storage.is_read_only() {
+            format!("{id}-{:016x}", environment::random())
+        } else {
+            id.to_string()
+        };
         let mut number = last.unwrap_or(0).max(latest_foreign_claim(archive, &id)?.0);
         loop {
             number = number.checked_add(1).ok_or_else(concurrent_backup)?;
@@ -54,6 +66,7 @@ impl<'a> Claim<'a> {
         }
         let claim = Self {
             storage,
+            claimant: id,
             number,
             last,
         };
@@ -63,7 +76,7 @@ impl<'a> Claim<'a> {
     /// Fails if another storage has claimed or added a backup meanwhile.
     fn check(&self, archive: Archive<'_>) -> Result<()> {
         // Claims first: a storage removes its own only after it has added the backup.
-        let (rival, _) = latest_foreign_claim(archive, &self.storage.unique_id().to_string())?;
+        let (rival, _) = latest_foreign_claim(archive, &self.claimant)?;
         if rival >= self.number || archive.backups()?.last().copied() > self.last {
             return Err(concurrent_backup());
         }
@@ -81,7 +94,16 @@ impl<'a> Claim<'a> {
         let mut name = manifest.store(dedup)?;
         self.check(archive)?;
         // Record it before the commit, so that no crash leaves a backup that its storage does not know.
-        if record(self.storage, &manifest.repository, self.number, name).is_err() {
+        let recorded = Lineage::update(self.storage, |lineage| {
+            record(lineage, &manifest.repository, self.number, name);
+            if manifest.is_replaceable {
+                if lineage.replaceable.len() >= REPLACEABLE_MAX {
+                    lineage.replaceable.pop_front();
+                }
+                lineage.replaceable.push_back(name.to_string());
+            }
+        });
+        if recorded.is_err() {
             manifest.is_recorded = false;
             name = manifest.store(dedup)?;
         }
@@ -102,23 +124,21 @@ impl<'a> Claim<'a> {
 }
 
 /// Records that the storage descends from a backup. The previous one is retained, in case this one is never committed.
-fn record(storage: &Storage, repository: &str, number: u32, name: ObjectId) -> Result<()> {
-    Lineage::update(storage, |lineage| {
-        if lineage.repositories.len() >= REPOSITORIES_MAX
-            && !lineage.repositories.contains_key(repository)
-        {
-            lineage.repositories.pop_first(); // The marks still identify its last backup.
-        }
-        let known = lineage
-            .repositories
-            .entry(repository.to_owned())
-            .or_default();
-        known.retain(|other, _| *other < number);
-        while known.len() > 1 {
-            known.pop_first();
-        }
-        known.insert(number, name.to_string());
-    })
+fn record(lineage: &mut Lineage, repository: &str, number: u32, name: ObjectId) {
+    if lineage.repositories.len() >= REPOSITORIES_MAX
+        && !lineage.repositories.contains_key(repository)
+    {
+        lineage.repositories.pop_first(); // The marks still identify its last backup.
+    }
+    let known = lineage
+        .repositories
+        .entry(repository.to_owned())
+        .or_default();
+    known.retain(|other, _| *other < number);
+    while known.len() > 1 {
+        known.pop_first();
+    }
+    known.insert(number, name.to_string());
 }
 
 /// Lets a restored storage continue the repository, even if it was restored from an older backup.
@@ -129,7 +149,9 @@ pub(super) fn record_restore(
 ) -> Result<()> {
     let mut backups = archive.backups()?.into_iter().rev();
     match backups.find_map(|number| Some((number, archive.manifest(number).ok()?))) {
-        Some((number, name)) => record(storage, repository, number, name),
+        Some((number, name)) => {
+            Lineage::update(storage, |lineage| record(lineage, repository, number, name))
+        }
         None => Ok(()),
     }
 }
@@ -142,9 +164,10 @@ pub(super) fn check_descendant(
 ) -> Result<()> {
     let lineage = Lineage::read(storage)?;
     // A first backup would hide one of 0.5 from restores.
-    if backups.is_empty() && !lineage.has_v05 && compat_v05::databases(archive.objects).is_ok() {
+    if backups.is_empty() && !lineage.has_v05 && has_v05_backup(archive)? {
         return Err(foreign_backup(storage));
     }
+    let mut has_unknown = false;
     for &number in backups.iter().rev() {
         let is_recorded = |name: ObjectId| {
             lineage
@@ -152,8 +175,11 @@ pub(super) fn check_descendant(
                 .values()
                 .any(|known| known.get(&number) == Some(&name.to_string()))
         };
-        if archive.manifest(number).is_ok_and(is_recorded) {
-            return Ok(());
+        if let Ok(name) = archive.manifest(number) {
+            if is_recorded(name) {
+                return Ok(());
+            }
+            has_unknown = true;
         }
         let manifest = match Manifest::load(archive, number) {
             // The previous backup identifies the owner.
@@ -176,7 +202,25 @@ pub(super) fn check_descendant(
             Err(foreign_backup(storage))
         };
     }
+    // No manifest is readable. A storage that can record its backups would know its own.
+    if has_unknown && !storage.is_read_only() {
+        return Err(foreign_backup(storage));
+    }
     Ok(())
+}
+
+fn has_v05_backup(archive: Archive<'_>) -> Result<bool> {
+    match compat_v05::exists(archive.objects) {
+        Err(_) if archive.was_probed()? => Ok(false),
+        exists => exists,
+    }
+}
+
+/// Returns the numbers that are claimed. A commit removes its claim, if the location can.
+pub(super) fn claimed(objects: &dyn ObjectStore) -> Result<Vec<u32>> {
+    let claims = objects.stored(at(CLAIMS))?;
+    let parsed = claims.iter().filter_map(|claim| parse(claim));
+    Ok(parsed.map(|(number, _)| number).collect())
 }
 
 /// Whether the administration database has the mark of a backup.

@@ -84,6 +84,8 @@ pub struct BackupInfo {
     pub databases: Vec<String>,
     /// The databases and shards that it lacks, or of which it may have an earlier state.
     pub missing: Vec<String>,
+    /// Whether [`Storage::backup`] made it, whose next backup replaces it.
+    pub is_replaceable: bool,
 }
 
 impl From<Manifest> for BackupInfo {
@@ -95,6 +97,7 @@ impl From<Manifest> for BackupInfo {
                 .chain(&manifest.elsewhere)
                 .cloned()
                 .collect(),
+            is_replaceable: manifest.is_replaceable,
             number: manifest.number,
             made_at: manifest.made_at(),
             databases: manifest
@@ -240,6 +243,8 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
 
     /// Removes all but the last `count` readable backups, and all unreferenced objects. Does nothing unless the
     /// location can [remove](crate::BackupLocation::retain) objects.
+    ///
+    /// [Replaceable](BackupInfo::is_replaceable) backups do not count.
     ///
     /// Returns the unreadable backups among the retained ones. They may reference any object, so no object is removed
     /// until `count` backups have followed them. To drop one earlier, delete its number from `backups` in the location.

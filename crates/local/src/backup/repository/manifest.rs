@@ -56,7 +56,7 @@ pub(super) struct StoredDatabase {
     pub runs: Vec<Run>,
     /// Whether document values begin with their revision number, as a varint. Other backups are refused.
     pub has_revisions: bool,
-    /// Whether a restore encrypts it, because its file was encrypted.
+    /// Whether its file was encrypted.
     pub is_encrypted: bool,
     /// The id counters of the collections.
     pub counters: Vec<IdCounters>,
@@ -109,6 +109,16 @@ impl Manifest {
         }
         if manifest.number != number {
             return Err(object_error(name, Damage::Corrupt)); // Two references were swapped.
+        }
+        Ok(manifest)
+    }
+
+    /// Loads a backup to restore it. As in 0.5, only the configuration decides whether the databases of a replaceable one
+    /// are encrypted: the program may have no vault.
+    pub fn load_for_restore(archive: Archive<'_>, number: u32) -> Result<Self> {
+        let mut manifest = Self::load(archive, number)?;
+        for database in &mut manifest.databases {
+            database.is_encrypted &= !manifest.is_replaceable;
         }
         Ok(manifest)
     }

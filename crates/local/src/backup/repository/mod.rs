@@ -28,7 +28,7 @@ use std::sync::atomic::Ordering;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use self::add::{Options, Scope};
-use self::archive::Archive;
+use self::archive::{Archive, Damage};
 use self::claim::Claim;
 pub use self::incremental_backups::{BackupInfo, IncrementalBackups};
 use self::keyring::Keyring;
@@ -61,8 +61,13 @@ impl<'a> Repository<'a> {
             is_replaceable: true,
             is_this_node_only: false,
         })?;
-        if let Err(error) = self.read(|archive| retention::remove_replaced(archive, &backup)) {
-            tracing::warn!(%error, "the backup is finished, but the earlier one was not removed");
+        match self.read(|archive| retention::remove_replaced(self.storage, archive, &backup)) {
+            Ok(()) => {}
+            // The new backup cannot be restored.
+            Err(error) if Damage::is_permanent_error(&error) => return Err(error),
+            Err(error) => {
+                tracing::warn!(%error, "the backup is finished, but the earlier one remains");
+            }
         }
         self.finish(backup, omissions).map(drop)
     }
@@ -94,10 +99,13 @@ impl<'a> Repository<'a> {
         Ok(backup.into())
     }
 
-    /// Returns the number of the last backup. It skips those that were interrupted within their last write.
+    /// Returns the number of the last backup. It skips those that were interrupted within their last write. Their claims
+    /// tell them from finished ones whose reference was truncated later.
     pub fn last(self, options: &RestoreOptions) -> Result<Option<u32>> {
         for number in archive::backup_numbers(self.objects)?.into_iter().rev() {
-            if !archive::is_torn(self.objects, number)? {
+            let is_unfinished = archive::is_torn(self.objects, number)?
+                && claim::claimed(self.objects)?.contains(&number);
+            if !is_unfinished {
                 return Ok(Some(number));
             }
             let text = "it was not finished, and is skipped";

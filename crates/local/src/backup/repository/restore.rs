@@ -36,10 +36,11 @@ pub(super) fn restore(
         let text = format!("there is no backup {number} in this location");
         return Err(Error::Backup(Box::new(std::io::Error::other(text))));
     }
-    let backup = Manifest::load(archive, number).map_err(|error| match backups.len() {
-        1 => error,
-        _ => Error::Backup(Box::new(UnreadableManifest(number, error))),
-    })?;
+    let backup =
+        Manifest::load_for_restore(archive, number).map_err(|error| match backups.len() {
+            1 => error,
+            _ => Error::Backup(Box::new(UnreadableManifest(number, error))),
+        })?;
     let mut omissions = restore_databases(storage, archive, &backup.databases, options, None)?;
     if options.selects_all() {
         Lineage::warn_if_unrecorded(record_restore(storage, archive, &backup.repository));
@@ -60,7 +61,7 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
     /// the options select databases. All others are restored then.
     pub fn restore_together(&self, others: &[Self], options: &RestoreOptions) -> Result<()> {
         let last = |archive: Archive<'_>| {
-            Manifest::load(archive, archive.backups()?.pop().ok_or(Error::NoBackup)?)
+            Manifest::load_for_restore(archive, archive.backups()?.pop().ok_or(Error::NoBackup)?)
         };
         let backups = others
             .iter()
@@ -156,7 +157,7 @@ pub(super) fn restore_until(
     let backups = archive.backups()?.into_iter().rev();
     // Damaged backups are skipped. Any other failure ends the search, since older ones may be of another timeline.
     let failure = Cell::new(None);
-    let backups = backups.map_while(|number| match Manifest::load(archive, number) {
+    let backups = backups.map_while(|number| match Manifest::load_for_restore(archive, number) {
         Ok(backup) => Some(backup.databases),
         Err(error) if Damage::is_permanent_error(&error) => Some(Vec::new()),
         Err(error) => {
