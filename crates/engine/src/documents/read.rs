@@ -226,23 +226,17 @@ impl Documents<'_, store::Snapshot> {
         ids: &[DocumentId],
         mut budget: Budget,
     ) -> Result<Vec<OwnedDocument>> {
+        let mut ids = ids.to_vec();
+        ids.sort_unstable();
         let (mut documents, mut repeated) = (Vec::new(), Budget::REPEATED);
-        if self.collection.documents == ABSENT {
-            return Ok(documents);
-        }
-        let mut sorted = ids.iter().collect::<Vec<_>>();
-        sorted.sort_unstable();
-        let groups = sorted.chunk_by(PartialEq::eq).collect::<Vec<_>>();
-        let keys = groups.iter().map(|same| &same[0][..]).collect::<Vec<_>>();
-        self.reader
-            .visit_many(self.collection.documents, &keys, |position, stored| {
-                let same = groups[position];
-                let document = self.document(stored?, same[0].clone())?;
+        // For a few ids, the multi-get of `get_all` takes more instructions than this loop.
+        for same in ids.chunk_by(DocumentId::eq) {
+            if let Some(document) = self.get(&same[0])? {
                 budget.spend(document.contents.len())?;
                 repeated.spend(document.contents.len().saturating_mul(same.len() - 1))?;
                 documents.extend(std::iter::repeat_n(document, same.len()));
-                Ok::<_, Error>(())
-            })?;
+            }
+        }
         Ok(documents)
     }
 
