@@ -36,12 +36,14 @@ pub fn require_local(context: &RequestContext<'_>) -> Result<()> {
 /// Executes the command `backup`.
 ///
 /// A remote client may only name the location of the scheduled backups, and may neither prune it nor add a plain backup.
-/// It must be allowed to
-/// read all data, since it could restore any database under a name of its own.
+/// It must be allowed to read all data, since it could restore any database under a name of its own.
 pub async fn backup(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     let mut command = context.body::<BackupCommand>()?;
     let is_remote = !context.access.is_local;
     if is_remote {
+        if context.access.tasks.is_none() {
+            require_local(&context)?; // Without a server, there are no scheduled backups.
+        }
         let tasks = super::tasks::authorized_tasks(&context)?;
         let is_scheduled = |path: &PathBuf| {
             tasks
