@@ -252,16 +252,17 @@ fn unread_responses_cause_back_pressure() {
         ))
         .unwrap();
         let get = encode(&Envelope::new(Some("notes"), &get)).unwrap();
-        for id in 1..=200 {
+        for id in 1..=500 {
             deaf.send(REQUEST, id, &get).await;
         }
         assert_serving(&server).await;
         sleep(Duration::from_millis(100)).await;
         let memory = resident_bytes();
-        assert!(memory < 250 << 20, "{memory}");
+        // The responses have 1,000 MiB. The quotas allow 128 MiB of them unsent, and 32 reads with two copies each.
+        assert!(memory < 400 << 20, "{memory}");
         // All responses arrive once the client reads.
         let mut answered = 0;
-        while answered < 200 {
+        while answered < 500 {
             let (kind, ..) = deaf.receive().await.unwrap();
             answered += usize::from(kind == RESPONSE);
         }

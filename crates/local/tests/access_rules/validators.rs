@@ -37,7 +37,7 @@ fn every_write_of_a_session_is_validated() {
             }),
             empty,
         );
-        fails(issue(1, "panic").push_into(user), "panicked");
+        fails(issue(1, "panic").push_into(user), "Panicked");
         fails(stored(&db, 1).delete(user), "still works");
         fails(Issue::find(user).delete(), "still works");
         assert_eq!(
