@@ -91,7 +91,7 @@ impl Storage {
     /// Fails if any schema has access rules, and the session may not bypass them in `database`. It guards maintenance that works below the rules.
     #[cfg_attr(
         not(feature = "access"),
-        allow(unused_variables, clippy::missing_const_for_fn)
+        allow(unused_variables, clippy::unused_self, clippy::unnecessary_wraps)
     )]
     pub(crate) fn check_operator(&self, database: &str) -> bonsaidb_core::Result<()> {
         #[cfg(feature = "access")]
