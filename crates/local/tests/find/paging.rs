@@ -7,6 +7,7 @@ use std::thread;
 use bonsaidb_core::Error;
 use bonsaidb_core::find::Findable;
 use bonsaidb_core::internal::expr::syntax::Order;
+use bonsaidb_core::internal::request::page::Token;
 use bonsaidb_core::schema::{Collection, Schema, SerializedCollection};
 use bonsaidb_local::Database;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
@@ -271,10 +272,9 @@ fn foreign_tokens_are_refused() {
             team(db, 1).order_by(|b| b.votes).after(token).count(),
             "not a token of this query",
         );
-        fails_with(
-            team(db, 1).page(2, format!("41{}", &token[token.find('.').unwrap()..])),
-            "malformed",
-        );
+        let mut forged = Token::parse(token).unwrap().unwrap();
+        forged.position = vec![0x41];
+        fails_with(team(db, 1).page(2, forged.to_string()), "malformed");
         fails_with(team(db, 1).page(2, "é"), "malformed");
         assert!(matches!(
             team(other, 1).page(2, token),

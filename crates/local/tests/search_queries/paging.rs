@@ -1,6 +1,7 @@
 //! The pages of a search under writes, with and without their pinned snapshot, and its tokens.
 
 use bonsaidb_core::connection::Connection;
+use bonsaidb_core::internal::request::page::Token;
 use bonsaidb_core::internal::request::query::Projection;
 use bonsaidb_core::schema::SerializedCollection;
 use bonsaidb_core::search::Searchable;
@@ -104,7 +105,16 @@ fn a_token_fits_only_its_search_and_a_forged_one_is_harmless() {
         fails_with(other.page(1, &token), "not a token of this query");
     }
     let end = &token[token.find('.').unwrap()..];
-    let forged = |numbers: &str| search("red").page(200, format!("{numbers}{end}"));
+    let binding = Token::parse(&token).unwrap().unwrap().binding;
+    let forged = |numbers: &str| {
+        let mut text = format!("{numbers}{end}");
+        // A forger mends the checksum.
+        if let Ok(Some(mut parsed)) = Token::parse(&text) {
+            parsed.binding = binding;
+            text = parsed.to_string();
+        }
+        search("red").page(200, text)
+    };
     for numbers in [
         "",
         "s0s1",

@@ -2,6 +2,7 @@
 //!
 //! Its text is `POSITION.SNAPSHOT.BINDING`, all hexadecimal. In the token of a search, the numbers of its [`SearchContext`] follow
 //! `POSITION`, each after an `s`. The empty text is the beginning.
+//! `BINDING` is XORed with a checksum of the position and the statistics, so that no query accepts a token in which they are mistyped.
 //!
 //! 1. The engine gives each [`Page`] its snapshot and its [`Binding`], and checks both when the token comes back.
 //! 2. A token names no index, so it stays valid when the plan changes.
@@ -70,12 +71,27 @@ impl Token {
             Some((position, numbers)) => (position, Some(search_context(numbers)?)),
             None => (position, None),
         };
-        Some(Self {
+        let mut token = Self {
             position: hex::decode(position)?,
             search,
             snapshot: SnapshotId::parse(snapshot)?,
             binding: Binding(u32::from_be_bytes(hex::decode(binding)?.try_into().ok()?)),
-        })
+        };
+        token.binding.0 ^= token.checksum();
+        Some(token)
+    }
+
+    /// Returns the FNV-1a hash of the parts that the engine cannot check. It looks up the snapshot and the pin.
+    fn checksum(&self) -> u32 {
+        let add = |hash: u32, byte: &u8| (hash ^ u32::from(*byte)).wrapping_mul(0x0100_0193);
+        let mut hash = self.position.iter().fold(0x811c_9dc5, add);
+        if let Some(SearchContext { statistics, .. }) = &self.search {
+            let totals = [&statistics.documents, &statistics.words];
+            for number in totals.into_iter().chain(&statistics.frequencies) {
+                hash = number.to_be_bytes().iter().fold(hash, add);
+            }
+        }
+        hash
     }
 }
 
@@ -101,7 +117,8 @@ impl Display for Token {
                 write!(f, "s{number:x}")?;
             }
         }
-        write!(f, ".{}.{:08x}", self.snapshot, self.binding.0)
+        let binding = self.binding.0 ^ self.checksum();
+        write!(f, ".{}.{binding:08x}", self.snapshot)
     }
 }
 
@@ -142,6 +159,37 @@ mod tests {
                 assert!(text.chars().all(is_plain), "{text}");
                 assert_eq!(Token::parse_for(&text, Binding(5)).unwrap(), Some(token));
                 assert!(Token::parse_for(&text, Binding(6)).is_err());
+            }
+        }
+    }
+
+    #[test]
+    fn a_mistyped_character_never_changes_the_position_or_the_statistics() {
+        let statistics = SearchStatistics {
+            documents: 700,
+            words: 9_000,
+            frequencies: vec![140, 3],
+        };
+        for search in [None, Some(SearchContext { pin: 9, statistics })] {
+            let token = Token {
+                position: b"\0\0a.s".to_vec(),
+                search,
+                snapshot: SnapshotId::from(7_u128),
+                binding: Binding(5),
+            };
+            let text = token.to_string();
+            for index in 0..text.len() {
+                for letter in '!'..='~' {
+                    let typo = format!("{}{letter}{}", &text[..index], &text[index + 1..]);
+                    if let Ok(Some(accepted)) = Token::parse_for(&typo, Binding(5)) {
+                        assert_eq!(accepted.position, token.position, "{typo}");
+                        assert_eq!(
+                            accepted.search.as_ref().map(|one| &one.statistics),
+                            token.search.as_ref().map(|one| &one.statistics),
+                            "{typo}"
+                        );
+                    }
+                }
             }
         }
     }
