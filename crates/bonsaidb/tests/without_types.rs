@@ -26,6 +26,32 @@ fn a_storage_of_another_program_is_backed_up() {
     assert!(error(path, &restore, "").contains("the one that has its types"));
 }
 
+/// Regression: these commands added `_hosted` and a vault, and the program no longer opened its folder.
+#[test]
+fn commands_do_not_turn_an_embedded_folder_into_that_of_a_server() {
+    let folder = tempfile::tempdir().unwrap();
+    let (path, theirs) = (folder.path(), folder.path().join("theirs"));
+    let configuration = StorageConfiguration::new(&theirs);
+    let storage = Storage::open(configuration.with_schema::<()>().unwrap()).unwrap();
+    storage.create_database::<()>("theirs", false).unwrap();
+    storage.close().unwrap();
+    let before = bonsaidb_testkit::golden::contents(&theirs);
+    for command in ["add", "list", "verify"] {
+        lines(path, &["theirs", "backup", command, "copy"], "");
+    }
+    assert!(bonsaidb_testkit::golden::contents(&theirs) == before);
+
+    let restore = ["theirs", "backup", "restore", "copy"];
+    assert!(error(path, &restore, "").contains("the one that has its types"));
+    lines(path, &["theirs", "admin", "user", "create", "ada"], "");
+    assert!(!theirs.join("_hosted").exists());
+
+    // A program without the feature `encryption` leaves no such file.
+    std::fs::remove_file(theirs.join("master-keys")).unwrap();
+    assert!(error(path, &restore, "").contains("use that program"));
+    assert!(!theirs.join("master-keys").exists());
+}
+
 #[test]
 fn the_binary_queries_documents_without_their_types() {
     use bonsaidb::core::key::time::TimestampAsMilliseconds;

@@ -140,6 +140,16 @@ impl Invocation {
                 let configuration = application.storage_configuration().await?;
                 return Ok(command.execute(configuration).await?);
             }
+            Command::Backup(ref backup) => {
+                let only_reads = matches!(
+                    backup,
+                    BackupCommand::List { .. } | BackupCommand::Verify { .. }
+                );
+                match application.open_storage(only_reads).await {
+                    Ok(storage) => return run_on(Target::Local(storage), command).await,
+                    Err(error) => error,
+                }
+            }
             _ => {
                 let opened = match &command {
                     Command::Serve(ServeCommand(serve)) => {

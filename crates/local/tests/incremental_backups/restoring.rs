@@ -15,6 +15,7 @@ fn a_missing_backup_is_an_error() {
     let storage = open(&folder.path().join("one"));
     let repository = IncrementalBackups::new(&storage, folder.path().join("missing"));
     assert_eq!(repository.list().unwrap(), []);
+    assert!(matches!(repository.verify().unwrap_err(), Error::NoBackup));
     assert!(matches!(repository.restore().unwrap_err(), Error::NoBackup));
     repository.add().unwrap();
     storage.restore(&folder.path().join("missing")).unwrap();

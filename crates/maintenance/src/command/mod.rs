@@ -40,7 +40,7 @@ pub enum BackupCommand {
         /// The folder of the backups, or `s3://BUCKET/PREFIX`
         folder: PathBuf,
     },
-    /// Restore the databases of a backup, also one of BonsaiDb 0.5
+    /// Restore the databases of a backup, also one of BonsaiDb 0.5. The program must have their schemas
     Restore {
         /// The folder of the backups, or `s3://BUCKET/PREFIX`
         folder: PathBuf,

@@ -13,12 +13,10 @@ use bonsaidb_core::AnyError;
 use bonsaidb_core::document::Revision;
 use bonsaidb_core::internal::support::hex;
 use bonsaidb_core::schema::{Qualified, SchemaName};
-use bonsaidb_engine::compression;
 use serde::{Deserialize, Serialize};
 
 use super::keyring::Keyring;
 use crate::backup::location::{Container, ObjectStore};
-use crate::config::Compression;
 use crate::{Error, Result};
 
 /// The pseudo-schema and database under which a location holds the repository.
@@ -40,6 +38,8 @@ pub(super) const CLAIMS: &str = "claims";
 const MAGIC: &[u8; 8] = b"BonsaiBk";
 const COMPRESSED: u8 = 1;
 const ENCRYPTED: u8 = 2;
+/// The greatest compression ratio of the LZ4 block format.
+const RATIO_MAX: usize = 255;
 const HEADER_BYTES: usize = MAGIC.len() + 1;
 
 /// The content address of an object.
@@ -265,7 +265,9 @@ fn parse_number(name: &str) -> Option<u32> {
 fn encode(keys: &Keyring, name: ObjectId, content: &[u8]) -> Vec<u8> {
     let mut object = MAGIC.to_vec();
     object.push(0);
-    if let Some(block) = Compression::Lz4.compress(content) {
+    // The feature `compression` plays no part, so that every build reads every backup.
+    let block = lz4_flex::block::compress(content);
+    if block.len() + size_of::<u64>() < content.len() - content.len() / 16 {
         object[MAGIC.len()] |= COMPRESSED;
         object.extend_from_slice(&(content.len() as u64).to_le_bytes());
         object.extend_from_slice(&block);
@@ -314,13 +316,14 @@ fn decompress(name: ObjectId, bytes: &[u8]) -> Result<Vec<u8>> {
     let damaged = || object_error(name, Damage::Corrupt);
     let (length, block) = bytes.split_first_chunk().ok_or_else(damaged)?;
     let length = usize::try_from(u64::from_le_bytes(*length)).map_err(|_| damaged())?;
-    let mut content = Vec::new();
-    let decompressed = compression::decompress(block, length, &mut content, || {
-        format!("object `{name}` of the backup")
-    });
-    match decompressed {
-        Err(error) if error.is_damaged_value() => Err(damaged()),
-        decompressed => decompressed.map(|()| content),
+    // A corrupt length must not cause a huge allocation.
+    if length > block.len().saturating_mul(RATIO_MAX) {
+        return Err(damaged());
+    }
+    let mut content = vec![0; length];
+    match lz4_flex::block::decompress_into(block, &mut content) {
+        Ok(written) if written == length => Ok(content),
+        _ => Err(damaged()),
     }
 }
 
@@ -354,6 +357,17 @@ mod tests {
                 decode(&keys, name, &object[..index]).unwrap_err();
             }
         }
+    }
+
+    #[test]
+    fn every_build_compresses() {
+        #[allow(clippy::default_constructed_unit_structs)] // without encryption
+        let keys = Keyring::default();
+        let content = b"content".repeat(100);
+        let name = keys.object_id(&content);
+        let object = encode(&keys, name, &content);
+        assert!(object.len() < 100);
+        assert_eq!(decode(&keys, name, &object).unwrap(), content);
     }
 
     #[test]

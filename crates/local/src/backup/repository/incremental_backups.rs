@@ -236,7 +236,7 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
     ///
     /// # Errors
     ///
-    /// [`Error::Backup`] if the location cannot list the backups.
+    /// [`Error::NoBackup`] if the location has none, and [`Error::Backup`] if it cannot list them.
     pub fn verify(&self) -> Result<Vec<UnreadableBackup>> {
         self.read(verify::verify)
     }

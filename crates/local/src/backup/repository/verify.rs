@@ -37,8 +37,12 @@ type RunResults = HashMap<ObjectId, Result<(), UnreadableBackup>>;
 /// Reads all backups.
 pub(super) fn verify(archive: Archive<'_>) -> Result<Vec<UnreadableBackup>> {
     let mut known = RunResults::new();
-    let backups = archive.backups()?.into_iter();
+    let backups = archive.backups()?;
+    if backups.is_empty() {
+        return Err(Error::NoBackup);
+    }
     Ok(backups
+        .into_iter()
         .filter_map(|number| verify_one(archive, number, &mut known).err())
         .collect())
 }
