@@ -2,7 +2,7 @@
 //!
 //! Its text is `POSITION.SNAPSHOT.BINDING`, all hexadecimal. In the token of a search, the numbers of its [`SearchContext`] follow
 //! `POSITION`, each after an `s`. The empty text is the beginning.
-//! `BINDING` is XORed with a checksum of the position and the statistics, so that no query accepts a token in which they are mistyped.
+//! `BINDING` is masked by a checksum of the position and the statistics, so that no query accepts a token in which they are mistyped.
 //!
 //! 1. The engine gives each [`Page`] its snapshot and its [`Binding`], and checks both when the token comes back.
 //! 2. A token names no index, so it stays valid when the plan changes.
