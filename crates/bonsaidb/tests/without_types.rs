@@ -48,7 +48,9 @@ fn commands_do_not_turn_an_embedded_folder_into_that_of_a_server() {
 
     // A program without the feature `encryption` leaves no such file.
     std::fs::remove_file(theirs.join("master-keys")).unwrap();
-    assert!(error(path, &restore, "").contains("use that program"));
+    let refused = run(path, &restore, "");
+    assert_eq!(refused.status.code(), Some(2));
+    assert!(String::from_utf8_lossy(&refused.stderr).contains("use that program"));
     assert!(!theirs.join("master-keys").exists());
 }
 
