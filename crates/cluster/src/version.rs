@@ -17,7 +17,7 @@ pub struct ProtocolVersions {
 
 impl ProtocolVersions {
     /// The versions of this build.
-    pub const SUPPORTED: Self = Self { min: 11, max: 11 };
+    pub const SUPPORTED: Self = Self { min: 12, max: 12 };
 
     /// Returns the highest version in both ranges.
     pub(crate) fn negotiate(self, other: Self) -> Option<u16> {

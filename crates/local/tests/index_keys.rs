@@ -137,6 +137,49 @@ fn first_fields_take_a_range_of_the_next() {
     }
 }
 
+/// Regression: a prefix was only a range, so the token of another one gave an empty or an incomplete page.
+#[test]
+fn a_token_fits_only_its_first_fields_and_its_prefix() {
+    #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "words", primary_key = String)]
+    #[index(text)]
+    #[index(text, length, name = by_both)]
+    struct Word {
+        text: String,
+        length: u8,
+    }
+    let configuration = StorageConfiguration::new("unused").memory_only();
+    let db = &Database::open::<Word>(configuration).unwrap();
+    for (id, text, length) in [
+        ("aa", "aa", 1),
+        ("ab", "ab", 1),
+        ("ac", "ab", 2),
+        ("b", "b", 1),
+    ] {
+        let text = text.to_owned();
+        Word { text, length }.insert_into(id, db).unwrap();
+    }
+    macro_rules! assert_binds {
+        ($first:expr, $same:expr, $other:expr) => {
+            let mut stream = $first.stream().unwrap();
+            stream.next().unwrap().unwrap();
+            let token = stream.token();
+            assert_eq!($same.after(&token).query().unwrap().len(), stream.count());
+            let refused = $other.after(&token).query();
+            assert!(matches!(refused, Err(Error::InvalidRequest(_))));
+        };
+    }
+    let (a, ab) = (&"a".to_owned(), &"ab".to_owned());
+    let ids = |prefix| Word::list_with_prefix::<String, _>(prefix, db);
+    assert_binds!(ids(ab), ids(ab), ids(a));
+    let texts = |prefix| Word::by_text(db).with_key_prefix::<String>(prefix);
+    assert_binds!(texts(ab), texts(ab), texts(a));
+    let both = |text| Word::by_both(db).with_first_field::<str>(text);
+    assert_binds!(both("ab"), both("ab"), both("aa"));
+    let up_to = |text: &str, end: u8| Word::by_both(db).with_first_fields_and_range((text,), ..end);
+    assert_binds!(up_to("ab", 5), up_to("ab", 9), up_to("aa", 5));
+}
+
 #[test]
 fn groups_of_first_fields_equal_those_of_a_scan() {
     let (sales, databases) = sales();

@@ -29,7 +29,7 @@ fn hello_bytes_are_stable() {
         let mut sent = Vec::new();
         connection.transmit(&mut sent);
         let identity = ["07"; 16].join(" ");
-        let version = "62 6f 6e 73 61 69 64 62 2e 35";
+        let version = "62 6f 6e 73 61 69 64 62 2e 36";
         let expected =
             format!("26 00 00 00 00 00 00 00 {version} {identity} {limit} 00 04 00 00 00 00 10 00");
         assert_eq!(hex(&sent), expected);
@@ -90,7 +90,7 @@ fn selection_bytes_are_stable() {
     let notes = "07 70 72 69 76 61 74 65 05 6e 6f 74 65 73";
     let expected = format!(
         "07 01 {notes} 03 01 04 00 04 05 04 00 00 01 02 01 01 04 01 00 00 01 ac 02 00 00 00 00 01 \
-         00 00"
+         00 00 00"
     );
     let read = |selection| hex(&encode(&Request::Select(selection)).unwrap());
     assert_eq!(read(documents), expected);
@@ -101,6 +101,7 @@ fn selection_bytes_are_stable() {
                 name: Name::new("by-tag"),
             },
             key: Some(SerializedQueryKey::Matches(Bytes::from(&b"a"[..]))),
+            prefix: Bytes::default(),
             after: "2a".to_owned(),
             order: Sort::Ascending,
             limit: None,
@@ -111,7 +112,7 @@ fn selection_bytes_are_stable() {
         with_documents: true,
     };
     let expected =
-        format!("07 00 {notes} 06 62 79 2d 74 61 67 01 00 01 61 02 32 61 00 00 00 00 01");
+        format!("07 00 {notes} 06 62 79 2d 74 61 67 01 00 01 61 00 02 32 61 00 00 00 00 01");
     assert_eq!(read(mappings), expected);
 }
 
@@ -121,8 +122,8 @@ fn search_bytes_are_stable() {
     (search.snippet_words, search.is_paged) = (12, true);
     let mut query = Query::new(CollectionName::private("notes"));
     query.search = Some(Box::new(search));
-    let bytes = "07 70 72 69 76 61 74 65 05 6e 6f 74 65 73 00 00 00 00 00 00 00 00 00 00 00 01 02 \
-                 61 62 00 0c 01 00";
+    let bytes = "07 70 72 69 76 61 74 65 05 6e 6f 74 65 73 00 00 00 00 00 00 00 00 00 00 00 00 01 \
+                 02 61 62 00 0c 01 00";
     let select = Request::Select(query.clone().select(Projection::Headers));
     assert_eq!(hex(&encode(&select).unwrap()), format!("07 01 {bytes} 01"));
     let pin = Request::PinSearch(Box::new(query), 9);

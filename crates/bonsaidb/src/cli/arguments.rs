@@ -21,6 +21,7 @@ use crate::AnyServerConnection;
 
 /// A built-in command, or one of the application. The application's commands override built-in ones of the same name.
 #[derive(Debug)]
+#[allow(clippy::large_enum_variant)] // parsed once, and 0.5 has these fields
 pub enum Command<Cli: CommandLine> {
     /// A command for the server and its storage.
     Server(cli::Command<Cli::Backend>),

@@ -4,7 +4,6 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use bonsaidb_core::admin::User;
 use bonsaidb_core::connection::{AsyncStorageConnection, HasSchema};
-use bonsaidb_core::internal::request::page::{Position, Token};
 use bonsaidb_core::schema::{NamedCollection, SerializedCollection, SerializedView};
 use bonsaidb_local::AsyncDatabase;
 use bonsaidb_local::internal::END_USER_IDS;
@@ -52,14 +51,7 @@ pub async fn list(context: RequestContext<'_>, query: &mut Query) -> Result<Resp
         )?);
     }
     let prefix = text_key(&search);
-    // A prefix is a range, which does not bind a token.
-    if let Some(token) = Token::parse(&after)?
-        && !Position::of(&token)?.key.starts_with(prefix.as_bytes())
-    {
-        return Err(Problem::invalid("`after` belongs to another search"));
-    }
-    let end = format!("{prefix}{}", char::MAX);
-    let matching = || ByText::entries_async(&admin).with_key_range(prefix.clone()..end.clone());
+    let matching = || ByText::entries_async(&admin).with_key_prefix(&prefix);
     let total = matching().reduce().await?;
     let page = matching().after(&after).limit(u32::from(limit) + 1);
     let (mut records, mut items) = (page.stream_with_collection_docs().await?, Vec::new());

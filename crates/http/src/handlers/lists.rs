@@ -2,6 +2,7 @@
 
 use async_trait::async_trait;
 use bonsaidb_core::Error;
+use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::connection::{AsyncLowLevelConnection, Bound, Range, Sort};
 use bonsaidb_core::internal::request::page::{AsyncPages, Page, Selection};
 use bonsaidb_core::key::KeyLayout;
@@ -231,8 +232,25 @@ pub fn take_order(query: &mut Query) -> Result<Sort> {
     })
 }
 
+/// A range of encoded keys.
+pub struct KeyRange {
+    pub keys: Range<Bytes>,
+    /// The key or the prefix that the range stands for, which binds page tokens. Empty for `from` and `to`.
+    pub prefix: Bytes,
+}
+
 /// Takes the key range from `key`, `prefix`, or `from` and `to`. The default is unbounded.
-pub fn take_range(query: &mut Query, layout: &KeyLayout) -> Result<Range<Vec<u8>>> {
+pub fn take_range(query: &mut Query, layout: &KeyLayout) -> Result<KeyRange> {
+    let has_prefix = query.has_any(&["key", "prefix"]);
+    let keys = take_bounds(query, layout)?.map(Bytes::from);
+    let prefix = match &keys.start {
+        Bound::Included(start) if has_prefix => start.clone(),
+        _ => Bytes::default(),
+    };
+    Ok(KeyRange { keys, prefix })
+}
+
+fn take_bounds(query: &mut Query, layout: &KeyLayout) -> Result<Range<Vec<u8>>> {
     let names = ["key", "prefix", "from", "to"];
     let [key, prefix, from, to] = names.map(|name| query.take(name));
     match (key, prefix, from, to) {

@@ -2,14 +2,14 @@
 
 use bonsaidb_core::Error;
 use bonsaidb_core::arc_bytes::serde::Bytes;
-use bonsaidb_core::connection::{AccessPolicy, AsyncLowLevelConnection, Bound, SerializedQueryKey};
+use bonsaidb_core::connection::{AccessPolicy, AsyncLowLevelConnection, SerializedQueryKey};
 use bonsaidb_core::internal::request::page::{Page, Position};
 use bonsaidb_core::internal::request::query::{GroupLevel, ViewQuery};
 use bonsaidb_core::schema::view::map::{MappedSerializedValue, Serialized};
 use bonsaidb_maintenance::inspect::{Contents, key_json};
 use serde_json::{Value, json};
 
-use super::lists::{self, Items, Limit, Pages, Rows, take_order, take_range};
+use super::lists::{self, Items, KeyRange, Limit, Pages, Rows, take_order, take_range};
 use super::{Problem, Query, RequestContext, Response, Result};
 use crate::lookup::{Collection, View};
 
@@ -23,18 +23,19 @@ pub async fn query(context: RequestContext<'_>, query: &mut Query) -> Result<Res
     let collection = Collection::find(&database, context.param(1))?;
     let view = View::find(&database, &collection, context.param(2))?;
     let is_one_key = query.has_any(&["key"]);
-    let range = take_range(query, &view.layout)?.map(Bytes::from);
-    let key = Some(match range.start {
-        // Unlike the bounds of a range, it binds the page token.
-        Bound::Included(key) if is_one_key => SerializedQueryKey::Matches(key),
-        _ => SerializedQueryKey::Range(range),
-    });
+    let KeyRange { keys, prefix } = take_range(query, &view.layout)?;
+    let (key, prefix) = if is_one_key {
+        (SerializedQueryKey::Matches(prefix), Bytes::default())
+    } else {
+        (SerializedQueryKey::Range(keys), prefix)
+    };
     let access_policy = if query.take_flag("stale")? {
         AccessPolicy::NoUpdate
     } else {
         AccessPolicy::UpdateBefore
     };
-    let mut selected = ViewQuery::new(&view.name, key, access_policy);
+    let mut selected = ViewQuery::new(&view.name, Some(key), access_policy);
+    selected.prefix = prefix;
     selected.skip_unreadable = query.take_flag("skip_unreadable")?;
     let is_grouped = query.take_flag("group")?;
     if is_grouped || query.take_flag("reduce")? {

@@ -181,6 +181,10 @@ async fn a_token_fits_only_its_collection_order_and_constants() {
         let reversed = get(&format!("{query}; desc"));
         fixture.fails(reversed, 400, REFUSAL).await;
     }
+    let token = after("from=1").await;
+    fixture
+        .fails(get(&format!("key=1; {token}")), 400, REFUSAL)
+        .await;
     let token = after("where=votes <= 100 && status == 'open'").await;
     let moved = format!("where=votes <= 120 && status == 'open'; {token}");
     assert_eq!(fixture.ids(&moved).await, [9, 12]);

@@ -2,7 +2,7 @@
 //!
 //! It covers the collection or view, the order, the layouts of the keys, the searched text, the shape of the filter, and its
 //! constants except the bounds of ranges. So a filter such as `le(now)` can be paged. The range of ids, or of a view's keys, is not
-//! part of the shape: it may also gain or lose a bound.
+//! part of the shape: it may also gain or lose a bound. A prefix is a constant, although it selects a range.
 
 use std::hash::{Hash, Hasher};
 use std::mem::discriminant;
@@ -24,6 +24,7 @@ impl Binding {
     /// Each sort field then adds [its layout](Self::and_layout).
     pub fn of_query(query: &Query, schematic: &Schematic) -> Self {
         let mut state = State::of_collection(&query.collection, schematic);
+        state.write(&query.prefix);
         for key in &query.order {
             (&key.path, key.descending).hash(&mut state);
         }
@@ -47,6 +48,7 @@ impl Binding {
         let view = schematic.view_by_name(&query.view).ok();
         let layout = view.map(Serialized::key_layout);
         (query.view.name.as_ref(), layout, discriminant(&query.order)).hash(&mut state);
+        state.write(&query.prefix);
         let keys = match &query.key {
             Some(SerializedQueryKey::Matches(key)) => std::slice::from_ref(key),
             Some(SerializedQueryKey::Multiple(keys)) => keys,

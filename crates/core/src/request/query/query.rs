@@ -1,5 +1,6 @@
 //! `Query`: the serializable form of a query by filter, with all its options.
 
+use arc_bytes::serde::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::expr::syntax::{Filter, Literal, Order, Path, Test, limits};
@@ -35,6 +36,8 @@ pub struct Query {
     pub pauses_at_budget: bool,
     /// Whether the query asks to be treated as a [list](Self::as_list) of a range of ids.
     pub is_list: bool,
+    /// The prefix that a range of ids stands for, if any. Unlike the bounds of the range, it binds page tokens.
+    pub prefix: Bytes,
     /// The [full-text search](crate::search) that the documents must match. Without sort keys, the best score comes first.
     pub search: Option<Box<super::SearchQuery>>,
     /// The scopes that access rules confine the query to. The engine that runs it sets them.
@@ -76,6 +79,7 @@ impl Query {
             scan_budget: None,
             pauses_at_budget: false,
             is_list: false,
+            prefix: Bytes(Vec::new()),
             search: None,
             scopes: None,
         }

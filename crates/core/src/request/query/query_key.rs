@@ -76,15 +76,16 @@ where
 impl<KOwned> QueryKey<'_, KOwned> {
     /// Matches the composite keys that begin with the encoded fields `prefix`, and whose next field lies in `next`.
     pub(crate) fn after_prefix<Next: KeyEncoding, Given: KeyEncoding<Next>>(
-        prefix: Result<Vec<u8>, CompositeKeyError>,
+        prefix: &Result<Vec<u8>, CompositeKeyError>,
         next: &Range<Given>,
     ) -> Self {
-        Self::Encoded(prefix.map_err(Error::key_serialization).and_then(|prefix| {
+        let prefix = prefix.as_ref().map_err(Error::key_serialization);
+        Self::Encoded(prefix.and_then(|prefix| {
             let next = next
                 .map_ref(|field| field)
                 .map_result(encode::<Next, Given>)?;
             next.check_direction(&Next::layout)?;
-            Ok(composite_range(&prefix, &next, Next::LENGTH))
+            Ok(composite_range(prefix, &next, Next::LENGTH))
         }))
     }
 }

@@ -1,5 +1,6 @@
 //! `ViewQuery`: the serializable form of a view query with all its options.
 
+use arc_bytes::serde::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::request::page::{Binding, Position, Token};
@@ -14,6 +15,8 @@ pub struct ViewQuery {
     pub view: ViewName,
     /// The key filter; `None` matches all keys.
     pub key: Option<SerializedQueryKey>,
+    /// The prefix that a range of keys stands for, if any. Unlike the bounds of the range, it binds page tokens.
+    pub prefix: Bytes,
     /// The page token after which the query begins; empty for the beginning.
     pub after: String,
     /// The order of the keys.
@@ -51,6 +54,7 @@ impl ViewQuery {
         Self {
             view: view.clone(),
             key,
+            prefix: Bytes::default(),
             after: String::new(),
             order: Sort::Ascending,
             limit: None,

@@ -199,7 +199,7 @@ impl<'a, Cn: AsyncConnection, Cl: schema::Collection> AsyncCollection<'a, Cn, Cl
             IntoPrefixRange<'a, Cl::PrimaryKey> + KeyEncoding<Cl::PrimaryKey> + PartialEq + ?Sized,
         Cl::PrimaryKey: Borrow<PrimaryKey> + PartialEq<PrimaryKey>,
     {
-        AsyncList::new(self.connection, prefix.to_prefix_range())
+        AsyncList::with_prefix(self.connection, prefix)
     }
 
     /// Lists all documents.

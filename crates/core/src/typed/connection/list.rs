@@ -13,10 +13,10 @@ use crate::request::query::{Aggregate, Projection, Query};
 use crate::typed::awaitable::{Running, awaitable};
 #[cfg(feature = "async")]
 use crate::typed::connection::{AsyncLowLevelConnection, AsyncStream};
-use crate::typed::connection::{LowLevelConnection, Range, RangeRef, Sort, Stream, stream};
+use crate::typed::connection::{Bound, LowLevelConnection, Range, RangeRef, Sort, Stream, stream};
 use crate::typed::document::{DocumentId, Header, OwnedDocument};
 use crate::typed::schema;
-use crate::value::key::KeyEncoding;
+use crate::value::key::{IntoPrefixRange, KeyEncoding};
 
 /// Lists documents of the collection `Cl`, from
 /// [`AsyncCollection::list`](crate::connection::AsyncCollection::list).
@@ -29,6 +29,8 @@ pub struct AsyncList<'a, Cn, Cl, PrimaryKey: ?Sized> {
     connection: &'a Cn,
     /// The encoded range. An encoding error is deferred until the query runs.
     ids: Result<Range<DocumentId>>,
+    /// Whether `ids` are those with a prefix, which is then their start.
+    is_prefix: bool,
     sort: Sort,
     limit: Option<u32>,
     /// The page token to start after; empty for the beginning.
@@ -50,6 +52,7 @@ where
         Self {
             connection,
             ids: ids.map_result(DocumentId::new::<Cl::PrimaryKey, PrimaryKey>),
+            is_prefix: false,
             sort: Sort::Ascending,
             limit: None,
             after: String::new(),
@@ -57,6 +60,15 @@ where
             #[only(async)]
             running: None,
         }
+    }
+
+    pub(crate) fn with_prefix(connection: &'a Cn, prefix: &'a PrimaryKey) -> Self
+    where
+        PrimaryKey: IntoPrefixRange<'a, Cl::PrimaryKey>,
+    {
+        let mut list = Self::new(connection, prefix.to_prefix_range());
+        list.is_prefix = true;
+        list
     }
 
     crate::support::setters! {
@@ -145,6 +157,11 @@ where
     fn to_query(&self) -> Result<Query> {
         let ids = self.ids.as_ref().map_err(Clone::clone)?;
         let mut query = Query::list(&Cl::collection_name(), ids, self.sort, self.limit);
+        if self.is_prefix
+            && let Bound::Included(prefix) = &ids.start
+        {
+            query.prefix = prefix[..].into();
+        }
         query.after.clone_from(&self.after);
         Ok(query)
     }

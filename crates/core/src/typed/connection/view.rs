@@ -20,7 +20,9 @@ use crate::typed::schema::view::map::{MappedDocuments, ViewMappings};
 use crate::typed::schema::view::map::{MappedSerializedValue, decoded_value};
 use crate::typed::schema::{MappedValue, SerializedCollection, SerializedView};
 use crate::value::key;
-use crate::value::key::{ByteSource, CompositeKey, FirstFields, IntoPrefixRange, KeyEncoding};
+use crate::value::key::{
+    ByteSource, CompositeKey, CompositeKeyError, FirstFields, IntoPrefixRange, KeyEncoding,
+};
 use crate::value::mapping::Serialized;
 use crate::{Error, Result};
 
@@ -40,6 +42,8 @@ pub struct AsyncView<'a, Cn, V: SerializedView, Key: ?Sized> {
     pub sort: Sort,
     /// The maximum number of mappings.
     pub limit: Option<u32>,
+    /// The encoded prefix or first fields that `key` stands for, which bind page tokens.
+    prefix: Vec<u8>,
     /// The page token to start after; empty for the beginning.
     after: String,
     /// Whether documents that the view could not index are left out, instead of being an error.
@@ -55,6 +59,7 @@ impl<'a, Cn: AsyncLowLevelConnection, V: SerializedView> AsyncView<'a, Cn, V, V:
             access_policy: AccessPolicy::UpdateBefore,
             sort: Sort::Ascending,
             limit: None,
+            prefix: Vec::new(),
             after: String::new(),
             skip_unreadable: false,
         }
@@ -76,9 +81,21 @@ where
             access_policy: self.access_policy,
             sort: self.sort,
             limit: self.limit,
+            prefix: Vec::new(),
             after: self.after,
             skip_unreadable: self.skip_unreadable,
         }
+    }
+
+    fn after_fields<Next: KeyEncoding, Given: KeyEncoding<Next>>(
+        self,
+        fields: Result<Vec<u8>, CompositeKeyError>,
+        next: &Range<Given>,
+    ) -> AsyncView<'a, Cn, V, V::Key> {
+        let key = QueryKey::after_prefix::<Next, Given>(&fields, next);
+        let mut view = self.filtered::<V::Key>(key);
+        view.prefix = fields.unwrap_or_default();
+        view
     }
 
     /// Matches only `key`.
@@ -122,7 +139,10 @@ where
         K: KeyEncoding<V::Key> + IntoPrefixRange<'a, V::Key> + PartialEq + ?Sized,
         V::Key: Borrow<K> + PartialEq<K>,
     {
-        self.filtered(QueryKey::Range(prefix.to_prefix_range()))
+        let mut view = self.filtered(QueryKey::Range(prefix.to_prefix_range()));
+        // The range reports an error of the encoding.
+        view.prefix = prefix.as_ord_bytes().unwrap_or_default().into_owned();
+        view
     }
 
     /// Matches the composite keys whose first field is `first`: in a view keyed by `(String, u32)`, all keys with this
@@ -132,10 +152,7 @@ where
         V::Key: CompositeKey,
         First: KeyEncoding<<V::Key as CompositeKey>::First> + ?Sized,
     {
-        self.filtered::<V::Key>(QueryKey::after_prefix::<(), ()>(
-            V::Key::start(first),
-            &Range::default(),
-        ))
+        self.after_fields::<(), ()>(V::Key::start(first), &Range::default())
     }
 
     /// Matches the composite keys that begin with the fields of the tuple `first`, such as `("DE", 2024)` in a view keyed
@@ -158,10 +175,7 @@ where
         first: First,
         range: impl Into<Range<Next>>,
     ) -> AsyncView<'a, Cn, V, V::Key> {
-        self.filtered::<V::Key>(QueryKey::after_prefix::<First::Next, Next>(
-            first.encode_prefix(),
-            &range.into(),
-        ))
+        self.after_fields::<First::Next, Next>(first.encode_prefix(), &range.into())
     }
 
     crate::support::setters! {

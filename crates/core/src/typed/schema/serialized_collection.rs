@@ -220,10 +220,7 @@ pub trait SerializedCollection: Collection {
         Self::PrimaryKey: Borrow<PrimaryKey> + PartialEq<PrimaryKey>,
         Self: Sized,
     {
-        AsyncList::new(connection::AsyncList::new(
-            connection,
-            prefix.to_prefix_range(),
-        ))
+        AsyncList::new(connection::AsyncList::with_prefix(connection, prefix))
     }
 
     /// Lists all documents.

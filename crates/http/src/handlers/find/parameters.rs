@@ -1,5 +1,6 @@
 //! The parameters that reads and writes by filter share: `where`, a range of ids, `order`, and the limits on the plan.
 
+use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::connection::HasSchema;
 use bonsaidb_core::internal::expr::evaluate::Evaluator;
 use bonsaidb_core::internal::expr::syntax::{Filter, Order, Segment};
@@ -33,9 +34,11 @@ impl CollectionQuery {
             run_cpu_bound(text.len() * 64, || evaluator.predicate(&filter))?;
             Ok(filter)
         })?;
+        let ids = take_range(parameters, &collection.layout)?;
         let mut query = query::Query::new(collection.name.clone())
             .and(filter.unwrap_or_default())
-            .within(&take_range(parameters, &collection.layout)?);
+            .within(&ids.keys.map(Bytes::into_vec));
+        query.prefix = ids.prefix;
         let order = parameters.take_with("order", |text| {
             let order = limited(Order::parse_list(text)?)?;
             for key in &order {

@@ -112,6 +112,7 @@ where
         Ok(ViewQuery {
             view,
             key,
+            prefix: self.prefix.clone().into(),
             after: self.after.clone(),
             order: self.sort,
             limit: self.limit,
