@@ -37,6 +37,7 @@ mod restore_downgraded;
 mod restore_handles;
 mod restore_identity;
 mod stopping_server;
+mod types;
 mod v05_server;
 mod vault_rotation;
 mod without_types;

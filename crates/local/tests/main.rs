@@ -115,6 +115,7 @@ mod system_time;
 #[cfg(feature = "full")]
 mod tampering;
 mod transact;
+mod types;
 #[cfg(feature = "full")]
 mod unique_duplicates;
 #[cfg(feature = "full")]

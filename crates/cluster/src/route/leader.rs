@@ -240,6 +240,7 @@ impl RoutedWrite {
         Submission {
             write: &self.write,
             token: Some(&self.token),
+            caller: None,
             restored: self.restored.as_ref(),
             fencing_token: self.fencing_token.as_ref(),
             wait,

@@ -12,6 +12,7 @@ use crate::expr::reflect::Reflection;
 use crate::value::document::{DocumentId, KeyId};
 use crate::value::key::{KeyDescription, KeyEncoding, KeyLayout};
 use crate::value::names::CollectionName;
+use crate::value::types::{DocumentType, Type};
 use crate::{Error, Result};
 
 /// Returns the id after this one, or the first.
@@ -45,6 +46,9 @@ pub struct CollectionDefinition {
     pub protected_fields: Option<FindUnknownFields>,
     /// Its [full-text index](crate::search).
     pub search: Option<SearchDefinition>,
+    /// The paths of the former fields that the program erases.
+    pub removed: &'static [&'static str],
+    document_type: OnceLock<Arc<DocumentType>>,
     pub(super) key: KeyDescription,
     source: Arc<Source>,
     decode: Option<Decode>,
@@ -129,6 +133,8 @@ impl CollectionDefinition {
             json_schema: (of.json_schema)(),
             protected_fields: None,
             search: None,
+            removed: &[],
+            document_type: OnceLock::new(),
             decode,
             reencode_id: of.reencode_id,
         }
@@ -155,9 +161,19 @@ impl CollectionDefinition {
             json_schema: None,
             protected_fields: None,
             search: None,
+            removed: &[],
+            document_type: OnceLock::new(),
             decode: None,
             reencode_id: |id| Ok(id.clone()),
         }
+    }
+
+    /// Returns the description of its documents. The first call runs the program's `Deserialize`.
+    pub fn document_type(&self) -> &Arc<DocumentType> {
+        self.document_type.get_or_init(|| {
+            let removed = self.removed.iter().map(|path| (*path).into()).collect();
+            Arc::new(DocumentType::new(self.version, Type::Opaque, removed))
+        })
     }
 
     pub(super) fn evaluator(&self) -> Evaluator {

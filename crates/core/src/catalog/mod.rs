@@ -2,6 +2,7 @@
 
 pub mod api;
 mod attachments;
+mod caller_types;
 mod collection;
 mod conflicts;
 pub(crate) mod declared_index;
@@ -32,6 +33,7 @@ mod view;
 mod view_error;
 
 pub use attachments::AttachmentDefinition;
+pub use caller_types::CallerTypes;
 #[cfg(feature = "schemars")]
 pub use collection::Describe;
 pub use collection::{Collection, Decode, DefaultSerialization};

@@ -8,6 +8,7 @@ pub(crate) mod mapping;
 pub(crate) mod names;
 pub mod serialization;
 pub mod time_text;
+pub mod types;
 mod untyped_key;
 
 pub use bonsaidb_pot::is_marked;

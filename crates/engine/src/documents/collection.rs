@@ -11,9 +11,10 @@ use bonsaidb_core::document::KeyId;
 use bonsaidb_core::internal::catalog::{Decode, ViewKind};
 use bonsaidb_core::internal::expr::evaluate::{ChangedFields, FieldBits, ReadFields};
 use bonsaidb_core::internal::value::document::natural_id_cache as checked;
+use bonsaidb_core::internal::value::types::DocumentType;
 use bonsaidb_core::schema::view;
 use bonsaidb_core::schema::{CollectionName, Schematic};
-use bonsaidb_store::{LogIndex, Plan, Scope, Snapshot, TableId};
+use bonsaidb_store::{LogIndex, Plan, Read, Scope, Snapshot, TableId};
 
 use super::downgrade::DowngradeGuard;
 use super::id_allocator::IdAllocator;
@@ -22,7 +23,7 @@ use crate::Result;
 use crate::compression::Compression;
 use crate::documents::change_log::{self, ChangePosition};
 use crate::documents::field_names::{FieldNames, field_names_table};
-use crate::documents::{Packing, packed, replaced};
+use crate::documents::{Packing, RecordedTypes, packed, replaced};
 use crate::tables::{ABSENT, META_TABLE, change_log_table, id_keys, overflow_table, table_name};
 use crate::user_code;
 
@@ -79,6 +80,8 @@ pub struct Collection {
     replaced_fields: Option<ReadFields>,
     /// The top-level fields of the type.
     pub(crate) fields: FieldBits,
+    /// The description of this program's type.
+    pub document_type: Arc<DocumentType>,
     /// The version of the type.
     version: u16,
     /// Whether a lazy index reads the change log. Otherwise it is not written; an index added later starts with a full
@@ -135,6 +138,7 @@ impl Collection {
             replaced,
             replaced_fields,
             fields,
+            document_type: Arc::clone(definition.document_type()),
             version: definition.version,
             name: name.clone(),
             documents: table(&table_name(name), Scope::Replicated),
@@ -158,6 +162,11 @@ impl Collection {
             natural_id: definition.natural_id,
             natural_ids_match: OnceLock::new(),
         })
+    }
+
+    /// Returns the recorded types, as far as `reader` needs them: all that wrote a document that it can see are held.
+    pub fn recorded_types(&self, _reader: &dyn Read) -> Result<Arc<RecordedTypes>> {
+        Ok(Arc::default())
     }
 
     /// Returns the natural id in `contents`, unless it is known to be `id`. Bytes that do not decode have none.

@@ -14,6 +14,7 @@ pub mod overflow;
 pub mod packed;
 pub(crate) mod packing;
 mod read;
+mod recorded_types;
 pub mod replaced;
 
 pub(crate) use collection::fields_read_by;
@@ -26,3 +27,4 @@ pub use packed::{push_revision, split_revision};
 pub use packing::Packing;
 pub(crate) use read::describe_damage;
 pub use read::{Documents, Hidden, List, direction, lost};
+pub use recorded_types::RecordedTypes;

@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use bonsaidb_core as core;
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
+use bonsaidb_core::internal::catalog::CallerTypes;
 use bonsaidb_core::internal::request::page::{Page, Selection};
 use bonsaidb_core::internal::request::query::{Aggregation, Group, GroupLevel, Query, ViewQuery};
 use bonsaidb_core::internal::request::write::WriteToken;
@@ -74,6 +75,8 @@ pub struct Access<'a> {
     pub policy: &'a dyn Policy,
     /// The idempotency token of a write.
     pub token: Option<&'a WriteToken>,
+    /// The types of the caller, unless they are those of this program.
+    pub caller: Option<&'a CallerTypes>,
     /// The waits that transactions and key-value operations may incur.
     pub wait: WaitPolicy,
 }
@@ -85,6 +88,7 @@ impl<'a> Access<'a> {
             engine,
             policy: &Unrestricted,
             token: None,
+            caller: None,
             wait: WaitPolicy::Block,
         }
     }

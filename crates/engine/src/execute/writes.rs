@@ -67,6 +67,7 @@ impl Access<'_> {
         }
         let submission = Submission {
             token: self.token,
+            caller: self.caller,
             wait: self.wait,
             ..Submission::new(write)
         };

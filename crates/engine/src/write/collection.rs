@@ -11,6 +11,7 @@ use bonsaidb_core::arc_bytes;
 use bonsaidb_core::document::{BorrowedDocument, DocumentId, Header, Revision};
 use bonsaidb_core::internal::error::display;
 use bonsaidb_core::internal::expr::evaluate::ChangedFields;
+use bonsaidb_core::internal::value::types::DocumentType;
 use bonsaidb_core::schema::Qualified;
 use bonsaidb_core::transaction::{Command, OperationResult};
 use bonsaidb_pot::Dictionary;
@@ -30,6 +31,8 @@ use crate::{Error, Result};
 pub(super) struct CollectionPlanner<'a> {
     context: &'a Context,
     pub collection: &'a Collection,
+    /// The type that has serialized the contents of the operations, if it is known.
+    pub writer: Option<&'a Arc<DocumentType>>,
     pub eager: EagerUpdates<'a>,
     pub ids: IdAssigner,
     /// Set if the collection has expiry or foreign keys.
@@ -47,12 +50,14 @@ impl<'a> CollectionPlanner<'a> {
     pub fn new(
         context: &'a Context,
         collection: &'a Collection,
+        writer: Option<&'a Arc<DocumentType>>,
         eager: &'a [Arc<ViewIndex>],
         constraints: Option<&'a Constraints>,
     ) -> Self {
         Self {
             context,
             collection,
+            writer,
             eager: EagerUpdates::new(eager),
             ids: IdAssigner::default(),
             deferred: constraints.map(|constraints| Box::new(Deferred::new(constraints))),

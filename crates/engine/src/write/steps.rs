@@ -54,6 +54,7 @@ impl Writer {
         let mut restarts = 0;
         loop {
             let mut planner = TransactionPlanner::new(self, submission.restored);
+            planner.caller = submission.caller;
             planner.hook = hook.as_mut().map(|hook| &mut **hook as &mut dyn Hook);
             let mut prepared = PreparedWrite {
                 submission,

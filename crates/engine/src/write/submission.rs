@@ -1,5 +1,6 @@
 //! [`Submission`]: a write with the arguments that the layers add to it, and that no client can set.
 
+use bonsaidb_core::internal::catalog::CallerTypes;
 use bonsaidb_core::internal::request::write::{Target, Write, WriteToken};
 use bonsaidb_core::keyvalue::Command::Get;
 use bonsaidb_core::transaction::Command;
@@ -14,6 +15,8 @@ pub struct Submission<'a> {
     pub write: &'a Write,
     /// The idempotency token.
     pub token: Option<&'a WriteToken>,
+    /// The types of the writer, unless they are those of this program.
+    pub caller: Option<&'a CallerTypes>,
     /// The revisions and id counters, if the write is part of a restore.
     pub restored: Option<&'a Restored>,
     /// Set if a background task writes.
@@ -30,6 +33,7 @@ impl<'a> Submission<'a> {
         Self {
             write,
             token: None,
+            caller: None,
             restored: None,
             #[cfg(feature = "replication")]
             fencing_token: None,

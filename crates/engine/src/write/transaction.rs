@@ -4,6 +4,7 @@
 
 use bonsaidb_core as core;
 use bonsaidb_core::document::{DocumentId, Revision};
+use bonsaidb_core::internal::catalog::CallerTypes;
 use bonsaidb_core::internal::request::write::{Modification, Write};
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::transaction::{Command, Operation, OperationResult};
@@ -49,6 +50,8 @@ pub(super) struct TransactionPlanner<'a> {
     pub has_keys: bool,
     /// Set if the transaction is part of a restore.
     pub restored: Option<&'a Restored>,
+    /// The types of the writer, unless they are those of this program.
+    pub caller: Option<&'a CallerTypes>,
     /// Set if access rules or validators apply.
     pub hook: Option<&'a mut dyn Hook>,
 }
@@ -81,6 +84,7 @@ impl<'a> TransactionPlanner<'a> {
             has_modifications: false,
             rewrites: RewriteGuard::default(),
             hook: None,
+            caller: None,
             restored,
         }
     }
@@ -169,9 +173,14 @@ impl<'a> TransactionPlanner<'a> {
             position
         } else {
             let collection = self.writer.context.collection(name)?;
+            let writer = match self.caller {
+                Some(caller) => caller.collections.get(name),
+                None => Some(&collection.document_type),
+            };
             let writes = CollectionPlanner::new(
                 &self.writer.context,
                 collection,
+                writer,
                 self.writer.eager_views(name),
                 self.writer.constraints.get(name),
             );

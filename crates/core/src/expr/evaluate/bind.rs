@@ -14,7 +14,7 @@ use super::step::Step;
 use super::stored::StoredField;
 use super::trace::{Fuel, Trace};
 use super::{Column, Predicate, RangeTest, Source};
-use crate::expr::reflect::{Shape, Type};
+use crate::expr::reflect::{Levels, Shape};
 use crate::expr::syntax::{Comparison, Filter, Literal, SEGMENTS_MAX, Segment, Test};
 use crate::value::key::{KeyKind, KeyLayout};
 use crate::value::prefix_end;
@@ -107,10 +107,10 @@ impl<'a> Binder<'a> {
         let mut column = Column::at(location, field_steps);
         if let Some(function) = function {
             let (fits, leaf, problem) = match function {
-                Segment::Lower => (column.may_be_text(), Type::STRING, "is no text"),
+                Segment::Lower => (column.may_be_text(), Levels::STRING, "is no text"),
                 _ => (
                     column.may_have_elements() || column.may_be_text(),
-                    Type::U64,
+                    Levels::U64,
                     "has no length",
                 ),
             };
@@ -279,7 +279,7 @@ impl Column {
                 .count()
                 .max(can_be_missing.into()),
             leaf: if location.tail.is_some() {
-                Type::UNKNOWN
+                Levels::UNKNOWN
             } else {
                 location.ty
             },

@@ -11,7 +11,7 @@ use super::step::{Step, walk};
 use super::stored::StoredField;
 use super::trace::{Trace, Traces};
 use crate::Result;
-use crate::expr::reflect::{Shape, Type};
+use crate::expr::reflect::{Levels, Shape};
 use crate::expr::syntax::Segment;
 use crate::value::key::{KeyLayout, lowercase};
 use crate::value::serialization::Value;
@@ -26,7 +26,7 @@ pub struct Column {
     /// The number of steps up to the field. The others enter its options and pointers.
     pub(super) field_steps: usize,
     /// The type of the value, inside of options and after `lower` or `len`.
-    pub(super) leaf: Type,
+    pub(super) leaf: Levels,
     /// The number of `Option`s around the key.
     pub(super) options: usize,
     /// The layout of ids, if the column is the id.
@@ -302,7 +302,7 @@ pub(super) fn null(somes: usize) -> Value {
 
 /// Returns the serde value of a [`Value`], or of a value of the type `ty`.
 pub(super) fn serde_value<'a>(
-    ty: Type,
+    ty: Levels,
     value: &'a dyn Any,
     budget: &mut Budget,
 ) -> Result<Cow<'a, Value>> {
@@ -315,7 +315,7 @@ pub(super) fn serde_value<'a>(
 
 /// Returns the text that a value is serialized as, and charges one pass over it.
 pub(super) fn text<'a>(
-    ty: Type,
+    ty: Levels,
     value: &'a dyn Any,
     budget: &mut Budget,
 ) -> Result<Option<Cow<'a, str>>> {

@@ -6,7 +6,7 @@ use super::affinity::Variants;
 use super::bind::Binder;
 use super::stored::StoredReader;
 use super::{Column, Contents, Predicate, Row, Updater, path_of};
-use crate::expr::reflect::{Boxed, Format, Reflection, Type};
+use crate::expr::reflect::{Boxed, Format, Levels, Reflection};
 use crate::expr::syntax::{Filter, Path, Segment, Update};
 use crate::value::key::KeyLayout;
 use crate::value::serialization::Value;
@@ -36,14 +36,14 @@ impl Source {
     }
 
     /// Returns the type of decoded contents, unless they are dynamic.
-    pub(super) fn contents(&self) -> Option<Type> {
+    pub(super) fn contents(&self) -> Option<Levels> {
         self.format()
             .and(self.reflection)
-            .map(|reflection| Type(reflection.contents))
+            .map(|reflection| Levels(reflection.contents))
     }
 
-    pub(super) fn id(&self) -> Option<Type> {
-        Some(Type(self.reflection?.id)).filter(|id| id.key().is_some())
+    pub(super) fn id(&self) -> Option<Levels> {
+        Some(Levels(self.reflection?.id)).filter(|id| id.key().is_some())
     }
 
     /// Decodes contents. Without their type, it also replaces `variants`.
@@ -75,7 +75,7 @@ impl Source {
     }
 
     pub(super) fn decode_id(&self, id: &[u8]) -> Result<Boxed> {
-        match self.id().and_then(Type::key) {
+        match self.id().and_then(Levels::key) {
             Some(key) => (key.decode)(id),
             None => Ok(Box::new(self.id_layout.decode(id)?)),
         }

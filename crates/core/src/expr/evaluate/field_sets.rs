@@ -4,7 +4,7 @@
 //! of a program. Every doubt counts as a change.
 
 use super::Evaluator;
-use crate::expr::reflect::{Role, Shape, Type};
+use crate::expr::reflect::{Levels, Role, Shape};
 use crate::expr::syntax::{Filter, Segment, Test};
 
 /// The fields in which two revisions of a document may differ.
@@ -48,7 +48,7 @@ impl FieldBits {
     #[must_use]
     pub fn of(Evaluator { source, .. }: &Evaluator) -> Self {
         let shape = source.contents().filter(|_| source.is_plain());
-        let Some(Shape::Structure(structure)) = shape.map(Type::shape) else {
+        let Some(Shape::Structure(structure)) = shape.map(Levels::shape) else {
             return Self::default();
         };
         let members = structure().members.iter();

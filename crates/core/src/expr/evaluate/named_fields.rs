@@ -1,7 +1,7 @@
 //! The top-level fields of a collection's struct, from which tools derive the columns of a table.
 
 use super::Evaluator;
-use crate::expr::reflect::{Role, Shape, Type};
+use crate::expr::reflect::{Levels, Role, Shape};
 use crate::value::key::KeyLayout;
 
 /// A field that is stored under its name.
@@ -20,7 +20,7 @@ pub struct NamedField {
 impl Evaluator {
     /// Returns the fields in the order of their declaration. There are none unless the contents are a derived struct.
     pub fn named_fields(&self) -> Vec<NamedField> {
-        let Some(Shape::Structure(structure)) = self.source.contents().map(Type::shape) else {
+        let Some(Shape::Structure(structure)) = self.source.contents().map(Levels::shape) else {
             return Vec::new();
         };
         let (structure, natural_id) = (
@@ -42,7 +42,7 @@ impl Evaluator {
     }
 }
 
-fn layout(mut of: Type) -> Option<KeyLayout> {
+fn layout(mut of: Levels) -> Option<KeyLayout> {
     while matches!(of.shape(), Shape::Option(_) | Shape::Pointer(_)) {
         of = of.element();
     }

@@ -13,7 +13,7 @@ use super::step::{Step, walk_mut};
 use super::trace::Trace;
 use super::{Column, Source, dynamic};
 use crate::error::display;
-use crate::expr::reflect::{Codec, Format, Shape, Type};
+use crate::expr::reflect::{Codec, Format, Levels, Shape};
 use crate::expr::syntax::{CHANGES_MAX, Edit, Literal, Number, Path, Segment, Update, UpdateStep};
 use crate::value::document::OwnedDocument;
 use crate::value::key::KeyLayout;
@@ -224,7 +224,7 @@ impl FieldEdit {
         {
             return Err(refused(path, &format_args!("is no option: {reason}")));
         }
-        let codec = Type::codec(ty)
+        let codec = Levels::codec(ty)
             .ok_or_else(|| refused(path, &"has no type with `Serialize` and `Deserialize`"))?;
         Ok(Self {
             path: path.to_vec(),

@@ -61,9 +61,9 @@ pub struct Level(
 
 /// A type, followed by the type of its elements, and so on: `Option<Vec<u8>>`, `Vec<u8>`, `u8`.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Type(pub &'static [Level]);
+pub(crate) struct Levels(pub &'static [Level]);
 
-impl Type {
+impl Levels {
     /// A type of which nothing is known, or a [`Value`].
     pub const UNKNOWN: Self = Self(&[]);
     pub const STRING: Self = Self(&[Level::scalar::<String>()]);

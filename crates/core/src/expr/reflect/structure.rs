@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use serde::de::{DeserializeOwned, Deserializer, Error as _, Visitor};
 
-use super::{Level, Reflect, Type};
+use super::{Level, Levels, Reflect};
 use crate::expr::path::Segment;
 use crate::value::serialization::Error;
 
@@ -102,8 +102,8 @@ impl Member {
 }
 
 impl Structure {
-    pub(crate) fn type_of(&self, member: usize) -> Type {
-        Type(
+    pub(crate) fn type_of(&self, member: usize) -> Levels {
+        Levels(
             self.types
                 .get(self.members[member].2)
                 .copied()

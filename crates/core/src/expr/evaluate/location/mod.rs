@@ -10,7 +10,7 @@ use super::errors::{refused, unknown_field};
 use super::step::Step;
 use super::trace::{Fuel, Traces};
 use crate::Result;
-use crate::expr::reflect::{Member, Role, Shape, Structure, Type};
+use crate::expr::reflect::{Levels, Member, Role, Shape, Structure};
 use crate::expr::syntax::{Path, Segment};
 use crate::value::serialization::Value;
 
@@ -21,22 +21,22 @@ pub(super) struct Location {
     pub path: Path,
     pub steps: Vec<Step>,
     /// The type after the steps.
-    pub ty: Type,
+    pub ty: Levels,
     /// The keys of the tail, if the value is dynamic.
     pub tail: Option<Vec<Value>>,
     /// The knowledge of a dynamic value.
     pub traces: Traces,
     /// The last type on the way that has a serde value, with the numbers of steps and segments up to it.
-    serializable: Option<(Type, usize, usize)>,
+    serializable: Option<(Levels, usize, usize)>,
 }
 
 impl Location {
     /// Returns the location of a whole value, which is dynamic if it has no type.
-    pub fn new(ty: Option<Type>) -> Self {
+    pub fn new(ty: Option<Levels>) -> Self {
         Self {
             path: Vec::new(),
             steps: Vec::new(),
-            ty: ty.unwrap_or(Type::UNKNOWN),
+            ty: ty.unwrap_or(Levels::UNKNOWN),
             tail: ty.is_none().then(Vec::new),
             traces: Traces::default(),
             serializable: None,
@@ -92,7 +92,7 @@ impl Location {
         self.enter(segment, fuel)
     }
 
-    fn push(&mut self, step: Step, ty: Type) {
+    fn push(&mut self, step: Step, ty: Levels) {
         self.note_serializable();
         self.steps.push(step);
         self.ty = ty;
@@ -138,7 +138,7 @@ impl Location {
     fn enter_member(&mut self, structure: &'static Structure, number: usize) {
         let member = &structure.members[number];
         if member.is_variant() {
-            self.push(Step::Variant(structure, number), Type::UNKNOWN);
+            self.push(Step::Variant(structure, number), Levels::UNKNOWN);
             // The serde value does not tell inline variants apart.
             self.serializable = self.serializable.filter(|_| !member.is_inline());
             if let Some((content, Member(.., Role::Content))) =
@@ -202,7 +202,7 @@ impl Location {
 }
 
 /// Returns the canonical path of a nested field, given by its Rust names.
-pub(crate) fn path_of(root: Type, rust_names: &[&str]) -> Option<Path> {
+pub(crate) fn path_of(root: Levels, rust_names: &[&str]) -> Option<Path> {
     let mut location = Location::new(Some(root));
     for name in rust_names {
         location.unwrap();

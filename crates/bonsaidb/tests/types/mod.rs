@@ -1,0 +1,1 @@
+//! Types that change between the releases of a program.
