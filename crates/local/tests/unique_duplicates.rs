@@ -76,17 +76,16 @@ fn duplicates_under_a_new_unique_view_can_be_deleted() {
 
     let db = Database::open::<User<true>>(configuration()).unwrap();
     let get = |id: u64| User::<true>::get(&id, &db).unwrap().unwrap();
+    get(4).delete(&db).unwrap();
     assert!(is_violation(db.view::<ByName>().query(), [1, 3]));
     let pushed = user::<true>("cleo").push_into(&db);
     assert!(is_violation(pushed.map_err(|error| error.error), [1, 3]));
-    let replaced = user::<true>("dan").overwrite_into(&2, &db);
-    assert!(is_violation(replaced.map_err(|error| error.error), [1, 3]));
+    let added = user::<true>("dan").overwrite_into(&9, &db);
+    assert!(is_violation(added.map_err(|error| error.error), [1, 3]));
 
-    // One is indexed, one caused the violation, and one was not scanned yet.
-    get(1).delete(&db).unwrap();
-    assert!(is_violation(db.view::<ByName>().query(), [2, 4]));
+    // The one that has the entry, and the last of its rivals.
     let collection = User::<true>::collection_name();
-    let both = [4, 5].map(|id| {
+    let both = [1, 5].map(|id| {
         let header = get(id).header.try_into().unwrap();
         Operation::delete(collection.clone(), header)
     });
@@ -169,7 +168,8 @@ fn a_violated_unique_view_rejects_new_duplicates() {
     assert!(is_violation(change(3, "dan"), [4, 3]));
     assert!(is_violation(change(4, "Cleo"), [3, 4]));
     // It keeps the name that another one has.
-    assert!(is_violation(change(5, "Ada"), [1, 5]));
+    change(5, "Ada").unwrap();
+    assert!(is_violation(change(5, "Bo"), [2, 5]));
     change(3, "eve").unwrap();
     assert!(is_violation(change(4, "eve"), [3, 4]));
 

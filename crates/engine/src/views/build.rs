@@ -8,22 +8,20 @@
 //!    which a crash can leave unfinished.
 //! 3. No bulk load happens while a reduce tree tracks dirty entries.
 
-use std::sync::atomic::Ordering::Relaxed;
-
-use bonsaidb_core::document::{DocumentId, Header};
+use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::find::SortMethod;
 use bonsaidb_store::{Import, Plan, Snapshot, TableId, Usage};
 
 use crate::index::Batch;
 use crate::sort::{Records, Sorted, Sorter};
-use crate::tables::{has_rows, scan};
+use crate::tables::{ABSENT, has_rows, scan};
 use crate::views::entry::{Layout, key_part};
 use crate::views::index::Tables;
 use crate::views::indexed::Replacement;
 use crate::views::mapping::{Emissions, map_all, map_chunks};
 use crate::views::update::Indexer;
 use crate::views::write::EntryWriter;
-use crate::views::{State, ViewIndex, emitted, skipped};
+use crate::views::{State, ViewIndex, emitted, rivals, skipped};
 use crate::{Error, Result, parallel};
 
 /// The fewest documents that justify the syncs of a bulk load.
@@ -62,11 +60,9 @@ impl<'a> Indexer<'a> {
         let batch = Batch::read(&snapshot, self.collection, state.clone())?;
         let is_small =
             batch.next.cursor.scan_from.is_none() && batch.documents.len() < BULK_LOAD_MIN;
-        // A bulk load is not replicated, and finds duplicates only among its own rows. It also keeps no progress if it finds
-        // one, and each later write would repeat it.
+        // A bulk load is not replicated, and finds duplicates only among its own rows.
         let needs_transactions = index.policy.is_eager() && store.is_replicated()
-            || index.layout == Layout::Unique
-                && (!is_at_start || index.has_duplicates.load(Relaxed));
+            || index.layout == Layout::Unique && !is_at_start;
         let is_tracking = index.dirty_log()?.is_tracking(&snapshot)?;
         if is_small || needs_transactions || is_tracking || store.is_disk_full() {
             drop(snapshot);
@@ -78,8 +74,9 @@ impl<'a> Indexer<'a> {
 
     /// Returns a table that a build fills, and that is not empty.
     pub fn first_table_with_rows(&self, snapshot: &Snapshot) -> Result<Option<TableId>> {
-        for table in self.index.tables()?.built() {
-            if has_rows(snapshot, table)? {
+        let tables = self.index.tables()?;
+        for table in tables.built().into_iter().chain([tables.rivals]) {
+            if table != ABSENT && has_rows(snapshot, table)? {
                 return Ok(Some(table));
             }
         }
@@ -94,7 +91,7 @@ impl<'a> Indexer<'a> {
             .map(Replacement::from)
             .collect::<Vec<_>>();
         self.write_state(&batch.next, |plan| {
-            EntryWriter::new(self.index, plan)?.add_all(plan, &mapped)
+            EntryWriter::of_build(self.index, plan)?.add_all(plan, &mapped)
         })?;
         self.record_progress(batch.documents.len() as u64);
         Ok(())
@@ -118,9 +115,6 @@ impl<'a> Indexer<'a> {
             return outcome;
         };
         let mut rows = sorter.finish()?;
-        if self.index.layout == Layout::Unique {
-            self.check_unique(&mut rows)?;
-        }
         start.cursor.scan_from = Some(Vec::new());
         self.write_state(&start, |_| Ok(()))?;
         self.load(self.index.tables()?, &mut rows)?;
@@ -187,34 +181,6 @@ impl<'a> Indexer<'a> {
         Ok((chunks?, next_batch.transpose()?))
     }
 
-    /// Fails for the first document that has the unique key of an earlier one.
-    fn check_unique(&self, rows: &mut Sorted) -> Result<()> {
-        let (mut last, mut first) = ((Vec::new(), Vec::new()), None::<[Header; 2]>);
-        let source = |entry: &[u8], value: &[u8]| {
-            let source = Layout::Unique.source(entry, value);
-            source.ok_or_else(|| self.index.damaged_entry())
-        };
-        rows.visit(|key, value| {
-            let Some(entry) = key.strip_prefix(&[ENTRY]).and_then(key_part) else {
-                return Ok(());
-            };
-            if last.0 == entry {
-                let (holder, other) = (source(entry, &last.1)?, source(entry, value)?);
-                if first.as_ref().is_none_or(|[_, known]| other.id < known.id) {
-                    first = Some([holder, other]);
-                }
-            }
-            entry.clone_into(&mut last.0);
-            value.clone_into(&mut last.1);
-            Ok(())
-        })?;
-        first.map_or(Ok(()), |[holder, other]| {
-            self.index.has_duplicates.store(true, Relaxed);
-            let snapshot = self.context.store.snapshot()?;
-            Err(self.index.unique_violation(&snapshot, &other, &holder))
-        })
-    }
-
     /// Writes sorted rows to their tables, in commits between which checkpoints get their turn.
     pub fn load(&self, tables: Tables, rows: &mut Sorted) -> Result<()> {
         let (store, is_long) = (&self.context.store, rows.method == SortMethod::External);
@@ -227,12 +193,22 @@ impl<'a> Indexer<'a> {
                 None => Ok(()),
             }
         };
+        let mut held = Vec::new();
         rows.visit(|key, value| {
-            let (table, mut key) = key.split_first().ok_or(Error::InternalCommunication)?;
-            if *table == ENTRY && self.index.layout == Layout::Unique {
-                key = key_part(key).unwrap_or(key);
+            let (table, key) = key.split_first().ok_or(Error::InternalCommunication)?;
+            let is_unique = *table == ENTRY && self.index.layout == Layout::Unique;
+            match is_unique.then(|| key_part(key)).flatten() {
+                Some(entry) if entry == held => import.put_slices(
+                    tables.rivals,
+                    &rivals::row_key(entry, &key[entry.len()..]),
+                    &rivals::row_value(entry, value),
+                ),
+                Some(entry) => {
+                    entry.clone_into(&mut held);
+                    import.put_slices(tables.entries, entry, value);
+                }
+                None => import.put_slices(tables.built()[usize::from(*table)], key, value),
             }
-            import.put_slices(tables.built()[usize::from(*table)], key, value);
             if import.bytes() >= COMMIT_BATCHES * self.collection.batch_bytes {
                 commit(std::mem::take(&mut import))?;
             }

@@ -1,4 +1,4 @@
-//! The search for documents that violate a unique view which is not built. A program without the view may have stored them.
+//! The search for documents that violate a unique view which is not complete. A program without the view may have stored them.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;

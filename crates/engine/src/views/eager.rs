@@ -10,16 +10,13 @@ use bonsaidb_core::document::{BorrowedDocument, DocumentId};
 use bonsaidb_core::internal::catalog::ViewKind;
 use bonsaidb_core::internal::expr::evaluate::ChangedFields;
 use bonsaidb_core::schema::view::ViewUpdatePolicy;
-use bonsaidb_core::transaction::Operation;
 use bonsaidb_store::{Plan, Read};
 
 use crate::context::Context;
 use crate::documents::{Collection, packed};
 use crate::index::multi_get;
-use crate::index::single_flight::FlightGuard;
 use crate::views::indexed::{Former, Indexed, Replacement};
 use crate::views::mapping::{Emissions, map};
-use crate::views::unique_repair::check_repairs;
 use crate::views::write::EntryWriter;
 use crate::views::{ViewIndex, emitted};
 use crate::{Error, Result};
@@ -93,6 +90,9 @@ impl<'a> EagerUpdates<'a> {
                 replacement.add_former(view, functions, former.as_ref());
             }
             if view.policy == ViewUpdatePolicy::Unique {
+                if write.stored.is_none() && !view.is_complete() {
+                    view.check_no_rivals(plan)?;
+                }
                 self.unique.resize_with(self.views.len(), Vec::new);
                 self.unique[position].push(replacement);
             } else {
@@ -151,51 +151,23 @@ impl<'a> EagerUpdates<'a> {
     }
 }
 
-/// Builds the eager views that a transaction needs.
-///
-/// A unique view cannot be built while documents violate it. A transaction of only updates and deletions, `repairs`,
-/// proceeds anyway if it adds no violation. The returned guards block the build and other writers of the collection
-/// until the transaction is admitted. Its entries may lie beyond the cursor when the build resumes.
+/// Builds the eager views that a transaction needs. A unique view may then have [rivals](super::rivals).
 pub fn build_eager_views<'a>(
     context: &Context,
     views: impl Iterator<Item = &'a Arc<ViewIndex>>,
-    repairs: Option<&[Operation]>,
-) -> Result<Vec<FlightGuard<'a, super::ViewSnapshot>>> {
-    let mut incomplete = Vec::new();
+) -> Result<()> {
     for view in views {
         if !view.is_complete()
             || context.store.is_replicated()
                 && view.is_restarted(context, &context.store.snapshot()?)?
         {
-            incomplete.push(view);
-        }
-    }
-    let mut views = incomplete;
-    if views.is_empty() {
-        return Ok(Vec::new());
-    }
-    crate::sort::sort_by(&mut views, |a, b| a.name.cmp(&b.name));
-    views.dedup_by(|a, b| a.name == b.name);
-    loop {
-        for view in &views {
             match view.build(context) {
-                Err(Error::Core(core::Error::UniqueKeyViolation { .. })) if repairs.is_some() => {}
+                Err(Error::Core(core::Error::UniqueKeyViolation { .. })) => {}
                 built => built?,
             }
         }
-        let incomplete = views.iter().filter(|view| !view.is_complete());
-        // If another thread has resumed a build, release all guards and wait for it.
-        if let Some(paused) = incomplete
-            .clone()
-            .map(|view| view.pause_building())
-            .collect()
-        {
-            for view in incomplete {
-                check_repairs(view, context, repairs.unwrap_or_default())?;
-            }
-            return Ok(paused);
-        }
     }
+    Ok(())
 }
 
 /// Maps a document. Fails if it cannot be indexed.
@@ -257,7 +229,7 @@ fn plan_end_state(
     }
 
     let mut changes = EntryWriter::new(index, plan)?;
-    changes.replace_all_keys(plan, &mapped, &before);
+    changes.replace_all_keys(plan, &mapped, &before)?;
     if !only_repairs {
         // An unreadable document may have any of the keys.
         index.skipped.check_complete(plan, tables, |_| true)?;

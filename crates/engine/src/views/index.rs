@@ -74,10 +74,10 @@ pub struct ViewIndex {
     /// The last consistent snapshot of a lazy view.
     pub(super) pinned: PinnedSnapshot,
     pub(super) schedule: Schedule,
-    /// Set once an eager view is built.
+    /// Set once an eager view is built, and has no [rivals](super::rivals).
     pub(super) complete: AtomicBool,
-    /// Set once a bulk load of a unique view has met a duplicate key.
-    pub(super) has_duplicates: AtomicBool,
+    /// The row of the first rival at the last search. The next search begins there, after the deleted rows.
+    pub(super) first_rival: Latch<Vec<u8>>,
     /// Set once the entries are known to come from the map function of this program.
     pub(super) is_map_checked: AtomicBool,
     pub(super) skipped: SkippedDocuments,
@@ -92,6 +92,8 @@ pub struct Tables {
     pub emitted: TableId,
     /// The documents that could not be read.
     pub skipped: TableId,
+    /// The [rivals](super::rivals) of a unique view.
+    pub rivals: TableId,
     /// The reduce tree; always node-local.
     pub reduce_tree: TableId,
     /// The entries that changed since the last update of the reduce tree; always node-local.
@@ -99,6 +101,7 @@ pub struct Tables {
 }
 
 impl Tables {
+    /// Returns the tables that every view has.
     pub const fn all(self) -> [TableId; 5] {
         [
             self.entries,
@@ -121,6 +124,7 @@ impl Tables {
             entries: create(TableRole::Entries)?,
             emitted: create(TableRole::Emitted)?,
             skipped: create(TableRole::Skipped)?,
+            rivals: ABSENT,
             reduce_tree: create(TableRole::ReduceTree)?,
             dirty_log: create(TableRole::DirtyLog)?,
         })
@@ -134,6 +138,7 @@ impl Tables {
             entries: find(TableRole::Entries)?,
             emitted: find(TableRole::Emitted)?,
             skipped: find(TableRole::Skipped).unwrap_or(ABSENT),
+            rivals: find(TableRole::Rivals).unwrap_or(ABSENT),
             reduce_tree: find(TableRole::ReduceTree).unwrap_or(ABSENT),
             dirty_log: find(TableRole::DirtyLog).unwrap_or(ABSENT),
         })
@@ -179,7 +184,7 @@ impl ViewIndex {
             pinned: PinnedSnapshot::default(),
             schedule: Schedule::default(),
             complete: AtomicBool::new(false),
-            has_duplicates: AtomicBool::new(false),
+            first_rival: Latch::default(),
             is_map_checked: AtomicBool::new(is_new),
             reduce_state: ReduceState::new(is_new),
             counters: ViewCounters::default(),

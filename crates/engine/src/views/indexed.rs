@@ -9,7 +9,7 @@ use std::hash::BuildHasher;
 use bonsaidb_core::document::{BorrowedDocument, DocumentId, OwnedDocument};
 use bonsaidb_core::internal::error::display;
 use bonsaidb_core::schema::view;
-use bonsaidb_store::{Plan, Read};
+use bonsaidb_store::Plan;
 
 use crate::tables::{continue_if, scan};
 use crate::views::mapping::{Emissions, map};
@@ -135,12 +135,14 @@ impl ViewIndex {
             tests::SCANS.set(tests::SCANS.get() + 1);
             let (mut entries, mut key) = (scan(plan, self.tables()?.entries)?, Vec::new());
             entries.bypass_cache();
-            entries.visit(|row, value| {
+            let mut add = |row: &[u8], value: &[u8]| {
                 if let Some(number) = unknown.get(self.split_entry(row, value, &mut key)?) {
                     all[*number].keys.push(key.clone());
                 }
-                Ok::<_, Error>(continue_if(true))
-            })?;
+                Ok(())
+            };
+            entries.visit(|row, value| add(row, value).map(|()| continue_if(true)))?;
+            self.tables()?.visit_rivals(plan, &mut add)?;
         }
         for Indexed { keys, .. } in all.iter_mut().filter(|one| one.keys.len() > 1) {
             keys.sort_unstable();
@@ -162,7 +164,7 @@ impl ViewIndex {
         };
         let has_entry = |key: &[u8]| {
             let entry = self.layout.entry_key(key, id);
-            let stored = plan.get(self.tables()?.entries, &entry)?;
+            let stored = self.tables()?.entry_for(plan, &entry, id)?;
             let source = stored.and_then(|stored| self.layout.source(&entry, &stored));
             Ok::<_, Error>(source.is_some_and(|source| source.id == *id))
         };

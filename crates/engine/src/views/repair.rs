@@ -3,6 +3,7 @@
 //! The entries of an eager view are a function of the documents, so the page is computed again, and nothing else changes.
 //! Those of a lazy view depend on revisions that are gone, so it restarts in empty tables.
 
+use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
 use bonsaidb_store::{DamagedPage, Read, Scope, Snapshot, TableId};
@@ -10,7 +11,7 @@ use bonsaidb_store::{DamagedPage, Read, Scope, Snapshot, TableId};
 use crate::catalog::description::{Description, view_row};
 use crate::context::Context;
 use crate::index::{Batch, IndexPosition};
-use crate::tables::drop_tables;
+use crate::tables::{ABSENT, drop_tables};
 use crate::views::index::Tables;
 use crate::views::mapping::map_all;
 use crate::views::snapshot::UNCACHED;
@@ -31,8 +32,10 @@ impl ViewIndex {
         };
         let touches = |tables: &[TableId]| tables.iter().any(|table| page.touches(*table));
         let changes = context.collection(&self.name.collection)?.changes;
-        let (is_eager, replicated) = (self.policy.is_eager(), tables.built());
-        if !touches(&tables.all()) && (is_eager || !touches(&[self.states, changes])) {
+        let (is_eager, mut replicated) = (self.policy.is_eager(), tables.built().to_vec());
+        replicated.extend(Some(tables.rivals).filter(|rivals| *rivals != ABSENT));
+        let is_touched = touches(&tables.all()) || touches(&replicated);
+        if !is_touched && (is_eager || !touches(&[self.states, changes])) {
             return Ok(Vec::new());
         }
         tracing::warn!(
@@ -49,7 +52,7 @@ impl ViewIndex {
         if touches(&replicated) {
             self.refill(context, &context.store.snapshot()?, page)?;
         }
-        Ok(replicated.into())
+        Ok(replicated)
     }
 
     /// Replaces the tables and the state of a lazy view, without reading any of them.
@@ -90,6 +93,7 @@ impl ViewIndex {
             return Err(self.damaged_entry());
         }
         let mut cursor = IndexPosition::restart(snapshot.index());
+        let mut lost_keys = BTreeSet::new();
         while cursor.scan_from.is_some() {
             let batch = Batch::read(snapshot, collection, cursor)?;
             for (id, emissions) in map_all(self, context, &batch.documents)? {
@@ -109,6 +113,18 @@ impl ViewIndex {
                         && matches!(snapshot.get(tables.entries, &entry.key), Ok(None))
                     {
                         return Err(self.damaged_entry());
+                    }
+                    // The documents do not tell which of those with one unique key is its holder.
+                    if tables.rivals != ABSENT {
+                        let is_shared = match snapshot.get(tables.entries, &entry.key) {
+                            Ok(held) => held
+                                .and_then(|held| self.layout.source(&entry.key, &held))
+                                .is_some_and(|holder| holder.id != id),
+                            Err(_) => !lost_keys.insert(entry.key.clone()),
+                        };
+                        if is_shared {
+                            return Err(self.damaged_entry());
+                        }
                     }
                     page.put(tables.entries, &entry.key, entry.value);
                 }

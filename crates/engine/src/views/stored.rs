@@ -65,6 +65,16 @@ impl StoredView {
         Layout::of(self.state.policy)
     }
 
+    /// Whether it is built, and no two documents have one unique key.
+    pub fn is_complete(&self, snapshot: &Snapshot) -> Result<bool> {
+        let name = TableRole::Rivals.name(&self.name, &self.state);
+        let rivals = snapshot.find_table(&name, Scope::Replicated);
+        let has_rivals = rivals.map_or(Ok(false), |rivals| {
+            crate::tables::has_rows(snapshot, rivals)
+        })?;
+        Ok(self.state.cursor.scan_from.is_none() && !has_rivals)
+    }
+
     /// The mappings of at most `limit` entries in the order of their keys, from a key and a document on.
     pub fn mappings(
         &self,

@@ -21,21 +21,24 @@ use crate::index::IndexPosition;
 use crate::tables::{drop_tables, has_rows, scan, table_name};
 use crate::views::{EAGER_VIEWS_TABLE, LAZY_VIEWS_TABLE, State};
 
-/// The role of one of a view's five tables.
+/// The role of one of a view's tables.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum TableRole {
     Entries,
     Emitted,
     Skipped,
+    /// Only a unique view has it.
+    Rivals,
     ReduceTree,
     DirtyLog,
 }
 
 impl TableRole {
-    const ALL: [Self; 5] = [
+    const ALL: [Self; 6] = [
         Self::Entries,
         Self::Emitted,
         Self::Skipped,
+        Self::Rivals,
         Self::ReduceTree,
         Self::DirtyLog,
     ];
@@ -45,6 +48,7 @@ impl TableRole {
             Self::Entries => "entries/",
             Self::Emitted => "emitted/",
             Self::Skipped => "left-out/",
+            Self::Rivals => "rivals/",
             Self::ReduceTree => "summary/",
             Self::DirtyLog => "touched/",
         }
@@ -59,7 +63,9 @@ impl TableRole {
 
     pub fn scope(self, state: &State) -> Scope {
         match self {
-            Self::Entries | Self::Emitted | Self::Skipped if state.policy.is_eager() => {
+            Self::Entries | Self::Emitted | Self::Skipped | Self::Rivals
+                if state.policy.is_eager() =>
+            {
                 Scope::Replicated
             }
             _ => Scope::Node,
@@ -179,6 +185,7 @@ pub fn update(plan: &mut Plan<'_>, views: &[ViewDefinition], scope: Scope) -> Re
         };
         let kinds = TableRole::ALL
             .into_iter()
+            .filter(|kind| *kind != TableRole::Rivals || view.policy == ViewUpdatePolicy::Unique)
             .filter(|kind| kind.scope(&state) == scope);
         for kind in kinds {
             wanted_tables.insert(plan.table(&kind.name(&view.name, &state), scope)?);

@@ -231,7 +231,7 @@ impl Indexer<'_> {
                     .map(Replacement::from)
                     .collect::<Vec<_>>();
                 let replace = |plan: &mut Plan<'_>| {
-                    EntryWriter::new(index, plan)?.replace_all(plan, &mapped, false)
+                    EntryWriter::of_build(index, plan)?.replace_all(plan, &mapped, false)
                 };
                 self.write_state(&state, replace)?;
                 context.count_changes(mapped.len() as u64);

@@ -14,7 +14,6 @@ use bonsaidb_store::{self as store, Plan, Snapshot};
 
 use crate::context::Context;
 use crate::documents::Collection;
-use crate::index::single_flight::FlightGuard;
 use crate::index::{Batch, Interest, Replaced};
 use crate::progress::{IndexingProgress, ProgressReporter};
 use crate::tables::has_row;
@@ -94,6 +93,7 @@ impl<'a> Indexer<'a> {
         if self.documents > 0 {
             self.report(true);
         }
+        self.index.check_no_rivals(&store.snapshot()?)?;
         self.index.complete.store(true, Ordering::Release);
         Ok(())
     }
@@ -374,7 +374,7 @@ impl ViewIndex {
         });
     }
 
-    /// Builds an eager view, unless it is complete.
+    /// Builds an eager view, unless it is complete. Fails with a violation while it has [rivals](super::rivals).
     pub fn build(&self, context: &Context) -> Result<()> {
         if self.is_complete() {
             return Ok(());
@@ -389,12 +389,7 @@ impl ViewIndex {
         built.map_err(|error| self.map_read_only(error))
     }
 
-    /// Blocks builds of an eager view. Returns `None` if one is running.
-    pub fn pause_building(&self) -> Option<FlightGuard<'_, ViewSnapshot>> {
-        self.updates.try_begin()
-    }
-
-    /// Whether an eager view is built.
+    /// Whether an eager view is built, and has no [rivals](super::rivals).
     pub fn is_complete(&self) -> bool {
         self.complete.load(Ordering::Acquire)
     }

@@ -246,8 +246,8 @@ impl Verifier<'_> {
         let (mut is_missing, mut is_outdated) = (false, false);
         for key in &keys {
             let entry = self.layout.entry_key(key, &document);
-            let stored = match self.snapshot.get(self.tables.entries, &entry) {
-                Err(store::Error::Corrupted { .. }) => continue,
+            let stored = match self.tables.entry_for(self.snapshot, &entry, &document) {
+                Err(Error::Store(store::Error::Corrupted { .. })) => continue,
                 stored => stored?,
             };
             let source = stored.and_then(|stored| self.layout.source(&entry, &stored));
@@ -395,7 +395,7 @@ impl Verifier<'_> {
                 break;
             }
             let entry = self.layout.entry_key(&mappings[0].key, id);
-            let Ok(stored) = self.snapshot.get(self.tables.entries, &entry) else {
+            let Ok(stored) = self.tables.entry_for(self.snapshot, &entry, id) else {
                 return Ok(()); // Reported already.
             };
             let is_own = |stored: &Vec<u8>| {

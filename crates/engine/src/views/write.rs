@@ -8,11 +8,12 @@ use bonsaidb_store::{Plan, Read, TableId};
 
 use crate::Result;
 use crate::index::multi_get;
+use crate::tables::ABSENT;
 use crate::views::entry::Layout;
 use crate::views::index::Tables;
 use crate::views::indexed::{Former, Indexed, Replacement};
 use crate::views::reduce_tree::{Counts, DirtyLog, Tracking};
-use crate::views::{ViewIndex, emitted, skipped};
+use crate::views::{ViewIndex, emitted, rivals, skipped};
 
 /// The changes of one view's entries in one plan.
 pub(super) struct EntryWriter<'a> {
@@ -23,6 +24,8 @@ pub(super) struct EntryWriter<'a> {
     /// The number of rows added to the dirty log.
     dirty_count: u64,
     counts: Counts,
+    /// Whether a document with the unique key of another one becomes its [rival](rivals), instead of being refused.
+    adds_rivals: bool,
 }
 
 impl<'a> EntryWriter<'a> {
@@ -36,7 +39,15 @@ impl<'a> EntryWriter<'a> {
             tracking: dirty_log.tracking(plan)?,
             dirty_count: 0,
             counts: Counts::default(),
+            adds_rivals: false,
         })
+    }
+
+    /// Starts the indexing of documents that are stored already.
+    pub(super) fn of_build(view: &'a ViewIndex, plan: &mut Plan<'_>) -> Result<Self> {
+        let mut this = Self::new(view, plan)?;
+        this.adds_rivals = true;
+        Ok(this)
     }
 
     /// Replaces the entries of documents, which are in id order. `is_exact` means that the index has [their former
@@ -59,7 +70,7 @@ impl<'a> EntryWriter<'a> {
             Former::Uncertain { counts }
         };
         let indexed = self.view.read_indexed(plan, replacements, rows, former)?;
-        self.replace_all_keys(plan, replacements, &indexed);
+        self.replace_all_keys(plan, replacements, &indexed)?;
         // After all removals, so that a unique key can move between these documents.
         self.put_all_entries(plan, replacements, &indexed)
     }
@@ -69,10 +80,11 @@ impl<'a> EntryWriter<'a> {
         plan: &mut Plan<'_>,
         replacements: &[Replacement],
         indexed: &[Indexed],
-    ) {
+    ) -> Result<()> {
         for (replacement, indexed) in replacements.iter().zip(indexed) {
-            self.replace_keys(plan, replacement, indexed);
+            self.replace_keys(plan, replacement, indexed)?;
         }
+        Ok(())
     }
 
     pub fn put_all_entries(
@@ -96,7 +108,7 @@ impl<'a> EntryWriter<'a> {
     /// Adds the entries of documents that have none yet.
     pub fn add_all(&mut self, plan: &mut Plan<'_>, replacements: &[Replacement]) -> Result<()> {
         for replacement in replacements {
-            self.replace_keys(plan, replacement, &Indexed::default());
+            self.replace_keys(plan, replacement, &Indexed::default())?;
             self.put_entries(plan, replacement, &Indexed::default())?;
         }
         self.apply_counts(plan)
@@ -124,11 +136,16 @@ impl<'a> EntryWriter<'a> {
         plan: &mut Plan<'_>,
         Replacement { id, emissions, .. }: &Replacement,
         before: &Indexed,
-    ) {
+    ) -> Result<()> {
         for key in before.keys.iter().filter(|key| !emissions.contains(key)) {
             let entry = self.view.layout.entry_key(key, id);
-            self.record_dirty(plan, &entry, -1);
-            plan.delete(self.tables.entries, entry);
+            if self.tables.rivals == ABSENT || self.view.is_complete() {
+                self.record_dirty(plan, &entry, -1);
+                plan.delete(self.tables.entries, entry);
+            } else {
+                let is_gone = self.tables.release_key(plan, &entry, id)?;
+                self.record_dirty(plan, &entry, -i64::from(is_gone));
+            }
         }
         match emitted::row(emissions, self.view.derives_keys) {
             row if row == before.row => {}
@@ -142,6 +159,7 @@ impl<'a> EntryWriter<'a> {
         } else if before.row.as_deref().is_some_and(emitted::is_unreadable) {
             plan.delete(self.tables.skipped, id.to_vec());
         }
+        Ok(())
     }
 
     fn put_entries(
@@ -176,9 +194,13 @@ impl<'a> EntryWriter<'a> {
                 let holder = layout.source(&entry.key, &holder);
                 let holder = holder.ok_or_else(|| self.view.damaged_entry())?;
                 if holder.id != *id {
-                    return Err(self
-                        .view
-                        .unique_violation(plan, &mappings[0].source, &holder));
+                    if is_new && !self.adds_rivals {
+                        let source = &mappings[0].source;
+                        return Err(self.view.unique_violation(plan, source, &holder));
+                    }
+                    let row = rivals::row_value(&entry.key, &entry.value);
+                    plan.put(self.tables.rivals, rivals::row_key(&entry.key, id), row);
+                    continue;
                 }
             }
             if self.tracking != Tracking::Disabled {

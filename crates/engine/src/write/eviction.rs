@@ -46,7 +46,7 @@ impl Writer {
     fn commit_eviction(&self, collection: &CollectionName, evict: &Eviction<'_>) -> Result<bool> {
         let mut writes = TransactionPlanner::new(self, None);
         let position = writes.position(collection)?;
-        let pending = writes.submit(Some(&[]), WaitPolicy::Block, |writes, plan| {
+        let pending = writes.submit(WaitPolicy::Block, |writes, plan| {
             let output = evict(writes, plan, position)?;
             if writes.changed > 0 {
                 writes.finish(plan)?;

@@ -1,10 +1,10 @@
 //! The steps that plan one write, and the loop that takes it to the commit queue.
 
 use bonsaidb_core as core;
-use bonsaidb_core::internal::request::write::{Applied, Mutation};
+use bonsaidb_core::internal::request::write::Applied;
 use bonsaidb_core::internal::support::one_or_many::OneOrMany;
 use bonsaidb_core::keyvalue::Output;
-use bonsaidb_core::transaction::{Command, Operation, OperationResult};
+use bonsaidb_core::transaction::OperationResult;
 use bonsaidb_store::{Pending, Plan};
 
 use super::hook::Hook;
@@ -63,7 +63,7 @@ impl Writer {
             };
             let may_restart =
                 planner.has_modifications && write.reads.is_empty() && restarts < RESTARTS_MAX;
-            let pending = planner.submit(repairs(&write.operations), wait, |planner, plan| {
+            let pending = planner.submit(wait, |planner, plan| {
                 self.plan(&mut prepared, planner, plan)
             })?;
             match pending.error() {
@@ -218,16 +218,4 @@ fn unlock_at_commit(pending: Pending<Planned<'_>, Error>, wait: WaitPolicy) -> R
         Some(complete) => pending.on_completion(complete),
     }
     Ok(submitted(pending))
-}
-
-/// Returns the operations if none can insert a document. Such a transaction may repair a unique view.
-fn repairs(operations: &[Operation]) -> Option<&[Operation]> {
-    let mut commands = operations.iter().map(|operation| &operation.command);
-    let only_repairs = commands.all(|command| match command {
-        Command::Insert { .. } | Command::Overwrite { .. } => false,
-        // The contents after a field update are not known beforehand.
-        Command::Modify(modification) => matches!(modification.mutation, Mutation::Delete),
-        _ => true,
-    });
-    only_repairs.then_some(operations)
 }

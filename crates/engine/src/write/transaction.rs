@@ -294,7 +294,7 @@ impl<'a> TransactionPlanner<'a> {
         snapshot: &Snapshot,
     ) -> Result<Pending<u64, Error>> {
         let position = self.position(collection)?;
-        self.submit(Some(&[]), WaitPolicy::Block, |writes, plan| {
+        self.submit(WaitPolicy::Block, |writes, plan| {
             for id in ids {
                 if writes.collections[position as usize].delete_as_of(plan, snapshot, id)? {
                     writes.record_change(position, id, true);
@@ -309,7 +309,6 @@ impl<'a> TransactionPlanner<'a> {
     /// Submits the transaction. `plan_all` runs once for each attempt, and ends with [`finish`](Self::finish).
     pub fn submit<T>(
         mut self,
-        repairs: Option<&[Operation]>,
         wait: WaitPolicy,
         mut plan_all: impl FnMut(&mut Self, &mut Plan<'_>) -> Result<T>,
     ) -> Result<Pending<T, Error>> {
@@ -326,7 +325,7 @@ impl<'a> TransactionPlanner<'a> {
         {
             return Err(bonsaidb_store::Error::WouldBlock.into());
         }
-        let _paused = build_eager_views(&self.writer.context, views, repairs)?;
+        build_eager_views(&self.writer.context, views)?;
         let store = &self.writer.context.store;
         let has_hook = self.hook.is_some();
         let pending = loop {

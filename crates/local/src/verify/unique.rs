@@ -1,7 +1,7 @@
-//! The check of unique views that are not built. Duplicates stop their build, and with it all inserts.
+//! The check of unique views that are not built, or have duplicates. These stop all inserts.
 
 use bonsaidb_core::schema::view::ViewUpdatePolicy::Unique;
-use bonsaidb_engine::views::{find_duplicate, stored_views};
+use bonsaidb_engine::views::{StoredView, find_duplicate, stored_views};
 
 use super::Verifier;
 use crate::Result;
@@ -12,13 +12,15 @@ impl Verifier<'_> {
     pub(super) fn check_unique_views(&mut self, memory: usize) -> Result<()> {
         let (snapshot, stored) = (self.snapshot, stored_views(self.snapshot)?);
         let stored = || stored.iter().filter(|view| view.state.policy == Unique);
+        // The check of the pages reports a table that cannot be read.
+        let is_complete = |view: &StoredView| view.is_complete(snapshot).unwrap_or(true);
         let Some(schematic) = self.schematic else {
-            for view in stored().filter(|view| view.state.cursor.scan_from.is_some()) {
+            for view in stored().filter(|view| !is_complete(view)) {
                 tracing::warn!(
                     db.namespace = self.database,
                     view = %view.name,
-                    "a unique view is not built: only the program with its types can check it for \
-                     duplicates"
+                    "a unique view is not built, or has duplicates: only the program with its \
+                     types can name them"
                 );
             }
             return Ok(());
@@ -28,12 +30,9 @@ impl Verifier<'_> {
             .filter(|view| view.update_policy() == Unique)
         {
             let name = view.view_name();
-            let is_built = stored().any(|one| {
-                one.name == name
-                    && one.state.version == view.version()
-                    && one.state.cursor.scan_from.is_none()
-            });
-            if !is_built
+            let index =
+                stored().find(|one| one.name == name && one.state.version == view.version());
+            if !index.is_some_and(is_complete)
                 && let Some(ids) =
                     find_duplicate(snapshot, view, memory, &mut || self.count_rows(1))?
             {

@@ -1,1 +1,4 @@
 //! Types that change between the releases of a program.
+
+mod conversions;
+mod unique_fill;

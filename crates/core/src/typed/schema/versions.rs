@@ -1,4 +1,4 @@
-//! Schema evolution: versioned documents, which are converted on read by a chain of `From` implementations.
+//! Schema evolution: versioned documents, which are converted on read by a chain of `From` or `TryFrom` implementations.
 //!
 //! ```
 //! # fn main() -> Result<(), bonsaidb_local::Error> {
@@ -45,6 +45,10 @@
 //! `NoteV2`. Once no documents of the first version remain, `previous = [_, NoteV2]` omits its type. Views are rebuilt
 //! from the converted documents when the version of a collection changes. The guide `docs/guide/migrations.md` in the
 //! repository also renames fields and collections.
+//!
+//! A conversion that may fail is a `TryFrom`, whose error implements `Display`. A failure or a panic makes that one document
+//! unreadable, and the error names it and the cause. A conversion runs at each read until `migrate` has stored its result. If it
+//! uses the clock or chance, run `migrate` before anything else reads the collection.
 //!
 //! Contents start with a marker and the version. Contents without a marker have version 1, so adding the first previous
 //! version changes no document. A document from a newer program is an error that names both versions.

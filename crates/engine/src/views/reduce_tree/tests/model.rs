@@ -62,6 +62,7 @@ pub(super) fn tables(database: &Database, name: &str, is_eager: bool) -> Tables 
         entries: table("entries", is_eager),
         emitted: table("emitted", is_eager),
         skipped: table("left-out", is_eager),
+        rivals: crate::tables::ABSENT,
         reduce_tree: table("summary", false),
         dirty_log: table("touched", false),
     }
