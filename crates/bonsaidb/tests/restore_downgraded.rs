@@ -3,7 +3,7 @@
 use bonsaidb::core::connection::StorageConnection;
 use bonsaidb::core::schema::{Collection, Schema, SerializedCollection};
 use bonsaidb::local::config::{Builder, StorageConfiguration};
-use bonsaidb::local::{Error, Storage, UnknownItem};
+use bonsaidb::local::{Error, SchemaChangeKind, Storage};
 use bonsaidb_cli::BackupCommand;
 use clap::Parser;
 use serde::{Deserialize, Serialize};
@@ -72,13 +72,13 @@ fn newer_versions_are_listed() {
         let items = storage
             .database::<OldNote>("work")
             .unwrap()
-            .unknown_schema()
+            .schema_changes()
             .unwrap();
         assert!(
-            items.contains(&UnknownItem::Version {
-                collection: Note::collection_name(),
-                version: 2
-            }),
+            items
+                .iter()
+                .any(|item| item.kind == SchemaChangeKind::NewerVersion(2)
+                    && item.collection == Some(Note::collection_name())),
             "{items:?}"
         );
     }

@@ -39,6 +39,7 @@ mod redact;
 mod replica;
 #[cfg(feature = "access")]
 pub mod rules;
+mod schema_change;
 #[cfg(feature = "search")]
 pub mod search;
 #[cfg(not(feature = "search"))]
@@ -57,7 +58,6 @@ pub mod write;
 
 pub use catalog::index_kinds::{drop_indexes, is_packed_table, stored_indexes};
 pub use catalog::table_setup::update_tables;
-pub use catalog::unknown_schema::UnknownItem;
 pub use catalog::{described, stored_schema};
 pub use compression::Compression;
 pub use context::Context;
@@ -77,5 +77,6 @@ pub use options::{
 pub use cursor::Cursor;
 pub use fold::Fold;
 pub use redact::redact;
+pub use schema_change::{Consequence, SchemaChange, SchemaChangeKind};
 
 pub use progress::{ProgressPosition, ProgressTracker};

@@ -41,6 +41,7 @@ mod cluster;
 mod database_name;
 mod encryption_policy;
 mod folder;
+mod history;
 mod host;
 #[cfg(feature = "encryption")]
 mod key_rotation;
@@ -93,8 +94,9 @@ pub use bonsaidb_core as core;
 /// # }
 /// ```
 pub use bonsaidb_engine::ProgressTracker;
-pub use bonsaidb_engine::{Error, ProgressPosition, UnknownItem};
+pub use bonsaidb_engine::{Consequence, Error, ProgressPosition, SchemaChange, SchemaChangeKind};
 pub use database::{Database, DatabaseNonBlocking, Subscriber};
+pub use history::check_history;
 pub use storage::{Storage, StorageNonBlocking};
 pub use storage_id::StorageId;
 pub use unreadable::UnreadableDocument;

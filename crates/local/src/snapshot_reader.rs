@@ -27,6 +27,8 @@ pub struct SnapshotInfo {
     /// The layout of each collection's ids, including the stored collections that the schema lacks.
     pub collections: BTreeMap<CollectionName, KeyLayout>,
     pub counters: Vec<IdCounters>,
+    /// The recorded types by encoded collection name, as JSON.
+    pub types: String,
     /// The epoch, which distinguishes the database from others that had its name.
     pub epoch: u64,
     /// The last included transaction.

@@ -46,6 +46,8 @@ pub struct CollectionDefinition {
     pub protected_fields: Option<FindUnknownFields>,
     /// Its [full-text index](crate::search).
     pub search: Option<SearchDefinition>,
+    /// Its `#[expires]`.
+    pub expiry: Option<super::ExpiryDefinition>,
     /// The paths of the former fields that the program erases.
     pub removed: &'static [&'static str],
     document_type: OnceLock<Arc<DocumentType>>,
@@ -133,6 +135,7 @@ impl CollectionDefinition {
             json_schema: (of.json_schema)(),
             protected_fields: None,
             search: None,
+            expiry: None,
             removed: &[],
             document_type: OnceLock::new(),
             decode,
@@ -161,6 +164,7 @@ impl CollectionDefinition {
             json_schema: None,
             protected_fields: None,
             search: None,
+            expiry: None,
             removed: &[],
             document_type: OnceLock::new(),
             decode: None,

@@ -130,6 +130,25 @@ fn index_name(collection: CollectionName) -> ViewName {
     }
 }
 
+/// The `#[expires]` of a collection, for the comparison with the types that wrote its documents.
+#[derive(Clone, Debug)]
+pub struct ExpiryDefinition {
+    /// The version of its index.
+    pub version: u64,
+    /// The stored name of the field, if it has a default.
+    pub field: &'static str,
+    after: Duration,
+    default: fn() -> Option<i128>,
+}
+
+impl ExpiryDefinition {
+    /// Returns whether a document that lacks the field has expired. It calls the program's default.
+    pub fn has_expired_default(&self) -> bool {
+        let time = (self.default)().map(|time| time.saturating_add(nanos(self.after)));
+        time.is_some_and(|time| time <= nanos(Timestamp::now().into()))
+    }
+}
+
 impl Schematic {
     /// Lets documents expire `after` the time that `read` finds in their contents. `version` identifies the field.
     #[doc(hidden)]
@@ -141,14 +160,37 @@ impl Schematic {
         read: fn(&[u8]) -> Result<Option<i128>>,
     ) -> Result<()> {
         let key = move |time: i128| index_key(time.saturating_add(nanos(after)));
+        let version = version ^ u64::try_from(after.as_nanos()).unwrap_or(u64::MAX);
+        if let Ok(definition) = self.collection_mut(&collection) {
+            definition.expiry = Some(ExpiryDefinition {
+                version,
+                field: "",
+                after,
+                default: || None,
+            });
+        }
         self.add_untyped_view(Box::new(ImplicitIndex {
             name: index_name(collection),
-            version: version ^ u64::try_from(after.as_nanos()).unwrap_or(u64::MAX),
+            version,
             key: KeyDescription::for_key::<Timestamp>(),
             layout: Timestamp::layout(),
             definition: None,
             keys: Box::new(move |contents| Ok(Vec::from_iter(read(contents)?.map(key)))),
         }))
+    }
+
+    /// Declares the time that the field of [`define_expiry`](Self::define_expiry) has in a document that lacks it.
+    #[doc(hidden)]
+    pub fn define_expiry_default(
+        &mut self,
+        collection: &CollectionName,
+        field: &'static str,
+        default: fn() -> Option<i128>,
+    ) {
+        let definition = self.collection_mut(collection).ok();
+        if let Some(expiry) = definition.and_then(|definition| definition.expiry.as_mut()) {
+            (expiry.field, expiry.default) = (field, default);
+        }
     }
 
     /// Returns whether a document has expired by this machine's clock.

@@ -39,7 +39,7 @@ pub use collection::Describe;
 pub use collection::{Collection, Decode, DefaultSerialization};
 pub use definition::{CollectionDefinition, DescribedCollection, NextId};
 pub use erased_view::Serialized;
-pub use expiry::ExpiryTime;
+pub use expiry::{ExpiryDefinition, ExpiryTime};
 #[cfg(feature = "json")]
 pub(crate) use json_codec::ContentsSlot;
 #[cfg(feature = "json")]

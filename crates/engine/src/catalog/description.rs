@@ -12,8 +12,8 @@ use bonsaidb_core::schema::{CollectionName, Qualified, Schematic, view};
 use bonsaidb_store::{Plan, Read, Scope, Snapshot, TableId};
 use serde::{Deserialize, Serialize};
 
-use crate::tables::{META_TABLE, has_rows, id_keys, table_name};
-use crate::{Error, Result};
+use crate::Result;
+use crate::tables::{META_TABLE, id_keys};
 
 /// The key type and value format of a collection or view.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -79,9 +79,12 @@ impl Description {
     /// Whether the description in `row` matches this one. Any change of the key type counts: even a new variant may
     /// capture documents, by `#[serde(alias)]` or `#[serde(other)]`.
     pub fn matches_stored(&self, reader: &impl Read, table: TableId, row: &[u8]) -> Result<bool> {
-        let stored = Self::read(reader, table, row)?;
+        Ok(self.matches(Self::read(reader, table, row)?))
+    }
+
+    pub(crate) fn matches(&self, stored: Option<Self>) -> bool {
         let shape = self.shape.clone();
-        Ok(stored.is_none_or(|stored| *self == Self { shape, ..stored }))
+        stored.is_none_or(|stored| *self == Self { shape, ..stored })
     }
 
     /// Returns the stored form.
@@ -130,28 +133,7 @@ fn nondefault_version(collection: &CollectionDefinition) -> Option<u16> {
     (collection.version > 1).then_some(collection.version)
 }
 
-/// Fails if stored documents have another key type than the schema.
-pub fn check_key_types(database: &str, snapshot: &Snapshot, schematic: &Schematic) -> Result<()> {
-    for (collection, wanted) in descriptions(schematic) {
-        let documents = table_name(collection);
-        let documents = snapshot.find_table(&documents, Scope::Replicated);
-        let stored = Description::of_collection(snapshot, collection)?;
-        let (Some(documents), Some(stored)) = (documents, stored) else {
-            continue;
-        };
-        if !wanted.key.reads(&stored.key) && has_rows(snapshot, documents)? {
-            return Err(Error::ChangedPrimaryKey {
-                database: database.to_owned(),
-                collection: collection.clone(),
-                former: Box::new(stored.key),
-                wanted: Box::new(wanted.key),
-            });
-        }
-    }
-    Ok(())
-}
-
-/// Describes the collections of a schema, whose [keys were checked](check_key_types).
+/// Describes the collections of a schema, whose keys were [compared](super::comparison).
 pub fn update(plan: &mut Plan<'_>, meta: TableId, schematic: &Schematic) -> Result<()> {
     for (collection, mut wanted) in descriptions(schematic) {
         let row = collection_row(collection);

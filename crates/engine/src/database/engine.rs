@@ -14,12 +14,11 @@ use bonsaidb_core::schema::{Schematic, ViewName};
 use bonsaidb_store::{self as store, Scope};
 
 use super::recovery_marker;
-use crate::catalog::description;
+use crate::catalog::comparison;
 use crate::catalog::index_kinds::KINDS;
 use crate::catalog::table_setup::{
     drop_damaged_indexes, plan_replicated_tables, update_local_tables, update_tables,
 };
-use crate::catalog::unknown_schema::{self, UnknownItem};
 use crate::changes::live::Dispatcher;
 use crate::changes::{Topic, TransactionLog, history};
 use crate::context::Context;
@@ -36,7 +35,7 @@ use crate::sync::lock;
 use crate::tables::{META_TABLE, replicated_table};
 use crate::views::ViewIndex;
 use crate::write::{PendingWrite, Writer};
-use crate::{Error, Result, encryption};
+use crate::{Error, Result, SchemaChange, encryption};
 
 /// An open database. It dereferences to the [`Context`] that its parts share.
 pub struct Engine {
@@ -54,8 +53,8 @@ pub struct Engine {
     pub housekeeper: Arc<Housekeeper>,
     /// The current engine of the database, shared with all predecessors and successors.
     pub current: Arc<Mutex<Weak<Self>>>,
-    /// The items that the schema lacked when the first engine opened. A failure to list them does not fail the opening.
-    pub unknown_schema: core::Result<Vec<UnknownItem>>,
+    /// The changes that the first engine found when it opened. A failure to list them does not fail the opening.
+    pub schema_changes: core::Result<Vec<SchemaChange>>,
 }
 
 impl Engine {
@@ -104,11 +103,12 @@ impl Engine {
             .into());
         }
         recovery_marker::check_absent(name, &store.snapshot()?)?;
-        description::check_key_types(name, &store.snapshot()?, &schematic)?;
-        let unknown_schema = match outdated {
-            Some(old) => old.unknown_schema.clone(),
-            None => unknown_schema::find(name, &store.snapshot()?, &schematic).map_err(Into::into),
-        };
+        let mut schema_changes = comparison::at_opening(name, &store.snapshot()?, &schematic)?;
+        match (outdated, &schema_changes) {
+            (Some(old), _) => schema_changes.clone_from(&old.schema_changes),
+            (None, Ok(changes)) => comparison::log(name, changes),
+            (None, Err(_)) => {}
+        }
         let is_replica = store.is_replicated() && !options.read_only;
         if !is_replica && !options.read_only {
             update_tables(&store, &schematic)?;
@@ -128,7 +128,7 @@ impl Engine {
             let has_lazy_views = KINDS
                 .iter()
                 .any(|kind| kind.follows_changes(&schematic, name));
-            let collection = Collection::open(
+            let mut collection = Collection::open(
                 &snapshot,
                 name,
                 &schematic,
@@ -137,6 +137,7 @@ impl Engine {
                 store.memory().bytes(),
                 has_lazy_views,
             )?;
+            collection.types.store = Some(store.clone());
             collections.insert(name.clone(), collection);
         }
         let transaction_log = TransactionLog::open(&snapshot, &schematic)?;
@@ -154,14 +155,14 @@ impl Engine {
             change_count: 0.into(),
             observer: OnceLock::new(),
         };
-        Self::assemble(Arc::new(context), &snapshot, outdated, unknown_schema)
+        Self::assemble(Arc::new(context), &snapshot, outdated, schema_changes)
     }
 
     fn assemble(
         context: Arc<Context>,
         snapshot: &store::Snapshot,
         outdated: Option<&Self>,
-        unknown_schema: core::Result<Vec<UnknownItem>>,
+        schema_changes: core::Result<Vec<SchemaChange>>,
     ) -> Result<Self> {
         let previous = match outdated {
             // A Raft snapshot has replaced all tables.
@@ -191,7 +192,7 @@ impl Engine {
             indexes,
             views,
             key_value,
-            unknown_schema,
+            schema_changes,
         })
     }
 
@@ -292,6 +293,9 @@ impl Engine {
             return Err(store::Error::NotLeading { database }.into());
         }
         let remote_writes = self.store.foreign_writes();
+        // Other leaders may have recorded types since this node opened the database.
+        let _changes =
+            comparison::at_opening(&self.name, &self.store.snapshot()?, &self.schematic)?;
         self.key_value.disable_cache()?;
         let pending = self.store.submit(|plan| {
             plan_replicated_tables(plan, &self.schematic)?;

@@ -23,7 +23,7 @@ use crate::Result;
 use crate::compression::Compression;
 use crate::documents::change_log::{self, ChangePosition};
 use crate::documents::field_names::{FieldNames, field_names_table};
-use crate::documents::{Packing, RecordedTypes, packed, replaced};
+use crate::documents::{Packing, RecordedTypes, TypeMarks, TypeRows, packed, replaced};
 use crate::tables::{ABSENT, META_TABLE, change_log_table, id_keys, overflow_table, table_name};
 use crate::user_code;
 
@@ -47,6 +47,9 @@ pub fn update(plan: &mut Plan<'_>, schematic: &Schematic, scope: Scope) -> Resul
         } else {
             FieldNames::new(collection, |name| plan.find_table(name, scope)).repair(plan);
             super::natural_ids::update(plan, schematic, collection)?;
+            let rows = TypeRows::new(plan.table(META_TABLE, scope)?, collection);
+            let documents = plan.table(&table_name(collection), scope)?;
+            rows.record(plan, documents, schematic.collection(collection)?)?;
         }
     }
     Ok(())
@@ -82,6 +85,8 @@ pub struct Collection {
     pub(crate) fields: FieldBits,
     /// The description of this program's type.
     pub document_type: Arc<DocumentType>,
+    /// The marks of the types that have written its documents.
+    pub types: TypeMarks,
     /// The version of the type.
     version: u16,
     /// Whether a lazy index reads the change log. Otherwise it is not written; an index added later starts with a full
@@ -139,6 +144,10 @@ impl Collection {
             replaced_fields,
             fields,
             document_type: Arc::clone(definition.document_type()),
+            types: TypeMarks::new(
+                TypeRows::new(table(META_TABLE, Scope::Replicated), name),
+                definition.document_type(),
+            ),
             version: definition.version,
             name: name.clone(),
             documents: table(&table_name(name), Scope::Replicated),
@@ -165,8 +174,9 @@ impl Collection {
     }
 
     /// Returns the recorded types, as far as `reader` needs them: all that wrote a document that it can see are held.
-    pub fn recorded_types(&self, _reader: &dyn Read) -> Result<Arc<RecordedTypes>> {
-        Ok(Arc::default())
+    #[inline]
+    pub fn recorded_types(&self, reader: &dyn Read) -> Result<Arc<RecordedTypes>> {
+        self.types.read(reader)
     }
 
     /// Returns the natural id in `contents`, unless it is known to be `id`. Bytes that do not decode have none.

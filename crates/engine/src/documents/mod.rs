@@ -16,6 +16,8 @@ pub(crate) mod packing;
 mod read;
 mod recorded_types;
 pub mod replaced;
+mod type_marks;
+mod type_rows;
 
 pub(crate) use collection::fields_read_by;
 pub use collection::{Collection, update};
@@ -28,3 +30,5 @@ pub use packing::Packing;
 pub(crate) use read::describe_damage;
 pub use read::{Documents, Hidden, List, direction, lost};
 pub use recorded_types::RecordedTypes;
+pub use type_marks::{Release, TypeMarks};
+pub use type_rows::TypeRows;

@@ -15,6 +15,8 @@ use bonsaidb_core::pubsub;
 use bonsaidb_core::schema::{CollectionName, InsertError, InvalidNameError, ViewName, view};
 use bonsaidb_store as store;
 
+use crate::schema_change::{self, SchemaChange};
+
 pub(crate) type Result<T, E = Error> = std::result::Result<T, E>;
 
 /// An error of a storage or database on this machine.
@@ -299,6 +301,17 @@ pub enum Error {
         former: Box<KeyLayout>,
         /// The key type in the schema.
         wanted: Box<KeyLayout>,
+    },
+    /// The program's types would misread or delete stored documents without an error. The database is unchanged.
+    #[error(
+        "the types of this program do not fit the data of `{database}`:{}",
+        schema_change::list(changes)
+    )]
+    IncompatibleType {
+        /// The database. For `check_history`, the schema.
+        database: String,
+        /// All that is refused, each with its remedy.
+        changes: Vec<SchemaChange>,
     },
     /// A view is not up to date, and the storage was opened read-only. With
     /// [`AccessPolicy::NoUpdate`](core::connection::AccessPolicy::NoUpdate) a lazy view serves its stale index.

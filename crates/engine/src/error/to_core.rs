@@ -49,6 +49,7 @@ fn to_core(error: &Error) -> core::Error {
         | Error::PublishedFormat { .. }
         | Error::OlderFormat { .. }
         | Error::UnknownCollectionInBackup { .. }
+        | Error::IncompatibleType { .. }
         | Error::ChangedPrimaryKey { .. } => StorageErrorKind::Incompatible,
         Error::OutdatedView { .. } => StorageErrorKind::ReadOnly,
         // The errors that 0.5 has too. Its API prescribes their form.

@@ -33,6 +33,12 @@ pub(super) struct CollectionPlanner<'a> {
     pub collection: &'a Collection,
     /// The type that has serialized the contents of the operations, if it is known.
     pub writer: Option<&'a Arc<DocumentType>>,
+    /// Whether the documents come from a backup, whose types are held in place of the writer.
+    pub is_restore: bool,
+    /// Whether a command supplies the contents that are being stored. Otherwise the program's own type has rewritten them.
+    is_command: bool,
+    /// Whether this attempt has held the program's own type, and the writer.
+    has_held: [bool; 2],
     pub eager: EagerUpdates<'a>,
     pub ids: IdAssigner,
     /// Set if the collection has expiry or foreign keys.
@@ -58,6 +64,9 @@ impl<'a> CollectionPlanner<'a> {
             context,
             collection,
             writer,
+            is_restore: false,
+            is_command: false,
+            has_held: [false; 2],
             eager: EagerUpdates::new(eager),
             ids: IdAssigner::default(),
             deferred: constraints.map(|constraints| Box::new(Deferred::new(constraints))),
@@ -77,6 +86,7 @@ impl<'a> CollectionPlanner<'a> {
         self.changes.clear();
         self.logged = 0;
         self.names = None;
+        self.has_held = [false; 2];
         self.eager.clear();
         if let Some(deferred) = &mut self.deferred {
             **deferred = Deferred::new(deferred.constraints);
@@ -104,6 +114,19 @@ impl<'a> CollectionPlanner<'a> {
 
     /// Plans one operation. `revision` is the revision that its contents would have in a new document.
     pub fn plan(
+        &mut self,
+        plan: &mut Plan<'_>,
+        command: &Command,
+        revision: Option<Revision>,
+    ) -> Result<OperationResult> {
+        self.is_command = true;
+        let result = self.plan_command(plan, command, revision);
+        self.is_command = false;
+        result
+    }
+
+    #[inline]
+    fn plan_command(
         &mut self,
         plan: &mut Plan<'_>,
         command: &Command,
@@ -329,6 +352,7 @@ impl<'a> CollectionPlanner<'a> {
         contents: &[u8],
         stored: Option<&[u8]>,
     ) -> Result<OperationResult> {
+        self.hold_type(plan)?;
         let before = stored.map_or(Ok(0), |stored| packed::overflow_length(stored, &id))?;
         let packing = &self.collection.packing;
         let is_short = contents.len() <= overflow::INLINE_BYTES_MAX;
@@ -374,6 +398,18 @@ impl<'a> CollectionPlanner<'a> {
             }
         }
         Ok(self.updated(header))
+    }
+
+    /// Holds the type that has serialized the contents that are being stored.
+    #[inline]
+    fn hold_type(&mut self, plan: &mut Plan<'_>) -> Result<()> {
+        let has_held = &mut self.has_held[usize::from(self.is_command)];
+        let writer = match (std::mem::replace(has_held, true), self.is_command) {
+            (false, false) => Some(&self.collection.document_type),
+            (false, true) if !self.is_restore => self.writer,
+            _ => return Ok(()),
+        };
+        self.collection.types.hold(plan, writer)
     }
 
     /// Records the before-image of a document, if history is enabled.

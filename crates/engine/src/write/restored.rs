@@ -1,5 +1,7 @@
-//! The metadata that a restore from backup writes with the documents: their original revision numbers, and each
-//! collection's auto-increment counters.
+//! The metadata that a restore from backup writes with the documents: their original revision numbers, the types
+//! that wrote them, and each collection's auto-increment counters.
+
+use std::collections::{BTreeMap, BTreeSet};
 
 use bonsaidb_core::internal::catalog::versions;
 use bonsaidb_core::key::KeyLayout;
@@ -11,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use crate::Result;
 use crate::catalog::description::raise_version;
 use crate::context::Context;
+use crate::documents::RecordedTypes;
 use crate::tables::{META_TABLE, id_keys, read_row};
 
 /// The extra state in a restore's transaction.
@@ -20,9 +23,33 @@ pub struct Restored {
     pub revisions: Vec<u32>,
     /// The id counters to merge.
     pub counters: Vec<IdCounters>,
+    /// The types of the documents. A collection that is missing here holds an opaque one.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub types: BTreeMap<CollectionName, RecordedTypes>,
     /// The change of the fence.
     #[cfg(feature = "replication")]
     pub fence: Option<super::Fence>,
+}
+
+impl Restored {
+    /// Holds the types of the collections that get documents.
+    #[cold]
+    pub(super) fn adopt_types(
+        &self,
+        plan: &mut Plan<'_>,
+        context: &Context,
+        operations: &[Operation],
+    ) -> Result<()> {
+        let (mut seen, unknown) = (BTreeSet::new(), RecordedTypes::unknown());
+        for operation in operations {
+            let name = &operation.collection;
+            if matches!(operation.command, Command::Insert { .. }) && seen.insert(name) {
+                let types = self.types.get(name).unwrap_or(&unknown);
+                context.collection(name)?.types.adopt(plan, types)?;
+            }
+        }
+        Ok(())
+    }
 }
 
 /// Records the versions of restored documents that are newer than their type in this program.

@@ -177,14 +177,15 @@ impl<'a> TransactionPlanner<'a> {
                 Some(caller) => caller.collections.get(name),
                 None => Some(&collection.document_type),
             };
-            let writes = CollectionPlanner::new(
+            let mut planner = CollectionPlanner::new(
                 &self.writer.context,
                 collection,
                 writer,
                 self.writer.eager_views(name),
                 self.writer.constraints.get(name),
             );
-            self.collections.push(writes);
+            planner.is_restore = self.restored.is_some();
+            self.collections.push(planner);
             self.collections.len() - 1
         };
         match u32::try_from(position) {
@@ -223,8 +224,9 @@ impl<'a> TransactionPlanner<'a> {
         if !self.writer.constraints.is_empty() {
             self.free_ids(plan, operations)?;
         }
-        if self.restored.is_some() {
+        if let Some(restored) = self.restored {
             record_versions(plan, &self.writer.context, operations)?;
+            restored.adopt_types(plan, &self.writer.context, operations)?;
         }
         let mut results = Vec::with_capacity(steps.len());
         for (step, operation) in steps.iter_mut().zip(operations) {

@@ -283,14 +283,14 @@ impl AsyncDatabase {
         offload(&self.runtime, move || database.unreadable_documents()).await
     }
 
-    /// Returns the parts of the database that the schema lacks. See [`Database::unknown_schema`].
+    /// Returns the differences between the schema and the database. See [`Database::schema_changes`].
     ///
     /// # Errors
     ///
-    /// Those of [`Database::unknown_schema`].
-    pub async fn unknown_schema(&self) -> Result<Vec<crate::UnknownItem>> {
+    /// Those of [`Database::schema_changes`].
+    pub async fn schema_changes(&self) -> Result<Vec<crate::SchemaChange>> {
         let database = self.database.clone();
-        offload(&self.runtime, move || database.unknown_schema()).await
+        offload(&self.runtime, move || database.schema_changes()).await
     }
 
     /// Returns a handle for one idempotent transaction. See [`Database::with_token`].

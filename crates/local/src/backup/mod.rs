@@ -59,7 +59,7 @@ impl Storage {
     /// one is restored in one transaction, which fails if a document id is taken, and overwrites key-value entries.
     /// Documents keep their revisions, and the ids of deleted ones are not reused.
     ///
-    /// A new database keeps the collections that the schema lacks, and [lists them](crate::Database::unknown_schema). For an
+    /// A new database keeps the collections that the schema lacks, and [lists them](crate::Database::schema_changes). For an
     /// existing database, or a backup of 0.5, they are an [error](crate::Error::UnknownCollectionInBackup).
     ///
     /// After an interruption, start again in a new folder, or restore [only](RestoreOptions::only) the missing
@@ -76,7 +76,8 @@ impl Storage {
     /// [`core::Error::SchemaMismatch`](bonsaidb_core::Error), before anything is restored.
     /// [`core::Error::DocumentConflict`](bonsaidb_core::Error) if a database already has a document of the backup, and
     /// [`Error::Backup`](crate::Error::Backup) if the location fails, or an object is missing or has changed: that database
-    /// is unchanged, and those before it are restored. [`Error::ChangedPrimaryKey`](crate::Error::ChangedPrimaryKey) likewise.
+    /// is unchanged, and those before it are restored. [`Error::ChangedPrimaryKey`](crate::Error::ChangedPrimaryKey) and
+    /// [`Error::IncompatibleType`](crate::Error::IncompatibleType) likewise.
     /// [`Error::IncompleteBackup`](crate::Error::IncompleteBackup) if the backup [lacks](BackupInfo::missing) a database or its last
     /// writes: all that it has is restored.
     /// [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the handle may create and insert everything.

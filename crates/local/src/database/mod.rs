@@ -20,7 +20,7 @@ use bonsaidb_engine::Access;
 use bonsaidb_engine::limits::Budget;
 #[cfg(feature = "access")]
 use bonsaidb_engine::rules::Actor;
-use bonsaidb_engine::{Policy, UnknownItem};
+use bonsaidb_engine::{Policy, SchemaChange, SchemaChangeKind};
 pub use pubsub::Subscriber;
 
 use crate::config::{Builder, StorageConfiguration};
@@ -136,25 +136,27 @@ impl Database {
         &self.state.schematic
     }
 
-    /// Returns the collections, document versions and indexes that the database had when this process opened it, and that the
-    /// schema lacks. A program can show them to its user after a downgrade. It reads no document;
-    /// [`unknown_fields`](bonsaidb_core::schema::unknown_fields) does.
+    /// Returns the differences between the schema and the database, as this process found them when it opened it: what makes
+    /// documents unreadable, what is rewritten or built, and what the schema lacks, as after a downgrade. New optional fields, new
+    /// variants and wider types are not listed.
+    ///
+    /// It reads no document; [`unknown_fields`](bonsaidb_core::schema::unknown_fields) does.
     ///
     /// # Errors
     ///
     /// [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the handle may list schemas, and
     /// [`core::Error::Storage`](bonsaidb_core::Error) if the metadata is damaged.
-    pub fn unknown_schema(&self) -> Result<Vec<UnknownItem>> {
+    pub fn schema_changes(&self) -> Result<Vec<SchemaChange>> {
         if self.state.is_superseded() {
-            return self.latest()?.unknown_schema();
+            return self.latest()?.schema_changes();
         }
         self.check(Needs::storage(
             ServerAction::ListAvailableSchemas,
             Resource::Storage,
         ))?;
-        let mut items = self.state.unknown_schema.clone()?;
+        let mut items = self.state.schema_changes.clone()?;
         for shard in self.each_shard() {
-            for item in shard?.state.unknown_schema.clone()? {
+            for item in shard?.state.schema_changes.clone()? {
                 if !items.contains(&item) {
                     items.push(item);
                 }
@@ -221,18 +223,16 @@ impl HasSchema for Database {
 
     #[inline] // Only a program that exports compiles it.
     fn unknown_collections(&self) -> Result<Vec<CollectionName>, bonsaidb_core::Error> {
-        let items = match self.unknown_schema() {
+        let items = match self.schema_changes() {
             Err(
                 crate::Error::Core(bonsaidb_core::Error::PermissionDenied(_))
                 | crate::Error::Elsewhere(_),
             ) => Vec::new(),
             items => items?,
         };
-        let names = items.into_iter().filter_map(|item| match item {
-            UnknownItem::Collection(name) => Some(name),
-            _ => None,
-        });
-        Ok(names.collect())
+        let items = items.into_iter();
+        let unknown = items.filter(|item| item.kind == SchemaChangeKind::UnknownCollection);
+        Ok(unknown.filter_map(|item| item.collection).collect())
     }
 }
 

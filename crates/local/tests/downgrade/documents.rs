@@ -180,7 +180,7 @@ fn a_session_learns_only_what_it_may_read() {
         .unwrap();
     assert_eq!(refusal(old(1).overwrite_into(&1, &db)).id, None);
     assert!(matches!(
-        error(db.unknown_schema()),
+        error(db.schema_changes()),
         Error::PermissionDenied(_)
     ));
 }

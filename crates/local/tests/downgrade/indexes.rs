@@ -8,8 +8,8 @@ use bonsaidb_core::find::Findable;
 use bonsaidb_core::schema::Ref;
 use bonsaidb_core::schema::{Collection, Schema, SerializedCollection};
 use bonsaidb_core::transaction::Transact;
-use bonsaidb_local::Database;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
+use bonsaidb_local::{Database, SchemaChangeKind as Kind};
 use serde::{Deserialize, Serialize};
 
 use super::{error, open};
@@ -113,12 +113,10 @@ fn problems(db: &Database) -> Vec<String> {
         .collect()
 }
 
-fn unknown(db: &Database) -> Vec<String> {
-    db.unknown_schema()
-        .unwrap()
-        .iter()
-        .map(ToString::to_string)
-        .collect()
+fn unknown(db: &Database) -> Vec<Kind> {
+    let kinds = db.schema_changes().unwrap().into_iter().map(|one| one.kind);
+    let is_unknown = |kind: &Kind| !matches!(kind, Kind::NewIndex(_) | Kind::Expiry);
+    kinds.filter(is_unknown).collect()
 }
 
 fn delete<C: SerializedCollection<PrimaryKey = u64>>(
@@ -142,16 +140,13 @@ fn tracker() -> tempfile::TempDir {
 #[test]
 fn an_older_program_lists_what_it_does_not_know() {
     let folder = tracker();
-    assert_eq!(unknown(&open::<versioned::Tracker>(&folder)), [""; 0]);
-    let mut expected = vec![
-        "version 2 of collection `private.bugs`".to_owned(),
-        "collection `private.labels`".to_owned(),
-    ];
+    assert_eq!(unknown(&open::<versioned::Tracker>(&folder)), []);
+    let mut expected = vec![Kind::NewerVersion(2), Kind::UnknownCollection];
     let schematic = versioned::Tracker::schematic().unwrap();
     expected.extend(
         schematic
             .views()
-            .map(|view| format!("index `{}`", view.view_name())),
+            .map(|view| Kind::UnknownIndex(view.view_name())),
     );
     assert_eq!(expected.len(), 8);
 
@@ -164,7 +159,7 @@ fn an_older_program_lists_what_it_does_not_know() {
     assert_eq!(unknown(&open::<Plain>(&folder)), expected[..2]);
 
     let db = open::<versioned::Tracker>(&folder);
-    assert_eq!(unknown(&db), [""; 0]);
+    assert_eq!(unknown(&db), []);
     assert_eq!(Label::all(&db).count().unwrap(), 1);
 }
 
@@ -182,11 +177,14 @@ fn a_known_index_may_have_an_unknown_constraint() {
     struct Lax;
 
     let folder = tracker();
-    let mut items = unknown(&open::<Lax>(&folder));
-    items.retain(|item| item.contains("by-number"));
+    let mut items = open::<Lax>(&folder).schema_changes().unwrap();
+    items.retain(|item| matches!(item.kind, Kind::UnknownUniqueConstraint(_)));
     assert_eq!(
-        items,
-        ["the unique constraint of index `private.bugs.by-number`"]
+        Vec::from_iter(items.iter().map(ToString::to_string)),
+        [
+            "collection `private.bugs`: the schema lacks the unique constraint of index \
+             `by-number`, so it is dropped"
+        ]
     );
 }
 

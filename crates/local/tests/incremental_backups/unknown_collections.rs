@@ -8,7 +8,7 @@ use bonsaidb_core::connection::StorageConnection;
 use bonsaidb_core::schema::{Collection, Schema, SerializedCollection};
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_local::{
-    BackupLocation, Error, IncrementalBackups, RestoreOptions, Storage, UnknownItem,
+    BackupLocation, Error, IncrementalBackups, RestoreOptions, SchemaChangeKind, Storage,
 };
 use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
@@ -98,10 +98,12 @@ fn a_new_database_keeps_and_reports_them() {
         let storage = open::<Older>(&it.path("restored"));
         it.restore(kind, &storage, &RestoreOptions::default())
             .unwrap();
-        let unknown = storage.database::<Older>("work").unwrap().unknown_schema();
+        let changes = storage.database::<Older>("work").unwrap().schema_changes();
+        let changes = changes.unwrap().into_iter();
+        let unknown = changes.filter(|one| one.kind == SchemaChangeKind::UnknownCollection);
         assert_eq!(
-            unknown.unwrap(),
-            [UnknownItem::Collection(Pin::collection_name())]
+            Vec::from_iter(unknown.map(|one| one.collection)),
+            [Some(Pin::collection_name())]
         );
         storage.close().unwrap();
 

@@ -2,10 +2,12 @@
 
 use proc_macro2::TokenStream;
 use quote::{ToTokens, quote};
-use syn::{DeriveInput, Error, Expr, Path, Result};
+use syn::ext::IdentExt;
+use syn::{DeriveInput, Error, Expr, ExprPath, Path, Result};
 
 use super::marked_field::MarkedField;
 use crate::arguments::{Once, arguments};
+use crate::fields::serde::{Serde, renamed};
 
 arguments! {
     "expires":
@@ -16,7 +18,7 @@ arguments! {
 pub fn expand(input: &DeriveInput, core: &Path) -> Vec<TokenStream> {
     let marked = MarkedField::all(input, "expires").into_iter().enumerate();
     let statements = marked.map(|(count, marked)| match marked? {
-        marked if count == 0 => define(&marked, core),
+        marked if count == 0 => define(input, &marked, core),
         marked => Err(Error::new_spanned(
             marked.mark,
             "only one field may have `#[expires]`",
@@ -27,7 +29,7 @@ pub fn expand(input: &DeriveInput, core: &Path) -> Vec<TokenStream> {
         .collect()
 }
 
-fn define(marked: &MarkedField<'_>, core: &Path) -> Result<TokenStream> {
+fn define(input: &DeriveInput, marked: &MarkedField<'_>, core: &Path) -> Result<TokenStream> {
     let arguments = Arguments::read(&marked.field.attrs)?;
     let after = arguments.after.get().map_or_else(
         || quote!(::core::time::Duration::ZERO),
@@ -39,6 +41,7 @@ fn define(marked: &MarkedField<'_>, core: &Path) -> Result<TokenStream> {
         marked.version(),
         marked.decode(core),
     );
+    let default = define_default(input, marked, core);
     Ok(quote! {
         #core::schema::Schematic::define_expiry(
             schema,
@@ -49,5 +52,39 @@ fn define(marked: &MarkedField<'_>, core: &Path) -> Result<TokenStream> {
                 <#ty as #core::schema::ExpiryTime>::unix_nanos(&#contents.#name)
             ),
         )?;
+        #default
+    })
+}
+
+/// Returns the statement that declares serde's default of the field, if it has one.
+fn define_default(
+    input: &DeriveInput,
+    marked: &MarkedField<'_>,
+    core: &Path,
+) -> Option<TokenStream> {
+    let (name, ty) = (marked.name, &marked.field.ty);
+    let (field, container) = (Serde::read(&marked.field.attrs), Serde::read(&input.attrs));
+    let call = |serde: &Serde, of: TokenStream| match serde.text("default", "default") {
+        Some(path) => syn::parse_str::<ExprPath>(&path)
+            .ok()
+            .map(|path| quote!(#path())),
+        None if serde.has(&["default"]) => {
+            Some(quote!(<#of as ::core::default::Default>::default()))
+        }
+        None => None,
+    };
+    let default = call(&field, quote!(#ty))
+        .or_else(|| call(&container, quote!(Self)).map(|whole| quote!(#whole.#name)))?;
+    let stored = field.text("rename", "deserialize").unwrap_or_else(|| {
+        let rule = container.text("rename_all", "deserialize");
+        renamed(&name.unraw().to_string(), rule.as_deref(), false)
+    });
+    Some(quote! {
+        #core::schema::Schematic::define_expiry_default(
+            schema,
+            &<Self as #core::schema::Collection>::collection_name(),
+            #stored,
+            || <#ty as #core::schema::ExpiryTime>::unix_nanos(&#default),
+        );
     })
 }

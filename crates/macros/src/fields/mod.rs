@@ -3,7 +3,7 @@
 mod members;
 mod paths;
 mod probes;
-mod serde;
+pub mod serde;
 
 use proc_macro2::TokenStream;
 use quote::{ToTokens, format_ident, quote};

@@ -55,6 +55,12 @@ impl Hook for Checks<'_> {
             command => command?,
         };
         let result = planner.plan_rewritten(plan, step, &operation.command, &command)?;
+        if planner.caller.is_some() && matches!(result, OperationResult::DocumentUpdated { .. }) {
+            // Rules and validators serialize the contents again.
+            let collection = planner.collections[step.collection as usize].collection;
+            let own = Some(&collection.document_type);
+            collection.types.hold(plan, own)?;
+        }
         self.plan_follow_ups(planner, plan)?;
         Ok(Some(result))
     }

@@ -5,6 +5,7 @@
 //! size-tiered compaction. If the changes are unknown, or no run remains, the whole database is copied.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::connection;
@@ -98,6 +99,7 @@ pub(super) fn add(
         has_same_key: last.as_ref().is_some_and(|last| last.key == key),
         is_replaceable: options.is_replaceable,
         reuses_runs: !(options.is_replaceable && archive.can_remove()?),
+        types: BTreeSet::new(),
     };
     let mut omissions = Omissions::default();
     let (last, last_ids) = last.map_or((Vec::new(), None), |last| (last.databases, last.ids));
@@ -155,6 +157,7 @@ pub(super) fn add(
         made_at_ms: retention::now_ms(),
         key,
         databases: copied,
+        types: Vec::new(),
         elsewhere,
         ids,
     };
@@ -195,6 +198,8 @@ struct BackupWriter<'a> {
     is_replaceable: bool,
     /// False if the last backup is about to be removed. Its runs would keep deleted data, and hide damaged objects.
     reuses_runs: bool,
+    /// The recorded types of the databases so far, which share equal ones.
+    types: BTreeSet<Arc<str>>,
 }
 
 impl BackupWriter<'_> {
@@ -270,6 +275,7 @@ impl BackupWriter<'_> {
         } else {
             history::copy(source, backed_up, &mut self.dedup, omissions)?
         };
+        self.types.insert(info.types.as_str().into());
         Ok(StoredDatabase {
             name: info.name.clone(),
             schema: info.schema.clone(),
@@ -278,6 +284,8 @@ impl BackupWriter<'_> {
             has_revisions: true,
             is_encrypted: info.is_encrypted,
             counters: info.counters.clone(),
+            types: self.types.get(info.types.as_str()).cloned(),
+            types_position: None,
             placement: source.placement.clone(),
             is_stale: info.is_stale,
             transaction,

@@ -1,6 +1,7 @@
 //! The JSON manifest of an incremental backup: its databases, and the sorted runs that hold their data.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use bonsaidb_core::key::KeyLayout;
@@ -36,6 +37,9 @@ pub(super) struct Manifest {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<u32>,
     pub databases: Vec<StoredDatabase>,
+    /// The distinct [types](StoredDatabase::types) of the databases, which are mostly the same. Only the stored form has them here.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub types: Vec<String>,
     /// The catalog names of the databases and shards that were on other nodes.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub elsewhere: BTreeSet<String>,
@@ -60,6 +64,12 @@ pub(super) struct StoredDatabase {
     pub is_encrypted: bool,
     /// The id counters of the collections.
     pub counters: Vec<IdCounters>,
+    /// The recorded types by encoded collection name, as JSON. Earlier previews have none.
+    #[serde(skip)]
+    pub types: Option<Arc<str>>,
+    /// Their position in [`Manifest::types`], in the stored form.
+    #[serde(default, rename = "types", skip_serializing_if = "Option::is_none")]
+    pub types_position: Option<usize>,
     /// The last included transaction.
     pub transaction: u64,
     /// The undo history, if the storage keeps one.
@@ -99,7 +109,7 @@ impl Manifest {
         let name = archive.manifest(number)?;
         let manifest = serde_json::from_slice::<Self>(&archive.load(name)?);
         // The hash matched, so a parse error means another format.
-        let manifest = manifest.map_err(|_| object_error(name, Damage::OtherFormat))?;
+        let mut manifest = manifest.map_err(|_| object_error(name, Damage::OtherFormat))?;
         if !manifest
             .databases
             .iter()
@@ -109,6 +119,11 @@ impl Manifest {
         }
         if manifest.number != number {
             return Err(object_error(name, Damage::Corrupt)); // Two references were swapped.
+        }
+        let types: Vec<Arc<str>> = manifest.types.drain(..).map(Arc::from).collect();
+        for database in &mut manifest.databases {
+            let position = database.types_position.take();
+            database.types = position.and_then(|position| types.get(position).cloned());
         }
         Ok(manifest)
     }
@@ -125,7 +140,16 @@ impl Manifest {
 
     /// Stores the manifest, and returns its id.
     pub fn store(&self, dedup: &mut DedupWriter<'_>) -> Result<ObjectId> {
-        dedup.store(&serde_json::to_vec(self).map_err(std::io::Error::from)?)
+        let (mut stored, mut positions) = (self.clone(), BTreeMap::new());
+        for database in &mut stored.databases {
+            database.types_position = database.types.take().map(|types| {
+                *positions.entry(types).or_insert_with_key(|types| {
+                    stored.types.push(types.to_string());
+                    stored.types.len() - 1
+                })
+            });
+        }
+        dedup.store(&serde_json::to_vec(&stored).map_err(std::io::Error::from)?)
     }
 
     /// Whether a database of this backup had been deleted when another node made `newer`.

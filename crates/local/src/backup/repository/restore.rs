@@ -248,6 +248,8 @@ fn fill(
         writer.report_damage();
     }
     writer.add_counters(&database.counters);
+    let is_earlier = database.has_damage || until.is_some_and(|id| id < database.transaction);
+    writer.set_types(database.types.as_deref(), is_earlier);
     let collections = schematic.collections();
     let collections = collections.map(|collection| (collection.encoded(), collection));
     let collections = collections.collect::<BTreeMap<_, _>>();

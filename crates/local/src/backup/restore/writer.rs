@@ -1,5 +1,6 @@
 //! The batching writer of restored documents and key-value entries.
 
+use std::collections::BTreeMap;
 use std::mem::take;
 use std::sync::Arc;
 
@@ -8,8 +9,11 @@ use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::internal::request::Scope;
 use bonsaidb_core::internal::request::write::Write;
 use bonsaidb_core::keyvalue::{Command, KeyOperation, KeyTransaction, SetCommand, Timestamp};
-use bonsaidb_core::schema::{Collection, CollectionName, Schematic};
+use bonsaidb_core::schema::{Collection, CollectionName, Qualified, Schematic};
 use bonsaidb_core::transaction::{Operation, Transaction};
+use bonsaidb_engine::catalog::comparison::{compare_collection, refuse};
+use bonsaidb_engine::catalog::stored_schema::StoredCollection;
+use bonsaidb_engine::documents::RecordedTypes;
 use bonsaidb_engine::tables::split_row_key;
 use bonsaidb_engine::write::{IdCounters, Restored, Submission};
 
@@ -48,10 +52,14 @@ pub struct RestoreWriter<'a> {
     reporter: ProgressReporter<BackupProgress>,
     options: &'a RestoreOptions,
     batch_bytes: usize,
+    /// The types in the backup of the present database or shard, by encoded collection name.
+    types: BTreeMap<String, RecordedTypes>,
     /// The pending batch.
     documents: Transaction,
     keys: KeyTransaction,
     restored: Restored,
+    /// The collection whose types were last added to it.
+    last_collection: Option<CollectionName>,
     bytes: usize,
     pub(super) copied: u64,
 }
@@ -75,9 +83,11 @@ impl<'a> RestoreWriter<'a> {
             reporter: storage.backup_reporter(),
             options,
             batch_bytes: BATCH_BYTES.min(memory_bytes / 16),
+            types: BTreeMap::new(),
             documents: Transaction::new(),
             keys: KeyTransaction::new(),
             restored: Restored::default(),
+            last_collection: None,
             bytes: 0,
             copied: 0,
         }
@@ -147,6 +157,47 @@ impl<'a> RestoreWriter<'a> {
         );
     }
 
+    /// Sets the types that wrote the documents that follow, as JSON. If some documents are from an earlier time than that
+    /// record, any of its types may have written them.
+    pub fn set_types(&mut self, json: Option<&str>, has_earlier_documents: bool) {
+        self.types = match json.map(serde_json::from_str) {
+            Some(Ok(types)) => types,
+            Some(Err(_)) => {
+                let text = "the types in its backup cannot be read, so they are not compared";
+                self.options.warn(self.name, text);
+                BTreeMap::new()
+            }
+            None => BTreeMap::new(),
+        };
+        if has_earlier_documents {
+            self.types.values_mut().for_each(RecordedTypes::hold_all);
+        }
+        self.last_collection = None;
+    }
+
+    /// Adds the types of a collection to the batch. Fails if the program would not open their documents.
+    fn add_types(&mut self, collection: &CollectionName) -> Result<()> {
+        let types = self.types.get(&collection.encoded());
+        let mut stored = StoredCollection {
+            name: collection.clone(),
+            key: None,
+            newest_version: 1,
+            has_documents: true,
+            types: types.cloned().unwrap_or_default(),
+        };
+        stored.types.hold_some();
+        let mut changes = Vec::new();
+        if let Ok(definition) = self.schematic.collection(collection) {
+            compare_collection(&stored, definition, &mut changes);
+        }
+        refuse(self.name, &changes)?;
+        // A batch may have the documents of several shards.
+        let merged = self.restored.types.entry(stored.name).or_default();
+        merged.merge(&stored.types);
+        self.last_collection = Some(collection.clone());
+        Ok(())
+    }
+
     /// Adds a document with its revision number.
     pub fn add(
         &mut self,
@@ -157,6 +208,9 @@ impl<'a> RestoreWriter<'a> {
     ) -> Result<()> {
         if *collection == admin::Database::collection_name() {
             return Ok(()); // Creating the databases rebuilds the catalog.
+        }
+        if self.last_collection.as_ref() != Some(collection) {
+            self.add_types(collection)?;
         }
         let bytes = id.len() + contents.len();
         let insertion = Operation::insert(collection.clone(), Some(id), contents);
@@ -204,7 +258,7 @@ impl<'a> RestoreWriter<'a> {
     pub(super) fn flush(&mut self) -> Result<()> {
         self.reporter.check()?;
         let (mut documents, keys) = (take(&mut self.documents), take(&mut self.keys));
-        self.bytes = 0;
+        (self.bytes, self.last_collection) = (0, None);
         let count = documents.operations.len() + keys.operations.len();
         let mut restored = take(&mut self.restored);
         match self.target {
@@ -242,7 +296,7 @@ impl<'a> RestoreWriter<'a> {
     }
 }
 
-/// Splits a batch by shard. Each shard gets all id counters.
+/// Splits a batch by shard. Each shard gets all id counters and types.
 fn split(documents: Transaction, restored: Restored, shards: u16) -> Vec<(Transaction, Restored)> {
     let counters = restored
         .counters
@@ -253,6 +307,7 @@ fn split(documents: Transaction, restored: Restored, shards: u16) -> Vec<(Transa
         Transaction::new(),
         Restored {
             counters,
+            types: restored.types,
             ..Restored::default()
         },
     );

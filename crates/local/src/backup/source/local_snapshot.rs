@@ -1,5 +1,6 @@
 //! The snapshot of a database in this process, as a backup reads it.
 
+use std::collections::BTreeMap;
 use std::ops::{Bound, ControlFlow};
 
 use bonsaidb_core as core;
@@ -9,16 +10,16 @@ use bonsaidb_core::internal::request::change::Change;
 use bonsaidb_core::internal::request::page::Page;
 use bonsaidb_core::keyvalue::Timestamp;
 use bonsaidb_core::limits::LIST_TRANSACTIONS_MAX_RESULTS;
-use bonsaidb_core::schema::CollectionName;
+use bonsaidb_core::schema::{CollectionName, Qualified};
 use bonsaidb_engine::changes::history;
 use bonsaidb_engine::limits::PageCapacity;
-use bonsaidb_engine::tables::{has_rows, stored_collections};
+use bonsaidb_engine::tables::{META_TABLE, has_rows, replicated_table, stored_collections};
 use bonsaidb_engine::write::IdCounters;
 use bonsaidb_store::{Read, Scope, Snapshot};
 
 use super::unknown_collections::UnknownCollections;
 use crate::changeset::{KEYS, split_key};
-use crate::documents::{Collection, Documents, List};
+use crate::documents::{Collection, Documents, List, TypeRows};
 use crate::kv::{Entry, KEYS_TABLE, KvSnapshot};
 use crate::shards::Part;
 use crate::snapshot_reader::{Presence, SnapshotInfo, SnapshotReader, Visitor};
@@ -76,6 +77,7 @@ impl LocalSnapshot {
             schema: engine.schematic.name.clone(),
             collections: collections.collect(),
             counters,
+            types: recorded_types(snapshot)?,
             epoch: engine.transaction_log.epoch,
             transaction: snapshot.sequence().as_u64(),
             is_encrypted: engine.store.is_encrypted(),
@@ -196,6 +198,15 @@ impl SnapshotReader for LocalSnapshot {
         })?;
         Ok(store.flush()?)
     }
+}
+
+/// Returns the value of [`SnapshotInfo::types`].
+fn recorded_types(snapshot: &Snapshot) -> Result<String> {
+    let (meta, mut types) = (replicated_table(snapshot, META_TABLE), BTreeMap::new());
+    for (name, _) in stored_collections(snapshot) {
+        types.insert(name.encoded(), TypeRows::new(meta, &name).read(snapshot)?);
+    }
+    Ok(serde_json::to_string(&types).map_err(core::Error::internal)?)
 }
 
 /// Returns the marks of a repository. Damaged ones count as none.

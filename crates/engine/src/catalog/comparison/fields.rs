@@ -1,0 +1,225 @@
+//! The differences between the held types of a collection and the program's type: their consequences and their messages.
+
+use bonsaidb_core::internal::catalog::CollectionDefinition;
+use bonsaidb_core::internal::value::types::{
+    self, Absent, Change, Difference, DocumentType, Others, Step, Type,
+};
+
+use crate::documents::RecordedTypes;
+use crate::schema_change::Consequence::{Information, Refused, Unreadable, Warning};
+use crate::schema_change::{Consequence, SchemaChange, SchemaChangeKind as Kind};
+
+const NEW_VERSION: &str = "keep the former type, and convert from it with \
+                           `#[collection(previous = [Former])]`";
+
+pub(super) fn compare(
+    types: &RecordedTypes,
+    definition: &CollectionDefinition,
+    changes: &mut Vec<SchemaChange>,
+) {
+    let own = definition.document_type();
+    let mut add = |change| {
+        if !changes.contains(&change) {
+            changes.push(change);
+        }
+    };
+    for held in types.held().filter(|held| held.version <= own.version) {
+        let reader = match held.version {
+            0 => continue,
+            version if version == own.version => Some(own.clone()),
+            _ => continue,
+        };
+        let Some(reader) = reader else {
+            add(retired(definition, held.version));
+            continue;
+        };
+        let pair = Pair {
+            definition,
+            types,
+            held,
+            reader: &reader,
+        };
+        let differences = types::compare(&held.contents, &reader.contents);
+        let reported = differences.iter().filter_map(|one| pair.report(one));
+        reported.for_each(&mut add);
+        pair.reused_names(&differences).for_each(&mut add);
+    }
+}
+
+fn retired(definition: &CollectionDefinition, version: u16) -> SchemaChange {
+    let text = format!(
+        "documents may have version {version}, and cannot be read without its type. Run `migrate` \
+         before you retire it from `#[collection(previous = [..])]`"
+    );
+    let kind = Kind::RetiredVersion(version);
+    SchemaChange::new(Some(&definition.name), kind, Unreadable, text)
+}
+
+/// A held type, and the program's type for its version.
+struct Pair<'a> {
+    definition: &'a CollectionDefinition,
+    types: &'a RecordedTypes,
+    held: &'a DocumentType,
+    reader: &'a DocumentType,
+}
+
+impl Pair<'_> {
+    fn change(&self, kind: Kind, consequence: Consequence, text: String) -> SchemaChange {
+        let consequence = match consequence {
+            Refused if self.is_accepted() => Warning,
+            other => other,
+        };
+        SchemaChange::new(Some(&self.definition.name), kind, consequence, text)
+    }
+
+    fn is_accepted(&self) -> bool {
+        self.types.position(self.reader).is_some()
+    }
+
+    /// Whether the program is older than the held type.
+    fn is_rollback(&self) -> bool {
+        self.is_accepted() && self.types.position(self.reader) < self.types.position(self.held)
+    }
+
+    fn is_erased(&self, field: &str) -> bool {
+        let own = self.definition.document_type();
+        let mut removed = self.reader.removed.iter().chain(&own.removed);
+        removed.any(|path| path == field)
+    }
+
+    fn report(&self, difference: &Difference) -> Option<SchemaChange> {
+        let field = difference.field();
+        let (kind, consequence, text) = match &difference.change {
+            Change::FieldRemoved | Change::FieldReplaced(_) => self.removal(difference, &field)?,
+            _ => other_change(difference, &field)?,
+        };
+        Some(self.change(kind, consequence, text).at(&field))
+    }
+
+    fn removal(&self, difference: &Difference, field: &str) -> Option<(Kind, Consequence, String)> {
+        let erase = format!("`#[collection(removed = [\"{field}\"])]`");
+        let (last, parent) = difference.path.split_last()?;
+        let parent = follow(&self.reader.contents, parent);
+        let is_denied = matches!(parent, Some(Type::Struct(one)) if one.others == Others::Denied);
+        Some(match (&difference.change, last) {
+            _ if is_denied => {
+                let text = format!(
+                    "the field `{field}` is gone, so documents that have it cannot be read: \
+                     delete `#[serde(deny_unknown_fields)]`"
+                );
+                (Kind::FieldRemoved, Unreadable, text)
+            }
+            _ if self.is_erased(field) => return None,
+            (Change::FieldReplaced(new), Step::Field(old)) => {
+                let text = format!(
+                    "the field `{field}` is gone and `{new}` is new, so stored values would be \
+                     hidden. If `{new}` is another field, add {erase}. If it is a new name, add \
+                     to it `#[serde(alias = \"{old}\")]`"
+                );
+                (Kind::FieldRenamed, Refused, text)
+            }
+            _ if self.is_rollback() => return None,
+            _ => {
+                let text = format!(
+                    "the field `{field}` is gone, and its values stay stored. To erase them, add \
+                     {erase}"
+                );
+                (Kind::FieldRemoved, Information, text)
+            }
+        })
+    }
+
+    /// Returns the fields of the held type that the release before the program's lacked, and the program has again.
+    fn reused_names(&self, differences: &[Difference]) -> impl Iterator<Item = SchemaChange> {
+        let end = self.types.position(self.reader).unwrap_or(usize::MAX);
+        let start = self.types.position(self.held).map_or(end, |held| held + 1);
+        let between = self.types.all().take(end).skip(start);
+        let before = between
+            .filter(|one| one.version == self.held.version)
+            .last();
+        let gone = before.map(|before| types::compare(&self.held.contents, &before.contents));
+        let is_removal = |one: &Difference| {
+            matches!(one.change, Change::FieldRemoved | Change::FieldReplaced(_))
+        };
+        let is_back = move |gone: &Difference| {
+            let is_still_gone =
+                |one: &Difference| is_removal(one) && gone.path.starts_with(&one.path);
+            is_removal(gone) && !differences.iter().any(is_still_gone)
+        };
+        gone.into_iter().flatten().filter(is_back).map(|gone| {
+            let field = gone.field();
+            let text = format!(
+                "the field `{field}` was removed, and its former values return. To erase them \
+                 first, run `migrate` in a release with `#[collection(removed = [\"{field}\"])]`"
+            );
+            self.change(Kind::FieldReused, Warning, text).at(&field)
+        })
+    }
+}
+
+fn other_change(difference: &Difference, field: &str) -> Option<(Kind, Consequence, String)> {
+    let subject = match field {
+        "" => "the document".to_owned(),
+        _ => format!("`{field}`"),
+    };
+    Some(match &difference.change {
+        Change::FieldAdded(Absent::Error) => {
+            let text = format!(
+                "the field {subject} is new, so documents that lack it cannot be read: make it an \
+                 `Option`, or add `#[serde(default)]`"
+            );
+            (Kind::FieldAdded, Unreadable, text)
+        }
+        Change::FieldRenamedByWriter(name) | Change::VariantRenamedByWriter(name) => {
+            let text = format!(
+                "a newer program stores {subject} as `{name}`, so such documents cannot be read: \
+                 add `#[serde(alias = \"{name}\")]`"
+            );
+            (Kind::FieldRenamed, Unreadable, text)
+        }
+        Change::WithChanged(former) => {
+            let text = format!(
+                "{subject} was stored with `{former}`, and another `with` would misread its \
+                 values: {NEW_VERSION}. If the same code has only moved, add \
+                 `#[fields(was_with = \"{former}\")]`"
+            );
+            (Kind::FieldType, Refused, text)
+        }
+        Change::Narrowed | Change::KindChanged => {
+            let text = format!(
+                "{subject} has another type, so documents whose value does not fit cannot be \
+                 read: {NEW_VERSION}"
+            );
+            (Kind::FieldType, Unreadable, text)
+        }
+        Change::VariantRemoved => {
+            let text = format!(
+                "the variant {subject} is gone, so documents that have it cannot be read: add to \
+                 the variant that replaces it `#[serde(alias = \"{}\")]`",
+                field.rsplit('.').next().unwrap_or(field)
+            );
+            (Kind::VariantRemoved, Unreadable, text)
+        }
+        Change::VariantCaptured => {
+            let text = format!("the variant {subject} is unknown, and is read as serde's `other`");
+            (Kind::VariantRemoved, Information, text)
+        }
+        _ => return None,
+    })
+}
+
+/// Returns the part of a type at a path.
+fn follow<'a>(ty: &'a Type, path: &[Step]) -> Option<&'a Type> {
+    let Some((step, rest)) = path.split_first() else {
+        return Some(ty.required());
+    };
+    let part = match (ty.required(), step) {
+        (Type::Struct(one), Step::Field(name)) => &one.field(name)?.ty,
+        (Type::Enum(one), Step::Variant(name)) => &one.variant(name)?.ty,
+        (Type::Tuple(all), Step::Position(position)) => all.get(*position)?,
+        (Type::List(one) | Type::Set(one), Step::Element) => one,
+        (Type::Map(both), Step::Element) => &both[1],
+        _ => return None,
+    };
+    follow(part, rest)
+}

@@ -1,0 +1,120 @@
+//! The comparison of a program's schema with what a database has recorded. Opening, restores, `check_history` and the
+//! command `schema check` all use it.
+//!
+//! Invariants:
+//! 1. It reads nothing but its arguments and the clock.
+//! 2. It refuses only what would be wrong without an error. An empty collection refuses nothing.
+//! 3. A type that is recorded has been accepted, and is accepted again.
+
+mod expiry;
+mod fields;
+mod indexes;
+mod opening;
+
+use bonsaidb_core::internal::catalog::CollectionDefinition;
+use bonsaidb_core::internal::value::types::Type;
+use bonsaidb_core::schema::Schematic;
+
+pub(crate) use self::opening::{at_opening, log};
+use super::stored_schema::{StoredCollection, StoredSchema};
+use crate::schema_change::{Consequence, SchemaChange, SchemaChangeKind as Kind};
+use crate::{Error, Result};
+
+/// Lists what opening a database with `schematic` would refuse, report and do.
+pub fn compare(stored: &StoredSchema, schematic: &Schematic) -> Vec<SchemaChange> {
+    let mut changes = Vec::new();
+    for collection in &stored.collections {
+        match schematic.collection(&collection.name) {
+            Ok(definition) => compare_collection(collection, definition, &mut changes),
+            Err(_) if collection.has_documents => {
+                changes.push(unknown_collection(collection, stored, schematic));
+            }
+            Err(_) => {}
+        }
+    }
+    indexes::compare(stored, schematic, &mut changes);
+    changes
+}
+
+/// Fails with the refusals among `changes`, if there are any.
+pub fn refuse(database: &str, changes: &[SchemaChange]) -> Result<()> {
+    let is_refused = |change: &&SchemaChange| change.consequence == Consequence::Refused;
+    let changes: Vec<_> = changes.iter().filter(is_refused).cloned().collect();
+    if changes.is_empty() {
+        return Ok(());
+    }
+    let database = database.to_owned();
+    Err(Error::IncompatibleType { database, changes })
+}
+
+/// Adds the changes of one collection, without those of its indexes.
+pub fn compare_collection(
+    stored: &StoredCollection,
+    definition: &CollectionDefinition,
+    changes: &mut Vec<SchemaChange>,
+) {
+    let (name, newest) = (Some(&stored.name), stored.newest_version);
+    if newest > definition.version {
+        let text = format!(
+            "a newer program has opened it with version {newest}, and this program neither reads \
+             nor replaces documents of that version"
+        );
+        let kind = Kind::NewerVersion(newest);
+        changes.push(SchemaChange::new(name, kind, Consequence::Unreadable, text));
+    }
+    if !stored.has_documents {
+        return;
+    }
+    if let Some(former) = changed_key(stored, definition) {
+        let text = format!(
+            "its ids have the type {former}, not {}: keep the former type, or give the collection \
+             another name and copy the documents into it",
+            definition.layout
+        );
+        let kind = Kind::PrimaryKey;
+        changes.push(SchemaChange::new(name, kind, Consequence::Refused, text));
+    }
+    fields::compare(&stored.types, definition, changes);
+    changes.extend(expiry::compare(&stored.types, definition));
+}
+
+/// Returns the stored type of the ids, if the program cannot read them.
+fn changed_key<'a>(
+    stored: &'a StoredCollection,
+    definition: &CollectionDefinition,
+) -> Option<&'a bonsaidb_core::key::KeyLayout> {
+    let former = stored.key.as_ref().filter(|_| stored.has_documents);
+    former.filter(|former| !definition.layout.reads(former))
+}
+
+fn unknown_collection(
+    unknown: &StoredCollection,
+    stored: &StoredSchema,
+    schematic: &Schematic,
+) -> SchemaChange {
+    let empty = || {
+        let definitions = schematic.definitions();
+        definitions.filter(|one| stored.with_documents(&one.name).is_none())
+    };
+    let has_its_type = |one: &&CollectionDefinition| {
+        let ty = one.document_type();
+        one.name.name == unknown.name.name
+            || ty.contents != Type::Opaque && unknown.types.position(ty).is_some()
+    };
+    let is_new =
+        |one: &&CollectionDefinition| stored.collections.iter().all(|old| old.name != one.name);
+    let only_new = || {
+        let mut new = empty().filter(is_new);
+        new.next().filter(|_| new.next().is_none())
+    };
+    let mut text = "it has documents, and the schema lacks it. They stay on disk".to_owned();
+    if let Some(similar) = empty().find(has_its_type).or_else(only_new) {
+        text = format!(
+            "{text}. If the empty collection `{}` is meant, correct its name, or move the \
+             documents with the step `steps.rename_collection(\"{}\", \"{}\", ..)`",
+            similar.name, unknown.name.authority, unknown.name.name
+        );
+    }
+    let (name, kind) = (Some(&unknown.name), Kind::UnknownCollection);
+    SchemaChange::new(name, kind, Consequence::Warning, text)
+}
