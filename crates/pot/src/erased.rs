@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::reader::{self, Reader};
 use crate::writer::Writer;
-use crate::{Error, Result};
+use crate::{Error, Result, Value, atom};
 
 /// The input of one value.
 #[derive(Debug)]
@@ -22,6 +22,28 @@ impl<'de> Input<'_, 'de> {
         read: &mut dyn FnMut(Input<'_, '_>) -> Result<()>,
     ) -> Result<(), Error> {
         reader::read(bytes, |reader| read(Input(reader)))
+    }
+
+    /// Reads `value` with a gap in place of one `None`, which only `trailing` other `None`s follow. The type fails there, and so
+    /// shows what it asks for. Returns its error, and the number of options that it has entered at the gap.
+    #[doc(hidden)]
+    pub fn with_gap(
+        value: &Value,
+        trailing: usize,
+        read: &mut dyn FnMut(Input<'_, '_>) -> Result<()>,
+    ) -> Option<(Error, u8)> {
+        // The list has the mark of the root, so that the gap is one byte in every place.
+        let mut bytes = Output::with(&|output| output.write(&[value])).ok()?;
+        let gap = bytes.len().checked_sub(trailing + 1)?;
+        bytes[gap] = atom::END;
+        let mut options = None;
+        let result = reader::read(&bytes, |reader| {
+            reader.token()?;
+            let result = read(Input(reader));
+            options.get_or_insert(reader.somes_before(trailing + 1));
+            result
+        });
+        result.err().zip(options)
     }
 
     /// Reads one field of a struct, and decodes no other. Returns `None` if it is absent or unreadable, or if its encoding is so

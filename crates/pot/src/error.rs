@@ -3,6 +3,10 @@
 use std::fmt::{self, Display, Write};
 use std::io;
 
+use serde::de::value::Error as Standard;
+
+use crate::fault::{Fault, Identify, Part, Request};
+
 pub(crate) type Result<T, E = Error> = std::result::Result<T, E>;
 
 /// The most characters of a message, and of a name in a path. Both can repeat the input.
@@ -20,7 +24,9 @@ struct Details {
     message: String,
     /// From the innermost step to the outermost.
     path: Vec<Step>,
-    expected_names: &'static [&'static str],
+    fault: Fault,
+    /// From the innermost to the outermost.
+    parts: Vec<Part>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,7 +41,8 @@ impl Error {
         Self(Box::new(Details {
             message: shortened(&message.to_string(), MESSAGE_MAX),
             path: Vec::new(),
-            expected_names: &[],
+            fault: Fault::Other,
+            parts: Vec::new(),
         }))
     }
 
@@ -62,9 +69,47 @@ impl Error {
     }
 
     #[cold]
-    pub(crate) fn expecting(mut self, names: &'static [&'static str]) -> Self {
-        self.0.expected_names = names;
+    fn because(mut self, fault: Fault) -> Self {
+        self.0.fault = fault;
         self
+    }
+
+    #[cold]
+    pub(crate) fn asking(self, request: Request) -> Self {
+        self.because(Fault::Mismatch(request, None))
+    }
+
+    #[cold]
+    pub(crate) fn asking_for(self, request: Request, value: Identify) -> Self {
+        self.because(Fault::Mismatch(request, Some(value())))
+    }
+
+    #[cold]
+    pub(crate) fn in_value(self, declared: Identify) -> Self {
+        self.in_part(declared, false)
+    }
+
+    #[cold]
+    pub(crate) fn in_key(self, declared: Identify) -> Self {
+        self.in_part(declared, true)
+    }
+
+    fn in_part(mut self, declared: Identify, is_key: bool) -> Self {
+        let declared = declared();
+        self.0.parts.push(Part { declared, is_key });
+        self
+    }
+
+    /// Returns the reason.
+    #[doc(hidden)]
+    pub fn fault(&self) -> Fault {
+        self.0.fault
+    }
+
+    /// Returns the parts of the value around the fault, from the innermost to the outermost.
+    #[doc(hidden)]
+    pub fn parts(&self) -> &[Part] {
+        &self.0.parts
     }
 
     /// Returns the message without the field.
@@ -75,7 +120,10 @@ impl Error {
     /// Returns the type's fields if a value was no struct, or its variants if a name was none of them. Otherwise it is empty.
     #[doc(hidden)]
     pub fn expected_names(&self) -> &'static [&'static str] {
-        self.0.expected_names
+        match self.0.fault {
+            Fault::Mismatch(Request::Struct(names), _) | Fault::UnknownVariant(names) => names,
+            _ => &[],
+        }
     }
 
     /// Returns the number of steps of the path to the [field](Self::field).
@@ -135,7 +183,20 @@ impl serde::ser::Error for Error {
 
 impl serde::de::Error for Error {
     fn unknown_variant(variant: &str, expected: &'static [&'static str]) -> Self {
-        Self::new(&serde::de::value::Error::unknown_variant(variant, expected)).expecting(expected)
+        Self::new(&Standard::unknown_variant(variant, expected))
+            .because(Fault::UnknownVariant(expected))
+    }
+
+    fn unknown_field(field: &str, expected: &'static [&'static str]) -> Self {
+        Self::new(&Standard::unknown_field(field, expected)).because(Fault::UnknownField)
+    }
+
+    fn missing_field(field: &'static str) -> Self {
+        Self::new(&Standard::missing_field(field)).because(Fault::MissingField(field))
+    }
+
+    fn duplicate_field(field: &'static str) -> Self {
+        Self::new(&Standard::duplicate_field(field)).because(Fault::DuplicateField(field))
     }
 
     fn custom<T: Display>(message: T) -> Self {

@@ -24,6 +24,7 @@ mod de;
 mod dictionary;
 mod erased;
 mod error;
+mod fault;
 mod guess;
 mod half;
 mod reader;
@@ -35,10 +36,14 @@ mod writer;
 
 use serde::{Deserialize, Serialize};
 
+#[doc(hidden)]
+pub use self::de::transparent;
 pub use self::dictionary::{Dictionary, Unstripped};
 pub use self::erased::{Input, Output};
 pub use self::error::Error;
 use self::error::Result;
+#[doc(hidden)]
+pub use self::fault::{Fault, Part, Request};
 use self::reader::Reader;
 pub use self::stripped::{Extractor, FieldCursor, Scalar};
 pub use self::value::Value;

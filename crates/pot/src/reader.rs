@@ -194,7 +194,13 @@ impl<'de> Reader<'de> {
     /// Returns the number of `Some`s entered around the next atom.
     #[inline]
     pub fn entered_somes(&self) -> u8 {
-        if self.somes.0 == self.rest.len() {
+        self.somes_before(self.rest.len())
+    }
+
+    /// Returns the number of `Some`s entered around the atom that begins the last `length` bytes, unless a later one has any.
+    #[inline]
+    pub const fn somes_before(&self, length: usize) -> u8 {
+        if self.somes.0 == length {
             self.somes.1
         } else {
             0

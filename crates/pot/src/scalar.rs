@@ -5,6 +5,7 @@ use std::any::type_name;
 use std::borrow::Cow;
 use std::str::FromStr;
 
+use crate::fault::Request;
 use crate::guess::Guess;
 use crate::reader::{self, Reader, Token};
 use crate::{Result, atom};
@@ -47,7 +48,7 @@ impl<'de> Reader<'de> {
             Token::Text(text) if is_key => text.parse().ok(),
             _ => None,
         };
-        number.ok_or_else(|| token.unexpected(type_name::<T>()))
+        number.ok_or_else(|| token.unexpected(type_name::<T>()).asking(Request::Integer))
     }
 
     #[inline]
@@ -78,7 +79,7 @@ impl<'de> Reader<'de> {
             Token::Text(text) if is_key => text.parse().ok(),
             _ => None,
         };
-        number.ok_or_else(|| token.unexpected(expected))
+        number.ok_or_else(|| token.unexpected(expected).asking(Request::Float))
     }
 
     /// Reads an `f32`, which may be stored as the `f64` with the same decimal digits, as JSON's 0.1 is.
@@ -102,7 +103,7 @@ impl<'de> Reader<'de> {
         match (self.is_at_key(), self.token()?) {
             (_, Token::Bool(value)) => Ok(value),
             (true, Token::Text(text @ ("true" | "false"))) => Ok(text == "true"),
-            (_, other) => Err(other.unexpected("bool")),
+            (_, other) => Err(other.unexpected("bool").asking(Request::Bool)),
         }
     }
 
@@ -114,7 +115,7 @@ impl<'de> Reader<'de> {
             Token::Unsigned(number) if !self.is_marked => reader::character(number),
             _ => None,
         };
-        character.ok_or_else(|| token.unexpected("a character"))
+        character.ok_or_else(|| token.unexpected("a character").asking(Request::Text))
     }
 
     #[inline]
@@ -154,7 +155,7 @@ impl<'de> Reader<'de> {
             Token::Variant if self.is_version_0() => Some(self.name()?.into()),
             _ => key_text(token).filter(|_| is_key).map(Cow::from),
         };
-        text.ok_or_else(|| token.unexpected("text"))
+        text.ok_or_else(|| token.unexpected("text").asking(Request::Text))
     }
 
     pub fn bytes(&mut self) -> Result<Cow<'de, [u8]>> {
@@ -168,14 +169,14 @@ impl<'de> Reader<'de> {
             Token::List(count) => (0..count)
                 .map(|index| self.integer::<u8>().map_err(|error| error.at_index(index)))
                 .collect(),
-            other => Err(other.unexpected("bytes")),
+            other => Err(other.unexpected("bytes").asking(Request::Bytes)),
         }
     }
 
     pub fn unit(&mut self) -> Result<()> {
         match self.token()? {
             Token::Unit(_) => Ok(()),
-            other => Err(other.unexpected("`()`")),
+            other => Err(other.unexpected("`()`").asking(Request::Unit)),
         }
     }
 

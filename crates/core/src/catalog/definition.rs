@@ -8,7 +8,7 @@ use crate::catalog::search::SearchDefinition;
 use crate::catalog::unknown_fields::{self, FindUnknownFields};
 use crate::catalog::{Collection, Decode, JsonDocuments, versions};
 use crate::expr::evaluate::{Evaluator, Source};
-use crate::expr::reflect::Reflection;
+use crate::expr::reflect::{Level, Levels, Reflection};
 use crate::value::document::{DocumentId, KeyId};
 use crate::value::key::{KeyDescription, KeyEncoding, KeyLayout};
 use crate::value::names::CollectionName;
@@ -176,8 +176,40 @@ impl CollectionDefinition {
     pub fn document_type(&self) -> &Arc<DocumentType> {
         self.document_type.get_or_init(|| {
             let removed = self.removed.iter().map(|path| (*path).into()).collect();
-            Arc::new(DocumentType::new(self.version, Type::Opaque, removed))
+            let contents = self.describe(|reflection| reflection.contents.first());
+            Arc::new(DocumentType::new(
+                self.version,
+                contents.unwrap_or_default(),
+                removed,
+            ))
         })
+    }
+
+    /// Returns the description of an earlier version, if the program still has its type.
+    pub fn previous_type(&self, version: u16) -> Option<Type> {
+        let index = usize::from(version.checked_sub(1)?);
+        self.describe(|reflection| {
+            reflection
+                .previous
+                .get(index)
+                .filter(|level| level.1.is_some())
+        })
+    }
+
+    fn describe(
+        &self,
+        select: impl FnOnce(&'static Reflection) -> Option<&'static Level>,
+    ) -> Option<Type> {
+        let level = select(self.source.reflection?)?;
+        Some(match self.format {
+            Some("pot") => Levels(std::slice::from_ref(level)).describe_for_opening(),
+            _ => Type::Opaque,
+        })
+    }
+
+    /// Sets the paths of the former fields that the program erases.
+    pub(super) fn set_removed(&mut self, paths: &'static [&'static str]) {
+        (self.removed, self.document_type) = (paths, OnceLock::new());
     }
 
     pub(super) fn evaluator(&self) -> Evaluator {

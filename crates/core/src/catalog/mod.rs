@@ -19,6 +19,7 @@ pub mod reductions;
 mod reference;
 #[doc(hidden)]
 pub mod reference_field;
+mod removed_fields;
 #[cfg(feature = "access")]
 pub mod rules;
 mod schema;

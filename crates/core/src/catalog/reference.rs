@@ -102,7 +102,7 @@ impl<C: Collection<PrimaryKey: Serialize>> Serialize for Ref<C> {
 
 impl<'de, C: Collection<PrimaryKey: Deserialize<'de>>> Deserialize<'de> for Ref<C> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        Deserialize::deserialize(deserializer).map(Self)
+        bonsaidb_pot::transparent(deserializer).map(Self)
     }
 }
 

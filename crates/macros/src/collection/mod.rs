@@ -34,6 +34,7 @@ arguments! {
     views: Vec<Unit>,
     serialization: Once<TypePath>,
     previous: Vec<Type>,
+    removed: Vec<Text>,
     protect_unknown_fields: Flag,
     encryption_key: Once<Expr>,
     encryption_required: Flag,
@@ -110,12 +111,17 @@ fn collection(
         .protect_unknown_fields
         .is_set()
         .then(|| quote!(#core::schema::Schematic::protect_unknown_fields::<Self>(schema)?;));
+    let removed = &arguments.removed;
+    let removed = (!removed.is_empty()).then(|| {
+        quote!(#core::schema::Schematic::define_removed_fields::<Self>(schema, &[#(#removed),*])?;)
+    });
     let (search, search_marker) = search(input, core).unzip();
     let (access, access_markers) = access(input, arguments, core);
     let constraints = [
         expires::expand(input, core),
         references::expand(input, core),
         Vec::from_iter(protection),
+        Vec::from_iter(removed),
         Vec::from_iter(search),
         access,
     ]
@@ -132,6 +138,7 @@ fn collection(
         core,
         primary_key,
         arguments.serialization.get().is_none(),
+        versions.map_or(&[], |_| &arguments.previous),
     );
     let paths = crate::fields::implementations(input, core);
     let version = versions.map(Versions::version);

@@ -13,6 +13,8 @@ pub struct Member<'a> {
     pub number: usize,
     pub ident: syn::Member,
     pub serde_name: String,
+    /// The name that serde reads, which `rename` can set apart from the one that it writes.
+    pub read_name: String,
     /// The name of a variant of the core crate's `Role`.
     pub role: &'static str,
     /// `None` for a variant.
@@ -53,14 +55,18 @@ pub fn of<'a>(input: &'a DeriveInput, container: &Serde) -> Vec<Member<'a>> {
         Data::Enum(data) => {
             for variant in &data.variants {
                 let serde = Serde::read(&variant.attrs);
-                let rule = container.text("rename_all", "serialize");
+                let [serde_name, read_name] = ["serialize", "deserialize"].map(|direction| {
+                    let rule = container.text("rename_all", direction);
+                    serde.text("rename", direction).unwrap_or_else(|| {
+                        renamed(&variant.ident.unraw().to_string(), rule.as_deref(), true)
+                    })
+                });
                 let is_inline = container.has(&["tag", "untagged"]) || serde.has(&["untagged"]);
                 members.push(Member {
                     number: members.len(),
                     ident: variant.ident.clone().into(),
-                    serde_name: serde.text("rename", "serialize").unwrap_or_else(|| {
-                        renamed(&variant.ident.unraw().to_string(), rule.as_deref(), true)
-                    }),
+                    serde_name,
+                    read_name,
                     role: if is_inline {
                         "InlineVariant"
                     } else {
@@ -121,6 +127,7 @@ fn push_fields<'a>(
             number: members.len(),
             ident,
             serde_name,
+            read_name,
             role,
             field: Some(field),
             variant,

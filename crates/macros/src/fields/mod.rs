@@ -1,5 +1,6 @@
 //! `#[derive(Fields)]`, which `#[derive(Collection)]` implies: the reflection table and the typed paths of a struct or enum.
 
+mod attributes;
 mod members;
 mod paths;
 mod probes;
@@ -110,7 +111,9 @@ pub fn implementations(input: &DeriveInput, core: &Path) -> TokenStream {
         paths::expand(input, &generics, &members),
     );
     let allowed = allowed_lints(input, &members);
+    let errors = attributes::errors(&members);
     quote! {
+        #errors
         #allowed
         const _: () = {
             use #core::internal::derive_support::fields::{self as __, Fallback as _};
@@ -182,11 +185,13 @@ fn structure(input: &DeriveInput, members: &[Member<'_>], serde: &Serde) -> Toke
     let tags = serde
         .has(&["tag"])
         .then(|| quote!(const TAGS: &'static [&'static __::str] = &[#(#tags),*];));
+    let attributes = attributes::table(input, members, serde);
     quote! {
         const MEMBERS: &'static [__::Member] = &[#(#rows),*];
         const FINGERPRINTS: &'static [__::u64] = &[#(#fingerprints),*];
         const TYPES: &'static [&'static [__::Level]] = &[#(#types),*];
         #tags
+        #attributes
         #get
         #get_mut
     }
@@ -233,6 +238,7 @@ pub fn reflection(
     core: &Path,
     id: &Type,
     has_default_format: bool,
+    previous: &[Type],
 ) -> Option<TokenStream> {
     if input.generics.lifetimes().next().is_some() {
         return None;
@@ -261,6 +267,10 @@ pub fn reflection(
         quote!(__::Probe::<Self, __::Contents>),
         probes::levels(id, false),
     );
+    let previous = previous.iter().map(|ty| match ty {
+        Type::Infer(_) => quote!(__::Level(__::None, __::None, __::Shape::Leaf)),
+        ty => quote!(__::Level(__::None, __::Probe::<#ty>::CODEC, __::Probe::<#ty>::SHAPE)),
+    });
     let support = quote!(#core::internal::derive_support::fields);
     Some(quote! {
         fn reflection() -> ::core::option::Option<&'static #support::Reflection>
@@ -272,6 +282,7 @@ pub fn reflection(
                 &__::Reflection {
                     format: __::Probe::<Self>::FORMAT,
                     contents: &[__::Level(#contents::KEY, #contents::CODEC, #contents::SHAPE)],
+                    previous: &[#(#previous),*],
                     id: #id,
                     natural_id: #natural_id,
                     is_plain: #is_plain,

@@ -41,6 +41,14 @@ impl Serde {
         self.0.iter().any(|(name, _)| names.contains(&&**name))
     }
 
+    /// Returns the text of each `name = ".."`.
+    pub fn texts(&self, name: &str) -> Vec<String> {
+        let values = self.0.iter().filter(|(other, _)| other == name);
+        let texts =
+            values.filter_map(|(_, value)| syn::parse2::<LitStr>(value.clone().into()).ok());
+        texts.map(|text| text.value()).collect()
+    }
+
     /// Returns the text of `name = ".."` or of `name(direction = "..")`.
     pub fn text(&self, name: &str, direction: &str) -> Option<String> {
         self.0

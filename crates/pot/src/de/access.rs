@@ -6,6 +6,7 @@ use serde::de::{
 };
 
 use super::name::Name;
+use crate::fault::{Identify, Request};
 use crate::reader::{Reader, Token};
 use crate::scalar::key_text;
 use crate::{Error, Result};
@@ -13,6 +14,13 @@ use crate::{Error, Result};
 #[cold]
 fn too_many() -> Error {
     Error::new(&"it has more elements than the type")
+}
+
+#[cold]
+fn no_struct(token: Token<'_>, fields: &'static [&'static str], value: Identify) -> Error {
+    token
+        .unexpected("a struct")
+        .asking_for(Request::Struct(fields), value)
 }
 
 pub(super) fn visit_list<'de, V: Visitor<'de>>(
@@ -52,7 +60,9 @@ impl<'de> SeqAccess<'de> for Elements<'_, 'de> {
         self.next += 1;
         match seed.deserialize(&mut *self.reader) {
             Ok(element) => Ok(Some(element)),
-            Err(error) => Err(error.at_index(self.next - 1)),
+            Err(error) => Err(error
+                .at_index(self.next - 1)
+                .in_value(typeid::of::<T::Value>)),
         }
     }
 
@@ -115,13 +125,16 @@ impl<'de> MapAccess<'de> for Entries<'_, 'de> {
             return Ok(None);
         }
         (self.key, self.reader.key_at) = (self.reader.rest, self.reader.rest.len());
-        seed.deserialize(&mut *self.reader).map(Some)
+        match seed.deserialize(&mut *self.reader) {
+            Ok(key) => Ok(Some(key)),
+            Err(error) => Err(error.in_key(typeid::of::<K::Value>)),
+        }
     }
 
     fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value> {
         match seed.deserialize(&mut *self.reader) {
             Ok(value) => Ok(value),
-            Err(error) => Err(self.in_entry(error)),
+            Err(error) => Err(self.in_entry(error).in_value(typeid::of::<V::Value>)),
         }
     }
 
@@ -149,7 +162,7 @@ impl<'a, 'de> Fields<'a, 'de> {
         let left = match reader.token()? {
             Token::Map(count) => count,
             Token::List(count) => return visit_list(reader, count, visitor),
-            other => return Err(other.unexpected("a struct").expecting(expected)),
+            other => return Err(no_struct(other, expected, typeid::of::<V::Value>)),
         };
         reader.enter()?;
         let mut fields = Self {
@@ -189,7 +202,7 @@ impl<'de> MapAccess<'de> for Fields<'_, 'de> {
     fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value> {
         match seed.deserialize(&mut *self.reader) {
             Ok(value) => Ok(value),
-            Err(error) => Err(error.in_field(self.name)),
+            Err(error) => Err(error.in_field(self.name).in_value(typeid::of::<V::Value>)),
         }
     }
 
@@ -215,7 +228,12 @@ enum Form {
 }
 
 impl<'a, 'de> Variant<'a, 'de> {
-    pub fn read(reader: &'a mut Reader<'de>, type_name: &'static str) -> Result<Self> {
+    pub fn read(
+        reader: &'a mut Reader<'de>,
+        type_name: &'static str,
+        variants: &'static [&'static str],
+        value: Identify,
+    ) -> Result<Self> {
         let (name, form) = match reader.token()? {
             Token::Text(name) => (name, Form::Unit),
             Token::Variant if reader.is_version_0() => match reader.name()? {
@@ -224,7 +242,10 @@ impl<'a, 'de> Variant<'a, 'de> {
             },
             Token::Variant | Token::Map(Some(1)) => (reader.name()?, Form::Fields(Some(0))),
             Token::Map(None) => (reader.name()?, Form::Fields(None)),
-            other => return Err(other.unexpected(&format!("the enum `{type_name}`"))),
+            other => {
+                let error = other.unexpected(&format!("the enum `{type_name}`"));
+                return Err(error.asking_for(Request::Enum(variants), value));
+            }
         };
         Ok(Self { reader, name, form })
     }
@@ -238,7 +259,7 @@ impl<'a, 'de> Variant<'a, 'de> {
         self.reader.enter()?;
         match read(self.reader) {
             Ok(value) => leave_map(self.reader, left).map(|()| value),
-            Err(error) => Err(error.in_field(self.name)),
+            Err(error) => Err(error.in_field(self.name).in_value(typeid::of::<T>)),
         }
     }
 
@@ -267,7 +288,8 @@ impl<'de> VariantAccess<'de> for Variant<'_, 'de> {
         } else if matches!(self.reader.peek()?, Token::Unit(_)) {
             self.fields(Reader::unit)
         } else {
-            Err(self.mismatch("has no fields, and was stored with some"))
+            let error = self.mismatch("has no fields, and was stored with some");
+            Err(error.asking(Request::Unit).in_value(typeid::of::<()>))
         }
     }
 

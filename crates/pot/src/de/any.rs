@@ -1,12 +1,16 @@
 //! Deserialization of the binary document format Pot when the target type gives no hint (serde's `deserialize_any`):
 //! for dynamic values, and for tagged, untagged and flattened types.
 
-use std::any::type_name;
+use std::any::TypeId;
+use std::cell::Cell;
+use std::sync::LazyLock;
 
-use serde::de::Visitor;
+use serde::Deserialize;
+use serde::de::{Deserializer, Visitor};
 
 use super::access::{Entries, visit_list};
 use super::visit_bytes_as_list;
+use crate::fault::{Identify, Request};
 use crate::guess::Guess;
 use crate::reader::{Reader, Token};
 use crate::scalar::key_text;
@@ -23,7 +27,7 @@ pub(super) fn visit<'de, V: Visitor<'de>>(
     reader: &mut Reader<'de>,
     visitor: V,
 ) -> Result<V::Value> {
-    let token = match next(reader, type_name::<V>())? {
+    let token = match next(reader, typeid::of::<V::Value>)? {
         Visited::Token(token) => token,
         Visited::Text(text) => return visitor.visit_string(text),
         Visited::BytesAsList(bytes) => return visit_bytes_as_list(bytes, visitor),
@@ -47,12 +51,17 @@ pub(super) fn visit<'de, V: Visitor<'de>>(
         Token::List(count) => visit_list(reader, count, visitor),
         Token::Map(count) => Entries::visit(reader, count, visitor),
         Token::Variant => Entries::visit(reader, Some(1), visitor),
-        Token::End => Err(Error::malformed()),
+        Token::End => Err(no_value()),
     }
 }
 
-/// Reads the next token, and makes the [guesses](crate::guess) about it. `visitor` is the name of the visitor's type.
-fn next<'de>(reader: &mut Reader<'de>, visitor: &str) -> Result<Visited<'de>> {
+#[cold]
+fn no_value() -> Error {
+    Error::malformed().asking(Request::Any)
+}
+
+/// Reads the next token, and makes the [guesses](crate::guess) about it. `value` is the type that the visitor makes.
+fn next<'de>(reader: &mut Reader<'de>, value: Identify) -> Result<Visited<'de>> {
     let (is_key, entered) = (reader.is_at_key(), reader.entered_somes());
     let token = match reader.token()? {
         // A nested option would have called `deserialize_option`, so the type has no outer one.
@@ -66,7 +75,7 @@ fn next<'de>(reader: &mut Reader<'de>, visitor: &str) -> Result<Visited<'de>> {
         {
             Token::Bytes(text.as_bytes())
         }
-        Token::Bytes(bytes) if reader.is_marked && is_list(reader, bytes, visitor) => {
+        Token::Bytes(bytes) if reader.is_marked && is_list(reader, bytes, value) => {
             return Ok(Visited::BytesAsList(bytes));
         }
         Token::Variant => {
@@ -97,13 +106,43 @@ fn may_be_uuid(bytes: &[u8]) -> bool {
 /// Returns whether bytes are shown as a list of numbers.
 ///
 /// From serde's buffer, a `String` accepts UTF-8 bytes, so an untagged enum would come back as another variant. Only
-/// the visitor's type name distinguishes that buffer from a dynamic value, which needs bytes.
-fn is_list(reader: &mut Reader<'_>, bytes: &[u8], visitor: &str) -> bool {
-    if visitor.contains("ContentVisitor") && str::from_utf8(bytes).is_ok() {
+/// its type distinguishes that buffer from a dynamic value, which needs bytes.
+fn is_list(reader: &mut Reader<'_>, bytes: &[u8], value: Identify) -> bool {
+    if Some(value()) == *BUFFER && str::from_utf8(bytes).is_ok() {
         !reader
             .guesses
             .takes_alternative(Guess::TextLikeBytesAreBytes)
     } else {
         reader.guesses.takes_alternative(Guess::BytesAreList)
+    }
+}
+
+/// The type of serde's buffer. It is private, but an untagged enum asks for it.
+static BUFFER: LazyLock<Option<TypeId>> = LazyLock::new(|| {
+    #[derive(Deserialize)]
+    #[serde(untagged)]
+    enum Buffered {
+        Unit,
+    }
+
+    let asked = Cell::new(None);
+    let _ = Buffered::deserialize(Recorder(&asked));
+    asked.get()
+});
+
+/// A deserializer without data, which records the type that it is asked for.
+struct Recorder<'a>(&'a Cell<Option<TypeId>>);
+
+impl<'de> Deserializer<'de> for Recorder<'_> {
+    type Error = Error;
+
+    fn deserialize_any<V: Visitor<'de>>(self, _: V) -> Result<V::Value> {
+        self.0.set(Some(typeid::of::<V::Value>()));
+        Err(no_value())
+    }
+
+    serde::forward_to_deserialize_any! {
+        bool i8 i16 i32 i64 u8 u16 u32 u64 f32 f64 char str string bytes byte_buf option unit
+        unit_struct newtype_struct seq tuple tuple_struct map struct enum identifier ignored_any
     }
 }

@@ -5,6 +5,7 @@
 mod access;
 mod any;
 mod name;
+mod transparent;
 
 use std::borrow::Cow;
 
@@ -12,11 +13,16 @@ use serde::de::value::SeqDeserializer;
 use serde::de::{Deserializer, Expected, Visitor};
 
 use self::access::{Entries, Fields, Variant, visit_list};
+pub use self::transparent::transparent;
+use crate::fault::{Identify, Request};
 use crate::reader::{Reader, Token};
-use crate::{Error, Result};
+use crate::{Error, Result, atom};
 
 /// The marker name of `serde_json`'s `RawValue`, which serializes as a struct and deserializes as a newtype.
 const RAW_JSON: &str = "$serde_json::private::RawValue";
+
+/// The length of a list that is no tuple.
+const ANY_LENGTH: usize = usize::MAX;
 
 macro_rules! scalars {
     ($($deserialize:ident: $read:ident => $visit:ident,)*) => {$(
@@ -124,32 +130,36 @@ impl<'de> Deserializer<'de> for &mut Reader<'de> {
     ) -> Result<V::Value> {
         if name == RAW_JSON {
             self.deserialize_map(visitor)
+        } else if let [atom::END, ..] = self.rest {
+            // No value begins like this, so the read fails. Only as an element does the content show its type to the error.
+            visit_list(self, 1, visitor)
         } else {
             visitor.visit_newtype_struct(self)
         }
     }
 
+    #[inline]
     fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
+        self.deserialize_tuple(ANY_LENGTH, visitor)
+    }
+
+    fn deserialize_tuple<V: Visitor<'de>>(self, length: usize, visitor: V) -> Result<V::Value> {
         match self.token()? {
             Token::List(count) => visit_list(self, count, visitor),
             Token::Bytes(bytes) => visit_bytes_as_list(bytes, visitor),
-            other => Err(other.unexpected("a list")),
+            other => Err(no_list(other, length, typeid::of::<V::Value>)),
         }
-    }
-
-    fn deserialize_tuple<V: Visitor<'de>>(self, _: usize, visitor: V) -> Result<V::Value> {
-        self.deserialize_seq(visitor)
     }
 
     fn deserialize_tuple_struct<V: Visitor<'de>>(
         self,
         _: &'static str,
-        _: usize,
+        length: usize,
         visitor: V,
     ) -> Result<V::Value> {
         match self.token()? {
             Token::List(count) => visit_list(self, count, visitor),
-            other => Err(other.unexpected("a list")),
+            other => Err(no_list(other, length, typeid::of::<V::Value>)),
         }
     }
 
@@ -157,7 +167,7 @@ impl<'de> Deserializer<'de> for &mut Reader<'de> {
         match self.token()? {
             Token::Map(count) => Entries::visit(self, count, visitor),
             Token::Variant if !self.is_version_0() => Entries::visit(self, Some(1), visitor),
-            other => Err(unexpected(other, &visitor)),
+            other => Err(no_map(other, &visitor, typeid::of::<V::Value>)),
         }
     }
 
@@ -174,17 +184,28 @@ impl<'de> Deserializer<'de> for &mut Reader<'de> {
     fn deserialize_enum<V: Visitor<'de>>(
         self,
         name: &'static str,
-        _: &'static [&'static str],
+        variants: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value> {
-        visitor.visit_enum(Variant::read(self, name)?)
+        visitor.visit_enum(Variant::read(self, name, variants, typeid::of::<V::Value>)?)
     }
 }
 
 /// Only the visitor tells a map from a struct with flattened fields.
 #[cold]
-fn unexpected(token: Token<'_>, visitor: &dyn Expected) -> Error {
-    token.unexpected(&visitor.to_string())
+fn no_map(token: Token<'_>, visitor: &dyn Expected, value: Identify) -> Error {
+    token
+        .unexpected(&visitor.to_string())
+        .asking_for(Request::Map, value)
+}
+
+#[cold]
+fn no_list(token: Token<'_>, length: usize, value: Identify) -> Error {
+    let request = match length {
+        ANY_LENGTH => Request::List,
+        length => Request::Tuple(length),
+    };
+    token.unexpected("a list").asking_for(request, value)
 }
 
 fn visit_bytes_as_list<'de, V: Visitor<'de>>(bytes: &[u8], visitor: V) -> Result<V::Value> {

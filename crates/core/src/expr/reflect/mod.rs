@@ -3,13 +3,18 @@
 //! A struct has one table of members and two accessors. All other code exists once for each *type* of field, in vtables over
 //! [`Any`]. So a field adds data to a program, and no function.
 
+mod attributes;
 mod containers;
+mod describe;
 mod structure;
 mod vtables;
 
 use std::any::{Any, TypeId};
 
+pub use self::attributes::{Attribute, Attributes};
 pub use self::containers::{Container, Nested, Wrapper};
+#[allow(unused_imports)]
+pub(crate) use self::describe::Position;
 pub use self::structure::{Member, Role, Structure, has_derived_deserialize};
 pub use self::vtables::{Codec, KeyCodec};
 use crate::value::serialization::Value;
@@ -27,6 +32,7 @@ pub trait Reflect: 'static {
     const FINGERPRINTS: &'static [u64] = &[];
     const TYPES: &'static [&'static [Level]] = &[];
     const TAGS: &'static [&'static str] = &[];
+    const ATTRIBUTES: Attributes = &[];
 
     fn member(_: &dyn Any, _: usize) -> Option<&dyn Any> {
         None
@@ -120,6 +126,8 @@ pub struct Reflection {
     /// `None` if the documents are bytes.
     pub format: Option<Format>,
     pub contents: &'static [Level],
+    /// The type of each earlier version, from the first. A retired one has no traits.
+    pub previous: &'static [Level],
     pub id: &'static [Level],
     /// The Rust name of the field that is marked as the natural id.
     pub natural_id: Option<&'static str>,

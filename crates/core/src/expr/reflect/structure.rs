@@ -1,11 +1,11 @@
 //! Reflection of structs and enums: their members, and how serde treats each.
 
-use std::any::{Any, type_name};
+use std::any::{Any, TypeId, type_name};
 use std::ops::Range;
 
 use serde::de::{DeserializeOwned, Deserializer, Error as _, Visitor};
 
-use super::{Level, Levels, Reflect};
+use super::{Attributes, Level, Levels, Reflect};
 use crate::expr::path::Segment;
 use crate::value::serialization::Error;
 
@@ -20,6 +20,10 @@ pub struct Structure {
     pub types: &'static [&'static [Level]],
     /// The names of serde's `tag` and `content`, as far as they are given.
     pub tags: &'static [&'static str],
+    /// The other attributes of the type and its members.
+    pub attributes: Attributes,
+    /// Returns the identity of the type.
+    pub id: fn() -> TypeId,
     /// Returns a member by its number. That of a variant is the enum itself, if it is of that variant.
     pub get: fn(&dyn Any, usize) -> Option<&dyn Any>,
     /// Returns a field by its number.
@@ -33,6 +37,8 @@ pub(super) fn of<T: Reflect + ?Sized>() -> &'static Structure {
             fingerprints: T::FINGERPRINTS,
             types: T::TYPES,
             tags: T::TAGS,
+            attributes: T::ATTRIBUTES,
+            id: TypeId::of::<T>,
             get: T::member,
             get_mut: T::member_mut,
         }

@@ -113,6 +113,17 @@ impl Codec {
         Input::with(bytes, &mut |input| (self.deserialize)(input, target))
     }
 
+    /// Returns the error at a gap in a value, and the number of options around it. See [`Input::with_gap`].
+    pub(super) fn read_gap(
+        &self,
+        value: &Value,
+        trailing: usize,
+    ) -> Option<(serialization::Error, u8)> {
+        Input::with_gap(value, trailing, &mut |input| {
+            (self.deserialize)(input, &mut Vacancy(None))
+        })
+    }
+
     pub(crate) fn write(&self, value: &dyn Any) -> Serialized<Vec<u8>> {
         Output::with(&|output| (self.serialize)(value, output))
     }

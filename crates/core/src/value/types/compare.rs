@@ -1,17 +1,22 @@
 //! The one comparison of two types, for opening, clients and nodes. It resolves the writer against the reader by names, aliases
 //! and defaults, as Avro does.
 
+use std::collections::HashSet;
+
 use super::{
-    Absent, Change, Difference, Enum, Field, Kind, Known, Others, Primitive, Step, Struct, Tagging,
-    Type,
+    Absent, Change, DEPTH_MAX, Difference, Enum, Field, Kind, Known, Node, Others, Primitive, Step,
+    Struct, Tagging, Type,
 };
+
+/// The most recursive types that are compared with a type that differs from them in form. Others agree.
+const UNFOLDINGS_MAX: usize = 64;
 
 /// Lists what `reader` does differently from `writer`, in O(n m) for types of n and m parts.
 ///
 /// The order of fields does not count, and an opaque type agrees with everything.
 pub fn compare(writer: &Type, reader: &Type) -> Vec<Difference> {
     let mut comparison = Comparison::default();
-    comparison.types(writer, reader);
+    comparison.types(Node::root(writer), Node::root(reader));
     comparison.found
 }
 
@@ -19,7 +24,13 @@ pub fn compare(writer: &Type, reader: &Type) -> Vec<Difference> {
 struct Comparison {
     path: Vec<Step>,
     found: Vec<Difference>,
+    /// The pairs that have been compared. Only a recursive type leads to one again.
+    visited: HashSet<[*const Type; 2]>,
+    unfoldings: usize,
 }
+
+/// A type, and the position of its parent.
+type Child<'a> = (&'a Node<'a>, &'a Type);
 
 impl Comparison {
     fn add(&mut self, change: Change) {
@@ -33,58 +44,127 @@ impl Comparison {
         self.path.pop();
     }
 
-    fn below(&mut self, step: Step, writer: &Type, reader: &Type) {
-        self.at(step, |this| this.types(writer, reader));
+    fn below(&mut self, step: Step, writer: Child<'_>, reader: Child<'_>) {
+        self.at(step, |this| this.children(writer, reader));
     }
 
-    fn types(&mut self, writer: &Type, reader: &Type) {
-        use Type::{Any, List, Map, Opaque, Recursive, Set, Tuple};
-        match (writer, reader) {
+    fn children(&mut self, writer: Child<'_>, reader: Child<'_>) {
+        let is_recursive = |(_, ty): Child<'_>| matches!(ty, Type::Recursive(_));
+        let unfolds = is_recursive(writer) || is_recursive(reader);
+        self.step(writer.0.child(writer.1), reader.0.child(reader.1), unfolds);
+    }
+
+    /// Compares the content of an option or a known type with the whole of the other type.
+    fn unwrapped(&mut self, wrapper: Child<'_>, other: Node<'_>, is_writer: bool) {
+        let (inner, unfolds) = (
+            wrapper.0.child(wrapper.1),
+            matches!(wrapper.1, Type::Recursive(_)),
+        );
+        if is_writer {
+            self.step(inner, other, unfolds);
+        } else {
+            self.step(other, inner, unfolds);
+        }
+    }
+
+    fn step(&mut self, writer: Node<'_>, reader: Node<'_>, unfolds: bool) {
+        if unfolds {
+            if self.visited.contains(&pair(writer, reader))
+                || self.unfoldings == UNFOLDINGS_MAX
+                || self.path.len() > DEPTH_MAX
+            {
+                return;
+            }
+            self.unfoldings += 1;
+        }
+        self.types(writer, reader);
+    }
+
+    fn types(&mut self, writer: Node<'_>, reader: Node<'_>) {
+        use Type::{Any, Opaque, Recursive};
+        if !self.visited.insert(pair(writer, reader)) {
+            return;
+        }
+        match (writer.ty, reader.ty) {
             (Opaque | Recursive(_), _) | (_, Opaque | Recursive(_)) | (Any, Any) => {}
+            // Without `Fields`, an untagged enum may look like any value.
+            (Any, one) | (one, Any) if is_untagged(one) => {}
             (Any, _) => self.add(Change::Narrowed),
             (_, Any) => self.add(Change::Widened),
-            (Type::Option(writer), Type::Option(reader)) => self.types(writer, reader),
-            (Type::Option(writer), _) => {
-                self.add(Change::Narrowed);
-                self.types(writer, reader);
+            (Type::Option(one), Type::Option(other)) => {
+                self.children((&writer, one), (&reader, other));
             }
-            (_, Type::Option(reader)) => {
+            (Type::Option(inner), _) => {
+                self.add(Change::Narrowed);
+                self.unwrapped((&writer, inner), reader, true);
+            }
+            (_, Type::Option(inner)) => {
                 self.add(Change::Widened);
-                self.types(writer, reader);
+                self.unwrapped((&reader, inner), writer, false);
             }
             (Type::Known(one, _), Type::Known(other, _)) if one != other => {
                 self.add(match (one, other) {
-                    (Known::Instant, Known::OffsetInstant) => Change::Widened,
+                    _ if writer.ty.kind() != reader.ty.kind() => Change::KindChanged,
+                    (Known::Instant, Known::OffsetInstant) | (_, Known::Path) => Change::Widened,
                     (Known::OffsetInstant, Known::Instant) => Change::Narrowed,
                     _ => Change::KindChanged,
                 });
             }
-            (Type::Known(..), Type::Primitive(Primitive::Text))
-            | (Type::Primitive(Primitive::Text), Type::Known(..)) => self.kinds(writer, reader),
-            (Type::Known(_, writer), _) => self.types(writer, reader),
-            (_, Type::Known(_, reader)) => self.types(writer, reader),
-            (Type::Primitive(writer), Type::Primitive(reader)) => self.primitives(*writer, *reader),
-            (List(writer), List(reader)) | (Set(writer), List(reader) | Set(reader)) => {
-                self.below(Step::Element, writer, reader);
-            }
-            (List(writer), Set(reader)) => {
-                self.add(Change::Narrowed);
-                self.below(Step::Element, writer, reader);
-            }
-            (Map(writer), Map(reader)) => {
-                self.below(Step::Key, &writer[0], &reader[0]);
-                self.below(Step::Element, &writer[1], &reader[1]);
-            }
-            (Tuple(writer), Tuple(reader)) if writer.len() == reader.len() => {
-                for (position, (writer, reader)) in writer.iter().zip(reader).enumerate() {
-                    self.below(Step::Position(position), writer, reader);
+            (Type::Known(known, _), Type::Primitive(Primitive::Text))
+            | (Type::Primitive(Primitive::Text), Type::Known(known, _)) => {
+                if *known != Known::Path {
+                    self.kinds(writer.ty, reader.ty);
                 }
             }
-            (Type::Struct(writer), Type::Struct(reader)) => self.structs(writer, reader),
-            (Type::Enum(writer), Type::Enum(reader)) if writer.tagging == reader.tagging => {
-                self.enums(writer, reader);
+            (Type::Known(_, stored), _) => self.unwrapped((&writer, stored), reader, true),
+            (_, Type::Known(_, stored)) => self.unwrapped((&reader, stored), writer, false),
+            _ => self.parts(&writer, &reader),
+        }
+    }
+
+    fn parts(&mut self, writer: &Node<'_>, reader: &Node<'_>) {
+        use Type::{List, Map, Set, Tuple};
+        match (writer.ty, reader.ty) {
+            (Type::Primitive(one), Type::Primitive(other)) => self.primitives(*one, *other),
+            (List(one), List(other)) | (Set(one), List(other) | Set(other)) => {
+                self.below(Step::Element, (writer, one), (reader, other));
             }
-            _ => self.kinds(writer, reader),
+            (List(one), Set(other)) => {
+                self.add(Change::Narrowed);
+                self.below(Step::Element, (writer, one), (reader, other));
+            }
+            (Map(one), Map(other)) => {
+                self.below(Step::Key, (writer, &one[0]), (reader, &other[0]));
+                self.below(Step::Element, (writer, &one[1]), (reader, &other[1]));
+            }
+            (Tuple(one), Tuple(other)) if one.len() == other.len() => {
+                for (position, (one, other)) in one.iter().zip(other).enumerate() {
+                    self.below(Step::Position(position), (writer, one), (reader, other));
+                }
+            }
+            (Tuple(all), List(other) | Set(other)) => {
+                self.add(if matches!(reader.ty, List(_)) {
+                    Change::Widened
+                } else {
+                    Change::Narrowed
+                });
+                for (position, one) in all.iter().enumerate() {
+                    self.below(Step::Position(position), (writer, one), (reader, other));
+                }
+            }
+            (List(one) | Set(one), Tuple(all)) => {
+                self.add(Change::Narrowed);
+                for (position, other) in all.iter().enumerate() {
+                    self.below(Step::Position(position), (writer, one), (reader, other));
+                }
+            }
+            (Type::Struct(one), Type::Struct(other)) => {
+                self.structs((writer, one), (reader, other));
+            }
+            (Type::Enum(one), Type::Enum(other)) if one.tagging == other.tagging => {
+                self.enums((writer, one), (reader, other));
+            }
+            (one, other) => self.kinds(one, other),
         }
     }
 
@@ -109,8 +189,6 @@ impl Comparison {
     /// Compares types of different structure by what they store.
     fn kinds(&mut self, writer: &Type, reader: &Type) {
         const TEXT: Type = Type::Primitive(Primitive::Text);
-        let is_untagged =
-            |ty: &Type| matches!(ty, Type::Enum(one) if one.tagging == Tagging::Untagged);
         let is_custom = |ty: &Type| matches!(ty, Type::Custom(_));
         let is_same_kind = match (writer.kind(), reader.kind()) {
             (Some(Kind::Bytes), Some(Kind::List))
@@ -122,15 +200,17 @@ impl Comparison {
             _ if is_untagged(writer) || is_untagged(reader) => {}
             _ if !is_same_kind => self.add(Change::KindChanged),
             _ if is_custom(writer) || is_custom(reader) => {}
-            (Type::Tuple(_), Type::List(_)) => self.add(Change::Widened),
-            (Type::List(_) | Type::Set(_), Type::Tuple(_)) => self.add(Change::Narrowed),
             _ if *reader == TEXT => self.add(Change::Widened),
             _ if *writer == TEXT => self.add(Change::Narrowed),
             _ => self.add(Change::KindChanged),
         }
     }
 
-    fn structs(&mut self, writer: &Struct, reader: &Struct) {
+    fn structs(
+        &mut self,
+        (above_writer, writer): (&Node<'_>, &Struct),
+        (above_reader, reader): (&Node<'_>, &Struct),
+    ) {
         let step = |field: &Field| Step::Field(field.name.clone());
         let (mut matched, mut gone) = (Vec::new(), Vec::new());
         for written in &writer.fields {
@@ -148,7 +228,7 @@ impl Comparison {
                 if read.name != written.name {
                     this.add(renamed);
                 }
-                this.fields(written, read);
+                this.fields((above_writer, written), (above_reader, read));
             });
         }
         let is_new =
@@ -166,7 +246,11 @@ impl Comparison {
         }
     }
 
-    fn fields(&mut self, writer: &Field, reader: &Field) {
+    fn fields(
+        &mut self,
+        (above_writer, writer): (&Node<'_>, &Field),
+        (above_reader, reader): (&Node<'_>, &Field),
+    ) {
         if let (Absent::Constant(Some(one)), Absent::Constant(Some(other))) =
             (writer.absent, reader.absent)
             && one != other
@@ -175,7 +259,7 @@ impl Comparison {
             self.add(Change::DefaultChanged);
         }
         let before = self.found.len();
-        self.types(&writer.ty, &reader.ty);
+        self.children((above_writer, &writer.ty), (above_reader, &reader.ty));
         let is_other_kind = |one: &Difference| one.change == Change::KindChanged;
         if let ([with, ..], [_, ..]) = (&*writer.with, &*reader.with)
             && !writer.with.iter().any(|with| reader.with.contains(with))
@@ -185,7 +269,11 @@ impl Comparison {
         }
     }
 
-    fn enums(&mut self, writer: &Enum, reader: &Enum) {
+    fn enums(
+        &mut self,
+        (above_writer, writer): (&Node<'_>, &Enum),
+        (above_reader, reader): (&Node<'_>, &Enum),
+    ) {
         let has_names = reader.tagging != Tagging::Untagged;
         for written in &writer.variants {
             let name = written.name.clone();
@@ -194,12 +282,12 @@ impl Comparison {
                     if read.name != name {
                         this.add(Change::VariantRenamed(name));
                     }
-                    this.types(&written.ty, &read.ty);
+                    this.children((above_writer, &written.ty), (above_reader, &read.ty));
                 }),
                 None if !has_names => {}
                 None if reader.has_other => {
                     self.at(Step::Variant(name), |this| {
-                        this.add(Change::VariantCaptured)
+                        this.add(Change::VariantCaptured);
                     });
                 }
                 None => self.at(Step::Variant(name), |this| this.add(Change::VariantRemoved)),
@@ -231,10 +319,19 @@ impl Comparison {
     }
 }
 
+const fn pair(writer: Node<'_>, reader: Node<'_>) -> [*const Type; 2] {
+    [writer.ty, reader.ty]
+}
+
+fn is_untagged(ty: &Type) -> bool {
+    matches!(ty, Type::Enum(one) if one.tagging == Tagging::Untagged)
+}
+
 /// Whether a new field has the type of one that is gone, and hides that a document lacks it.
 fn may_replace(gone: &Field, new: &Field) -> bool {
     let (one, other) = (gone.ty.required(), new.ty.required());
+    let is_same_type = |found: &Difference| found.change == Change::DefaultChanged;
     new.absent != Absent::Error
         && (*one == Type::Opaque) == (*other == Type::Opaque)
-        && compare(one, other).is_empty()
+        && compare(one, other).iter().all(is_same_type)
 }

@@ -57,9 +57,15 @@ fn normalize(ty: &mut Type) {
     if let Type::Struct(one) = ty {
         one.fields.sort_by(|one, other| one.name.cmp(&other.name));
         for field in &mut one.fields {
+            field.aliases.sort();
             if let Absent::Constant(_) | Absent::Computed = field.absent {
                 field.absent = Absent::Constant(None);
             }
+        }
+    }
+    if let Type::Enum(one) = ty {
+        for variant in &mut one.variants {
+            variant.aliases.sort();
         }
     }
     ty.children_mut().into_iter().for_each(normalize);

@@ -3,6 +3,7 @@
 //! A description is partial, and a little wrong for some types. So it never validates a document or computes a key: the Rust
 //! type alone decides how a document is read.
 
+mod bounds;
 mod compare;
 mod difference;
 mod document_type;
@@ -12,6 +13,8 @@ use std::borrow::Cow;
 
 use serde::{Deserialize, Serialize};
 
+pub use self::bounds::InvalidType;
+pub(crate) use self::bounds::{DEPTH_MAX, NODES_MAX};
 pub use self::compare::compare;
 pub use self::difference::{Change, Difference, Step};
 pub use self::document_type::{DocumentType, Fingerprint};
@@ -75,7 +78,7 @@ pub enum Known {
     Uuid,
     /// A decimal, whose equal values can have several spellings.
     Decimal,
-    /// A point in time, with one stored form.
+    /// A point in time, with one stored form: a text, a struct, a tuple or a number.
     Instant,
     /// A point in time with an offset or a time zone, so that equal values can have several stored forms.
     OffsetInstant,
@@ -233,7 +236,7 @@ impl Type {
         }
     }
 
-    fn children_mut(&mut self) -> Vec<&mut Self> {
+    pub(crate) fn children_mut(&mut self) -> Vec<&mut Self> {
         match self {
             Self::Known(_, one) | Self::Option(one) | Self::List(one) | Self::Set(one) => vec![one],
             Self::Map(both) => both.iter_mut().collect(),
