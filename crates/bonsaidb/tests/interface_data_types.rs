@@ -609,7 +609,12 @@ fn operations_are_plain_data() {
     ));
     let operation =
         Operation::overwrite_serialized::<Memo, u64>(&1, &Memo { text: "a".into() }).unwrap();
-    let Command::Overwrite { id, contents } = operation.command else {
+    let Command::Save {
+        id,
+        revision: None,
+        contents,
+    } = operation.command
+    else {
         panic!("{operation:?}");
     };
     assert_eq!(id, DocumentId::from_u64(1));
@@ -625,7 +630,13 @@ fn operations_are_plain_data() {
     };
     let operation =
         Operation::update_serialized::<Memo>(typed, &Memo { text: "b".into() }).unwrap();
-    assert!(matches!(operation.command, Command::Update { .. }));
+    assert!(matches!(
+        operation.command,
+        Command::Save {
+            revision: Some(_),
+            ..
+        }
+    ));
     let operation = Operation::check_document_is_current::<Memo, _>(&typed).unwrap();
     assert!(matches!(
         operation.command,

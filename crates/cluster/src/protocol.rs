@@ -4,8 +4,6 @@
 use std::borrow::Cow;
 use std::time::Duration;
 
-use bonsaidb_core::schema::SchemaName;
-use bonsaidb_engine::DroppedFields;
 use serde::{Deserialize, Serialize};
 
 use crate::backup_protocol::BackupRequest;
@@ -60,8 +58,6 @@ pub(crate) enum PeerRequest<'a> {
     /// Returns the highest term of a group, by which its leader confirms that it still leads.
     Term(u64),
     Backup(BackupRequest),
-    /// Returns an error if the node's types know one of the fields.
-    ConfirmRemoved(SchemaName, Vec<DroppedFields>),
 }
 
 impl PeerRequest<'_> {
@@ -83,7 +79,6 @@ impl PeerRequest<'_> {
             | Self::Read { .. }
             | Self::Watch { .. }
             | Self::Deliver(_)
-            | Self::ConfirmRemoved(..)
             | Self::Backup(_) => Lane::Data,
             Self::ReadIndex { .. }
             | Self::Term(_)

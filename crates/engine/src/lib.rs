@@ -70,9 +70,7 @@ use error::Result;
 pub use error::VaultError;
 pub use error::{Error, ReadPasswordError, with_sources};
 pub use execute::{Access, DeletionRetries, Policy, Unrestricted};
-pub use options::{
-    ClusterHooks, DroppedFields, EngineOptions, KeyValuePersistence, PersistenceThreshold,
-};
+pub use options::{ClusterHooks, EngineOptions, KeyValuePersistence, PersistenceThreshold};
 
 pub use cursor::Cursor;
 pub use fold::Fold;

@@ -31,6 +31,7 @@ mod reader;
 mod scalar;
 mod ser;
 mod stripped;
+mod tree;
 mod value;
 mod writer;
 
@@ -46,6 +47,7 @@ use self::error::Result;
 pub use self::fault::{Fault, Part, Request};
 use self::reader::Reader;
 pub use self::stripped::{Extractor, FieldCursor, Scalar};
+pub use self::tree::Tree;
 pub use self::value::Value;
 use self::writer::Writer;
 

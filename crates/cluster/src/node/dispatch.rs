@@ -142,12 +142,6 @@ impl Services {
             PeerRequest::Backup(request) => {
                 Box::pin(self.forwarder.serve_backup(request, responder)).await?
             }
-            PeerRequest::ConfirmRemoved(schema, dropped) => {
-                let checked = self
-                    .forwarder
-                    .offload(move |forwarder| Ok(forwarder.check_removed(&schema, dropped)));
-                encode(&checked.await?)?
-            }
             PeerRequest::Fork(group) => encode(&self.groups.fork(group)?)?,
             PeerRequest::Deliver(delivery) => {
                 self.pubsub.receive(&delivery);

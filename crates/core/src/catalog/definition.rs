@@ -4,10 +4,11 @@ use std::borrow::Cow;
 use std::sync::{Arc, OnceLock};
 
 use crate::catalog::ids::{next_id_of, reencode_id};
+use crate::catalog::keep::Keeper;
 use crate::catalog::search::SearchDefinition;
 use crate::catalog::unknown_fields::{self, FindUnknownFields};
 use crate::catalog::{Collection, Decode, JsonDocuments, versions};
-use crate::expr::evaluate::{Evaluator, Source};
+use crate::expr::evaluate::{Edited, Evaluator, Source};
 use crate::expr::reflect::{Level, Levels, Reflection};
 use crate::value::document::{DocumentId, KeyId};
 use crate::value::key::{KeyDescription, KeyEncoding, KeyLayout};
@@ -212,6 +213,29 @@ impl CollectionDefinition {
         (self.removed, self.document_type) = (paths, OnceLock::new());
     }
 
+    /// Returns contents as the type writes them. Without a type, they stay as they are.
+    ///
+    /// # Errors
+    ///
+    /// Those of decoding.
+    pub fn reencode(&self, contents: &[u8]) -> Result<Vec<u8>> {
+        if let Some(format) = self.source.format() {
+            return (format.serialize)(&*(format.deserialize)(contents)?);
+        }
+        #[cfg(feature = "json")]
+        if let Some(json) = self.json {
+            return json.reencode(contents);
+        }
+        Ok(contents.to_vec())
+    }
+
+    /// Applies an edit to stored contents, outside of the engine. The engine judges what is lost, when the result is saved.
+    pub fn keep_edit(&self, stored: &[u8], edited: Edited) -> Vec<u8> {
+        let round_trip = |contents: &[u8]| self.reencode(contents);
+        let keeper = Keeper::new(self.document_type(), &round_trip);
+        keeper.update(stored, edited).contents
+    }
+
     pub(super) fn evaluator(&self) -> Evaluator {
         Evaluator::new(Arc::clone(&self.source))
     }
@@ -258,14 +282,6 @@ impl CollectionDefinition {
         contents: &[u8],
     ) -> Result<Vec<u8>> {
         self.source.field_key(column, contents)
-    }
-
-    /// Returns contents as the type writes them. Without a type, they stay as they are.
-    pub fn reencode(&self, contents: &[u8]) -> Result<Vec<u8>> {
-        match self.source.format() {
-            Some(format) => (format.serialize)(&*(format.deserialize)(contents)?),
-            None => Ok(contents.to_vec()),
-        }
     }
 }
 

@@ -61,11 +61,14 @@ impl JsonDocuments {
     /// Returns the paths of the stored fields that the type ignores. The contents must have its version and the default format.
     #[doc(hidden)]
     pub fn unknown_fields(self, contents: &[u8]) -> Result<Vec<String>> {
-        super::unknown_fields::find(contents, &|contents| {
-            self.lend(|stored| {
-                stored.deserialize(contents)?;
-                stored.serialize()
-            })
+        super::unknown_fields::find(contents, &|contents| self.reencode(contents))
+    }
+
+    /// Returns contents as the type writes them.
+    pub(super) fn reencode(self, contents: &[u8]) -> Result<Vec<u8>> {
+        self.lend(|stored| {
+            stored.deserialize(contents)?;
+            stored.serialize()
         })
     }
 

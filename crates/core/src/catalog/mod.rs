@@ -14,6 +14,7 @@ mod ids;
 pub(crate) mod implicit_index;
 pub mod index;
 mod json_codec;
+pub mod keep;
 mod mapped_documents;
 pub mod reductions;
 mod reference;

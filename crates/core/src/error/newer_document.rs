@@ -17,8 +17,8 @@ pub struct NewerDocument {
     pub id: Option<DocumentId>,
     /// Its [version](crate::schema::versions).
     pub stored_version: u16,
-    /// The version of the writer's type. If the two are equal, the collection has `protect_unknown_fields`, or another
-    /// node of the cluster knows fields that the leader lacks.
+    /// The version of the writer's type. If the two are equal, the write cannot keep fields that this type
+    /// lacks, or the collection has `protect_unknown_fields`.
     pub known_version: u16,
     /// The paths of the fields that the write would drop. Empty if the type cannot read the document at all, or the session
     /// may not get it.

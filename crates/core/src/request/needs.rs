@@ -323,7 +323,12 @@ fn check_operation(
     match command {
         Command::Insert { .. } => on_collection(Insert),
         Command::Update { header, .. } => on_document(Update, &header.id),
-        Command::Overwrite { id, .. } => on_document(Overwrite, id),
+        Command::Save {
+            id,
+            revision: Some(_),
+            ..
+        } => on_document(Update, id),
+        Command::Overwrite { id, .. } | Command::Save { id, .. } => on_document(Overwrite, id),
         Command::Delete { header } => on_document(Delete, &header.id),
         Command::Check { id, .. } => on_document(Get, id),
         Command::Modify(modification) => {

@@ -8,7 +8,8 @@ use std::sync::{Arc, OnceLock};
 
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::document::KeyId;
-use bonsaidb_core::internal::catalog::{Decode, ViewKind};
+use bonsaidb_core::internal::catalog::unknown_fields::FindUnknownFields;
+use bonsaidb_core::internal::catalog::{Decode, ViewKind, keep};
 use bonsaidb_core::internal::expr::evaluate::{ChangedFields, FieldBits, ReadFields};
 use bonsaidb_core::internal::value::document::natural_id_cache as checked;
 use bonsaidb_core::internal::value::types::DocumentType;
@@ -16,10 +17,10 @@ use bonsaidb_core::schema::view;
 use bonsaidb_core::schema::{CollectionName, Schematic};
 use bonsaidb_store::{LogIndex, Plan, Read, Scope, Snapshot, TableId};
 
-use super::downgrade::DowngradeGuard;
 use super::id_allocator::IdAllocator;
 use super::id_allocator::IdFilter;
 use crate::Result;
+use crate::catalog::description::Description;
 use crate::compression::Compression;
 use crate::documents::change_log::{self, ChangePosition};
 use crate::documents::field_names::{FieldNames, field_names_table};
@@ -64,6 +65,7 @@ pub(crate) fn fields_read_by(view: &dyn view::Serialized, fields: &FieldBits) ->
 
 /// A collection of an open database.
 #[derive(Debug)]
+#[allow(clippy::struct_excessive_bools)] // independent properties of its type
 pub struct Collection {
     /// The name.
     pub name: CollectionName,
@@ -103,7 +105,12 @@ pub struct Collection {
     /// The key that the documents are to be encrypted with.
     pub encryption_key: KeyId,
     pub(crate) ids: IdAllocator,
-    pub(crate) downgrade_guard: Option<DowngradeGuard>,
+    /// False for a collection of raw bytes, which may begin like a version by chance.
+    pub(crate) has_versions: bool,
+    /// Finds unknown fields, if it protects them.
+    pub(crate) protected_fields: Option<FindUnknownFields>,
+    /// Whether the type may write equal values in several orders.
+    pub(crate) may_reorder: bool,
     /// Whether new ids are independent of earlier ones, and so need no reservation or high-water mark.
     pub(crate) generates_ids: bool,
     /// Finds the natural id in contents, if the collection has one.
@@ -166,7 +173,12 @@ impl Collection {
             gap_key,
             free_id_key,
             ids: IdAllocator::new(definition.next_id).with_filter(id_filter),
-            downgrade_guard: DowngradeGuard::open(snapshot, definition)?,
+            has_versions: definition.format.is_some()
+                || Description::of_collection(snapshot, name)?
+                    .is_some_and(|stored| stored.newest_version() > 1),
+            protected_fields: definition.protected_fields,
+            may_reorder: definition.format == Some("pot")
+                && keep::may_reorder(&definition.document_type().contents),
             generates_ids: definition.generates_ids,
             natural_id: definition.natural_id,
             natural_ids_match: OnceLock::new(),

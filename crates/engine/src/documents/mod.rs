@@ -2,7 +2,6 @@
 
 pub mod change_log;
 mod collection;
-mod downgrade;
 mod expiry_index;
 mod field_names;
 mod free_ids;

@@ -221,6 +221,11 @@ pub(crate) fn length(bytes: &[u8], id: &[u8]) -> Result<usize> {
     Ok(id.len() + HEADER_BYTES + split(bytes, id)?.length)
 }
 
+/// Returns the length of the contents in a row.
+pub(crate) fn contents_length(bytes: &[u8], id: &[u8]) -> Result<usize> {
+    Ok(split(bytes, id)?.length)
+}
+
 /// Whether the second of two stored values is a later revision of a document, or a later state of a dictionary.
 pub fn is_newer(one: &[u8], other: &[u8]) -> bool {
     let counter = |bytes| try_split(bytes).map(|parts| parts.revision.id);

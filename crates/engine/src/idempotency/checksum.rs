@@ -45,6 +45,11 @@ fn add_operation(hasher: &mut Hasher, operation: &Operation) {
         Command::Overwrite { id, contents } => (2, Some(id), None, Some(contents)),
         Command::Delete { header } => (3, Some(&header.id), Some(&header.revision), None),
         Command::Check { id, revision } => (4, Some(id), revision.as_ref(), None),
+        Command::Save {
+            id,
+            revision,
+            contents,
+        } => (16, Some(id), revision.as_ref(), Some(contents)),
         Command::Modify(_) => (12, None, None, None),
     };
     add_item(hasher, &operation.collection, item);

@@ -64,7 +64,8 @@ impl<'t> IdempotentWrite<'t> {
             write,
             checksum: checksum(write),
             previous_overflow: 0,
-            is_rewritten: false,
+            is_rewritten: (write.operations.iter())
+                .any(|one| matches!(one.command, Command::Save { .. })),
         }
     }
 
@@ -290,7 +291,8 @@ fn decode(operations: &[Operation], outcome: &mut &[u8]) -> Option<Vec<Operation
                 header: Header { id, .. },
                 contents,
             }
-            | Command::Overwrite { id, contents } => {
+            | Command::Overwrite { id, contents }
+            | Command::Save { id, contents, .. } => {
                 let counter = u32::try_from(varint::split(outcome)?).ok()?;
                 (id.clone(), Revision::with_id(counter, contents))
             }

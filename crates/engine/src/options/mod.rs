@@ -6,7 +6,7 @@ mod persistence;
 
 use std::sync::{Arc, Mutex, Weak};
 
-pub use cluster_hooks::{ClusterHooks, DroppedFields};
+pub use cluster_hooks::ClusterHooks;
 pub use persistence::{KeyValuePersistence, PersistenceThreshold};
 
 use crate::changes::retention::Retention;

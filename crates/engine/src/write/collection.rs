@@ -3,6 +3,7 @@
 //!
 //! It reads the latest admitted state, and adds the rows that its results depend on to the read set.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use arc_bytes::serde::CowBytes;
@@ -17,6 +18,7 @@ use bonsaidb_core::transaction::{Command, OperationResult};
 use bonsaidb_pot::Dictionary;
 use bonsaidb_store::{Plan, Read, Snapshot};
 
+use super::Writer;
 use super::constraints::{Constraints, Deferred};
 use crate::changes::history;
 use crate::changeset::{Changeset, key_of};
@@ -29,7 +31,7 @@ use crate::{Error, Result};
 
 /// The part of a transaction that is on one collection.
 pub(super) struct CollectionPlanner<'a> {
-    context: &'a Context,
+    pub context: &'a Context,
     pub collection: &'a Collection,
     /// The type that has serialized the contents of the operations, if it is known.
     pub writer: Option<&'a Arc<DocumentType>>,
@@ -39,6 +41,8 @@ pub(super) struct CollectionPlanner<'a> {
     is_command: bool,
     /// Whether this attempt has held the program's own type, and the writer.
     has_held: [bool; 2],
+    /// Set if the result of a typed whole write must be checked to decode. Before its merge, it may lack a required field.
+    pub checker: Option<&'a Writer>,
     pub eager: EagerUpdates<'a>,
     pub ids: IdAssigner,
     /// Set if the collection has expiry or foreign keys.
@@ -67,6 +71,7 @@ impl<'a> CollectionPlanner<'a> {
             is_restore: false,
             is_command: false,
             has_held: [false; 2],
+            checker: None,
             eager: EagerUpdates::new(eager),
             ids: IdAssigner::default(),
             deferred: constraints.map(|constraints| Box::new(Deferred::new(constraints))),
@@ -153,6 +158,11 @@ impl<'a> CollectionPlanner<'a> {
                 Some(stored) => self.replace(plan, id.clone(), &stored, first()?, contents),
                 None => self.insert(plan, id.clone(), first()?, contents),
             },
+            Command::Save {
+                id,
+                revision,
+                contents,
+            } => self.save(plan, id, revision.as_ref(), first()?, contents),
             Command::Delete { header } => {
                 let stored = self.read_existing(plan, &header.id)?;
                 self.check_revision(plan, &header.id, &stored, &header.revision)?;
@@ -297,6 +307,34 @@ impl<'a> CollectionPlanner<'a> {
         Ok(core::Error::DocumentConflict(collection, Box::new(header)).into())
     }
 
+    /// Stores a typed value, merged with the stored document.
+    fn save(
+        &mut self,
+        plan: &mut Plan<'_>,
+        id: &DocumentId,
+        expected: Option<&Revision>,
+        first: Revision,
+        contents: &[u8],
+    ) -> Result<OperationResult> {
+        let stored = match expected {
+            Some(expected) => {
+                let stored = self.read_existing(plan, id)?;
+                self.check_revision(plan, id, &stored, expected)?;
+                Some(stored)
+            }
+            None => self.read_row(plan, id)?,
+        };
+        let contents = self.keep_whole(plan, id, stored.as_deref(), contents)?;
+        let first = match &contents {
+            Cow::Borrowed(_) => first,
+            Cow::Owned(merged) => Revision::new(merged),
+        };
+        match stored {
+            Some(stored) => self.replace(plan, id.clone(), &stored, first, &contents),
+            None => self.insert(plan, id.clone(), first, &contents),
+        }
+    }
+
     /// Stores a new document.
     fn insert(
         &mut self,
@@ -329,9 +367,7 @@ impl<'a> CollectionPlanner<'a> {
                 revision: found,
             }));
         }
-        if let Some(guard) = &self.collection.downgrade_guard {
-            guard.check_replacement(plan, &self.collection.packing, &id, stored, contents)?;
-        }
+        self.check_replacement(plan, &id, stored, contents)?;
         // The two greatest numbers are markers in view entries.
         let next = found.id.saturating_add(1);
         if next >= u32::MAX - 1 {

@@ -65,8 +65,11 @@ impl TransactionPlanner<'_> {
     /// documents inherit no references.
     pub(super) fn free_ids(&mut self, plan: &mut Plan<'_>, operations: &[Operation]) -> Result<()> {
         for operation in operations {
-            if let Command::Insert { id: Some(id), .. } | Command::Overwrite { id, .. } =
-                &operation.command
+            if let Command::Insert { id: Some(id), .. }
+            | Command::Overwrite { id, .. }
+            | Command::Save {
+                id, revision: None, ..
+            } = &operation.command
             {
                 let position = self.position(&operation.collection)?;
                 match self.evict(plan, position, id) {

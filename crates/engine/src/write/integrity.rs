@@ -11,7 +11,7 @@ use std::mem::take;
 use bonsaidb_core as core;
 use bonsaidb_core::document::{DocumentId, Revision};
 use bonsaidb_core::internal::catalog::reference_field::{Clear, OnDelete};
-use bonsaidb_core::transaction::Command;
+use bonsaidb_core::internal::expr::evaluate::Edited;
 use bonsaidb_store::Plan;
 
 use super::constraints::{Link, NewReference};
@@ -219,21 +219,14 @@ impl<'a> TransactionPlanner<'a> {
             format_args!("clearing field `{}` of `{}`", link.key.field, link.source()),
             || clear(&document.contents, &is_selected),
         )?;
-        self.rewrites
-            .inspect(&self.writer.context, plan, collection, &document)?;
+        let contents = writes.keep_edit(plan, id, &document.contents, Edited::to(contents))?;
         self.implied_bytes += contents.len();
         let keeps_id = collection
             .natural_id(Some(id), &contents)
             .is_none_or(|natural| *natural == *id);
-        let revision = Some(Revision::new(&contents));
-        writes.plan(
-            plan,
-            &Command::Overwrite {
-                id: id.clone(),
-                contents: contents.into(),
-            },
-            revision,
-        )?;
+        if let Some(row) = plan.get_guarded(collection.documents, id)? {
+            writes.replace(plan, id.clone(), &row, Revision::new(&contents), &contents)?;
+        }
         // A serde default can bring the reference back.
         if !keeps_id
             || link

@@ -14,6 +14,7 @@ mod governed;
 #[cfg(not(feature = "access"))]
 #[path = "governed/disabled.rs"]
 mod governed;
+mod guard;
 mod head_query;
 mod hook;
 mod integrity;
@@ -24,7 +25,6 @@ mod referrers;
 #[cfg(feature = "replication")]
 mod restore_fence;
 mod restored;
-mod rewrites;
 mod steps;
 mod submission;
 #[cfg(feature = "replication")]
@@ -157,7 +157,7 @@ impl Writer {
         let token = submission.token.filter(|_| submission.needs_outcome());
         let mut idempotent = token.map(|token| self.idempotent(token, write));
         if let Some(idempotent) = &mut idempotent {
-            idempotent.is_rewritten = hook.is_some();
+            idempotent.is_rewritten |= hook.is_some();
         }
         let enqueued = self.enqueue(submission, hook, idempotent.as_mut());
         enqueued.or_else(|error| {

@@ -9,7 +9,7 @@ use bonsaidb_core as core;
 
 use bonsaidb_core::document::{DocumentId, OwnedDocument, Revision};
 use bonsaidb_core::internal::catalog::ViewKind;
-use bonsaidb_core::internal::expr::evaluate::{Predicate, Updater};
+use bonsaidb_core::internal::expr::evaluate::{Edited, Predicate, Updater};
 use bonsaidb_core::internal::expr::syntax::Segment;
 use bonsaidb_core::internal::request::query::{Projection, Query};
 use bonsaidb_core::internal::request::write::{Modification, Modified, Mutation, Target};
@@ -170,6 +170,7 @@ impl<'a> Modifier<'a> {
                     continue;
                 }
             }
+            let revision = document.as_ref().map(|old| old.header.revision);
             let result = if let (Some(updater), Some(document)) = (&self.updater, &mut document) {
                 update(writes, plan, position, updater, &stored, document)?
             } else {
@@ -182,7 +183,11 @@ impl<'a> Modifier<'a> {
                     id: id.clone(),
                 }
             };
-            writes.record_change(position, id, self.updater.is_none());
+            if self.updater.is_none()
+                || document.as_ref().map(|new| new.header.revision) != revision
+            {
+                writes.record_change(position, id, self.updater.is_none());
+            }
             writes.with_hook(|hook, writes| hook.plan_follow_ups(writes, plan))?;
             if is_single && !returning {
                 return Ok(result);
@@ -205,16 +210,13 @@ fn update(
 ) -> Result<OperationResult> {
     let planner = &mut writes.collections[position as usize];
     let (collection, id) = (planner.collection, &document.header.id);
-    if let Some(guard) = &collection.downgrade_guard {
-        guard.check_known(id, &document.contents)?;
-    }
-    let (contents, steps) = user_code::call("the update", || {
-        updater.apply_to(&collection.name, document)
+    planner.check_known(id, &document.contents)?;
+    let is_only_writer = planner.is_only_writer(plan)?;
+    let (edited, steps) = user_code::call("the update", || {
+        updater.apply_to(&collection.name, document, is_only_writer)
     })?;
     writes.work.spend_steps(&writes.writer.context, steps)?;
-    writes
-        .rewrites
-        .inspect(&writes.writer.context, plan, collection, document)?;
+    let contents = planner.keep_edit(plan, id, &document.contents, edited)?;
     if contents.len() > GROWN_BYTES_MAX.max(document.contents.len()) {
         let name = core::internal::error::display::Document(&collection.name, id);
         return Err(core::Error::limit_exceeded(format!(
@@ -225,7 +227,10 @@ fn update(
     }
 
     let contents = match &mut writes.hook {
-        Some(hook) => hook.check_update(plan, &collection.name, document, &contents)?,
+        Some(hook) => match hook.check_update(plan, &collection.name, document, &contents)? {
+            checked if checked == contents => contents,
+            checked => planner.keep_edit(plan, id, &contents, Edited::to(checked))?,
+        },
         None => contents,
     };
     check_natural_id(

@@ -17,7 +17,6 @@ use super::hook::Hook;
 use super::modify::Modifier;
 use super::reads::Validator;
 use super::restored::record_versions;
-use super::rewrites::{self, RewriteGuard};
 use super::work::Work;
 use super::{Restored, Writer};
 use crate::changes::{COLLECTIONS_MAX, Record, history};
@@ -40,7 +39,6 @@ pub(super) struct TransactionPlanner<'a> {
     pub validator: Option<Box<Validator<'a>>>,
     /// Whether an operation is a modification.
     pub has_modifications: bool,
-    pub rewrites: RewriteGuard,
     record: Record,
     /// The number of changed documents and keys.
     pub changed: u64,
@@ -82,7 +80,6 @@ impl<'a> TransactionPlanner<'a> {
             work: Work::default(),
             validator: None,
             has_modifications: false,
-            rewrites: RewriteGuard::default(),
             hook: None,
             caller: None,
             restored,
@@ -118,7 +115,9 @@ impl<'a> TransactionPlanner<'a> {
                     (id.as_ref(), Some(contents))
                 }
                 Command::Update { header, contents } => (Some(&header.id), Some(contents)),
-                Command::Overwrite { id, contents } => (Some(id), Some(contents)),
+                Command::Overwrite { id, contents } | Command::Save { id, contents, .. } => {
+                    (Some(id), Some(contents))
+                }
                 _ => (None, None),
             };
             let number = self
@@ -185,6 +184,9 @@ impl<'a> TransactionPlanner<'a> {
                 self.writer.constraints.get(name),
             );
             planner.is_restore = self.restored.is_some();
+            // A node that forwards a write may have left the check to its leader.
+            let is_foreign = self.caller.is_some() || self.writer.context.store.is_replicated();
+            planner.checker = is_foreign.then_some(self.writer);
             self.collections.push(planner);
             self.collections.len() - 1
         };
@@ -330,34 +332,24 @@ impl<'a> TransactionPlanner<'a> {
         build_eager_views(&self.writer.context, views)?;
         let store = &self.writer.context.store;
         let has_hook = self.hook.is_some();
-        let pending = loop {
-            let attempt = |plan: &mut Plan<'_>| {
-                self.begin();
-                for counters in self.restored.iter().flat_map(|restored| &restored.counters) {
-                    counters.plan(plan, &self.writer.context)?;
-                }
-                if let Some(hook) = &mut self.hook {
-                    hook.begin(plan)?;
-                }
-                plan_all(&mut self, plan).map_err(|error| match &self.hook {
-                    Some(hook) => hook.redact(plan, error),
-                    None => error,
-                })
-            };
-            let pending = if has_hook && may_lease {
-                store.submit_with_short_leases(attempt)
-            } else {
-                store.try_submit(may_lease, attempt)
-            }?;
-            if !self.rewrites.has_unconfirmed() {
-                break pending;
+        let attempt = |plan: &mut Plan<'_>| {
+            self.begin();
+            for counters in self.restored.iter().flat_map(|restored| &restored.counters) {
+                counters.plan(plan, &self.writer.context)?;
             }
-            drop(pending); // `finish` has failed this attempt.
-            if let Err(error) = self.rewrites.confirm(&self.writer.context, wait) {
-                self.release_ids();
-                return Err(error);
+            if let Some(hook) = &mut self.hook {
+                hook.begin(plan)?;
             }
+            plan_all(&mut self, plan).map_err(|error| match &self.hook {
+                Some(hook) => hook.redact(plan, error),
+                None => error,
+            })
         };
+        let pending = if has_hook && may_lease {
+            store.submit_with_short_leases(attempt)
+        } else {
+            store.try_submit(may_lease, attempt)
+        }?;
         Ok(pending.map(|planned| match planned {
             Ok((output, index)) => {
                 if let Some(index) = index {
@@ -396,7 +388,6 @@ impl<'a> TransactionPlanner<'a> {
         for one in &mut self.collections {
             one.begin();
         }
-        self.rewrites.begin();
         self.record = Record::default();
         self.changed = 0;
         self.deleted = 0;
@@ -412,9 +403,6 @@ impl<'a> TransactionPlanner<'a> {
         }
         if !self.writer.constraints.is_empty() {
             self.enforce_constraints(plan)?;
-        }
-        if self.rewrites.has_unconfirmed() {
-            return Err(rewrites::unconfirmed().into());
         }
         for one in &mut self.collections {
             one.finish(plan)?;

@@ -10,7 +10,7 @@ use bonsaidb_core::connection::{
 };
 use bonsaidb_core::document::{DocumentId, Header, OwnedDocument};
 use bonsaidb_core::internal::catalog::reference_field::{Clear, ForeignKey, OnDelete};
-use bonsaidb_core::internal::expr::syntax::Update;
+use bonsaidb_core::internal::expr::evaluate::Edited;
 use bonsaidb_core::internal::request::write::{Modification, Mutation, Target};
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::transaction::{Operation, Transaction};
@@ -176,28 +176,22 @@ impl Cascade<'_> {
         self.apply(transaction).await
     }
 
-    /// Returns the operation that edits a document. If that would drop unknown fields, it returns an empty field update, in which the
-    /// leader drops them only if no node knows them. The next batch then has the document again.
+    /// Returns the operation that edits a document, and keeps the fields that the type lacks.
     fn rewrite(
         self,
         collection: &CollectionName,
         OwnedDocument { header, contents }: OwnedDocument,
         edit: &dyn Fn(&[u8]) -> Result<Vec<u8>>,
     ) -> Result<Operation> {
-        let unknown = self
-            .database
-            .schematic()
-            .collection(collection)?
-            .unknown_fields(&contents)
-            .transpose()?;
-        Ok(if unknown.is_none_or(|fields| fields.is_empty()) {
-            Operation::update(collection.clone(), header, edit(&contents)?)
-        } else {
-            Operation::modify(
-                collection.clone(),
-                Modification::new(Target::Id(header.id), Mutation::Update(Update::default())),
-            )
-        })
+        let definition = self.database.schematic().collection(collection)?;
+        let contents = definition.keep_edit(&contents, Edited::to(edit(&contents)?));
+        let Header { id, revision } = header;
+        Ok(Operation::save(
+            collection.clone(),
+            id,
+            Some(revision),
+            contents,
+        ))
     }
 
     async fn apply(self, transaction: Transaction) -> Result<()> {

@@ -133,7 +133,7 @@ impl AsyncPages for AuthorizedPages<Box<dyn AsyncPages>> {
 fn check(database: &Database, request: &Request) -> Result<()> {
     database.check(request.needs())?;
     let mut operations = request.operations().iter();
-    operations.try_for_each(|operation| validate(&database.state, operation))
+    operations.try_for_each(|operation| validate(&database.access(), operation))
 }
 
 /// Charges a live query to the identity of the session. All anonymous sessions share one quota.

@@ -43,7 +43,8 @@ pub(super) fn is_small(operations: &[Operation]) -> bool {
     let contents = operations.iter().map(|operation| match &operation.command {
         Command::Insert { contents, .. }
         | Command::Update { contents, .. }
-        | Command::Overwrite { contents, .. } => contents.len(),
+        | Command::Overwrite { contents, .. }
+        | Command::Save { contents, .. } => contents.len(),
         Command::Delete { .. } | Command::Check { .. } => 0,
         // The sizes of its documents are unknown.
         Command::Modify(_) => INLINE_BYTES_MAX,

@@ -2,11 +2,11 @@
 
 use bonsaidb_core::Result;
 use bonsaidb_core::transaction::{Command, Operation};
-use bonsaidb_engine::Engine;
+use bonsaidb_engine::Access;
 
 /// Fails unless the document of an operation decodes, and can be indexed.
 pub(super) fn validate(
-    engine: &Engine,
+    access: &Access<'_>,
     Operation {
         collection,
         command,
@@ -15,9 +15,16 @@ pub(super) fn validate(
     let (id, contents) = match command {
         Command::Insert { id, contents } => (id.as_ref(), contents),
         Command::Update { header, contents } => (Some(&header.id), contents),
-        Command::Overwrite { id, contents } => (Some(id), contents),
+        // The engine checks it after its merge with the stored document.
+        Command::Save { .. } if access.caller.is_some() => return Ok(()),
+        Command::Overwrite { id, contents } | Command::Save { id, contents, .. } => {
+            (Some(id), contents)
+        }
         // The engine checks the result of a field update.
         Command::Modify(_) | Command::Delete { .. } | Command::Check { .. } => return Ok(()),
     };
-    engine.writer.check_contents(collection, id, contents)
+    access
+        .engine
+        .writer
+        .check_contents(collection, id, contents)
 }

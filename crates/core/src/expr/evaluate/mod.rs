@@ -15,6 +15,7 @@ mod column;
 #[cfg(feature = "json")]
 mod dropped;
 mod dynamic;
+mod edited;
 mod equality;
 mod errors;
 mod evaluator;
@@ -33,6 +34,7 @@ mod trace;
 mod updater;
 
 pub use self::column::Column;
+pub use self::edited::{Before, Edited};
 pub use self::evaluator::Evaluator;
 pub(crate) use self::evaluator::Source;
 pub use self::field_sets::{ChangedFields, FieldBits, ReadFields};

@@ -7,6 +7,7 @@ use std::any::Any;
 use std::sync::Arc;
 
 use super::bind::Binder;
+use super::edited::{Before, Edited};
 use super::errors::refused;
 use super::evaluator::Budget;
 use super::step::{Step, walk_mut};
@@ -94,6 +95,8 @@ impl Updater {
 
     /// Like [`apply`](Self::apply), with errors that name the document. Also returns its [steps](super::Evaluator::steps).
     ///
+    /// If the type `is_only_writer` of the collection, a changed number needs no serialization before the edit.
+    ///
     /// # Errors
     ///
     /// Those of [`apply`](Self::apply).
@@ -101,12 +104,13 @@ impl Updater {
         &self,
         collection: &CollectionName,
         document: &OwnedDocument,
-    ) -> Result<(Vec<u8>, u64)> {
+        is_only_writer: bool,
+    ) -> Result<(Edited, u64)> {
         let name = display::Document(collection, &document.header.id);
         let mut budget = Budget::default();
-        let applied = self.apply_within(&document.contents, &mut budget);
+        let applied = self.apply_within(&document.contents, is_only_writer, &mut budget);
         applied
-            .map(|contents| (contents, budget.steps))
+            .map(|edited| (edited, budget.steps))
             .map_err(|error| match error {
                 Error::InvalidRequest(text) => Error::InvalidRequest(format!("{name}: {text}")),
                 Error::UnknownField(text) => Error::UnknownField(format!("{name}: {text}")),
@@ -115,17 +119,24 @@ impl Updater {
             })
     }
 
-    /// Returns the serialized contents after the update, in the current version of the type.
+    /// Returns the serialized contents after the update, in the current version of the type, without what the type does not know.
     ///
     /// # Errors
     ///
     /// [`Error::InvalidRequest`] if a number overflows, or the parent of a field is absent. [`Error::InvalidJson`] for a patch,
     /// [`Error::LimitExceeded`], and the errors of decoding the contents. They do not name the document.
     pub fn apply(&self, contents: &[u8]) -> Result<Vec<u8>> {
-        self.apply_within(contents, &mut Budget::default())
+        Ok(self
+            .apply_within(contents, false, &mut Budget::default())?
+            .after)
     }
 
-    fn apply_within(&self, contents: &[u8], budget: &mut Budget) -> Result<Vec<u8>> {
+    fn apply_within(
+        &self,
+        contents: &[u8],
+        is_only_writer: bool,
+        budget: &mut Budget,
+    ) -> Result<Edited> {
         for change in &self.changes {
             if let BoundChange::MergePatch(json) = change {
                 budget.steps += json.len() as u64;
@@ -135,27 +146,65 @@ impl Updater {
         // A patch alone needs no reflection, which a generic collection lacks.
         if let ([BoundChange::MergePatch(json)], Some(patch)) = (&*self.changes, &self.source.patch)
         {
-            return patch(contents, json.as_bytes());
+            let Some(format) = self.source.format() else {
+                return patch(contents, json.as_bytes()).map(Edited::to);
+            };
+            let before = (format.serialize)(&*(format.deserialize)(contents)?)?;
+            let edited = Edited::to(patch(&before, json.as_bytes())?);
+            let before = Before::Written(before);
+            return Ok(Edited { before, ..edited });
         }
         let Format {
             serialize,
             deserialize,
         } = format(&self.source)?;
-        let mut document = deserialize(contents)?;
         budget.begin_row(contents.len());
+        if is_only_writer
+            && let [BoundChange::Field(edit)] = &*self.changes
+            && edit.operation.is_of_number()
+        {
+            let mut document = deserialize(contents)?;
+            let effect = edit.apply(&mut *document, budget)?;
+            let after = serialize(&*document)?;
+            // Raw bytes may still have other fields than the type, and then have another length.
+            if effect == Effect::ChangedNumber && after.len() == contents.len() {
+                return Ok(Edited {
+                    before: Before::Stored,
+                    after,
+                    may_reorder: false,
+                });
+            }
+        }
+        let mut document = deserialize(contents)?;
+        let (before, mut may_reorder) = (serialize(&*document)?, false);
         for change in &self.changes {
-            match change {
-                BoundChange::Field(edit) => edit.apply(&mut *document, budget)?,
+            may_reorder |= match change {
+                BoundChange::Field(edit) => edit.apply(&mut *document, budget)? == Effect::Rebuilt,
                 BoundChange::MergePatch(json) => {
                     let patch = self.source.patch.as_ref().expect("binding has checked it");
                     let before = serialize(&*document)?;
                     budget.spend(before.len())?;
                     document = deserialize(&patch(&before, json.as_bytes())?)?;
+                    true
                 }
-            }
+            };
         }
-        serialize(&*document)
+        Ok(Edited {
+            before: Before::Written(before),
+            after: serialize(&*document)?,
+            may_reorder,
+        })
     }
+}
+
+/// What an edit has done to its field.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Effect {
+    /// It has changed a number or a `bool`.
+    ChangedNumber,
+    /// It has built a container anew.
+    Rebuilt,
+    Other,
 }
 
 fn format(source: &Source) -> Result<Format> {
@@ -235,7 +284,7 @@ impl FieldEdit {
         })
     }
 
-    fn apply(&self, document: &mut dyn Any, budget: &mut Budget) -> Result<()> {
+    fn apply(&self, document: &mut dyn Any, budget: &mut Budget) -> Result<Effect> {
         let failed = |reason: &dyn std::fmt::Display| {
             refused(&self.path, &format_args!("cannot be updated: {reason}"))
         };
@@ -243,9 +292,15 @@ impl FieldEdit {
         let before = self.codec.write(location)?;
         budget.spend(before.len())?;
         let mut value = Value::from_slice(&before)?;
+        let number = is_number(&value).then(|| value.clone());
         self.operation
             .apply_at(&mut value, &self.tail)
             .map_err(|reason| failed(&reason))?;
+        let effect = match (number, &value) {
+            (_, Value::Map(_) | Value::List(_)) => Effect::Rebuilt,
+            (Some(old), new) if old != *new => Effect::ChangedNumber,
+            _ => Effect::Other,
+        };
         match self.codec.overwrite(&to_vec(&value)?, location) {
             // Only a constant from JSON can have other fields than its type.
             #[cfg(feature = "json")]
@@ -258,20 +313,27 @@ impl FieldEdit {
             {
                 let unknown =
                     super::dropped::unknown_name(self.codec, &value, &self.codec.write(location)?);
-                unknown.map_or(Ok(()), |name| {
+                unknown.map_or(Ok(effect), |name| {
                     let problem = format!("cannot be updated: there is no field `{name}`");
                     Err(Error::UnknownField(super::errors::of_field(
                         &self.path, &problem,
                     )))
                 })
             }
-            Ok(()) => Ok(()),
+            Ok(()) => Ok(effect),
             Err(error) if matches!(self.operation, Operation::Add(..)) => {
                 Err(failed(&format_args!("{OVERFLOW} ({error})")))
             }
             Err(error) => Err(failed(&error)),
         }
     }
+}
+
+const fn is_number(value: &Value) -> bool {
+    matches!(
+        value,
+        Value::Bool(_) | Value::Unsigned(_) | Value::Negative(_) | Value::Float(_)
+    )
 }
 
 const ABSENT: &str = "its path leads through a `None`, another variant or a missing element";
@@ -322,6 +384,10 @@ impl Operation {
             amount,
             subtracts,
         ))
+    }
+
+    const fn is_of_number(&self) -> bool {
+        matches!(self, Self::Add(_, value, _) | Self::Set(value) if is_number(value))
     }
 
     fn apply_at(&self, value: &mut Value, tail: &[Value]) -> Result<(), &'static str> {

@@ -59,6 +59,17 @@ pub enum Command {
     /// Deletes documents or updates their fields, without a revision check.
     #[doc(hidden)]
     Modify(Box<Modification>),
+    /// Stores a value of the writer's type, and keeps the stored fields that this type lacks. With a revision it is otherwise an
+    /// `Update`, and without one an `Overwrite`.
+    #[doc(hidden)]
+    Save {
+        /// The document's id.
+        id: DocumentId,
+        /// The revision that must be stored.
+        revision: Option<Revision>,
+        /// The serialized contents.
+        contents: Bytes,
+    },
 }
 
 /// The result of one operation.
@@ -103,7 +114,7 @@ impl Operation {
         Self::new(collection, Command::Insert { id, contents })
     }
 
-    /// Replaces the contents of the document of `header`, if it still has that revision.
+    /// Replaces the contents of the document of `header`, if it still has that revision. The bytes are stored as they are.
     pub fn update(collection: CollectionName, header: Header, contents: impl Into<Bytes>) -> Self {
         let contents = contents.into();
         Self::new(collection, Command::Update { header, contents })
@@ -117,6 +128,26 @@ impl Operation {
     ) -> Self {
         let contents = contents.into();
         Self::new(collection, Command::Overwrite { id, contents })
+    }
+
+    /// Like [`update`](Self::update) or, without a revision, [`overwrite`](Self::overwrite), for contents that the caller's type
+    /// has serialized. The stored fields that this type lacks are kept.
+    #[doc(hidden)]
+    pub fn save(
+        collection: CollectionName,
+        id: DocumentId,
+        revision: Option<Revision>,
+        contents: impl Into<Bytes>,
+    ) -> Self {
+        let contents = contents.into();
+        Self::new(
+            collection,
+            Command::Save {
+                id,
+                revision,
+                contents,
+            },
+        )
     }
 
     /// Deletes the document of `header`, if it still has that revision.

@@ -46,7 +46,9 @@ impl Operation {
         match &self.command {
             Command::Insert { id, .. } => id.as_ref(),
             Command::Update { header, .. } | Command::Delete { header } => Some(&header.id),
-            Command::Overwrite { id, .. } | Command::Check { id, .. } => Some(id),
+            Command::Overwrite { id, .. }
+            | Command::Save { id, .. }
+            | Command::Check { id, .. } => Some(id),
             Command::Modify(modification) => match &modification.target {
                 Target::Id(id) => Some(id),
                 Target::Ids(..) | Target::Query(_) => None,

@@ -567,7 +567,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
 }
 
 /// The header of the one document a transaction of one operation stored.
-fn updated_header(results: Vec<OperationResult>) -> Result<Header> {
+pub(crate) fn updated_header(results: Vec<OperationResult>) -> Result<Header> {
     match results.into_iter().next() {
         Some(OperationResult::DocumentUpdated { header, .. }) => Ok(header),
         _ => Err(unexpected_results()),

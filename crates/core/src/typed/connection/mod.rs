@@ -40,6 +40,7 @@ pub use change_feed::ChangeFeed;
 pub use collection::Collection;
 pub use connection::Connection;
 pub use list::List;
+pub(crate) use low_level::updated_header;
 pub use low_level::{GroupedReductions, LowLevelConnection};
 pub use storage::StorageConnection;
 pub(crate) use stream::collection_document;

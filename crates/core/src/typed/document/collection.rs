@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::request::write::{Operation, Transaction};
 #[cfg(feature = "async")]
 use crate::typed::connection::AsyncConnection;
-use crate::typed::connection::Connection;
+use crate::typed::connection::{Connection, updated_header};
 use crate::typed::document::{
     BorrowedDocument, CollectionHeader, DocumentId, HasHeader, Header, OwnedDocument,
 };
@@ -108,17 +108,18 @@ impl<C: SerializedCollection> CollectionDocument<C> {
 impl<C: SerializedCollection> CollectionDocument<C> {
     /// Stores the contents, if the stored document still has this revision.
     ///
-    /// On success the header is the new one; contents equal to the stored ones change nothing.
+    /// On success the header is the new one; contents equal to the stored ones change nothing. Stored fields that `C` lacks are
+    /// kept.
     ///
     /// # Errors
     ///
-    /// [`Error::DocumentConflict`], [`Error::DocumentNotFound`].
+    /// [`Error::DocumentConflict`], [`Error::DocumentNotFound`], and [`Error::NewerDocument`] if those fields cannot be kept.
     pub async fn update_async<Cn: AsyncConnection>(&mut self, connection: &Cn) -> Result<()> {
-        let header = self.header()?;
-        let contents = serialize_for::<C>(&header.id, &self.contents)?.into();
-        let mut document = OwnedDocument { header, contents };
-        connection.update::<C, _>(&mut document).await?;
-        self.header = CollectionHeader::try_from(document.header)?;
+        let Header { id, revision } = self.header()?;
+        let contents = serialize_for::<C>(&id, &self.contents)?;
+        let save = Operation::save(C::collection_name(), id, Some(revision), contents);
+        let header = updated_header(connection.apply_transaction(save.into()).await?)?;
+        self.header = CollectionHeader::try_from(header)?;
         #[cfg(feature = "access")]
         if C::HAS_VALIDATOR {
             super::read_back::documents_async(std::slice::from_mut(self), connection).await;

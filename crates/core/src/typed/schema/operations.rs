@@ -43,7 +43,7 @@ impl Operation {
         Self::insert_serialized::<C>(C::natural_id(contents).as_ref(), contents)
     }
 
-    /// Replaces the contents of a document of `C`, if it still has the revision of `header`.
+    /// Replaces the contents of a document of `C`, if it still has the revision of `header`. Stored fields that `C` lacks are kept.
     ///
     /// # Errors
     ///
@@ -54,10 +54,15 @@ impl Operation {
     ) -> Result<Self> {
         let header = Header::try_from(header)?;
         let contents = serialize_for::<C>(&header.id, contents)?;
-        Ok(Self::update(C::collection_name(), header, contents))
+        Ok(Self::save(
+            C::collection_name(),
+            header.id,
+            Some(header.revision),
+            contents,
+        ))
     }
 
-    /// Stores a document of `C` under `id`, and replaces any existing one.
+    /// Stores a document of `C` under `id`, and replaces any existing one. Stored fields that `C` lacks are kept.
     ///
     /// # Errors
     ///
@@ -71,7 +76,7 @@ impl Operation {
     {
         let id = DocumentId::new::<C::PrimaryKey, Key>(id)?;
         let contents = serialize_for::<C>(&id, contents)?;
-        Ok(Self::overwrite(C::collection_name(), id, contents))
+        Ok(Self::save(C::collection_name(), id, None, contents))
     }
 }
 

@@ -17,8 +17,7 @@ use crate::typed::connection::AsyncConnection;
 use crate::typed::connection::{Connection, RangeRef};
 #[cfg(feature = "access")]
 use crate::typed::document::read_back;
-use crate::typed::document::{CollectionDocument, Document, DocumentId, OwnedDocuments};
-use crate::typed::schema::natural_id::serialize_for;
+use crate::typed::document::{CollectionDocument, Document, OwnedDocuments};
 #[cfg(feature = "async")]
 use crate::typed::schema::{AsyncList, AsyncMigration};
 use crate::typed::schema::{
@@ -441,11 +440,12 @@ pub trait SerializedCollection: Collection {
         Self: Sized + 'static,
         Self::Contents: 'async_trait,
     {
-        let encoded = DocumentId::new::<Self::PrimaryKey, PrimaryKey>(id);
-        let header = match encoded.and_then(|id| serialize_for::<Self>(&id, &contents)) {
-            Ok(bytes) => connection.overwrite::<Self, PrimaryKey>(id, bytes).await,
+        let results = match Operation::overwrite_serialized::<Self, PrimaryKey>(id, &contents) {
+            Ok(save) => connection.apply_transaction(save.into()).await,
             Err(error) => Err(error),
         };
+        let header = results.and_then(connection::updated_header);
+        let header = header.and_then(TryInto::try_into);
         match header {
             #[cfg(feature = "access")]
             Ok(header) if Self::HAS_VALIDATOR => {

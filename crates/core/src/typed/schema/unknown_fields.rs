@@ -16,11 +16,11 @@ use crate::{Error, Result};
 const PATHS_MAX: usize = 1_000;
 
 impl Schematic {
-    /// Makes a write fail with [`Error::NewerDocument`] if the document that it replaces has fields or values that `C` does not
+    /// Makes a whole write fail with [`Error::NewerDocument`] if the document that it replaces has fields or values that `C` does not
     /// know. `#[collection(protect_unknown_fields)]` calls this.
     ///
-    /// Each update then deserializes and serializes the stored document once more. Removing a field needs a new
-    /// [version](versions).
+    /// Each update then deserializes and serializes the stored document once more. Removing a field needs `removed`,
+    /// or a new [version](versions).
     ///
     /// # Errors
     ///
@@ -33,7 +33,7 @@ impl Schematic {
 }
 
 /// Returns the paths, such as `address.floor`, of the stored fields that `C` lacks. A newer program has added them, or this one
-/// has removed them. An update drops them, unless they are [protected](Schematic::protect_unknown_fields).
+/// has removed them. Writes keep them, unless `removed` lists them.
 ///
 /// It reads the whole collection, skips documents of other [versions], and returns up to 1,000 sorted paths.
 ///

@@ -8,7 +8,9 @@ use bonsaidb_macros::twin;
 #[cfg(feature = "async")]
 use super::AsyncTx;
 use super::Tx;
-use super::workspace::{CollectionWorkspace, Lent};
+use super::lent::{Lent, Read};
+use super::workspace::CollectionWorkspace;
+use crate::typed::connection::HasSchema;
 use crate::typed::document::{CollectionDocument, DocumentId};
 use crate::typed::schema::natural_id::{natural_id, serialize_for};
 use crate::typed::schema::{CollectionName, SerializedCollection};
@@ -56,7 +58,8 @@ impl AsyncTx<'_> {
             .collect()
     }
 
-    /// Returns the contents of a document to change in place. The commit stores them if they differ.
+    /// Returns the contents of a document to change in place. The commit stores what has changed, and keeps the stored fields that
+    /// `C` lacks.
     ///
     /// # Errors
     ///
@@ -70,6 +73,12 @@ impl AsyncTx<'_> {
             return Err(Error::DocumentNotFound(collection, Box::new(id)));
         };
         let contents = Box::new(CollectionDocument::<C>::try_from(document)?.contents);
+        let written = C::serialize(&contents)?;
+        let is_stored = written[..] == document.contents[..];
+        let before = (!is_stored).then(|| {
+            let round_trip = |contents: &[u8]| C::serialize(&C::deserialize(contents)?);
+            Read::new(self.schematic(), &collection, written, round_trip)
+        });
         let serialize = |id: &_, contents: &dyn Any| {
             serialize_for::<C>(id, contents.downcast_ref().ok_or_else(wrong_type)?)
         };
@@ -78,6 +87,7 @@ impl AsyncTx<'_> {
             id,
             contents,
             serialize,
+            before,
         });
         lent.contents.downcast_mut().ok_or_else(wrong_type)
     }

@@ -5,6 +5,7 @@
 
 mod backoff;
 mod documents;
+mod lent;
 mod queries;
 mod retry;
 mod tx;

@@ -144,8 +144,10 @@ impl AsyncTx<'_> {
         let part = workspace.collection(&collection);
         if let Some(updater) = updater {
             // An error must leave all documents unchanged, since the closure may go on.
+            let definition = self.schematic().collection(&collection)?;
             for document in &mut documents {
-                document.contents = updater.apply_to(&collection, document)?.0.into();
+                let (edited, _) = updater.apply_to(&collection, document, false)?;
+                document.contents = definition.keep_edit(&document.contents, edited).into();
             }
             for document in &mut documents {
                 document.header = part

@@ -5,10 +5,10 @@
 //! 2. A document is cached before it is written.
 //! 3. An attempt that has failed stays failed, even if the closure ignores the error.
 
-use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::lent::Lent;
 use crate::request::write::reads::{ClosureRead, QueryRead, Read, ReadResult, ReadSet, ReadSets};
 use crate::request::write::{Operation, Write};
 use crate::typed::document::{DocumentId, Header, OwnedDocument, Revision};
@@ -24,14 +24,6 @@ pub(super) struct Workspace {
     pub lent: Option<Lent>,
     /// The error that has ended this attempt.
     pub failure: Option<Error>,
-}
-
-/// Deserialized contents that the closure may be changing.
-pub(super) struct Lent {
-    pub collection: CollectionName,
-    pub id: DocumentId,
-    pub contents: Box<dyn Any + Send>,
-    pub serialize: fn(&DocumentId, &dyn Any) -> Result<Vec<u8>>,
 }
 
 /// The part of a workspace that is in one collection.
@@ -51,6 +43,8 @@ struct Cached {
     current: Option<OwnedDocument>,
     /// Whether it was written with a time that has passed. The commit still stores it, so that the database's clock decides.
     has_expired: bool,
+    /// Whether it was deleted. A new document under its id inherits nothing.
+    was_deleted: bool,
 }
 
 impl Workspace {
@@ -62,7 +56,17 @@ impl Workspace {
     pub fn flush(&mut self) -> Result<()> {
         if let Some(lent) = self.lent.take() {
             match (lent.serialize)(&lent.id, &*lent.contents) {
-                Ok(contents) => _ = self.collection(&lent.collection).put(lent.id, contents),
+                Ok(after) => {
+                    let part = self.collection(&lent.collection);
+                    let stored = lent
+                        .before
+                        .and_then(|read| Some((read, part.get(&lent.id)?)));
+                    let contents = match stored {
+                        Some((read, stored)) => read.keep(&stored.contents, after),
+                        None => after,
+                    };
+                    part.put(lent.id, contents);
+                }
                 Err(error) => self.failure = Some(error),
             }
         }
@@ -132,7 +136,10 @@ impl Workspace {
             for (
                 id,
                 Cached {
-                    stored, current, ..
+                    stored,
+                    current,
+                    was_deleted,
+                    ..
                 },
             ) in part.documents
             {
@@ -142,10 +149,14 @@ impl Workspace {
                     (Some(revision), None) => {
                         Operation::delete(collection, Header { id, revision })
                     }
-                    (Some(revision), Some(new)) if new.header.revision != revision => {
+                    (Some(revision), Some(new)) if new.header.revision == revision => continue,
+                    (Some(revision), Some(new)) if was_deleted => {
                         Operation::update(collection, Header { id, revision }, new.contents)
                     }
-                    _ => continue,
+                    (Some(revision), Some(new)) => {
+                        Operation::save(collection, id, Some(revision), new.contents)
+                    }
+                    (None, None) => continue,
                 });
             }
         }
@@ -196,7 +207,7 @@ impl CollectionWorkspace {
             .or_insert(Cached {
                 stored: Some(document.header.revision),
                 current: Some(document),
-                has_expired: false,
+                ..Cached::default()
             });
     }
 
@@ -219,7 +230,9 @@ impl CollectionWorkspace {
 
     /// Buffers a deletion, and returns the document.
     pub fn delete(&mut self, id: &DocumentId) -> Option<OwnedDocument> {
-        let document = self.documents.get_mut(id)?.current.take()?;
+        let cached = self.documents.get_mut(id)?;
+        let document = cached.current.take()?;
+        cached.was_deleted = true;
         self.unsent.insert(id.clone());
         Some(document)
     }

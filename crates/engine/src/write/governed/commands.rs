@@ -6,7 +6,8 @@ use std::slice;
 use bonsaidb_core as core;
 use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::document::{DocumentId, OwnedDocument, Revision};
-use bonsaidb_core::internal::catalog::versions;
+use bonsaidb_core::internal::catalog::keep::{Keeper, Unknown};
+use bonsaidb_core::internal::expr::evaluate::Edited;
 use bonsaidb_core::transaction::{Command, Operation, OperationResult};
 use bonsaidb_store::Plan;
 
@@ -59,12 +60,16 @@ impl TransactionPlanner<'_> {
         {
             self.free_ids(plan, slice::from_ref(operation))?;
         }
-        match &operation.command {
-            Command::Modify(modification) => {
-                Modifier::new(self.writer, collection, modification)?.plan(self, plan, position)?
-            }
-            command => self.plan_unprepared(plan, position, command, None)?,
+        // This program's type has serialized it.
+        let writes = &mut self.collections[position as usize];
+        let caller = writes.writer.replace(&collection.document_type);
+        let planned = match &operation.command {
+            Command::Modify(modification) => Modifier::new(self.writer, collection, modification)
+                .and_then(|mut modifier| modifier.plan(self, plan, position)),
+            command => self.plan_unprepared(plan, position, command, None),
         };
+        self.collections[position as usize].writer = caller;
+        planned?;
         if let Some(deferred) = &mut self.collections[position as usize].deferred {
             deferred
                 .new_references
@@ -103,7 +108,8 @@ const fn contents(command: &Command) -> Option<&Bytes> {
     match command {
         Command::Insert { contents, .. }
         | Command::Update { contents, .. }
-        | Command::Overwrite { contents, .. } => Some(contents),
+        | Command::Overwrite { contents, .. }
+        | Command::Save { contents, .. } => Some(contents),
         _ => None,
     }
 }
@@ -134,6 +140,27 @@ pub(super) fn admit<'c>(
             }
             // As an insert, it conflicts with a hidden document.
             None => (Some(id), contents),
+        },
+        Command::Save {
+            id,
+            revision,
+            contents,
+        } => match (checks.read_visible(plan, name, id)?, revision) {
+            (None, Some(_)) => return Err(missing(id)),
+            (None, None) => {
+                writes.keep_whole(plan, id, None, contents)?;
+                (Some(id), contents)
+            }
+            (Some(old), Some(revision)) if old.header.revision != *revision => {
+                return Ok(Cow::Borrowed(command)); // The plan reports the conflict.
+            }
+            (Some(old), _) => {
+                let row = writes.read_existing(plan, id)?;
+                let merged = writes.keep_whole(plan, id, Some(&row), contents)?;
+                let contents = rewrite(checks, writes, plan, (id, &merged), Some(&old))?;
+                let header = old.header;
+                return Ok(Cow::Owned(Command::Update { header, contents }));
+            }
         },
         Command::Update { header, .. } | Command::Delete { header } => {
             let old = checks
@@ -190,35 +217,44 @@ fn rewrite(
     (id, submitted): (&DocumentId, &[u8]),
     old: Option<&OwnedDocument>,
 ) -> Result<Bytes> {
-    let (collection, schematic) = (writes.collection, &checks.writer.context.schematic);
-    let name = &collection.name;
-    let contents = checks.check_write(
-        plan,
-        name,
-        (id, submitted),
-        old.map(|old| &old.contents[..]),
-    )?;
+    let (name, old) = (&writes.collection.name, old.map(|old| &old.contents[..]));
+    let contents = checks.check_write(plan, name, (id, submitted), old)?;
     if contents == submitted {
         return Ok(contents.into());
     }
-    if let (Some(guard), Some(_)) = (&collection.downgrade_guard, old) {
+    if old == Some(submitted) {
+        return Ok(writes
+            .keep_edit(plan, id, submitted, Edited::to(contents))?
+            .into());
+    }
+    if old.is_some() {
         let row = writes.read_existing(plan, id)?;
-        guard.check_replacement(plan, &collection.packing, id, &row, submitted)?;
+        writes.check_replacement(plan, id, &row, submitted)?;
     }
-    if versions::split(submitted).0 == versions::split(&contents).0 {
-        let unknown = user_code::call("deserialization", || {
-            schematic
-                .collection(name)?
-                .unknown_fields(submitted)
-                .transpose()
-        })?;
-        if let Some(field) = unknown.iter().flatten().next() {
-            return Err(refused(
-                name,
-                field,
-                "is unknown to the program of the server, which would drop it",
-            ));
-        }
+    let unknown = unknown_to_program(writes, submitted)?;
+    if unknown.is_empty() {
+        return Ok(contents.into());
     }
-    Ok(contents.into())
+    // No rule or validator sees these fields, so a session may only leave them as they are.
+    let stored = old.and_then(|old| unknown_to_program(writes, old).ok());
+    let mut stored = stored.iter().flatten();
+    if let Some(new) = unknown
+        .iter()
+        .find(|one| !stored.any(|stored| stored == *one))
+    {
+        let reason = "is unknown to the program of the server, which cannot check it";
+        return Err(refused(name, &new.path, reason));
+    }
+    let kept = writes.keep_as_program(plan, id, |keeper| keeper.normalize(submitted, contents))?;
+    Ok(kept.into())
+}
+
+/// Returns the sorted fields and variants in `contents` that this program's type lacks.
+fn unknown_to_program(writes: &CollectionPlanner<'_>, contents: &[u8]) -> Result<Vec<Unknown>> {
+    let mut kept = user_code::call("deserialization", || {
+        let round_trip = |contents: &[u8]| writes.reencode(contents);
+        Keeper::new(&writes.collection.document_type, &round_trip).rewrite(contents)
+    })?;
+    kept.unknown.sort_unstable();
+    Ok(kept.unknown)
 }

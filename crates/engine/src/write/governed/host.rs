@@ -87,8 +87,13 @@ impl WriteHost for Host<'_, '_, '_> {
                 "a validator can only add operations on one document each",
             ));
         }
-        if let Command::Insert { contents, .. } | Command::Overwrite { contents, .. } =
-            &operation.command
+        if let Command::Insert { contents, .. }
+        | Command::Overwrite { contents, .. }
+        | Command::Save {
+            contents,
+            revision: None,
+            ..
+        } = &operation.command
         {
             let id = operation.document_id().map_or(&[][..], |id| id);
             self.checks

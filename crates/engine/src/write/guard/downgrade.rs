@@ -1,62 +1,44 @@
-//! The downgrade guard: it refuses a write that would replace a document of a newer program.
+//! The checks that every replacement of a document passes: its version, and `protect_unknown_fields`.
 //!
-//! It compares the stored version with that of the new contents, not of the schema, so it also stops the old clients of a new
+//! They compare the stored version with that of the new contents, not of the schema, so they also stop the old clients of a new
 //! server.
 
 use bonsaidb_core::document::DocumentId;
-use bonsaidb_core::internal::catalog::CollectionDefinition;
 use bonsaidb_core::internal::catalog::unknown_fields::FindUnknownFields;
 use bonsaidb_core::internal::catalog::versions;
-use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::{self as core, NewerDocument};
-use bonsaidb_store::{Plan, Snapshot};
+use bonsaidb_store::Plan;
 
-use super::{Packing, packed};
-use crate::catalog::description::Description;
+use crate::documents::packed;
+use crate::write::collection::CollectionPlanner;
 use crate::{Error, Result, user_code};
 
-/// The guard of one collection.
-#[derive(Debug)]
-pub(crate) struct DowngradeGuard {
-    collection: CollectionName,
-    /// The version of this program's type.
-    version: u16,
-    unknown_fields: Option<FindUnknownFields>,
-}
-
-impl DowngradeGuard {
-    /// Returns `None` for a collection of raw bytes, which may begin like a version by chance.
-    pub(super) fn open(
-        snapshot: &Snapshot,
-        collection: &CollectionDefinition,
-    ) -> Result<Option<Self>> {
-        let has_versions = collection.format.is_some()
-            || Description::of_collection(snapshot, &collection.name)?
-                .is_some_and(|stored| stored.newest_version() > 1);
-        Ok(has_versions.then(|| Self {
-            collection: collection.name.clone(),
-            version: collection.version,
-            unknown_fields: collection.protected_fields,
-        }))
-    }
-
+impl CollectionPlanner<'_> {
     /// Fails if stored contents have a later version than this program's type.
+    #[inline]
     pub fn check_known(&self, id: &DocumentId, stored: &[u8]) -> Result<()> {
-        self.check_version(id, versions::split(stored).0, self.version)
+        if !self.collection.has_versions {
+            return Ok(());
+        }
+        let known = self.collection.document_type.version;
+        self.check_version(id, versions::split(stored).0, known)
     }
 
     /// Fails unless `contents` may replace the document in `row`.
     pub fn check_replacement(
         &self,
         plan: &Plan<'_>,
-        packing: &Packing,
         id: &DocumentId,
         row: &[u8],
         contents: &[u8],
     ) -> Result<()> {
+        if !self.collection.has_versions {
+            return Ok(());
+        }
+        let packing = &self.collection.packing;
         let checked = packed::version(plan, packing, row, id).and_then(|stored| {
             let written = versions::split(contents).0;
-            match self.unknown_fields {
+            match self.collection.protected_fields {
                 Some(find) if stored == written => {
                     let stored = packed::document(plan, packing, row, id.clone())?;
                     self.check_fields(find, id, &stored.contents, contents)
@@ -73,7 +55,7 @@ impl DowngradeGuard {
 
     fn check_version(&self, id: &DocumentId, stored: u16, known: u16) -> Result<()> {
         if stored > known {
-            return Err(self.refusal(id, stored, known, Vec::new()));
+            return Err(self.refusal(id, [stored, known], Vec::new()));
         }
         Ok(())
     }
@@ -87,10 +69,12 @@ impl DowngradeGuard {
     ) -> Result<()> {
         let find =
             |contents| user_code::call("deserialization", || Ok::<_, Error>(find(contents).ok()));
-        let refusal = |fields| self.refusal(id, self.version, self.version, fields);
+        let own = &self.collection.document_type;
+        let refusal = |fields| self.refusal(id, [own.version; 2], fields);
         let mut dropped = find(stored)?.ok_or_else(|| refusal(Vec::new()))?;
+        dropped.retain(|field| !own.removed.iter().any(|removed| removed == field));
         if !dropped.is_empty() {
-            // A client may be newer than its server.
+            // A field update keeps them, and a client may be newer than its server.
             let kept = find(contents)?.unwrap_or_default();
             dropped.retain(|field| !kept.contains(field));
         }
@@ -102,15 +86,14 @@ impl DowngradeGuard {
     }
 
     #[cold]
-    fn refusal(
+    pub(super) fn refusal(
         &self,
         id: &DocumentId,
-        stored_version: u16,
-        known_version: u16,
+        [stored_version, known_version]: [u16; 2],
         unknown_fields: Vec<String>,
     ) -> Error {
         core::Error::NewerDocument(Box::new(NewerDocument {
-            collection: self.collection.clone(),
+            collection: self.collection.name.clone(),
             id: Some(id.clone()),
             stored_version,
             known_version,

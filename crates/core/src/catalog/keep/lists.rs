@@ -1,0 +1,129 @@
+//! The merge of lists and sets. An element has no identity but its value, so only an equal one keeps its unknown names.
+
+use std::collections::{HashMap, HashSet, VecDeque};
+use std::mem::{replace, take};
+
+use bonsaidb_pot::Tree;
+
+use super::digest::{Digest, Part, names};
+use super::merge::Merge;
+use super::place::Place;
+use super::projection;
+use crate::value::types::Type;
+
+/// For each element of a list, the position of its counterpart in another one.
+type Pairs = Vec<Option<usize>>;
+
+impl<'a> Merge<'_, 'a> {
+    pub fn lists(&mut self, place: &Place<'a>, lists: [&[Tree<'a>]; 3]) -> Vec<Tree<'a>> {
+        let [stored, before, after] = lists;
+        // A projection also has the variants that the writer captures.
+        if stored == before && self.inputs.has_read {
+            return after.to_vec();
+        }
+        let is_tuple = matches!(place.ty(), Type::Tuple(all)
+            if all.iter().any(|one| *one != all[0])
+                && lists.iter().all(|list| list.len() == all.len()));
+        let (sources, origins) = if is_tuple {
+            let positions: Pairs = (0..after.len()).map(Some).collect();
+            (positions.clone(), positions)
+        } else {
+            (sources(stored, before), pair(before, after, None))
+        };
+        let (mut is_merged, mut new) = (vec![false; stored.len()], Vec::new());
+        let mut merged = Vec::with_capacity(after.len());
+        for (position, (element, origin)) in after.iter().zip(origins).enumerate() {
+            if let Some((source, old)) = origin.and_then(|old| Some((sources[old]?, old))) {
+                is_merged[source] = true;
+                let values = [&stored[source], &before[old], element];
+                merged.push(self.values(&place.element(position), values));
+            } else {
+                new.push(element);
+                merged.push(element.clone());
+            }
+        }
+        let mut read = vec![None; stored.len()];
+        for (source, element) in sources.iter().zip(before) {
+            if let Some(source) = source {
+                read[*source] = Some(element);
+            }
+        }
+        // Without a new element, the writer has only removed some. One that it has not seen was equal to another in its set.
+        let left = (0..stored.len())
+            .filter(|at| !is_merged[*at] && (!new.is_empty() || read[*at].is_none()));
+        let left = left.map(|at| (place.element(at), &stored[at], read[at]));
+        self.lose(left.collect(), &new);
+        merged
+    }
+
+    /// Notes the unknown names of stored elements as lost, unless the writer has itself kept them in its new elements.
+    fn lose(&mut self, left: Vec<(Place<'a>, &Tree<'a>, Option<&Tree<'a>>)>, new: &[&Tree<'a>]) {
+        let outer = take(&mut self.found);
+        for (place, stored, read) in left {
+            let read = read.map_or_else(|| projection::at(&place, stored), Tree::clone);
+            self.unchanged(&place, stored, &read);
+        }
+        let inner = replace(&mut self.found, outer);
+        self.found.lost.extend(inner.lost);
+        let mut written = HashMap::<u64, usize>::new();
+        for element in new.iter().filter(|_| !inner.unknown.is_empty()) {
+            let count = &mut |part: Part| {
+                *written.entry(part.digest).or_default() += 1;
+            };
+            Digest::default().visit(element, 0, count);
+        }
+        for unknown in inner.unknown {
+            match written.get_mut(&unknown.digest) {
+                Some(count @ 1..) => *count -= 1,
+                _ => _ = self.found.lost.insert(unknown.path),
+            }
+        }
+    }
+}
+
+/// Finds the stored element that each one was read from. A set reads them in another order.
+fn sources(stored: &[Tree<'_>], read: &[Tree<'_>]) -> Pairs {
+    let shared = &names(stored) & &names(read);
+    let mut pairs = pair(stored, read, Some(&shared));
+    if stored.len() == read.len() {
+        // The others have a default, or a value that the type writes differently.
+        let taken: HashSet<usize> = pairs.iter().flatten().copied().collect();
+        let mut free = (0..stored.len()).filter(|at| !taken.contains(at));
+        for source in pairs.iter_mut().filter(|source| source.is_none()) {
+            *source = free.next();
+        }
+    }
+    pairs
+}
+
+/// Finds for each element of `new` an equal one of `old`. Equal ones keep their position, or else their order.
+fn pair(old: &[Tree<'_>], new: &[Tree<'_>], names: Option<&HashSet<&str>>) -> Pairs {
+    let (mut pairs, mut is_taken) = (vec![None; new.len()], vec![false; old.len()]);
+    for is_ordered in [true, false] {
+        if pairs.iter().all(Option::is_some) {
+            break;
+        }
+        let digest = Digest {
+            is_ordered,
+            skips_none: true,
+            names,
+        };
+        let old: Vec<_> = old.iter().map(|element| digest.of(element)).collect();
+        let new: Vec<_> = new.iter().map(|element| digest.of(element)).collect();
+        let mut free = HashMap::<u64, VecDeque<usize>>::new();
+        for at in (0..old.len()).filter(|at| !is_taken[*at]) {
+            if old.len() == new.len() && old[at] == new[at] && pairs[at].is_none() {
+                pairs[at] = Some(at);
+            } else {
+                free.entry(old[at]).or_default().push_back(at);
+            }
+        }
+        for (pair, digest) in pairs.iter_mut().zip(&new) {
+            *pair = pair.or_else(|| free.get_mut(digest)?.pop_front());
+            if let Some(at) = pair {
+                is_taken[*at] = true;
+            }
+        }
+    }
+    pairs
+}

@@ -1,0 +1,319 @@
+//! One pass of the three-way merge, over variants, structs and maps.
+
+use std::cell::OnceCell;
+use std::collections::{BTreeSet, HashMap};
+
+use bonsaidb_pot::Tree;
+
+use super::Unknown;
+use super::digest::{Digest, hash, of_key};
+use super::place::Place;
+use crate::value::types::{Absent, Change, DocumentType, Name, Others, Step, Type, compare};
+
+/// The stored value, and that of the writer before and after its change.
+pub(super) type Values<'t, 'a> = [&'t Tree<'a>; 3];
+type Entry<'a> = (Tree<'a>, Tree<'a>);
+
+/// What a merge leaves as it is stored, beside unknown names.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) struct Style {
+    /// Whether an unchanged value keeps its stored form, which may hold more than the writer has read.
+    pub keeps_values: bool,
+    /// The unchanged fields that stay absent beside unknown names, one of which may be their new or former name.
+    pub omits: Omits,
+    /// Whether the writer has replaced the whole value, and so also what it has misread.
+    pub is_whole: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Omits {
+    Nothing,
+    Nones,
+    Constants,
+}
+
+impl Style {
+    pub const UPDATE: Self = Self {
+        keeps_values: true,
+        omits: Omits::Constants,
+        is_whole: false,
+    };
+    pub const REPLACE: Self = Self {
+        is_whole: true,
+        ..Self::UPDATE
+    };
+    pub const NORMALIZE: Self = Self {
+        keeps_values: false,
+        ..Self::UPDATE
+    };
+    pub const REWRITE: Self = Self {
+        omits: Omits::Nones,
+        ..Self::NORMALIZE
+    };
+}
+
+/// What all passes over one document share.
+pub(super) struct Inputs<'t, 'a> {
+    writer: &'a DocumentType,
+    others: &'a [&'a Type],
+    pub values: Values<'t, 'a>,
+    /// Whether the writer's type has read the stored value. Otherwise its description has.
+    pub has_read: bool,
+    /// The writer's names of the fields that other types have renamed, each with the new name.
+    renames: OnceCell<Vec<(Name, Name)>>,
+}
+
+impl<'t, 'a> Inputs<'t, 'a> {
+    pub const fn new(
+        writer: &'a DocumentType,
+        others: &'a [&'a Type],
+        values: Values<'t, 'a>,
+        has_read: bool,
+    ) -> Self {
+        Self {
+            writer,
+            others,
+            values,
+            has_read,
+            renames: OnceCell::new(),
+        }
+    }
+
+    /// Merges the values. `keeps` decides on each [group](Findings::groups) of names.
+    pub fn merge(&self, style: Style, keeps: &dyn Fn(u64) -> bool) -> (Tree<'a>, Findings) {
+        let mut merge = Merge {
+            inputs: self,
+            style,
+            keeps,
+            found: Findings::default(),
+        };
+        let tree = merge.values(&Place::root(&self.writer.contents), self.values);
+        (tree, merge.found)
+    }
+
+    fn renames(&self) -> &[(Name, Name)] {
+        self.renames.get_or_init(|| {
+            let others = self.others.iter();
+            let all = others.flat_map(|other| compare(other, &self.writer.contents));
+            all.filter_map(|mut one| match (one.path.pop()?, one.change) {
+                (Step::Field(own), Change::FieldRenamedByWriter(new)) => Some((own, new)),
+                _ => None,
+            })
+            .collect()
+        })
+    }
+}
+
+/// What a pass has met.
+#[derive(Default)]
+pub(super) struct Findings {
+    pub unknown: Vec<Unknown>,
+    pub lost: BTreeSet<String>,
+    pub misread: BTreeSet<String>,
+    /// The kept names with one path each. Those of one spelling, beside the same known names, are a group.
+    pub groups: HashMap<u64, String>,
+}
+
+pub(super) struct Merge<'m, 'a> {
+    pub inputs: &'m Inputs<'m, 'a>,
+    style: Style,
+    keeps: &'m dyn Fn(u64) -> bool,
+    pub found: Findings,
+}
+
+impl<'a> Merge<'_, 'a> {
+    pub fn values(&mut self, place: &Place<'a>, values: Values<'_, 'a>) -> Tree<'a> {
+        let [stored, before, after] = values;
+        if let Some(settled) = self.variants(place, values) {
+            return settled.clone();
+        }
+        match values {
+            [Tree::Map(one), Tree::Map(two), Tree::Map(three)] => {
+                Tree::Map(self.maps(&place.entries_of(after), after, [one, two, three]))
+            }
+            [Tree::List(one), Tree::List(two), Tree::List(three)] => {
+                Tree::List(self.lists(place, [one, two, three]))
+            }
+            [
+                Tree::Variant(_, one),
+                Tree::Variant(old, two),
+                Tree::Variant(name, three),
+            ] if old == name => {
+                let content = self.values(&place.variant(name), [one, two, three]);
+                Tree::Variant(name, Box::new(content))
+            }
+            _ if self.style.keeps_values && before == after => stored.clone(),
+            _ => after.clone(),
+        }
+    }
+
+    /// Finds the unknown names and variants of a stored value, given what the writer has read of it.
+    pub fn unchanged(&mut self, place: &Place<'a>, stored: &Tree<'a>, read: &Tree<'a>) {
+        let style = std::mem::replace(&mut self.style, Style::UPDATE);
+        self.values(place, [stored, read, read]);
+        self.style = style;
+    }
+
+    /// Returns the result for an enum whose content is not merged: its variant has changed, or the writer does not know it.
+    fn variants<'t>(&mut self, place: &Place<'a>, values: Values<'t, 'a>) -> Option<&'t Tree<'a>> {
+        let ([stored, before, after], known) = (values, place.as_enum()?);
+        let [Some(name), Some(read), Some(written)] = values.map(|one| place.variant_of(one))
+        else {
+            // The variants of an untagged enum differ in their names.
+            return (keys(before) != keys(after)).then_some(after);
+        };
+        let own = |name| known.variant(name).map_or(name, |one| &*one.name);
+        // An untagged variant writes the name that it has read.
+        let is_captured = known.has_other
+            && known.variant(name).is_none()
+            && if self.inputs.has_read {
+                name != read && name != written
+            } else {
+                name != written || !self.style.is_whole
+            };
+        if !is_captured {
+            return (own(read) != own(written)).then_some(after);
+        }
+        let path = place.path_of(name);
+        if self.is_removed(&path) {
+            Some(after)
+        } else if self.style.is_whole || before != after {
+            self.found.misread.insert(path);
+            Some(after)
+        } else {
+            let digest = Digest::default().of(stored);
+            self.found.unknown.push(Unknown { path, digest });
+            Some(stored)
+        }
+    }
+
+    fn maps(
+        &mut self,
+        place: &Place<'a>,
+        map: &Tree<'a>,
+        [stored, before, after]: [&[Entry<'a>]; 3],
+    ) -> Vec<Entry<'a>> {
+        let field = |key: &Tree<'a>| place.as_struct()?.field(key.as_str()?);
+        let own = |key: &Tree<'a>| field(key).map(|field| Tree::Name(&field.name));
+        let id = |key: &Tree<'a>| of_key(own(key).as_ref().unwrap_or(key));
+        let [stored_at, before_at, after_at] = [stored, before, after].map(|entries| {
+            let ids = entries.iter().map(|(key, _)| id(key));
+            ids.zip(0..).collect::<HashMap<u64, usize>>()
+        });
+        let siblings = after_at.keys().fold(0, |all, one| all ^ one);
+        let mut kept = Vec::new();
+        for (position, entry) in stored.iter().enumerate() {
+            let id = id(&entry.0);
+            if field(&entry.0).is_none()
+                && !before_at.contains_key(&id)
+                && !after_at.contains_key(&id)
+                && self.keeps(place, entry, siblings)
+            {
+                kept.push((position, entry.clone()));
+            }
+        }
+        let mut known = Vec::with_capacity(after.len());
+        for (key, new) in after {
+            let id = id(key);
+            let old = before_at.get(&id).map(|at| &before[*at].1);
+            let value = match (stored_at.get(&id).map(|at| &stored[*at].1), old) {
+                (Some(stored), Some(old)) => {
+                    self.values(&place.entry(map, key), [stored, old, new])
+                }
+                (None, Some(old))
+                    if !kept.is_empty()
+                        && old == new
+                        && self.omits(field(key).map(|field| field.absent), new) =>
+                {
+                    continue;
+                }
+                _ => new.clone(),
+            };
+            known.push((key.clone(), value));
+        }
+        self.check_renames(place, &kept, &known);
+        // At their stored positions, so that an unchanged value has the stored bytes.
+        let (mut merged, mut known) = (Vec::new(), known.into_iter());
+        for (position, entry) in kept {
+            merged.extend(known.by_ref().take(position.saturating_sub(merged.len())));
+            merged.push(entry);
+        }
+        merged.extend(known);
+        merged
+    }
+
+    /// Decides on an entry that only the stored value has.
+    fn keeps(&mut self, place: &Place<'a>, (key, value): &Entry<'a>, siblings: u64) -> bool {
+        // The type reads all keys of a map, if under another spelling.
+        let Some(name) = key.as_str().filter(|_| !matches!(place.ty(), Type::Map(_))) else {
+            return false;
+        };
+        let (path, group) = (place.path_of(name), hash((name, siblings)));
+        if self.is_removed(&path) || !(self.keeps)(group) {
+            return false;
+        }
+        if place
+            .as_struct()
+            .is_some_and(|one| one.others == Others::Denied)
+        {
+            self.found.lost.insert(path);
+            return false;
+        }
+        self.found
+            .groups
+            .entry(group)
+            .or_insert_with(|| path.clone());
+        let digest = Digest::default().of_entry(key, value);
+        self.found.unknown.push(Unknown { path, digest });
+        true
+    }
+
+    /// Finds the fields that are stored under a new name, and that the writer sets under the former one.
+    fn check_renames(
+        &mut self,
+        place: &Place<'a>,
+        kept: &[(usize, Entry<'a>)],
+        known: &[Entry<'a>],
+    ) {
+        let Some(structure) = place.as_struct() else {
+            return;
+        };
+        let is_unknown = |(key, _): &Entry<'a>| {
+            key.as_str()
+                .is_some_and(|key| structure.field(key).is_none())
+        };
+        if kept.is_empty() && !known.iter().any(is_unknown) {
+            return;
+        }
+        let is_written = |name: &str| known.iter().any(|(key, _)| key.as_str() == Some(name));
+        let is_kept = |name: &str| kept.iter().any(|(_, (key, _))| key.as_str() == Some(name));
+        for (own, new) in self.inputs.renames() {
+            let is_missed = structure.field(own).is_some() && structure.field(new).is_none();
+            if is_missed
+                && (is_kept(new) && self.style.is_whole
+                    || is_written(own) && (is_kept(new) || is_written(new)))
+            {
+                self.found.misread.insert(place.path_of(new));
+            }
+        }
+    }
+
+    fn omits(&self, absent: Option<Absent>, value: &Tree<'a>) -> bool {
+        match self.style.omits {
+            Omits::Nothing => false,
+            Omits::Nones => value.is_none(),
+            Omits::Constants => absent != Some(Absent::Computed),
+        }
+    }
+
+    fn is_removed(&self, path: &str) -> bool {
+        self.inputs.writer.removed.iter().any(|one| one == path)
+    }
+}
+
+fn keys<'t, 'a>(tree: &'t Tree<'a>) -> Vec<&'t Tree<'a>> {
+    match tree {
+        Tree::Map(entries) => entries.iter().map(|(key, _)| key).collect(),
+        _ => Vec::new(),
+    }
+}
