@@ -8,7 +8,7 @@ pub use bonsaidb_core::key::Key;
 pub use bonsaidb_core::schema::{Collection, Ref, Schema, SerializedCollection};
 #[cfg(feature = "search")]
 pub use bonsaidb_core::search::Searchable;
-pub use bonsaidb_core::transaction::Transact;
+pub use bonsaidb_core::transaction::{Steps, Transact};
 #[cfg(all(feature = "embedded", feature = "async"))]
 pub use bonsaidb_local::{AsyncDatabase, AsyncStorage};
 #[cfg(feature = "embedded")]

@@ -4,6 +4,7 @@
 use std::borrow::Cow;
 use std::time::Duration;
 
+use bonsaidb_core::schema::SchemaName;
 use serde::{Deserialize, Serialize};
 
 use crate::backup_protocol::BackupRequest;
@@ -58,6 +59,8 @@ pub(crate) enum PeerRequest<'a> {
     /// Returns the highest term of a group, by which its leader confirms that it still leads.
     Term(u64),
     Backup(BackupRequest),
+    /// Returns whether the node declares a step of a schema.
+    DeclaresStep(SchemaName, String),
 }
 
 impl PeerRequest<'_> {
@@ -82,6 +85,7 @@ impl PeerRequest<'_> {
             | Self::Backup(_) => Lane::Data,
             Self::ReadIndex { .. }
             | Self::Term(_)
+            | Self::DeclaresStep(..)
             | Self::Apply(_)
             | Self::Change(_)
             | Self::Release { .. }

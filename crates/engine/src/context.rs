@@ -55,6 +55,8 @@ pub struct Context {
     /// The table of idempotency records.
     pub(crate) idempotency_table: TableId,
     pub(crate) collections: BTreeMap<CollectionName, Collection>,
+    /// The collections that wait for their rename, each with the error for its uses.
+    pub(crate) awaited: Vec<(CollectionName, core::Error)>,
     pub(crate) replica: ReplicaState,
     pub(crate) change_count: AtomicU64,
     /// Set when the engine opens. The observer owns this context, so the reference is weak.
@@ -78,13 +80,31 @@ impl Context {
         })
     }
 
-    /// Returns a collection. Fails if the schema lacks it, or its encryption key is unavailable.
+    /// Returns a collection. Fails if the schema lacks it, it waits for its rename, or its encryption key is unavailable.
     #[inline]
     pub fn collection(&self, name: &CollectionName) -> Result<&Collection> {
-        let collection = self
-            .collections
-            .get(name)
-            .ok_or_else(|| Error::from(core::Error::CollectionNotFound))?;
+        self.check_renamed(name)?;
+        self.stored_collection(name)
+    }
+
+    /// Fails if the documents of a collection still have its former name.
+    #[inline]
+    pub(crate) fn check_renamed(&self, name: &CollectionName) -> Result<()> {
+        match self.awaited.iter().find(|(awaited, _)| awaited == name) {
+            Some((_, error)) => Err(error.clone().into()),
+            None => Ok(()),
+        }
+    }
+
+    /// Like [`collection`](Self::collection), for a backup, which also copies the former collection of a rename.
+    #[inline]
+    pub fn stored_collection(&self, name: &CollectionName) -> Result<&Collection> {
+        let not_found = || {
+            self.schematic
+                .not_found(name, core::Error::CollectionNotFound)
+        };
+        let collection = self.collections.get(name);
+        let collection = collection.ok_or_else(|| Error::from(not_found()))?;
         encryption::check_key(&collection.encryption_key)?;
         Ok(collection)
     }

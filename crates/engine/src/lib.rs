@@ -47,6 +47,7 @@ pub mod search;
 mod search;
 pub mod sort;
 pub mod statistics;
+mod steps;
 pub mod sync;
 pub mod tables;
 #[cfg(test)]

@@ -54,6 +54,12 @@ pub enum SchemaChangeKind {
     VariantRemoved,
     /// `#[expires]` is new, or has changed.
     Expiry,
+    /// A step has not run to its end.
+    PendingStep(String),
+    /// The database has run a step that the schema lacks.
+    UnknownStep(String),
+    /// The schema names a collection that was renamed, or both collections of a pending rename have documents.
+    RefusedRename,
 }
 
 /// The effect of a [`SchemaChange`], from the most to the least serious.

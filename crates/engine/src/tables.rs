@@ -64,6 +64,12 @@ pub fn stored_collections(snapshot: &Snapshot) -> impl Iterator<Item = (Collecti
     tables.filter_map(|(name, table)| Some((collection_of(name)?, table)))
 }
 
+/// Whether a collection exists, and is not empty.
+pub fn has_documents(snapshot: &Snapshot, collection: &CollectionName) -> Result<bool> {
+    let table = snapshot.find_table(&table_name(collection), Scope::Replicated);
+    table.map_or(Ok(false), |table| has_rows(snapshot, table))
+}
+
 /// Reads a row of the replicated table with this name. A missing table has no rows.
 pub fn read_row(snapshot: &Snapshot, table: &str, key: &[u8]) -> Result<Option<Vec<u8>>> {
     let table = snapshot.find_table(table, Scope::Replicated);

@@ -63,6 +63,8 @@ impl TestDatabase {
             progress: ProgressListener::default(),
             verification: ProgressListener::default(),
             compaction: ProgressListener::default(),
+            step_progress: ProgressListener::default(),
+            defers_steps: false,
             read_only: false,
             compression: None,
         };

@@ -23,11 +23,19 @@ pub fn call<T, E: Into<core::Error>>(
     label: impl Display,
     function: impl FnOnce() -> Result<T, E>,
 ) -> Result<T> {
-    assert_unlatched();
     let outside = IS_INSIDE.replace(true);
-    let result = catch_unwind(AssertUnwindSafe(function));
+    let result = call_waiting(label, function);
     IS_INSIDE.set(outside);
-    match result {
+    result
+}
+
+/// Like [`call`], for code that may wait for a view, because no build waits for it.
+pub fn call_waiting<T, E: Into<core::Error>>(
+    label: impl Display,
+    function: impl FnOnce() -> Result<T, E>,
+) -> Result<T> {
+    assert_unlatched();
+    match catch_unwind(AssertUnwindSafe(function)) {
         Ok(result) => {
             result.map_err(|error| Error::Core(error.into().context(|| label.to_string())))
         }

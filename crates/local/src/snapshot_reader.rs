@@ -10,6 +10,7 @@ use bonsaidb_core::internal::request::change::Change;
 use bonsaidb_core::internal::request::page::Page;
 use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::schema::{CollectionName, SchemaName};
+use bonsaidb_engine::catalog::step_records::StepRecords;
 use bonsaidb_engine::changes::gaps::Gap;
 use bonsaidb_engine::kv::Entry;
 use bonsaidb_engine::write::IdCounters;
@@ -29,6 +30,7 @@ pub struct SnapshotInfo {
     pub counters: Vec<IdCounters>,
     /// The recorded types by encoded collection name, as JSON.
     pub types: String,
+    pub steps: StepRecords,
     /// The epoch, which distinguishes the database from others that had its name.
     pub epoch: u64,
     /// The last included transaction.

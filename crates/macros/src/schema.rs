@@ -14,6 +14,7 @@ arguments! {
     authority: Once<Expr>,
     collections: Vec<Type>,
     include: Vec<Type>,
+    steps: Once<Path>,
     core: Once<Path>,
 }
 
@@ -25,7 +26,10 @@ pub fn expand(input: &DeriveInput) -> Result<TokenStream> {
         .required("name", "schema(name = \"my-schema\")")?;
     let name_type = parse_quote!(#core::schema::SchemaName);
     let name = qualified_name(&core, &name_type, arguments.authority.get(), name);
-    let schema = schema_parameter(arguments.collections.is_empty() && arguments.include.is_empty());
+    let steps = arguments.steps.get();
+    let is_empty = arguments.collections.is_empty() && arguments.include.is_empty();
+    let schema = schema_parameter(is_empty && steps.is_none());
+    let steps = steps.map(|steps| quote!(#core::transaction::Steps::define(schema, #steps);));
     let collections = arguments.collections.iter();
     let included = arguments.include.iter();
 
@@ -41,6 +45,7 @@ pub fn expand(input: &DeriveInput) -> Result<TokenStream> {
             ) -> ::core::result::Result<(), #core::Error> {
                 #(#core::schema::Schematic::define_collection::<#collections>(schema)?;)*
                 #(<#included as #core::schema::Schema>::define_collections(schema)?;)*
+                #steps
                 ::core::result::Result::Ok(())
             }
         }

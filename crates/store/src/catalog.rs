@@ -144,16 +144,35 @@ impl Catalog {
 
     /// Removes a table and returns whether there was one. Its rows remain to be swept.
     pub(crate) fn drop_table(&mut self, id: TableId, writes: &mut Writes) -> bool {
-        let Some(name) = self.name(id).map(str::to_owned) else {
+        if self.unlink(id, writes).is_none() {
             return false;
+        }
+        self.dropped.insert(id);
+        writes.put(TableId::DROPPED, &id.to_bytes(), &[]);
+        true
+    }
+
+    /// Gives a table another name. A table that has this name gets the former one.
+    pub(crate) fn rename(&mut self, id: TableId, name: &str, writes: &mut Writes) {
+        let other = self.find(name, id.scope()).filter(|other| *other != id);
+        let Some(former) = self.unlink(id, writes) else {
+            return;
         };
+        if let Some(other) = other {
+            self.unlink(other, writes);
+            self.insert(&former, other, writes);
+        }
+        self.insert(name, id, writes);
+    }
+
+    /// Removes the name of a table, and returns it. The caller gives it another one, or drops it.
+    pub(crate) fn unlink(&mut self, id: TableId, writes: &mut Writes) -> Option<String> {
+        let name = self.name(id)?.to_owned();
         let tables = &mut self.scopes[id.scope() as usize];
         tables.names.remove(&name);
         tables.live.retain(|live| *live != id);
-        self.dropped.insert(id);
-        writes.set(id.scope().catalog_table(), name, Effect::Delete);
-        writes.put(TableId::DROPPED, &id.to_bytes(), &[]);
-        true
+        writes.set(id.scope().catalog_table(), name.clone(), Effect::Delete);
+        Some(name)
     }
 
     /// Applies the leader's change of a catalog row: `None` drops the table. Returns false if the change is invalid.
@@ -220,6 +239,19 @@ mod tests {
             assert_eq!(catalog.find("a", scope), Some(second));
             catalog.check().unwrap();
         }
+    }
+
+    #[test]
+    fn a_renamed_table_keeps_its_number_and_swaps_names() {
+        let (mut catalog, writes) = (Catalog::default(), &mut Writes::default());
+        let [a, b] =
+            ["a", "b"].map(|name| catalog.create(name, Scope::Replicated, writes).unwrap());
+        catalog.rename(a, "c", writes);
+        assert!(catalog.names().eq([("b", b), ("c", a)]));
+        catalog.rename(a, "b", writes);
+        assert!(catalog.names().eq([("b", a), ("c", b)]));
+        assert_eq!(catalog.first_dropped(), None);
+        catalog.check().unwrap();
     }
 
     #[test]

@@ -189,6 +189,13 @@ mod tests {
                 function: text(),
                 message: text(),
             },
+            Error::StepFailed(Box::new(bonsaidb_core::StepFailure {
+                database: text(),
+                step: text(),
+                document: Some((reference().collection, DocumentId::from_u64(7))),
+                cause: text(),
+            })),
+            Error::collection_renamed(&reference().collection, &reference().target),
         ]
     }
 

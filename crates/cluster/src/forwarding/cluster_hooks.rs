@@ -1,6 +1,6 @@
-//! The cluster's implementation of the hook that a leader's engine calls for its share of ids.
+//! The cluster's implementation of the hooks that a leader's engine calls: for its share of ids, and before a step.
 
-use bonsaidb_core::schema::{Collection, CollectionName};
+use bonsaidb_core::schema::{Collection, CollectionName, SchemaName};
 use bonsaidb_core::{Result, admin};
 use bonsaidb_engine::{ClusterHooks, IdShare};
 
@@ -25,5 +25,9 @@ impl ClusterHooks for Forwarder {
         );
         let share = self.node.file().state.lineage.id_share(term);
         share.ok_or_else(|| self.unavailable(database))
+    }
+
+    fn confirm_step(&self, schema: &SchemaName, step: &str) -> Result<()> {
+        self.ask_for_step(schema, step)
     }
 }

@@ -7,6 +7,7 @@
 mod backup;
 mod cluster_hooks;
 mod remote;
+mod steps;
 mod storage;
 
 use std::sync::atomic::Ordering;

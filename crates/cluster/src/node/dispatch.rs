@@ -142,6 +142,9 @@ impl Services {
             PeerRequest::Backup(request) => {
                 Box::pin(self.forwarder.serve_backup(request, responder)).await?
             }
+            PeerRequest::DeclaresStep(schema, step) => {
+                encode(&self.forwarder.declares_step(&schema, &step))?
+            }
             PeerRequest::Fork(group) => encode(&self.groups.fork(group)?)?,
             PeerRequest::Deliver(delivery) => {
                 self.pubsub.receive(&delivery);

@@ -242,6 +242,7 @@ impl RoutedWrite {
             token: Some(&self.token),
             caller: None,
             restored: self.restored.as_ref(),
+            step: None,
             fencing_token: self.fencing_token.as_ref(),
             wait,
         }

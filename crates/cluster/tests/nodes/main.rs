@@ -21,4 +21,5 @@ mod routing;
 mod search_index;
 mod search_pages;
 mod shards;
+mod steps;
 mod versions;

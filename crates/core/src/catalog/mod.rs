@@ -26,6 +26,7 @@ pub mod rules;
 mod schema;
 mod schematic;
 pub mod search;
+pub mod steps;
 mod summary;
 pub mod unknown_fields;
 mod update_policy;

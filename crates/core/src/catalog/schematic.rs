@@ -7,6 +7,7 @@ use crate::catalog::attachments::AttachmentDefinition;
 use crate::catalog::definition::{CollectionDefinition, CollectionFunctions, DescribedCollection};
 use crate::catalog::foreign_key::{self, ForeignKey};
 use crate::catalog::search::SearchDefinition;
+use crate::catalog::steps::{self, Rename, Step};
 use crate::catalog::upgrade::BeginUpgrade;
 use crate::catalog::{Collection, Schema, Serialized, View};
 use crate::expr::evaluate::Evaluator;
@@ -30,6 +31,8 @@ pub struct Schematic {
     attachments: Vec<AttachmentDefinition>,
     upgrades: Vec<BeginUpgrade>,
     foreign_keys: Vec<ForeignKey>,
+    pub(crate) steps: Vec<Step>,
+    renames: Vec<Rename>,
     #[cfg(feature = "access")]
     pub(crate) policies: BTreeMap<CollectionName, super::rules::Policy>,
 }
@@ -40,7 +43,7 @@ impl Schematic {
     /// # Errors
     ///
     /// [`Error::CollectionAlreadyDefined`], [`Error::ViewAlreadyRegistered`], [`Error::InvalidRequest`] for a field with
-    /// `#[references]` whose target is missing, or that restricts an expiry, and for inconsistent access rules.
+    /// `#[references]` whose target is missing, or that restricts an expiry, and for inconsistent access rules or steps.
     pub fn from_schema<S: Schema + ?Sized>() -> Result<Self> {
         Self::build(S::schema_name(), S::define_collections)
     }
@@ -49,6 +52,7 @@ impl Schematic {
         let mut schematic = Self::empty(name);
         define(&mut schematic)?;
         foreign_key::check(&schematic)?;
+        schematic.renames = steps::resolve(&schematic)?;
         #[cfg(feature = "access")]
         super::rules::check(&schematic)?;
         #[cfg(feature = "access")]
@@ -87,6 +91,8 @@ impl Schematic {
             collections,
             has_encryption_keys: self.has_encryption_keys,
             upgrades: self.upgrades.clone(),
+            steps: self.steps.clone(),
+            renames: self.renames.clone(),
             #[cfg(feature = "access")]
             policies: self.policies.clone(),
             ..Self::empty(self.name.clone())
@@ -132,6 +138,37 @@ impl Schematic {
     #[must_use]
     pub fn upgrades(&self) -> &[BeginUpgrade] {
         &self.upgrades
+    }
+
+    /// Returns the steps, in order.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn steps(&self) -> &[Step] {
+        &self.steps
+    }
+
+    /// Returns the former names of the collections.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn renames(&self) -> &[Rename] {
+        &self.renames
+    }
+
+    /// Returns the name that a collection has in this schema, if a step renames it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn new_name(&self, former: &CollectionName) -> Option<&CollectionName> {
+        let rename = self.renames.iter().find(|rename| rename.former == *former);
+        rename.map(|rename| &rename.new)
+    }
+
+    /// Returns the error for a missing collection or view: `otherwise`, unless the collection was renamed.
+    #[doc(hidden)]
+    #[cold]
+    #[must_use]
+    pub fn not_found(&self, collection: &CollectionName, otherwise: Error) -> Error {
+        let new = self.new_name(collection);
+        new.map_or(otherwise, |new| Error::collection_renamed(collection, new))
     }
 
     /// Adds the collection `C` and its views.
@@ -237,6 +274,8 @@ impl Schematic {
             attachments: Vec::new(),
             upgrades: Vec::new(),
             foreign_keys: Vec::new(),
+            steps: Vec::new(),
+            renames: Vec::new(),
             #[cfg(feature = "access")]
             policies: BTreeMap::new(),
         }
@@ -258,7 +297,8 @@ impl Schematic {
     /// Returns the definition of a collection, or [`Error::CollectionNotFound`].
     #[doc(hidden)]
     pub fn collection(&self, name: &CollectionName) -> Result<&CollectionDefinition> {
-        self.collections.get(name).ok_or(Error::CollectionNotFound)
+        let found = self.collections.get(name);
+        found.ok_or_else(|| self.not_found(name, Error::CollectionNotFound))
     }
 
     /// Like [`collection`](Self::collection), for adding an option.
@@ -335,7 +375,7 @@ impl Schematic {
         self.views
             .get(name)
             .map(|view| &**view)
-            .ok_or(Error::ViewNotFound)
+            .ok_or_else(|| self.not_found(&name.collection, Error::ViewNotFound))
     }
 
     /// Returns the view of this type.

@@ -8,6 +8,7 @@ pub mod networking;
 mod newer_document;
 mod origin;
 mod refusal;
+mod step_failure;
 
 use std::fmt::Display;
 use std::time::Duration;
@@ -19,6 +20,7 @@ pub use self::incomplete_view::IncompleteView;
 pub use self::insert::InsertError;
 pub use self::newer_document::NewerDocument;
 pub use self::refusal::Refusal;
+pub use self::step_failure::StepFailure;
 use crate::auth::statements::PermissionDenied;
 use crate::value::document::{DocumentId, Header, InvalidHexadecimal};
 use crate::value::key::NextValueError;
@@ -283,6 +285,12 @@ pub enum Error {
         /// The message of the panic.
         message: String,
     },
+    /// A [step](crate::transaction::Steps) has failed. Its earlier batches stay, and the next opening resumes it.
+    #[error("{0}; mend the step, or open with `defer_steps()` and repair the data")]
+    StepFailed(Box<StepFailure>),
+    /// The program names a collection that a step has renamed. Holds the former name, and the new one.
+    #[error("collection `{0}` was renamed to `{1}`: update the program")]
+    CollectionRenamed(CollectionName, Box<CollectionName>),
 }
 
 /// The class of an [`Error::Storage`].
@@ -351,6 +359,13 @@ impl Error {
         }
     }
 
+    /// Returns [`Error::CollectionRenamed`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn collection_renamed(former: &CollectionName, new: &CollectionName) -> Self {
+        Self::CollectionRenamed(former.clone(), Box::new(new.clone()))
+    }
+
     /// Returns the error for a failure of the operating system's random number generator.
     #[doc(hidden)]
     pub fn no_entropy(error: impl Display) -> Self {
@@ -417,6 +432,8 @@ impl Error {
             Self::Refused(..) => 48,
             Self::UnknownField(..) => 49,
             Self::Panicked { .. } => 50,
+            Self::StepFailed(..) => 51,
+            Self::CollectionRenamed(..) => 52,
         }
     }
 

@@ -11,6 +11,7 @@ use bonsaidb_core::schema::{CollectionName, SchemaName, Schematic, ViewName};
 use bonsaidb_store::Snapshot;
 
 use super::description::Description;
+use super::step_records::StepRecords;
 use crate::Result;
 use crate::tables::stored_collections;
 use crate::views::stored_views;
@@ -20,7 +21,13 @@ const POT: &str = "pot";
 
 /// Builds a schema from the stored descriptions of collections and views.
 pub fn schematic(name: SchemaName, snapshot: &Snapshot) -> Result<Schematic> {
-    let collections = stored_collections(snapshot).map(|(name, _)| collection(name, snapshot));
+    let steps = StepRecords::read(snapshot).unwrap_or_default();
+    let stored = || {
+        let names = stored_collections(snapshot).map(|(name, _)| name);
+        // A rename may leave an empty table under the former name.
+        names.filter(|name| steps.former_names().all(|(former, _)| former != name))
+    };
+    let collections = stored().map(|name| collection(name, snapshot));
     let collections = collections.collect::<Result<Vec<_>>>()?;
     let views = stored_views(snapshot)?.into_iter().map(|stored| {
         let description = stored.description.as_ref();
@@ -38,7 +45,7 @@ pub fn schematic(name: SchemaName, snapshot: &Snapshot) -> Result<Schematic> {
     #[cfg_attr(not(feature = "search"), allow(unused_mut))]
     let mut schematic = Schematic::described(name, collections, views.collect());
     #[cfg(feature = "search")]
-    for (collection, _) in stored_collections(snapshot) {
+    for collection in stored() {
         let definition = crate::search::stored_definition(snapshot, &collection);
         schematic.collection_mut(&collection)?.search = definition;
     }

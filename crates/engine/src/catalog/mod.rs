@@ -4,7 +4,9 @@ pub mod comparison;
 pub mod described;
 pub mod description;
 pub(crate) mod index_kinds;
+pub(crate) mod renames;
 mod schema_name;
+pub mod step_records;
 pub mod stored_schema;
 pub(crate) mod table_setup;
 

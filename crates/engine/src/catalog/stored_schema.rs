@@ -8,6 +8,7 @@ use bonsaidb_store::Snapshot;
 use serde::{Deserialize, Serialize};
 
 use super::description::Description;
+use super::step_records::StepRecords;
 use crate::Result;
 use crate::documents::{RecordedTypes, TypeRows};
 use crate::tables::{META_TABLE, has_rows, replicated_table, stored_collections, table_name};
@@ -20,6 +21,8 @@ pub struct StoredSchema {
     pub collections: Vec<StoredCollection>,
     /// The views and indexes.
     pub indexes: Vec<(ViewName, IndexIdentity)>,
+    /// The steps that have run.
+    pub steps: StepRecords,
 }
 
 /// A collection of a [`StoredSchema`].
@@ -52,6 +55,7 @@ impl StoredSchema {
         let mut stored = Self::read_collections(snapshot)?;
         stored.read_indexes(snapshot)?;
         stored.find_empty(snapshot);
+        stored.steps = StepRecords::read(snapshot)?;
         Ok(stored)
     }
 

@@ -14,11 +14,13 @@ use bonsaidb_core::schema::{Schematic, ViewName};
 use bonsaidb_store::{self as store, Scope};
 
 use super::recovery_marker;
-use crate::catalog::comparison;
+use super::step_lock::StepLock;
 use crate::catalog::index_kinds::KINDS;
+use crate::catalog::step_records::StepRecords;
 use crate::catalog::table_setup::{
     drop_damaged_indexes, plan_replicated_tables, update_local_tables, update_tables,
 };
+use crate::catalog::{comparison, renames};
 use crate::changes::live::Dispatcher;
 use crate::changes::{Topic, TransactionLog, history};
 use crate::context::Context;
@@ -30,6 +32,7 @@ use crate::kv::KeyValueStore;
 use crate::options::EngineOptions;
 use crate::query::Prepared;
 use crate::replica::ReplicaState;
+use crate::schema_change::SchemaChangeKind;
 use crate::statistics::ViewStatistics;
 use crate::sync::lock;
 use crate::tables::{META_TABLE, replicated_table};
@@ -49,6 +52,8 @@ pub struct Engine {
     pub writer: Writer,
     /// The live queries.
     pub(crate) live: Arc<Dispatcher>,
+    /// The runs of the steps.
+    pub(crate) step_lock: Arc<StepLock>,
     /// The background work.
     pub housekeeper: Arc<Housekeeper>,
     /// The current engine of the database, shared with all predecessors and successors.
@@ -103,7 +108,9 @@ impl Engine {
             .into());
         }
         recovery_marker::check_absent(name, &store.snapshot()?)?;
-        let mut schema_changes = comparison::at_opening(name, &store.snapshot()?, &schematic)?;
+        let mut steps = StepRecords::read_for(&store.snapshot()?, &schematic)?;
+        let mut schema_changes =
+            comparison::at_opening(name, &store.snapshot()?, &schematic, &steps)?;
         match (outdated, &schema_changes) {
             (Some(old), _) => schema_changes.clone_from(&old.schema_changes),
             (None, Ok(changes)) => comparison::log(name, changes),
@@ -111,11 +118,16 @@ impl Engine {
         }
         let is_replica = store.is_replicated() && !options.read_only;
         if !is_replica && !options.read_only {
+            renames::run_at_opening(name, &store, &schematic, &options, &mut steps)?;
             update_tables(&store, &schematic)?;
             store.transact(|plan| history::update(plan, options.keeps_history))?;
         }
         let replica = ReplicaState::new(&store.snapshot()?);
         if is_replica {
+            // Only a rename after this read makes the engine outdated.
+            steps = StepRecords::read_for(&store.snapshot()?, &schematic)?;
+            steps.check_names(&schematic)?;
+            renames::reset_local_tables(&store, &schematic, &steps)?;
             // The leader's entries keep arriving, so the change logs must exist before an index relies on them.
             store.derive(|plan| documents::update(plan, &schematic, Scope::Node))?;
             update_local_tables(&store, &schematic)?;
@@ -141,6 +153,7 @@ impl Engine {
             collections.insert(name.clone(), collection);
         }
         let transaction_log = TransactionLog::open(&snapshot, &schematic)?;
+        let awaited = renames::awaited(&snapshot, &schematic, &steps, &options, is_replica)?;
         let context = Context {
             name: name.to_owned(),
             schematic,
@@ -151,11 +164,14 @@ impl Engine {
             meta: table(META_TABLE),
             idempotency_table: table(IDEMPOTENCY_TABLE),
             collections,
+            awaited,
             replica,
             change_count: 0.into(),
             observer: OnceLock::new(),
         };
-        Self::assemble(Arc::new(context), &snapshot, outdated, schema_changes)
+        let engine = Self::assemble(Arc::new(context), &snapshot, outdated, schema_changes)?;
+        engine.step_lock.note_pending(&engine, &steps);
+        Ok(engine)
     }
 
     fn assemble(
@@ -187,6 +203,7 @@ impl Engine {
                 || Dispatcher::new(&context.options.live_jobs),
                 |old| Arc::clone(&old.live),
             ),
+            step_lock: outdated.map_or_else(Arc::default, |old| Arc::clone(&old.step_lock)),
             current: outdated.map_or_else(Arc::default, |old| Arc::clone(&old.current)),
             context,
             indexes,
@@ -246,12 +263,30 @@ impl Engine {
         Ok(())
     }
 
+    /// Returns the [changes at the opening](Self::schema_changes), without the steps that have run since.
+    pub fn remaining_changes(&self) -> Result<Vec<SchemaChange>> {
+        let steps = StepRecords::read_for(&self.store.snapshot()?, &self.schematic)?;
+        let mut changes = self.schema_changes.clone()?;
+        changes.retain(|change| match &change.kind {
+            SchemaChangeKind::PendingStep(name) => steps
+                .pending(&self.schematic)
+                .any(|step| step.name == *name),
+            _ => true,
+        });
+        Ok(changes)
+    }
+
     /// Returns a view. Fails if the schema lacks it, or it is unavailable on this replica.
     pub fn view(&self, name: &ViewName) -> Result<&Arc<ViewIndex>> {
+        let not_found = || {
+            self.schematic
+                .not_found(&name.collection, core::Error::ViewNotFound)
+        };
         let view = self
             .views
             .get(name)
-            .ok_or_else(|| Error::from(core::Error::ViewNotFound))?;
+            .ok_or_else(|| Error::from(not_found()))?;
+        self.check_renamed(&name.collection)?;
         encryption::check_key(&view.encryption_key)?;
         if self.store.is_replicated() && !self.options.read_only && view.tables().is_err() {
             let text = format!(
@@ -294,8 +329,10 @@ impl Engine {
         }
         let remote_writes = self.store.foreign_writes();
         // Other leaders may have recorded types since this node opened the database.
-        let _changes =
-            comparison::at_opening(&self.name, &self.store.snapshot()?, &self.schematic)?;
+        let snapshot = self.store.snapshot()?;
+        let steps = StepRecords::read_for(&snapshot, &self.schematic)?;
+        let _changes = comparison::at_opening(&self.name, &snapshot, &self.schematic, &steps)?;
+        drop(snapshot);
         self.key_value.disable_cache()?;
         let pending = self.store.submit(|plan| {
             plan_replicated_tables(plan, &self.schematic)?;

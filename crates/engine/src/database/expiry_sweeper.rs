@@ -12,6 +12,7 @@ use bonsaidb_core::schema::ViewName;
 
 use super::Engine;
 use crate::alarm::now;
+use crate::catalog::step_records::StepRecords;
 use crate::views::Expired;
 use crate::write::EVICTION_BATCH;
 use crate::{Error, Result};
@@ -79,6 +80,15 @@ impl Sweeper {
         // A transaction reports its time when it is admitted, so wait until it is visible.
         engine.store.transact(|_| Ok::<_, Error>(()))?;
         let snapshot = engine.store.snapshot()?;
+        let schematic = &engine.schematic;
+        if !schematic.steps().is_empty()
+            && StepRecords::read(&snapshot)?
+                .pending(schematic)
+                .next()
+                .is_some()
+        {
+            return Ok(None); // The end of the steps requests the next run.
+        }
         let Some(expired) = Expired::now(engine.collection(&self.index.collection)?, &snapshot)?
         else {
             return Ok(None);

@@ -5,5 +5,6 @@ mod expiry_sweeper;
 #[cfg(feature = "replication")]
 pub mod follower;
 pub mod recovery_marker;
+mod step_lock;
 
 pub use engine::Engine;

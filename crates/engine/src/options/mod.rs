@@ -14,7 +14,7 @@ use crate::compression::Compression;
 use crate::documents::IdFilter;
 use crate::jobs::Jobs;
 use crate::progress::{
-    CompactionProgress, IndexingProgress, ProgressListener, VerificationProgress,
+    CompactionProgress, IndexingProgress, ProgressListener, StepProgress, VerificationProgress,
 };
 
 /// The options of an [`Engine`](crate::Engine).
@@ -44,6 +44,10 @@ pub struct EngineOptions {
     pub keeps_history: bool,
     /// The listener for index builds.
     pub progress: ProgressListener<IndexingProgress>,
+    /// The listener for steps.
+    pub step_progress: ProgressListener<StepProgress>,
+    /// Whether the database opens without running its steps.
+    pub defers_steps: bool,
     /// The listener for verifications.
     pub verification: ProgressListener<VerificationProgress>,
     /// The listener for compactions.

@@ -1,4 +1,4 @@
-//! Progress events and listeners for index builds, verification, compaction and backups.
+//! Progress events and listeners for index builds, steps, verification, compaction and backups.
 
 mod tracker;
 
@@ -26,6 +26,20 @@ pub struct IndexingProgress {
     /// The number of documents mapped since the build started, or resumed after reopening.
     pub documents: u64,
     /// Whether all documents are mapped now.
+    pub is_complete: bool,
+}
+
+/// The progress of a [step](bonsaidb_core::transaction::Steps).
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct StepProgress {
+    /// The database or shard.
+    pub database: String,
+    /// The name of the step.
+    pub step: String,
+    /// The number of documents visited, also before it resumed.
+    pub documents: u64,
+    /// Whether the step is done.
     pub is_complete: bool,
 }
 
@@ -96,6 +110,7 @@ macro_rules! progress {
 
 progress! {
     IndexingProgress, documents;
+    StepProgress, documents;
     VerificationProgress, rows;
     BackupProgress, copied;
     CompactionProgress, rows;

@@ -4,6 +4,7 @@
 //! a complete index, as during its build or in a read-only storage, it decodes the documents instead. No read waits for the
 //! index or for deletions.
 
+use std::cell::Cell;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -20,6 +21,11 @@ use crate::tables::{ABSENT, continue_if, has_rows_from};
 use crate::views::entry::Layout;
 use crate::views::{State, ViewIndex, ViewSnapshot, emitted, map};
 use crate::{Error, Result, alarm};
+
+thread_local! {
+    /// Whether this thread runs a step, for which nothing has expired.
+    static IS_SUSPENDED: Cell<bool> = const { Cell::new(false) };
+}
 
 /// The expired documents of a collection at one moment. All methods take the snapshot or plan that it was made for.
 #[derive(Clone, Debug)]
@@ -89,11 +95,35 @@ impl Expired {
         Ok(live)
     }
 
+    /// Runs `work` with the clock of this thread's reads and writes at the Unix epoch.
+    pub(crate) fn suspend<T>(work: impl FnOnce() -> T) -> T {
+        /// Restores the state, even after a panic.
+        struct RestoreOnDrop(bool);
+
+        impl Drop for RestoreOnDrop {
+            fn drop(&mut self) {
+                IS_SUSPENDED.set(self.0);
+            }
+        }
+
+        let _former = RestoreOnDrop(IS_SUSPENDED.replace(true));
+        work()
+    }
+
+    /// Whether this thread is within [`suspend`](Self::suspend).
+    pub(crate) fn is_suspended() -> bool {
+        IS_SUSPENDED.get()
+    }
+
     fn open(index: &Arc<ExpiryIndex>, reader: &dyn Read) -> Result<Self> {
         let state = State::read(reader, index.state.0, &index.state.1)?;
         Ok(Self {
             index: Arc::clone(index),
-            now: alarm::now(),
+            now: if Self::is_suspended() {
+                Duration::ZERO
+            } else {
+                alarm::now()
+            },
             is_indexed: index.entries != ABSENT
                 && state.is_some_and(|state| state.cursor.scan_from.is_none()),
             includes_deleted: false,

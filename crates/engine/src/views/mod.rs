@@ -54,3 +54,4 @@ pub(crate) use reduce_tree::Reader as TreeReader;
 pub use snapshot::{Reads, ViewSnapshot};
 use state::{EAGER_VIEWS_TABLE, LAZY_VIEWS_TABLE, State};
 pub use stored::{StoredView, stored_views};
+pub(crate) use table_setup::reset;

@@ -10,7 +10,7 @@
 use std::collections::HashSet;
 
 use bonsaidb_core::schema::view::ViewUpdatePolicy;
-use bonsaidb_core::schema::{Schematic, ViewName};
+use bonsaidb_core::schema::{CollectionName, Schematic, ViewName};
 use bonsaidb_store::{Plan, Scope, TableId};
 
 use crate::Result;
@@ -150,6 +150,25 @@ impl ViewDefinition {
             read_until: plan.index(),
         })
     }
+}
+
+/// Drops the tables and states of one scope of a collection's views. The next [`update`] starts their builds.
+pub fn reset(
+    plan: &mut Plan<'_>,
+    schematic: &Schematic,
+    collection: &CollectionName,
+    scope: Scope,
+) -> Result<()> {
+    let states = match scope {
+        Scope::Replicated => plan.table(EAGER_VIEWS_TABLE, scope)?,
+        Scope::Node => plan.table(LAZY_VIEWS_TABLE, scope)?,
+    };
+    for view in schematic.views_in_collection(collection) {
+        let view = view.view_name();
+        plan.delete(states, State::key(&view));
+        drop_tables(plan, scope, |name, _| is_table_of(&view, name))?;
+    }
+    Ok(())
 }
 
 /// Migrates the tables and states of one scope to `views`, and drops those of all other views.

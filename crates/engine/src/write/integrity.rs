@@ -146,6 +146,9 @@ impl<'a> TransactionPlanner<'a> {
                 take(&mut deferred.deleted),
             ))
         }) {
+            for link in links {
+                self.writer.context.check_renamed(link.source())?;
+            }
             for target in deleted {
                 if has_row(plan, documents, &target)? {
                     continue; // The transaction has stored it again.

@@ -25,6 +25,7 @@ mod referrers;
 #[cfg(feature = "replication")]
 mod restore_fence;
 mod restored;
+mod step_commit;
 mod steps;
 mod submission;
 #[cfg(feature = "replication")]
@@ -51,6 +52,7 @@ pub use pending::PendingWrite;
 #[cfg(feature = "replication")]
 pub use restore_fence::Fence;
 pub use restored::{IdCounters, Restored};
+pub use step_commit::StepCommit;
 pub use submission::Submission;
 #[cfg(feature = "replication")]
 pub use task_fence::FencingToken;

@@ -1,5 +1,5 @@
 //! The metadata that a restore from backup writes with the documents: their original revision numbers, the types
-//! that wrote them, and each collection's auto-increment counters.
+//! that wrote them, each collection's auto-increment counters, and the record of the steps.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::Result;
 use crate::catalog::description::raise_version;
+use crate::catalog::step_records::StepRecords;
 use crate::context::Context;
 use crate::documents::RecordedTypes;
 use crate::tables::{META_TABLE, id_keys, read_row};
@@ -26,6 +27,8 @@ pub struct Restored {
     /// The types of the documents. A collection that is missing here holds an opaque one.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub types: BTreeMap<CollectionName, RecordedTypes>,
+    /// The steps that the documents have passed. They replace those of the database.
+    pub steps: Option<StepRecords>,
     /// The change of the fence.
     #[cfg(feature = "replication")]
     pub fence: Option<super::Fence>,
@@ -49,6 +52,27 @@ impl Restored {
             }
         }
         Ok(())
+    }
+
+    /// Plans the id counters and the record of the steps.
+    pub(super) fn plan(&self, plan: &mut Plan<'_>, context: &Context) -> Result<()> {
+        for counters in &self.counters {
+            counters.plan(plan, context)?;
+        }
+        let Some(restored) = &self.steps else {
+            return Ok(());
+        };
+        StepRecords::update(plan, context.meta, |records, _| {
+            records.steps.clone_from(&restored.steps);
+            // The documents are restored under the names of the schema, so its renames stay done.
+            let mut renames = restored.renames.clone();
+            records
+                .renames
+                .retain(|own| renames.iter().all(|one| one.former != own.former));
+            renames.append(&mut records.renames);
+            records.renames = renames;
+            Ok(())
+        })
     }
 }
 
@@ -110,6 +134,15 @@ impl IdCounters {
             }
         }
         Ok(counters)
+    }
+
+    /// Returns the counters under the name that their collection has in a schema.
+    #[must_use]
+    pub fn renamed(mut self, schematic: &Schematic) -> Self {
+        if let Some(new) = schematic.new_name(&self.collection) {
+            self.collection = new.clone();
+        }
+        self
     }
 
     /// Whether the schema has the collection, with the same ids.

@@ -55,6 +55,7 @@ impl Writer {
         loop {
             let mut planner = TransactionPlanner::new(self, submission.restored);
             planner.caller = submission.caller;
+            planner.step = submission.step;
             planner.hook = hook.as_mut().map(|hook| &mut **hook as &mut dyn Hook);
             let mut prepared = PreparedWrite {
                 submission,
@@ -172,7 +173,7 @@ impl PreparedWrite<'_, '_> {
         let results = planner.plan(plan, &mut self.steps, write)?;
         let has_matched_nothing =
             planner.has_modifications && planner.changed == 0 && write.id_counters.is_empty();
-        if write.has_documents() && !has_matched_nothing {
+        if write.has_documents() && !has_matched_nothing || planner.step.is_some() {
             planner.finish(plan)?;
         }
         if write.dry_run {

@@ -5,7 +5,7 @@ use bonsaidb_core::internal::request::write::{Target, Write, WriteToken};
 use bonsaidb_core::keyvalue::Command::Get;
 use bonsaidb_core::transaction::Command;
 
-use super::Restored;
+use super::{Restored, StepCommit};
 use crate::sync::WaitPolicy;
 
 /// One write on its way to the planner. Its [form](Write::check_form) is valid, and it has no view deletion.
@@ -19,6 +19,8 @@ pub struct Submission<'a> {
     pub caller: Option<&'a CallerTypes>,
     /// The revisions and id counters, if the write is part of a restore.
     pub restored: Option<&'a Restored>,
+    /// The record of a step, if the write is part of one.
+    pub step: Option<&'a StepCommit>,
     /// Set if a background task writes.
     #[cfg(feature = "replication")]
     pub fencing_token: Option<&'a super::FencingToken>,
@@ -35,6 +37,7 @@ impl<'a> Submission<'a> {
             token: None,
             caller: None,
             restored: None,
+            step: None,
             #[cfg(feature = "replication")]
             fencing_token: None,
             wait: WaitPolicy::Block,

@@ -18,7 +18,7 @@ use super::modify::Modifier;
 use super::reads::Validator;
 use super::restored::record_versions;
 use super::work::Work;
-use super::{Restored, Writer};
+use super::{Restored, StepCommit, Writer};
 use crate::changes::{COLLECTIONS_MAX, Record, history};
 use crate::documents::natural_ids;
 use crate::sync::WaitPolicy;
@@ -48,6 +48,8 @@ pub(super) struct TransactionPlanner<'a> {
     pub has_keys: bool,
     /// Set if the transaction is part of a restore.
     pub restored: Option<&'a Restored>,
+    /// Set if the transaction is part of a step.
+    pub step: Option<&'a StepCommit>,
     /// The types of the writer, unless they are those of this program.
     pub caller: Option<&'a CallerTypes>,
     /// Set if access rules or validators apply.
@@ -82,6 +84,7 @@ impl<'a> TransactionPlanner<'a> {
             has_modifications: false,
             hook: None,
             caller: None,
+            step: None,
             restored,
         }
     }
@@ -334,8 +337,8 @@ impl<'a> TransactionPlanner<'a> {
         let has_hook = self.hook.is_some();
         let attempt = |plan: &mut Plan<'_>| {
             self.begin();
-            for counters in self.restored.iter().flat_map(|restored| &restored.counters) {
-                counters.plan(plan, &self.writer.context)?;
+            if let Some(restored) = self.restored {
+                restored.plan(plan, &self.writer.context)?;
             }
             if let Some(hook) = &mut self.hook {
                 hook.begin(plan)?;
@@ -409,12 +412,15 @@ impl<'a> TransactionPlanner<'a> {
         }
         let record = std::mem::take(&mut self.record);
         let context = &self.writer.context;
+        let step = self.step.map(|step| step.plan(plan, context.meta));
+        let step = step.transpose()?;
         record.append_to(plan, context.transaction_log.table, context.meta);
         if let Some(history) = context.transaction_log.history {
             let before_images = self
                 .collections
                 .iter()
-                .map(CollectionPlanner::before_images);
+                .map(CollectionPlanner::before_images)
+                .chain(step.as_deref());
             history::append(plan, history, &before_images.collect::<Vec<_>>().concat());
         }
         Ok(())

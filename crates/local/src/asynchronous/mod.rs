@@ -9,6 +9,7 @@ use bonsaidb_core as core;
 #[cfg(feature = "password-hashing")]
 use bonsaidb_core::connection::SensitiveString;
 use bonsaidb_core::connection::{HasSchema, HasSession, Session};
+use bonsaidb_core::internal::typed::handle::AsyncDatabaseHandle;
 use bonsaidb_core::permissions::Permissions;
 use bonsaidb_core::schema::{Schema, Schematic};
 
@@ -19,6 +20,7 @@ use crate::auth::login::password::create_first_administrator_async;
 #[cfg(feature = "maintenance")]
 use crate::backup::{AnyBackupLocation, RestoreOptions};
 use crate::config::StorageConfiguration;
+use crate::database::steps::POLL_INTERVAL;
 use crate::host::Host;
 use crate::offload::offload;
 use crate::statistics::{Health, Statistics};
@@ -128,7 +130,7 @@ impl AsyncStorage {
     pub async fn database_by_name(&self, name: &str) -> core::Result<AsyncDatabase> {
         crate::shards::unsupported::check_not_shard(name)?;
         if let Some(database) = self.storage.try_database(name) {
-            return Ok(self.wrap(database));
+            return self.after_steps(database).await;
         }
         self.storage.try_lease_async().await?;
         let name = name.to_owned();
@@ -137,7 +139,21 @@ impl AsyncStorage {
                 .catalog()
                 .unless_restoring(&name, &|| storage.open_with_shards(&name))
         });
-        Ok(self.wrap(database.await?))
+        self.after_steps(database.await?).await
+    }
+
+    /// Runs the due steps of a database. The requests that wait for a long run hold no thread.
+    async fn after_steps(&self, database: Database) -> core::Result<AsyncDatabase> {
+        let handle = self.wrap(database);
+        let state = &handle.database.state;
+        if state.has_due_steps() {
+            while state.is_running_steps() {
+                AsyncDatabaseHandle::sleep(&handle, POLL_INTERVAL).await;
+            }
+            let database = handle.database.clone();
+            Box::pin(offload(&self.runtime, move || database.run_due_steps())).await?;
+        }
+        Ok(handle)
     }
 
     pub(crate) fn for_session(&self, session: crate::auth::SessionHandle) -> Self {
@@ -281,6 +297,26 @@ impl AsyncDatabase {
     pub async fn unreadable_documents(&self) -> Result<Vec<UnreadableDocument>> {
         let database = self.database.clone();
         offload(&self.runtime, move || database.unreadable_documents()).await
+    }
+
+    /// Waits until all steps of the schema have run. See [`Database::wait_for_steps`].
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Database::wait_for_steps`].
+    pub async fn wait_for_steps(&self) -> Result<()> {
+        let mut failures = None;
+        loop {
+            let database = self.database.clone();
+            let poll =
+                move || Ok::<_, crate::Error>((database.poll_steps(&mut failures)?, failures));
+            let (are_done, counted) = offload(&self.runtime, poll).await?;
+            if are_done {
+                return Ok(());
+            }
+            failures = counted;
+            AsyncDatabaseHandle::sleep(self, POLL_INTERVAL).await;
+        }
     }
 
     /// Returns the differences between the schema and the database. See [`Database::schema_changes`].

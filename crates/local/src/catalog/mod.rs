@@ -124,7 +124,7 @@ impl<H: Host> Catalog<'_, H> {
         Ok(())
     }
 
-    fn schema_name(&self, name: &str) -> Result<SchemaName> {
+    pub(crate) fn schema_name(&self, name: &str) -> Result<SchemaName> {
         let found = admin::Database::load(name, &self.host.internal_admin())?;
         let found = found.ok_or_else(|| core::Error::DatabaseNotFound(name.to_owned()))?;
         Ok(found.contents.schema)

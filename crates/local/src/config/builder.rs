@@ -18,7 +18,7 @@ use crate::config::ArgonConfiguration;
 use crate::config::Compression;
 use crate::config::{
     BackupProgress, CompactionProgress, IndexingProgress, KeyValuePersistence, ProgressListener,
-    StorageConfiguration, VerificationProgress,
+    StepProgress, StorageConfiguration, VerificationProgress,
 };
 #[cfg(feature = "encryption")]
 use crate::vault::AnyVaultKeyStorage;
@@ -52,6 +52,8 @@ pub trait Builder: Sized {
         fn memory_only() { storage_mut().memory_only = true }
         /// Sets [`StorageConfiguration::read_only`].
         fn read_only() { storage_mut().read_only = true }
+        /// Sets [`StorageConfiguration::defer_steps`].
+        fn defer_steps() { storage_mut().defer_steps = true }
         /// Sets [`StorageConfiguration::path`].
         fn path<P: AsRef<Path>>(path: P) { storage_mut().path = Some(path.as_ref().to_owned()) }
         /// Sets [`StorageConfiguration::unique_id`].
@@ -106,6 +108,10 @@ pub trait Builder: Sized {
         /// the database. The query or transaction that needs the view waits for it.
         fn on_indexing_progress(listener: impl Fn(&IndexingProgress) + Send + Sync + 'static) {
             storage_mut().progress = ProgressListener::new(listener)
+        }
+        /// Calls `listener` after each batch of a [step](bonsaidb_core::transaction::Steps), and at its end. It runs on its own thread.
+        fn on_step_progress(listener: impl Fn(&StepProgress) + Send + Sync + 'static) {
+            storage_mut().step_progress = ProgressListener::new(listener)
         }
         /// Calls `listener` periodically, on its own thread, while a database is verified.
         fn on_verification_progress(

@@ -21,7 +21,7 @@ use bonsaidb_engine::EngineOptions;
 use bonsaidb_engine::changes::retention::Retention;
 use bonsaidb_engine::jobs::Jobs;
 pub use bonsaidb_engine::progress::{
-    BackupProgress, CompactionProgress, IndexingProgress, VerificationProgress,
+    BackupProgress, CompactionProgress, IndexingProgress, StepProgress, VerificationProgress,
 };
 pub(crate) use bonsaidb_engine::progress::{ProgressListener, ProgressReporter};
 pub use bonsaidb_engine::{KeyValuePersistence, PersistenceThreshold};
@@ -81,6 +81,9 @@ pub struct StorageConfiguration {
     pub memory_only: bool,
     /// Opens without writing a byte, and refuses all writes. Default: off.
     pub read_only: bool,
+    /// Opens databases without running their [steps](bonsaidb_core::transaction::Steps), so that a program can repair the data
+    /// of one that fails. Collections are still renamed. No expired document is deleted while a step is pending. Default: off.
+    pub defer_steps: bool,
     /// The id of the storage. Default: the stored one, or a random one for a new storage.
     pub unique_id: Option<u64>,
     /// The timeout for acquiring the folder's lock from another process or handle. Default: 5 seconds.
@@ -178,6 +181,7 @@ pub struct StorageConfiguration {
     pub extend_admin: fn(&mut Schematic) -> bonsaidb_core::Result<()>,
     pub(crate) schemas: HashMap<SchemaName, Arc<Schematic>>,
     pub(crate) progress: ProgressListener<IndexingProgress>,
+    pub(crate) step_progress: ProgressListener<StepProgress>,
     pub(crate) verification: ProgressListener<VerificationProgress>,
     pub(crate) backups: ProgressListener<BackupProgress>,
     pub(crate) compaction: ProgressListener<CompactionProgress>,
@@ -231,6 +235,8 @@ impl StorageConfiguration {
             },
             keeps_history: self.keep_history,
             progress: self.progress.clone(),
+            step_progress: self.step_progress.clone(),
+            defers_steps: self.defer_steps,
             verification: self.verification.clone(),
             compaction: self.compaction.clone(),
             read_only: self.read_only,
@@ -267,6 +273,7 @@ impl Default for StorageConfiguration {
             path: None,
             memory_only: false,
             read_only: false,
+            defer_steps: false,
             unique_id: None,
             lock_wait: Duration::from_secs(5),
             memory_bytes: 136 << 20,
@@ -297,6 +304,7 @@ impl Default for StorageConfiguration {
             extend_admin: |_| Ok(()),
             schemas: HashMap::new(),
             progress: ProgressListener::default(),
+            step_progress: ProgressListener::default(),
             verification: ProgressListener::default(),
             backups: ProgressListener::default(),
             compaction: ProgressListener::default(),

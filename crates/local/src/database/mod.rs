@@ -4,6 +4,7 @@ mod key_permissions;
 mod operator;
 mod pubsub;
 mod routing;
+pub(crate) mod steps;
 
 use bonsaidb_core::internal::request::{Request, Service};
 use bonsaidb_core::keyvalue::Timestamp;
@@ -75,7 +76,7 @@ impl Database {
     /// # Errors
     ///
     /// Those of [`Storage::open`], [`core::Error::SchemaMismatch`](bonsaidb_core::Error) if the
-    /// database was created with another schema.
+    /// database was created with another schema, [`core::Error::StepFailed`](bonsaidb_core::Error).
     pub fn open<DB: Schema>(configuration: StorageConfiguration) -> Result<Self> {
         let storage = Storage::open(configuration.with_schema::<DB>()?)?;
         if storage.is_read_only() {
@@ -154,9 +155,9 @@ impl Database {
             ServerAction::ListAvailableSchemas,
             Resource::Storage,
         ))?;
-        let mut items = self.state.schema_changes.clone()?;
+        let mut items = self.state.remaining_changes()?;
         for shard in self.each_shard() {
-            for item in shard?.state.schema_changes.clone()? {
+            for item in shard?.state.remaining_changes()? {
                 if !items.contains(&item) {
                     items.push(item);
                 }

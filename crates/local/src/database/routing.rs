@@ -160,7 +160,13 @@ impl Database {
     pub(crate) fn shard(&self, number: u16) -> Result<Self> {
         match (self.shard_if_open(number), &self.state.shards) {
             (None, Some(layout)) => {
-                let open = |name: &str| self.storage.catalog().open(name, None);
+                let open = |name: &str| {
+                    let open = self.storage.catalog().open(name, None)?;
+                    if open.has_due_steps() {
+                        self.storage.run_steps_of(&open)?;
+                    }
+                    Ok(open)
+                };
                 let shard = layout.open(self.storage.registry(), &self.state.name, number, open)?;
                 Ok(self.as_shard(shard))
             }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bonsaidb_core::schema::{SchemaName, Schematic};
+use bonsaidb_engine::catalog::step_records::StepStatus;
 
 use crate::catalog::CatalogEntry;
 use crate::{Database, Result, Storage};
@@ -32,19 +33,38 @@ impl Databases<'_> {
         self.0.open_local(name)
     }
 
-    /// Returns a database, if it is open already. It never blocks.
+    /// Lists the steps of a database and its shards by their records. It runs none, and works while one fails.
+    pub fn steps(self, name: &str) -> Result<Vec<StepStatus>> {
+        self.0.list_steps(name)
+    }
+
+    /// Whether this storage lets the leader of a cluster run a step. It has no say in a schema that it lacks.
+    pub fn declares_step(self, schema: &SchemaName, step: &str) -> bool {
+        self.registered_schema(schema).is_none_or(|schema| {
+            !self.0.state.configuration.defer_steps
+                && schema.steps().iter().any(|known| known.name == step)
+        })
+    }
+
+    /// Returns a database, if it is open already and has run its steps. It never blocks.
     #[cfg(feature = "async")]
     pub fn if_open(self, name: &str) -> Option<Database> {
         crate::shards::unsupported::check_not_shard(name).ok()?;
-        self.0.try_database(name)
+        self.0
+            .try_database(name)
+            .filter(|database| !database.state.has_due_steps())
     }
 
-    /// Opens up to `open_databases_max` databases, so that their indexes are built before the first request.
+    /// Opens up to `open_databases_max` databases, so that their steps run and their indexes are built before the first request.
     pub fn open_all(self, is_stopping: impl Fn() -> bool) {
         let count_max = self.0.state.configuration.open_databases_max;
         for entry in self.0.catalog().entries().iter().flatten().take(count_max) {
             // The first request reports a failure.
-            drop(self.0.open_by_name(&entry.name));
+            drop(
+                self.0
+                    .open_by_name(&entry.name)
+                    .map(|open| open.run_due_steps()),
+            );
             if is_stopping() {
                 return;
             }

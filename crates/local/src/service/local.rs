@@ -67,8 +67,8 @@ impl LocalService {
     pub(crate) async fn into_latest(mut self) -> bonsaidb_core::Result<Self> {
         if self.state.is_superseded() {
             self.database = match self.storage.registry().slots.try_database(&self.state.name) {
-                Some(open) => self.with_successor(open)?,
-                None => Box::pin(self.run(|old| old.latest().map(Cow::into_owned))).await?,
+                Some(open) if !open.has_due_steps() => self.with_successor(open)?,
+                _ => Box::pin(self.run(|old| old.latest().map(Cow::into_owned))).await?,
             };
         }
         Ok(self)

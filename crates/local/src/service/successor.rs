@@ -19,7 +19,9 @@ impl Database {
             return Ok(Cow::Borrowed(self));
         }
         let open = self.storage.catalog().open(&self.state.name, None)?;
-        self.with_successor(open).map(Cow::Owned)
+        let successor = self.with_successor(open)?;
+        successor.run_due_steps()?;
+        Ok(Cow::Owned(successor))
     }
 
     /// Returns this handle for the present database of its name, if that is its successor.

@@ -1,5 +1,6 @@
 //! The errors for operations that sharded databases do not support, each with its alternative.
 
+use bonsaidb_core::internal::catalog::steps::StepAction;
 use bonsaidb_core::limits::SHARDS_MAX;
 use bonsaidb_core::schema::Schematic;
 use bonsaidb_core::schema::view::ViewUpdatePolicy;
@@ -25,6 +26,14 @@ pub(crate) fn check_schema(database: &str, schematic: &Schematic, shards: u16) -
              because a transaction has one shard: write `#[references(unchecked)]`, or keep the \
              collections in a database without shards",
             key.field, key.index.collection
+        )));
+    }
+    let mut steps = schematic.steps().iter().filter(|_| shards > 1);
+    if let Some(step) = steps.find(|step| matches!(step.action, StepAction::Once(_))) {
+        return Err(Error::unsupported(format!(
+            "sharded database `{database}` cannot run step `{}` with `once`, because a \
+             transaction has one shard: use `each`, or write the documents after opening",
+            step.name
         )));
     }
     let unique = schematic

@@ -36,6 +36,7 @@ impl Storage {
         if self.is_read_only() {
             self.registry().schema(wanted)?; // It may be open with a schema derived from its descriptions.
         }
+        database.run_due_steps()?;
         for part in database.each_shard().flatten().chain([database.clone()]) {
             if self.state.configuration.views.check_integrity_on_open {
                 part.state.housekeeper.catch_up_indexes();

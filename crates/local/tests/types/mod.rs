@@ -1,4 +1,7 @@
 //! Types that change between the releases of a program.
 
 mod conversions;
+mod renamed_collections;
+mod restored_steps;
+mod steps;
 mod unique_fill;

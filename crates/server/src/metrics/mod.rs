@@ -96,6 +96,7 @@ impl Outcome {
             | Error::Networking(_)
             | Error::Other { .. }
             | Error::Panicked { .. }
+            | Error::StepFailed(_)
             | Error::Storage { .. }
             | Error::Unavailable(_)
             | Error::UserCode(_) => Self::Failed,

@@ -124,6 +124,20 @@ impl<'a> Plan<'a> {
         Ok(())
     }
 
+    /// Gives a table another name with this transaction. If a table has that name, the two swap names. Ids and rows stay.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::TableMissing`], [`Error::KeyTooLarge`].
+    pub fn rename_table(&mut self, table: TableId, name: &str) -> Result<()> {
+        self.check_table(table)?;
+        check_size(TableId::CATALOG, name.len(), 0)?;
+        self.check_scope(table);
+        let change = self.change_catalog();
+        change.after.rename(table, name, &mut change.writes);
+        Ok(())
+    }
+
     fn change_catalog(&mut self) -> &mut CatalogChange {
         let before = &self.head.tail.catalog;
         self.draft
@@ -152,7 +166,7 @@ impl<'a> Plan<'a> {
         let writes = entry.writes().ok_or_else(corrupted)?;
         self.draft.kind = WriteKind::Foreign(entry.id.index);
         self.draft.sequence_min = self.draft.sequence_min.max(entry.sequence());
-        let catalog = writes.table(TableId::CATALOG);
+        let (catalog, mut rows) = (writes.table(TableId::CATALOG), Vec::new());
         for (key, effect) in catalog
             .into_iter()
             .flat_map(crate::write_set::TableWrites::iter)
@@ -160,6 +174,19 @@ impl<'a> Plan<'a> {
             let name = str::from_utf8(key).map_err(|_| corrupted())?;
             let id = effect.value().map(TableId::from_bytes);
             let id = id.map(|id| id.ok_or_else(corrupted)).transpose()?;
+            rows.push((name, id));
+        }
+        // A renamed table loses its former name first. The row of that name would drop it.
+        for (name, id) in rows.iter().filter_map(|(name, id)| Some((*name, (*id)?))) {
+            if let Some(former) = self.catalog().name(id)
+                && former != name
+                && rows.iter().any(|(other, _)| *other == former)
+            {
+                let change = self.change_catalog();
+                change.after.unlink(id, &mut change.writes);
+            }
+        }
+        for (name, id) in rows {
             let change = self.change_catalog();
             if !change.after.apply_foreign(name, id, &mut change.writes) {
                 return Err(corrupted());

@@ -1,5 +1,5 @@
 //! Transactions: closures that read and write ([`Transact`]), batches of operations ([`Transaction`]), and the records of
-//! committed ones ([`Executed`]).
+//! committed ones ([`Executed`]). The [`Steps`] of a schema are closures that run once in each database.
 //!
 //! Closures are serializable, by optimistic concurrency control: their writes are buffered, and the commit validates their reads.
 
@@ -8,9 +8,13 @@ mod documents;
 mod lent;
 mod queries;
 mod retry;
+#[doc(hidden)]
+pub mod step_tx;
+mod steps;
 mod tx;
 mod workspace;
 
+pub use self::steps::{FormerName, StepResult, Steps};
 #[cfg(feature = "async")]
 pub use self::{retry::AsyncTransact, tx::AsyncTx};
 pub use self::{retry::Transact, tx::Tx};

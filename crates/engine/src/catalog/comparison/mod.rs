@@ -10,6 +10,7 @@ mod expiry;
 mod fields;
 mod indexes;
 mod opening;
+mod steps;
 
 use bonsaidb_core::internal::catalog::CollectionDefinition;
 use bonsaidb_core::internal::value::types::Type;
@@ -22,7 +23,7 @@ use crate::{Error, Result};
 
 /// Lists what opening a database with `schematic` would refuse, report and do.
 pub fn compare(stored: &StoredSchema, schematic: &Schematic) -> Vec<SchemaChange> {
-    let mut changes = Vec::new();
+    let (stored, mut changes) = (&*steps::renamed(stored, schematic), Vec::new());
     for collection in &stored.collections {
         match schematic.collection(&collection.name) {
             Ok(definition) => compare_collection(collection, definition, &mut changes),
@@ -33,12 +34,16 @@ pub fn compare(stored: &StoredSchema, schematic: &Schematic) -> Vec<SchemaChange
         }
     }
     indexes::compare(stored, schematic, &mut changes);
+    steps::compare(stored, schematic, &mut changes);
     changes
 }
 
 /// Fails with the refusals among `changes`, if there are any.
 pub fn refuse(database: &str, changes: &[SchemaChange]) -> Result<()> {
-    let is_refused = |change: &&SchemaChange| change.consequence == Consequence::Refused;
+    // A refused rename has errors of its own, and a program that defers steps may open to mend it.
+    let is_refused = |change: &&SchemaChange| {
+        change.consequence == Consequence::Refused && change.kind != Kind::RefusedRename
+    };
     let changes: Vec<_> = changes.iter().filter(is_refused).cloned().collect();
     if changes.is_empty() {
         return Ok(());
@@ -109,10 +114,16 @@ fn unknown_collection(
     };
     let mut text = "it has documents, and the schema lacks it. They stay on disk".to_owned();
     if let Some(similar) = empty().find(has_its_type).or_else(only_new) {
+        let (authority, name) = (unknown.name.authority.as_ref(), unknown.name.name.as_ref());
+        let former = if similar.name.authority == unknown.name.authority {
+            format!("{name:?}")
+        } else {
+            format!("CollectionName::new({authority:?}, {name:?})")
+        };
         text = format!(
             "{text}. If the empty collection `{}` is meant, correct its name, or move the \
-             documents with the step `steps.rename_collection(\"{}\", \"{}\", ..)`",
-            similar.name, unknown.name.authority, unknown.name.name
+             documents with the step `steps.rename_collection(\"rename\", {former}, ..)`",
+            similar.name
         );
     }
     let (name, kind) = (Some(&unknown.name), Kind::UnknownCollection);

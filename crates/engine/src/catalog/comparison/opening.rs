@@ -4,7 +4,9 @@ use bonsaidb_core as core;
 use bonsaidb_core::schema::Schematic;
 use bonsaidb_store::Snapshot;
 
+use super::steps::renamed;
 use super::{changed_key, compare, refuse};
+use crate::catalog::step_records::StepRecords;
 use crate::catalog::stored_schema::StoredSchema;
 use crate::schema_change::{Consequence, SchemaChange};
 use crate::{Error, Result};
@@ -14,8 +16,11 @@ pub(crate) fn at_opening(
     database: &str,
     snapshot: &Snapshot,
     schematic: &Schematic,
+    steps: &StepRecords,
 ) -> Result<core::Result<Vec<SchemaChange>>> {
+    steps.check_names(schematic)?;
     let mut stored = StoredSchema::read_collections(snapshot)?;
+    stored.steps.clone_from(steps);
     let listed = stored.read_indexes(snapshot);
     let mut changes = compare(&stored, schematic);
     // So an unchanged schema reads no page of documents.
@@ -23,7 +28,7 @@ pub(crate) fn at_opening(
         stored.find_empty(snapshot);
         changes = compare(&stored, schematic);
     }
-    for collection in &stored.collections {
+    for collection in &renamed(&stored, schematic).collections {
         if let Ok(definition) = schematic.collection(&collection.name)
             && let Some(former) = changed_key(collection, definition)
         {

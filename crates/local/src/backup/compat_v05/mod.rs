@@ -13,12 +13,15 @@ use bonsaidb_core::internal::catalog::upgrade::Upgrade;
 use bonsaidb_core::schema::{
     Collection, CollectionName, Qualified, Schema, SchemaName, Schematic, SerializedCollection,
 };
+use bonsaidb_engine::catalog::step_records::StepRecords;
 
 use self::names::KEYS;
 use self::parallel_load::load_all;
 use super::lineage::Lineage;
 use super::location::{Container, ObjectStore, REPOSITORY_SCHEMA};
-use super::restore::{Layouts, RestoreOptions, RestoreSource, RestoreWriter, restore_all};
+use super::restore::{
+    Layouts, RestoreOptions, RestoreSource, RestoreWriter, restore_all, stored_names,
+};
 use crate::database_name::is_database_name;
 use crate::{Error, Result, Storage};
 
@@ -130,6 +133,7 @@ struct DatabaseReader<'a> {
 impl DatabaseReader<'_> {
     fn restore_into(&self, writer: &mut RestoreWriter<'_>) -> Result<()> {
         let schematic = writer.schematic();
+        writer.add_steps(&StepRecords::default())?;
         let mut upgraded = Vec::new();
         for begin in schematic.upgrades() {
             let upgrade = begin();
@@ -141,12 +145,11 @@ impl DatabaseReader<'_> {
                 writer.skip(collection)?;
             }
         }
-        for collection in schematic.collections() {
+        for (encoded, collection) in stored_names(&schematic) {
             if upgraded.contains(collection) {
                 continue;
             }
             let layout = &schematic.collection(collection)?.layout;
-            let encoded = collection.encoded();
             let parse = |name: &str| names::document_id(layout, name);
             let has_secrets = *collection == AuthenticationToken::collection_name();
             self.load(&encoded, parse, |id, name, mut contents| {
@@ -156,6 +159,7 @@ impl DatabaseReader<'_> {
                         .and_then(|token| AuthenticationToken::serialize(&token))
                         .map_err(|error| self.container(&encoded).error(name, error))?;
                 }
+                writer.check_source(&encoded, collection)?;
                 writer.add(collection, id.clone(), 0, contents)
             })?;
         }
@@ -173,6 +177,7 @@ impl DatabaseReader<'_> {
             if let Ok(collection) = container.parse::<CollectionName>()
                 && collection.encoded() == container
                 && schematic.collection(&collection).is_err()
+                && schematic.new_name(&collection).is_none()
                 && !self.objects.stored(self.container(&container))?.is_empty()
             {
                 found.push(collection);

@@ -286,6 +286,7 @@ impl BackupWriter<'_> {
             counters: info.counters.clone(),
             types: self.types.get(info.types.as_str()).cloned(),
             types_position: None,
+            steps: info.steps.clone(),
             placement: source.placement.clone(),
             is_stale: info.is_stale,
             transaction,

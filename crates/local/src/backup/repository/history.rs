@@ -3,9 +3,12 @@
 //! The database's before-images are sorted by key in memory-sized batches, and each batch becomes a run. A value is the
 //! transaction id (8 bytes, little-endian) and a tag: 0 for absent, 1 followed by the before-image, or 2 for damaged.
 
+use std::collections::BTreeMap;
+
+use bonsaidb_core::schema::Qualified;
 use bonsaidb_engine::changes::gaps::Gap;
 use bonsaidb_engine::changes::history;
-use bonsaidb_engine::changeset::{KEYS, State, key_of};
+use bonsaidb_engine::changeset::{KEYS, State, key_of, split_key};
 use serde::{Deserialize, Serialize};
 
 use super::dedup::DedupWriter;
@@ -18,6 +21,9 @@ use crate::backup::source::Source;
 const BATCH_BYTES: usize = 64 << 20;
 /// The memory overhead of a change.
 const CHANGE_BYTES: usize = 64;
+
+/// The present names of renamed collections, by their former ones. Earlier before-images apply to their documents.
+type NewNames = BTreeMap<String, String>;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct History {
@@ -41,6 +47,9 @@ pub(super) fn copy(
         return Ok(None);
     }
     let last = source.info().transaction;
+    let names = source.info().steps.former_names();
+    let names = names.map(|(former, new)| (former.encoded(), new.encoded()));
+    let new_names = names.collect::<NewNames>();
     let mut batch = Batch::default();
     let mut copied = History {
         since: last,
@@ -49,7 +58,7 @@ pub(super) fn copy(
     };
     source.visit_history(&mut |transaction, changes| {
         copied.since = copied.since.min(transaction.saturating_sub(1));
-        match changes.and_then(|changes| batch.push_all(transaction, &changes)) {
+        match changes.and_then(|changes| batch.push_all(transaction, &changes, &new_names)) {
             Err(error) if error.is_damaged_data() => {
                 // The page cannot be trimmed, so later backups meet it again.
                 if Some(transaction) > backed_up {
@@ -108,8 +117,13 @@ impl Batch {
     }
 
     /// Adds the changeset of a transaction.
-    fn push_all(&mut self, transaction: u64, changes: &[u8]) -> Result<()> {
-        for (key, before) in history::read(changes)? {
+    fn push_all(&mut self, transaction: u64, changes: &[u8], new_names: &NewNames) -> Result<()> {
+        for (mut key, before) in history::read(changes)? {
+            if let Some((container, id)) = split_key(&key)
+                && let Some(new) = new_names.get(container)
+            {
+                key = key_of(new, id);
+            }
             self.push(key, transaction, before);
         }
         Ok(())

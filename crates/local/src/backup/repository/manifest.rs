@@ -6,6 +6,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::schema::SchemaName;
+use bonsaidb_engine::catalog::step_records::StepRecords;
 use bonsaidb_engine::write::IdCounters;
 use serde::{Deserialize, Serialize};
 
@@ -70,6 +71,9 @@ pub(super) struct StoredDatabase {
     /// Their position in [`Manifest::types`], in the stored form.
     #[serde(default, rename = "types", skip_serializing_if = "Option::is_none")]
     pub types_position: Option<usize>,
+    /// The steps that the database has run.
+    #[serde(default, skip_serializing_if = "StepRecords::is_empty")]
+    pub steps: StepRecords,
     /// The last included transaction.
     pub transaction: u64,
     /// The undo history, if the storage keeps one.

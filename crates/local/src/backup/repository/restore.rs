@@ -7,7 +7,8 @@ use bonsaidb_core as core;
 use bonsaidb_core::connection::StorageConnection;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::internal::error::display;
-use bonsaidb_core::schema::{Qualified, Schematic};
+use bonsaidb_core::schema::Schematic;
+use bonsaidb_engine::catalog::step_records::{STEPS, StepRecords};
 use bonsaidb_engine::changeset::{KEYS, State, split_key};
 use bonsaidb_engine::kv::Entry;
 use bonsaidb_engine::tables::split_row_key;
@@ -20,7 +21,7 @@ use super::run::{MergeReader, split_document};
 use crate::backup::lineage::Lineage;
 use crate::backup::location::AnyBackupLocation;
 use crate::backup::omissions::Omissions;
-use crate::backup::restore::{RestoreSource, RestoreWriter, restore_all};
+use crate::backup::restore::{RestoreSource, RestoreWriter, restore_all, stored_names};
 use crate::shards::name as shard_name;
 use crate::{Error, RestoreOptions, Result, Storage};
 
@@ -250,9 +251,8 @@ fn fill(
     writer.add_counters(&database.counters);
     let is_earlier = database.has_damage || until.is_some_and(|id| id < database.transaction);
     writer.set_types(database.types.as_deref(), is_earlier);
-    let collections = schematic.collections();
-    let collections = collections.map(|collection| (collection.encoded(), collection));
-    let collections = collections.collect::<BTreeMap<_, _>>();
+    writer.add_steps(&database.steps)?;
+    let collections = stored_names(&schematic).collect::<BTreeMap<_, _>>();
     let named = |error| match error {
         Error::Backup(_) => {
             Error::Backup(Box::new(UnreadableDatabase(database.name.clone(), error)))
@@ -265,6 +265,10 @@ fn fill(
         let Some((container, id)) = split_key(&key) else {
             continue;
         };
+        if container == STEPS {
+            writer.rewind_steps(steps_in(&state)?);
+            continue;
+        }
         // The schema may not have the collection any more.
         let collection = collections.get(container);
         if collection.is_none() && container != KEYS {
@@ -280,6 +284,7 @@ fn fill(
             (State::Absent, _) => {}
             (State::Value(value), None) => writer.add_key(id, Entry::decode(id, &value)?)?,
             (State::Value(value), Some(collection)) => {
+                writer.check_source(container, collection)?;
                 let (revision, contents) = split_document(&value)
                     .ok_or_else(|| Error::damaged("a document of the backup"))?;
                 writer.add(
@@ -303,14 +308,23 @@ fn fill(
     Ok(())
 }
 
+/// Decodes the before-image of the record of the steps.
+fn steps_in(state: &State<Vec<u8>>) -> Result<StepRecords> {
+    StepRecords::decode(match state {
+        State::Absent => None,
+        State::Value(value) => Some(split_document(value).unwrap_or_default().1),
+        State::Damaged => Some(&[]),
+    })
+}
+
 /// Refuses a collection whose primary key type has changed incompatibly.
 fn check_key_types(database: &StoredDatabase, schematic: &Schematic) -> Result<()> {
-    for collection in schematic.collections() {
+    for (stored_name, collection) in stored_names(schematic) {
         let wanted = schematic
             .collection(collection)
             .ok()
             .map(|known| &known.layout);
-        let stored = database.collections.get(&collection.encoded());
+        let stored = database.collections.get(&stored_name);
         if let (Some(wanted), Some(stored)) = (wanted, stored)
             && !wanted.reads(stored)
         {

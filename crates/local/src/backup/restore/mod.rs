@@ -15,6 +15,7 @@ mod journal;
 mod options;
 mod plan;
 mod selection;
+mod steps;
 mod writer;
 
 use std::sync::Arc;
@@ -32,6 +33,7 @@ pub use self::options::RestoreOptions;
 use self::plan::{Planner, Step, refusal};
 pub(super) use self::selection::{Layouts, RestoreSource};
 use self::selection::{Selected, is_system, select};
+pub(super) use self::steps::stored_names;
 pub(super) use self::writer::RestoreWriter;
 use self::writer::Target;
 use crate::auth::staff::END_USER_IDS;
@@ -344,9 +346,13 @@ impl<T> Restore<'_, T> {
         }
         let mut writer = self.writer(Target::Live(&database));
         writer.begin_with(documents, keys);
-        let copied = self.write(writer, None, fill)?;
-        self.report(copied);
-        Ok(())
+        let written = self.write(writer, None, fill);
+        // Even after a failure, a database with shards may have the record of the backup.
+        for part in database.each_shard().flatten().chain([database.clone()]) {
+            part.state.reconsider_steps();
+        }
+        self.report(written?);
+        database.run_due_steps()
     }
 
     fn writer<'a>(&'a self, target: Target<'a>) -> RestoreWriter<'a> {

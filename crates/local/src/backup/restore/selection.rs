@@ -104,7 +104,9 @@ pub(super) fn select<T>(
         let mut collections = schematic.without_views();
         for (_, source) in database.parts.iter().filter(|_| !options.skips_unknown) {
             for (encoded, layout) in layouts(&source.contents)? {
-                if let Ok(collection) = encoded.parse() {
+                if let Ok(collection) = encoded.parse()
+                    && schematic.new_name(&collection).is_none()
+                {
                     collections.add_untyped(collection, layout);
                 }
             }

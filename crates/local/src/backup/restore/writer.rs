@@ -1,7 +1,7 @@
 //! The batching writer of restored documents and key-value entries.
 
 use std::collections::BTreeMap;
-use std::mem::take;
+use std::mem::{replace, take};
 use std::sync::Arc;
 
 use bonsaidb_core::admin::{self, ADMIN_DATABASE_NAME};
@@ -9,7 +9,7 @@ use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::internal::request::Scope;
 use bonsaidb_core::internal::request::write::Write;
 use bonsaidb_core::keyvalue::{Command, KeyOperation, KeyTransaction, SetCommand, Timestamp};
-use bonsaidb_core::schema::{Collection, CollectionName, Qualified, Schematic};
+use bonsaidb_core::schema::{Collection, CollectionName, Schematic};
 use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_engine::catalog::comparison::{compare_collection, refuse};
 use bonsaidb_engine::catalog::stored_schema::StoredCollection;
@@ -20,6 +20,7 @@ use bonsaidb_engine::write::{IdCounters, Restored, Submission};
 use super::journal;
 use super::options::RestoreOptions;
 use super::selection::is_system;
+use super::steps::RestoredSteps;
 use crate::config::{BackupProgress, ProgressReporter};
 use crate::kv::Entry;
 use crate::{Database, Error, Result, Storage};
@@ -46,8 +47,8 @@ pub(super) enum Target<'a> {
 
 /// The writer of a database that is being restored.
 pub struct RestoreWriter<'a> {
-    name: &'a str,
-    target: Target<'a>,
+    pub(super) name: &'a str,
+    pub(super) target: Target<'a>,
     schematic: Arc<Schematic>,
     reporter: ProgressReporter<BackupProgress>,
     options: &'a RestoreOptions,
@@ -57,7 +58,8 @@ pub struct RestoreWriter<'a> {
     /// The pending batch.
     documents: Transaction,
     keys: KeyTransaction,
-    restored: Restored,
+    pub(super) restored: Restored,
+    pub(super) steps: RestoredSteps,
     /// The collection whose types were last added to it.
     last_collection: Option<CollectionName>,
     bytes: usize,
@@ -88,6 +90,7 @@ impl<'a> RestoreWriter<'a> {
             keys: KeyTransaction::new(),
             restored: Restored::default(),
             last_collection: None,
+            steps: RestoredSteps::default(),
             bytes: 0,
             copied: 0,
         }
@@ -152,8 +155,8 @@ impl<'a> RestoreWriter<'a> {
         self.restored.counters.extend(
             counters
                 .iter()
-                .filter(|counters| counters.fits(schematic))
-                .cloned(),
+                .map(|counters| counters.clone().renamed(schematic))
+                .filter(|counters| counters.fits(schematic)),
         );
     }
 
@@ -177,7 +180,7 @@ impl<'a> RestoreWriter<'a> {
 
     /// Adds the types of a collection to the batch. Fails if the program would not open their documents.
     fn add_types(&mut self, collection: &CollectionName) -> Result<()> {
-        let types = self.types.get(&collection.encoded());
+        let types = self.types.get(&self.steps.stored_name(collection));
         let mut stored = StoredCollection {
             name: collection.clone(),
             key: None,
@@ -261,10 +264,19 @@ impl<'a> RestoreWriter<'a> {
         (self.bytes, self.last_collection) = (0, None);
         let count = documents.operations.len() + keys.operations.len();
         let mut restored = take(&mut self.restored);
+        // The database itself has no documents if it has shards, but it has a record of the steps.
+        let steps_alone = Restored {
+            steps: restored.steps.clone(),
+            ..Restored::default()
+        };
         match self.target {
             Target::Live(database) => {
                 if database.shards() > 1 {
-                    let parts = split(take(&mut documents), take(&mut restored), database.shards());
+                    let parts = split(
+                        take(&mut documents),
+                        replace(&mut restored, steps_alone),
+                        database.shards(),
+                    );
                     for (number, (documents, restored)) in (1..).zip(parts) {
                         database.shard(number)?.apply_restored(
                             documents,
@@ -283,7 +295,7 @@ impl<'a> RestoreWriter<'a> {
                 {
                     shard.write_restored(documents, KeyTransaction::new(), &restored)?;
                 }
-                database.write_restored(Transaction::new(), keys, &Restored::default())?;
+                database.write_restored(Transaction::new(), keys, &steps_alone)?;
             }
             Target::Nowhere => return Ok(()),
         }
@@ -308,6 +320,7 @@ fn split(documents: Transaction, restored: Restored, shards: u16) -> Vec<(Transa
         Restored {
             counters,
             types: restored.types,
+            steps: restored.steps,
             ..Restored::default()
         },
     );
@@ -332,6 +345,7 @@ impl Database {
         if documents.operations.is_empty()
             && keys.operations.is_empty()
             && restored.counters.is_empty()
+            && restored.steps.is_none()
         {
             return Ok(());
         }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::{Bound, ControlFlow};
 
 use bonsaidb_core as core;
+use bonsaidb_core::Error::{CollectionNotFound, CollectionRenamed};
 use bonsaidb_core::connection::{Range, Sort};
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
 use bonsaidb_core::internal::request::change::Change;
@@ -11,6 +12,7 @@ use bonsaidb_core::internal::request::page::Page;
 use bonsaidb_core::keyvalue::Timestamp;
 use bonsaidb_core::limits::LIST_TRANSACTIONS_MAX_RESULTS;
 use bonsaidb_core::schema::{CollectionName, Qualified};
+use bonsaidb_engine::catalog::step_records::StepRecords;
 use bonsaidb_engine::changes::history;
 use bonsaidb_engine::limits::PageCapacity;
 use bonsaidb_engine::tables::{META_TABLE, has_rows, replicated_table, stored_collections};
@@ -78,6 +80,7 @@ impl LocalSnapshot {
             collections: collections.collect(),
             counters,
             types: recorded_types(snapshot)?,
+            steps: StepRecords::read_for(snapshot, &engine.schematic)?,
             epoch: engine.transaction_log.epoch,
             transaction: snapshot.sequence().as_u64(),
             is_encrypted: engine.store.is_encrypted(),
@@ -101,7 +104,7 @@ impl LocalSnapshot {
     fn collection(&self, name: &CollectionName) -> Result<&Collection> {
         self.unknown
             .find(name)
-            .map_or_else(|| self.database.state.collection(name), Ok)
+            .map_or_else(|| self.database.state.stored_collection(name), Ok)
     }
 
     fn value(&self, key: &[u8]) -> Result<Option<Vec<u8>>> {
@@ -116,7 +119,9 @@ impl LocalSnapshot {
             return Ok(entry.map(|entry| entry.encode(None)));
         }
         let collection = match container.parse().map(|name| self.collection(&name)) {
-            Err(_) | Ok(Err(Error::Core(core::Error::CollectionNotFound))) => return Ok(None),
+            Err(_) | Ok(Err(Error::Core(CollectionNotFound | CollectionRenamed(..)))) => {
+                return Ok(None);
+            }
             Ok(collection) => collection?,
         };
         let reader = &self.kv.snapshot;

@@ -38,7 +38,7 @@ impl Replication<'_> {
         Ok(None)
     }
 
-    /// Runs the periodic work of a replica: trimming after remote writes and, on the leader, key expiry. A node calls
+    /// Runs the periodic work of a replica: trimming after remote writes and, on the leader, steps and key expiry. A node calls
     /// it a few times a second.
     ///
     /// # Errors
@@ -51,6 +51,7 @@ impl Replication<'_> {
             if !open.is_migrated() {
                 open.set_migrated(open.submit_migration()?.wait()?);
             }
+            open.start_steps();
             open.key_value.tables.remove_expired()?;
         }
         Ok(())
