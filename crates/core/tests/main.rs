@@ -2,6 +2,7 @@
 
 mod derives;
 mod fields;
+mod keep;
 mod key_composite;
 mod key_derive;
 mod key_descriptions;

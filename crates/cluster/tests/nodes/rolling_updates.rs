@@ -100,23 +100,14 @@ fn expire(id: u64, db: &Database) {
 #[test]
 fn an_old_leader_drops_no_field_that_a_follower_knows() {
     let (mut machines, [old, new]) = pair::<Old, New>();
-    let host = Old::default().insert_into(&1, &old).unwrap();
+    Old::default().insert_into(&1, &old).unwrap();
     guest(Some(1)).insert_into(&2, &new).unwrap();
     for db in [&new, &old] {
-        for refused in [
-            patch(2, r#"{"age": 4}"#, db),
-            New::update_fields(&2, db, |p| p.age.set(4)).map(drop),
-            New::find(db).update(|p| p.age.set(4)).map(drop),
-            host.delete(db),
-        ] {
-            assert!(
-                matches!(
-                    &refused,
-                    Err(Error::NewerDocument(newer)) if newer.unknown_fields == ["phone"]
-                ),
-                "{refused:?}"
-            );
-        }
+        patch(2, r#"{"age": 4}"#, db).unwrap();
+        New::update_fields(&2, db, |p| p.age.increment(1)).unwrap();
+        let is_guest = New::find(db).filter(|p| p.age.eq(5));
+        assert_eq!(is_guest.update(|p| p.age.set(0)).unwrap(), 1);
+        assert_eq!(read(2, db), guest(Some(1)));
     }
     New::update_fields(&1, &new, |p| p.age.increment(1)).unwrap();
     assert_eq!(read(1, &new).age, 1);
@@ -125,32 +116,15 @@ fn an_old_leader_drops_no_field_that_a_follower_knows() {
     let unknown = patch(1, r#"{"phone": "1"}"#, &new).unwrap_err();
     assert!(unknown.to_string().contains("by the leader"), "{unknown}");
     expire(1, &old);
-    assert_eq!(read(2, &old), guest(Some(1)));
+    assert_eq!(read(2, &old), guest(None));
 
+    // The leader needs no answer of the others.
     machines[1].kill();
-    let refused = Old::update_fields(&2, &old, |p| p.age.set(4)).unwrap_err();
-    assert!(refused.to_string().contains("may know them"), "{refused}");
-    assert_eq!(read(2, &old), guest(Some(1)));
-}
-
-#[test]
-fn a_field_that_all_nodes_lack_is_dropped() {
-    let (mut machines, [leader, follower]) = pair::<Old, Old>();
-    for (id, host) in [(1, None), (2, Some(1)), (3, None), (4, None)] {
-        guest(host).insert_into(&id, &leader).unwrap();
-    }
-    let updated = New {
-        age: 1,
-        ..New::default()
-    };
-    Old::update_fields(&3, &follower, |p| p.age.increment(1)).unwrap();
-    assert_eq!(read(3, &leader), updated);
-    expire(1, &leader);
-    assert_eq!(read(2, &leader), New::default());
-
-    machines[1].kill();
-    Old::find(&leader).update(|p| p.age.increment(1)).unwrap();
-    assert_eq!(read(4, &leader), updated);
+    Old::update_fields(&2, &old, |p| p.age.set(4)).unwrap();
+    let mut whole = Old::get(&2, &old).unwrap().unwrap();
+    whole.contents.age = 0;
+    whole.update(&old).unwrap();
+    assert_eq!(read(2, &old), guest(None));
 }
 
 #[test]
@@ -180,48 +154,4 @@ fn an_old_leader_is_named_when_it_cannot_index_a_new_version() {
     assert!(refused.to_string().contains("by the leader"), "{refused}");
     run(machines[0].node().promote(machines[1].node().id())).unwrap();
     wait(|| Second { number: 1 }.push_into(&new));
-}
-
-#[test]
-fn the_removal_of_a_nested_field_does_not_cover_another_of_its_name() {
-    #[derive(Clone, Debug, Default, Serialize, Deserialize, Collection)]
-    #[collection(name = "people")]
-    struct Deployed {
-        age: u8,
-        partner: Old,
-    }
-
-    #[derive(Clone, Debug, Default, Serialize, Deserialize, Collection)]
-    #[collection(name = "people")]
-    struct Earlier {
-        age: u8,
-        partner: New,
-    }
-
-    #[derive(Clone, Debug, Default, Serialize, Deserialize, Collection)]
-    #[collection(name = "people")]
-    struct Later {
-        age: u8,
-        partner: Old,
-        #[serde(default)]
-        phone: String,
-    }
-
-    let (mut machines, [leader, _]) = pair::<Deployed, Later>();
-    Earlier {
-        age: 0,
-        partner: guest(None),
-    }
-    .insert_into(&1, &leader)
-    .unwrap();
-    Later {
-        phone: "555".into(),
-        ..Later::default()
-    }
-    .insert_into(&2, &leader)
-    .unwrap();
-    patch(1, r#"{"age": 4}"#, &leader).unwrap();
-    machines[1].kill();
-    let refused = patch(2, r#"{"age": 4}"#, &leader).unwrap_err();
-    assert!(refused.to_string().contains("may know them"), "{refused}");
 }

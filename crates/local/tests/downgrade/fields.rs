@@ -121,12 +121,16 @@ fn unknown_fields_are_listed_and_protected_at_any_depth() {
         for newer in [
             refusal(note.update(&db)),
             refusal(Note::default().overwrite_into(&1, &db)),
-            refusal(Note::update_fields(&1, &db, |n| n.title.set("x"))),
-            refusal(db.transact(|tx| tx.get_mut::<Note>(&1).map(|note| note.title.push('x')))),
         ] {
             assert_eq!(newer.unknown_fields, [path]);
         }
         assert_eq!(Any::get(&1, &db).unwrap().unwrap().contents.0, document);
+
+        Note::update_fields(&1, &db, |n| n.title.set("x")).unwrap();
+        db.transact(|tx| tx.get_mut::<Note>(&1).map(|note| note.title.push('y')))
+            .unwrap();
+        assert_eq!(Note::get(&1, &db).unwrap().unwrap().contents.title, "xy");
+        assert_eq!(unknown_fields::<Note>(&db).unwrap(), [path]);
     }
 }
 
@@ -151,7 +155,9 @@ fn clearing_a_reference_drops_no_field() {
         .push_into(&db)
         .unwrap();
     let parent = Note::get(&1, &db).unwrap().unwrap();
-    assert_eq!(refusal(parent.delete(&db)).unknown_fields, ["color"]);
+    parent.delete(&db).unwrap();
+    let child = Any::get(&2, &db).unwrap().unwrap().contents.0;
+    assert_eq!(child, json!({ "parent": null, "color": 1 }));
 }
 
 #[test]
@@ -178,17 +184,8 @@ fn an_unknown_variant_is_protected() {
 }
 
 #[test]
-fn a_field_is_removed_without_protection_or_by_a_new_version() {
+fn a_field_is_removed_by_a_new_version() {
     let document = json!({ "title": "a", "color": 1 });
-    let db = with_document::<Unprotected>(document.clone());
-    assert_eq!(unknown_fields::<Unprotected>(&db).unwrap(), ["color"]);
-    Unprotected::get(&1, &db)
-        .unwrap()
-        .unwrap()
-        .update(&db)
-        .unwrap();
-    assert_eq!(unknown_fields::<Unprotected>(&db).unwrap(), [""; 0]);
-
     let db = with_document::<Versioned>(document.clone());
     assert_eq!(Versioned::migrate(&db).run().unwrap().converted, 1);
     let later = [

@@ -4,4 +4,6 @@ mod conversions;
 mod renamed_collections;
 mod restored_steps;
 mod steps;
+mod keep;
+mod unchanged;
 mod unique_fill;

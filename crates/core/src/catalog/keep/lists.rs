@@ -6,8 +6,8 @@ use std::mem::{replace, take};
 use bonsaidb_pot::Tree;
 
 use super::digest::{Digest, Part, names};
+use super::location::Location;
 use super::merge::Merge;
-use super::place::Place;
 use super::projection;
 use crate::value::types::Type;
 
@@ -15,13 +15,13 @@ use crate::value::types::Type;
 type Pairs = Vec<Option<usize>>;
 
 impl<'a> Merge<'_, 'a> {
-    pub fn lists(&mut self, place: &Place<'a>, lists: [&[Tree<'a>]; 3]) -> Vec<Tree<'a>> {
+    pub fn lists(&mut self, location: &Location<'a>, lists: [&[Tree<'a>]; 3]) -> Vec<Tree<'a>> {
         let [stored, before, after] = lists;
         // A projection also has the variants that the writer captures.
         if stored == before && self.inputs.has_read {
             return after.to_vec();
         }
-        let is_tuple = matches!(place.ty(), Type::Tuple(all)
+        let is_tuple = matches!(location.ty(), Type::Tuple(all)
             if all.iter().any(|one| *one != all[0])
                 && lists.iter().all(|list| list.len() == all.len()));
         let (sources, origins) = if is_tuple {
@@ -36,7 +36,7 @@ impl<'a> Merge<'_, 'a> {
             if let Some((source, old)) = origin.and_then(|old| Some((sources[old]?, old))) {
                 is_merged[source] = true;
                 let values = [&stored[source], &before[old], element];
-                merged.push(self.values(&place.element(position), values));
+                merged.push(self.values(&location.element(position), values));
             } else {
                 new.push(element);
                 merged.push(element.clone());
@@ -51,17 +51,21 @@ impl<'a> Merge<'_, 'a> {
         // Without a new element, the writer has only removed some. One that it has not seen was equal to another in its set.
         let left = (0..stored.len())
             .filter(|at| !is_merged[*at] && (!new.is_empty() || read[*at].is_none()));
-        let left = left.map(|at| (place.element(at), &stored[at], read[at]));
+        let left = left.map(|at| (location.element(at), &stored[at], read[at]));
         self.lose(left.collect(), &new);
         merged
     }
 
-    /// Notes the unknown names of stored elements as lost, unless the writer has itself kept them in its new elements.
-    fn lose(&mut self, left: Vec<(Place<'a>, &Tree<'a>, Option<&Tree<'a>>)>, new: &[&Tree<'a>]) {
+    /// Notes the unknown names of replaced values as lost, unless the writer has itself kept them in its `new` ones.
+    pub fn lose(
+        &mut self,
+        left: Vec<(Location<'a>, &Tree<'a>, Option<&Tree<'a>>)>,
+        new: &[&Tree<'a>],
+    ) {
         let outer = take(&mut self.found);
-        for (place, stored, read) in left {
-            let read = read.map_or_else(|| projection::at(&place, stored), Tree::clone);
-            self.unchanged(&place, stored, &read);
+        for (location, stored, read) in left {
+            let read = read.map_or_else(|| projection::at(&location, stored), Tree::clone);
+            self.unchanged(&location, stored, &read);
         }
         let inner = replace(&mut self.found, outer);
         self.found.lost.extend(inner.lost);

@@ -7,7 +7,7 @@ use bonsaidb_pot::Tree;
 
 use super::Unknown;
 use super::digest::{Digest, hash, of_key};
-use super::place::Place;
+use super::location::Location;
 use crate::value::types::{Absent, Change, DocumentType, Name, Others, Step, Type, compare};
 
 /// The stored value, and that of the writer before and after its change.
@@ -87,7 +87,7 @@ impl<'t, 'a> Inputs<'t, 'a> {
             keeps,
             found: Findings::default(),
         };
-        let tree = merge.values(&Place::root(&self.writer.contents), self.values);
+        let tree = merge.values(&Location::root(&self.writer.contents), self.values);
         (tree, merge.found)
     }
 
@@ -122,24 +122,24 @@ pub(super) struct Merge<'m, 'a> {
 }
 
 impl<'a> Merge<'_, 'a> {
-    pub fn values(&mut self, place: &Place<'a>, values: Values<'_, 'a>) -> Tree<'a> {
+    pub fn values(&mut self, location: &Location<'a>, values: Values<'_, 'a>) -> Tree<'a> {
         let [stored, before, after] = values;
-        if let Some(settled) = self.variants(place, values) {
+        if let Some(settled) = self.variants(location, values) {
             return settled.clone();
         }
         match values {
             [Tree::Map(one), Tree::Map(two), Tree::Map(three)] => {
-                Tree::Map(self.maps(&place.entries_of(after), after, [one, two, three]))
+                Tree::Map(self.maps(&location.entries_of(after), after, [one, two, three]))
             }
             [Tree::List(one), Tree::List(two), Tree::List(three)] => {
-                Tree::List(self.lists(place, [one, two, three]))
+                Tree::List(self.lists(location, [one, two, three]))
             }
             [
                 Tree::Variant(_, one),
                 Tree::Variant(old, two),
                 Tree::Variant(name, three),
             ] if old == name => {
-                let content = self.values(&place.variant(name), [one, two, three]);
+                let content = self.values(&location.variant(name), [one, two, three]);
                 Tree::Variant(name, Box::new(content))
             }
             _ if self.style.keeps_values && before == after => stored.clone(),
@@ -148,19 +148,27 @@ impl<'a> Merge<'_, 'a> {
     }
 
     /// Finds the unknown names and variants of a stored value, given what the writer has read of it.
-    pub fn unchanged(&mut self, place: &Place<'a>, stored: &Tree<'a>, read: &Tree<'a>) {
+    pub fn unchanged(&mut self, location: &Location<'a>, stored: &Tree<'a>, read: &Tree<'a>) {
         let style = std::mem::replace(&mut self.style, Style::UPDATE);
-        self.values(place, [stored, read, read]);
+        self.values(location, [stored, read, read]);
         self.style = style;
     }
 
     /// Returns the result for an enum whose content is not merged: its variant has changed, or the writer does not know it.
-    fn variants<'t>(&mut self, place: &Place<'a>, values: Values<'t, 'a>) -> Option<&'t Tree<'a>> {
-        let ([stored, before, after], known) = (values, place.as_enum()?);
-        let [Some(name), Some(read), Some(written)] = values.map(|one| place.variant_of(one))
+    fn variants<'t>(
+        &mut self,
+        location: &Location<'a>,
+        values: Values<'t, 'a>,
+    ) -> Option<&'t Tree<'a>> {
+        let ([stored, before, after], known) = (values, location.as_enum()?);
+        let [Some(name), Some(read), Some(written)] = values.map(|one| location.variant_of(one))
         else {
-            // The variants of an untagged enum differ in their names.
-            return (keys(before) != keys(after)).then_some(after);
+            // The variants of an untagged enum differ in their names. So does one variant that skips a field.
+            if keys(before) == keys(after) {
+                return None;
+            }
+            self.lose(vec![(location.clone(), stored, Some(before))], &[after]);
+            return Some(after);
         };
         let own = |name| known.variant(name).map_or(name, |one| &*one.name);
         // An untagged variant writes the name that it has read.
@@ -174,7 +182,7 @@ impl<'a> Merge<'_, 'a> {
         if !is_captured {
             return (own(read) != own(written)).then_some(after);
         }
-        let path = place.path_of(name);
+        let path = location.path_of(name);
         if self.is_removed(&path) {
             Some(after)
         } else if self.style.is_whole || before != after {
@@ -189,11 +197,11 @@ impl<'a> Merge<'_, 'a> {
 
     fn maps(
         &mut self,
-        place: &Place<'a>,
+        location: &Location<'a>,
         map: &Tree<'a>,
         [stored, before, after]: [&[Entry<'a>]; 3],
     ) -> Vec<Entry<'a>> {
-        let field = |key: &Tree<'a>| place.as_struct()?.field(key.as_str()?);
+        let field = |key: &Tree<'a>| location.as_struct()?.field(key.as_str()?);
         let own = |key: &Tree<'a>| field(key).map(|field| Tree::Name(&field.name));
         let id = |key: &Tree<'a>| of_key(own(key).as_ref().unwrap_or(key));
         let [stored_at, before_at, after_at] = [stored, before, after].map(|entries| {
@@ -207,7 +215,7 @@ impl<'a> Merge<'_, 'a> {
             if field(&entry.0).is_none()
                 && !before_at.contains_key(&id)
                 && !after_at.contains_key(&id)
-                && self.keeps(place, entry, siblings)
+                && self.keeps(location, entry, siblings)
             {
                 kept.push((position, entry.clone()));
             }
@@ -218,7 +226,7 @@ impl<'a> Merge<'_, 'a> {
             let old = before_at.get(&id).map(|at| &before[*at].1);
             let value = match (stored_at.get(&id).map(|at| &stored[*at].1), old) {
                 (Some(stored), Some(old)) => {
-                    self.values(&place.entry(map, key), [stored, old, new])
+                    self.values(&location.entry(map, key), [stored, old, new])
                 }
                 (None, Some(old))
                     if !kept.is_empty()
@@ -231,7 +239,7 @@ impl<'a> Merge<'_, 'a> {
             };
             known.push((key.clone(), value));
         }
-        self.check_renames(place, &kept, &known);
+        self.check_renames(location, &kept, &known);
         // At their stored positions, so that an unchanged value has the stored bytes.
         let (mut merged, mut known) = (Vec::new(), known.into_iter());
         for (position, entry) in kept {
@@ -243,16 +251,19 @@ impl<'a> Merge<'_, 'a> {
     }
 
     /// Decides on an entry that only the stored value has.
-    fn keeps(&mut self, place: &Place<'a>, (key, value): &Entry<'a>, siblings: u64) -> bool {
+    fn keeps(&mut self, location: &Location<'a>, (key, value): &Entry<'a>, siblings: u64) -> bool {
         // The type reads all keys of a map, if under another spelling.
-        let Some(name) = key.as_str().filter(|_| !matches!(place.ty(), Type::Map(_))) else {
+        let Some(name) = key
+            .as_str()
+            .filter(|_| !matches!(location.ty(), Type::Map(_)))
+        else {
             return false;
         };
-        let (path, group) = (place.path_of(name), hash((name, siblings)));
+        let (path, group) = (location.path_of(name), hash((name, siblings)));
         if self.is_removed(&path) || !(self.keeps)(group) {
             return false;
         }
-        if place
+        if location
             .as_struct()
             .is_some_and(|one| one.others == Others::Denied)
         {
@@ -271,11 +282,11 @@ impl<'a> Merge<'_, 'a> {
     /// Finds the fields that are stored under a new name, and that the writer sets under the former one.
     fn check_renames(
         &mut self,
-        place: &Place<'a>,
+        location: &Location<'a>,
         kept: &[(usize, Entry<'a>)],
         known: &[Entry<'a>],
     ) {
-        let Some(structure) = place.as_struct() else {
+        let Some(structure) = location.as_struct() else {
             return;
         };
         let is_unknown = |(key, _): &Entry<'a>| {
@@ -293,7 +304,7 @@ impl<'a> Merge<'_, 'a> {
                 && (is_kept(new) && self.style.is_whole
                     || is_written(own) && (is_kept(new) || is_written(new)))
             {
-                self.found.misread.insert(place.path_of(new));
+                self.found.misread.insert(location.path_of(new));
             }
         }
     }

@@ -10,9 +10,9 @@
 
 mod digest;
 mod lists;
+mod location;
 mod merge;
 mod order;
-mod place;
 mod probe;
 mod projection;
 
@@ -40,7 +40,7 @@ crate::support::debug_fields!(self => Keeper<'_> { ty: self.ty });
 
 /// The result of a merge. Paths are spelled as `removed` takes them.
 #[derive(Clone, Debug, Default)]
-pub struct Kept {
+pub struct Merged {
     /// The contents to store. They are the stored ones if nothing changes.
     pub contents: Vec<u8>,
     /// Each occurrence of an unknown field or variant that was kept.
@@ -61,7 +61,7 @@ pub struct Unknown {
     pub digest: u64,
 }
 
-impl From<Vec<u8>> for Kept {
+impl From<Vec<u8>> for Merged {
     #[inline]
     fn from(contents: Vec<u8>) -> Self {
         Self {
@@ -89,7 +89,7 @@ impl<'a> Keeper<'a> {
 
     /// Applies the difference that an edit has made to the stored contents.
     #[inline]
-    pub fn update(&self, stored: &[u8], edited: Edited) -> Kept {
+    pub fn update(&self, stored: &[u8], edited: Edited) -> Merged {
         let before = match edited.before {
             Before::Stored => return edited.after.into(),
             Before::Written(before) => Some(before),
@@ -107,7 +107,7 @@ impl<'a> Keeper<'a> {
     }
 
     /// Like [`update`](Self::update), for stored contents that a client has submitted: all known values get the type's own encoding.
-    pub fn normalize(&self, submitted: &[u8], after: Vec<u8>) -> Kept {
+    pub fn normalize(&self, submitted: &[u8], after: Vec<u8>) -> Merged {
         let Ok(before) = (self.round_trip)(submitted) else {
             return after.into();
         };
@@ -115,7 +115,7 @@ impl<'a> Keeper<'a> {
     }
 
     /// Merges a whole new value with the stored contents, by the type itself if it reads them.
-    pub fn replace(&self, stored: &[u8], after: Vec<u8>) -> Kept {
+    pub fn replace(&self, stored: &[u8], after: Vec<u8>) -> Merged {
         let before = (self.round_trip)(stored).ok();
         let is_unchanged = before
             .as_ref()
@@ -129,7 +129,7 @@ impl<'a> Keeper<'a> {
 
     /// Like [`replace`](Self::replace), for a writer of which only the description is at hand. The round trip is that of any type
     /// that reads the result. Nothing is kept in the opaque parts of the description.
-    pub fn replace_by_description(&self, stored: &[u8], after: Vec<u8>) -> Kept {
+    pub fn replace_by_description(&self, stored: &[u8], after: Vec<u8>) -> Merged {
         let kept = self.merge(stored, None, after, Style::REPLACE);
         self.or_stored(stored, kept)
     }
@@ -141,7 +141,7 @@ impl<'a> Keeper<'a> {
     /// # Errors
     ///
     /// Those of the round trip.
-    pub fn rewrite(&self, stored: &[u8]) -> Result<Kept> {
+    pub fn rewrite(&self, stored: &[u8]) -> Result<Merged> {
         let written = (self.round_trip)(stored)?;
         let kept = self.merge(stored, Some(&written), written.clone(), Style::REWRITE);
         Ok(self.or_stored(stored, kept))
@@ -153,7 +153,7 @@ impl<'a> Keeper<'a> {
             && is_same(before, after, self.round_trip)
     }
 
-    fn or_stored(&self, stored: &[u8], mut kept: Kept) -> Kept {
+    fn or_stored(&self, stored: &[u8], mut kept: Merged) -> Merged {
         if is_same(stored, &kept.contents, self.round_trip) {
             kept.contents = stored.to_vec();
         }
@@ -161,7 +161,7 @@ impl<'a> Keeper<'a> {
     }
 
     /// Without `before`, the description tells what the writer sees.
-    fn merge(&self, stored: &[u8], before: Option<&[u8]>, after: Vec<u8>, style: Style) -> Kept {
+    fn merge(&self, stored: &[u8], before: Option<&[u8]>, after: Vec<u8>, style: Style) -> Merged {
         if before == Some(stored) || marker(stored) != marker(&after) {
             return after.into();
         }

@@ -8,7 +8,7 @@ use bonsaidb_pot::Tree;
 
 use super::digest::Digest;
 use super::merge::{Findings, Inputs, Omits, Style};
-use super::{Kept, RoundTrip, marker, parse};
+use super::{Merged, RoundTrip, marker, parse};
 
 /// The most round trips that search one document for aliases. Names that are undecided then are lost.
 const PROBES_MAX: usize = 128;
@@ -19,7 +19,7 @@ pub(super) fn merge(
     style: Style,
     after: &[u8],
     round_trip: Option<RoundTrip<'_>>,
-) -> Kept {
+) -> Merged {
     let (tree, found) = inputs.merge(style, &|_| true);
     if tree == *inputs.values[2] {
         return kept(after.to_vec(), found);
@@ -57,7 +57,7 @@ pub(super) fn merge(
             return kept(contents(after, &tree), found);
         }
     }
-    Kept {
+    Merged {
         lost: found.unknown.into_iter().map(|one| one.path).collect(),
         ..after.to_vec().into()
     }
@@ -96,8 +96,8 @@ fn contents(after: &[u8], tree: &Tree<'_>) -> Vec<u8> {
     [marker(after), &tree.to_vec()].concat()
 }
 
-fn kept(contents: Vec<u8>, found: Findings) -> Kept {
-    Kept {
+fn kept(contents: Vec<u8>, found: Findings) -> Merged {
+    Merged {
         contents,
         unknown: found.unknown,
         lost: found.lost.into_iter().collect(),

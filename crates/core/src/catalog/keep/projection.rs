@@ -2,33 +2,33 @@
 
 use bonsaidb_pot::Tree;
 
-use super::place::Place;
+use super::location::Location;
 use crate::value::types::{Kind, Others, Type};
 
 /// Returns the value without the names that the type lacks, and with its own names in place of aliases.
 pub(super) fn project<'a>(ty: &'a Type, stored: &Tree<'a>) -> Tree<'a> {
-    at(&Place::root(ty), stored)
+    at(&Location::root(ty), stored)
 }
 
-pub(super) fn at<'a>(place: &Place<'a>, stored: &Tree<'a>) -> Tree<'a> {
+pub(super) fn at<'a>(location: &Location<'a>, stored: &Tree<'a>) -> Tree<'a> {
     let own = |name: &'a str| -> &'a str {
-        let variant = place.as_enum().and_then(|one| one.variant(name));
+        let variant = location.as_enum().and_then(|one| one.variant(name));
         variant.map_or(name, |variant| &*variant.name)
     };
     match stored {
         Tree::Name(name) => Tree::Name(own(name)),
         Tree::Variant(name, content) => {
-            Tree::Variant(own(name), Box::new(at(&place.variant(name), content)))
+            Tree::Variant(own(name), Box::new(at(&location.variant(name), content)))
         }
         Tree::List(elements) => {
-            let project = |(position, element)| at(&place.element(position), element);
+            let project = |(position, element)| at(&location.element(position), element);
             Tree::List(elements.iter().enumerate().map(project).collect())
         }
         Tree::Map(entries) => {
-            let (tag, place) = (place.tag(), place.entries_of(stored));
+            let (tag, location) = (location.tag(), location.entries_of(stored));
             let project = |(key, value): &(Tree<'a>, Tree<'a>)| {
-                let read = read_key(&place, key, tag)?;
-                Some((read, at(&place.entry(stored, key), value)))
+                let read = read_key(&location, key, tag)?;
+                Some((read, at(&location.entry(stored, key), value)))
             };
             Tree::Map(entries.iter().filter_map(project).collect())
         }
@@ -37,11 +37,11 @@ pub(super) fn at<'a>(place: &Place<'a>, stored: &Tree<'a>) -> Tree<'a> {
 }
 
 /// Returns the key under which the type reads an entry, if it does.
-fn read_key<'a>(place: &Place<'a>, key: &Tree<'a>, tag: Option<&str>) -> Option<Tree<'a>> {
+fn read_key<'a>(location: &Location<'a>, key: &Tree<'a>, tag: Option<&str>) -> Option<Tree<'a>> {
     let name = key.as_str().filter(|name| Some(*name) != tag);
-    let Some((name, structure)) = name.zip(place.as_struct()) else {
+    let Some((name, structure)) = name.zip(location.as_struct()) else {
         // A unit variant ignores all names beside its tag.
-        let is_unit = tag.is_some() && place.ty().kind() == Some(Kind::Unit);
+        let is_unit = tag.is_some() && location.ty().kind() == Some(Kind::Unit);
         return (name.is_none() || !is_unit).then(|| key.clone());
     };
     match structure.field(name) {

@@ -7,7 +7,7 @@ pub struct Edited {
     pub before: Before,
     /// The contents after it, in the current version of the type.
     pub after: Vec<u8>,
-    /// Whether the edit may have built a map or a set anew, and so in another order.
+    /// Whether the edit may have rebuilt a map or a set, and so in another order.
     pub may_reorder: bool,
 }
 

@@ -202,7 +202,7 @@ impl Updater {
 enum Effect {
     /// It has changed a number or a `bool`.
     ChangedNumber,
-    /// It has built a container anew.
+    /// It has rebuilt a container.
     Rebuilt,
     Other,
 }

@@ -9,7 +9,7 @@ use std::borrow::Cow;
 
 use bonsaidb_core as core;
 use bonsaidb_core::document::DocumentId;
-use bonsaidb_core::internal::catalog::keep::{Keeper, Kept, is_same};
+use bonsaidb_core::internal::catalog::keep::{Keeper, Merged, is_same};
 use bonsaidb_core::internal::expr::evaluate::{Before, Edited};
 use bonsaidb_core::internal::value::types::DocumentType;
 use bonsaidb_store::Plan;
@@ -115,7 +115,7 @@ impl CollectionPlanner<'_> {
         &self,
         plan: &Plan<'_>,
         id: &DocumentId,
-        merge: impl FnOnce(Keeper<'_>) -> Kept,
+        merge: impl FnOnce(Keeper<'_>) -> Merged,
     ) -> Result<Vec<u8>> {
         self.keep(plan, id, &self.collection.document_type, merge)
     }
@@ -127,7 +127,7 @@ impl CollectionPlanner<'_> {
         plan: &Plan<'_>,
         id: &DocumentId,
         writer: &DocumentType,
-        merge: impl FnOnce(Keeper<'_>) -> Kept,
+        merge: impl FnOnce(Keeper<'_>) -> Merged,
     ) -> Result<Vec<u8>> {
         let recorded = self.collection.recorded_types(plan)?;
         let others = recorded.all().filter(|one| one.version == writer.version);

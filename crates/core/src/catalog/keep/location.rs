@@ -1,4 +1,4 @@
-//! `Place`: a position in the writer's description, with its path. Below an opaque part, each key adds to the path.
+//! `Location`: a position in the writer's description, with its path. Below an opaque part, each key adds to the path.
 
 use std::borrow::Cow;
 use std::iter::successors;
@@ -13,15 +13,15 @@ const WRAPPERS_MAX: usize = 16;
 
 /// A type with those above it. In a recursive type, it has the shortest path.
 #[derive(Clone)]
-pub(super) struct Place<'a>(Rc<Level<'a>>);
+pub(super) struct Location<'a>(Rc<Level<'a>>);
 
 struct Level<'a> {
     ty: &'a Type,
     name: Option<Cow<'a, str>>,
-    parent: Option<Place<'a>>,
+    parent: Option<Location<'a>>,
 }
 
-impl<'a> Place<'a> {
+impl<'a> Location<'a> {
     pub fn root(ty: &'a Type) -> Self {
         let (name, parent) = (None, None);
         Self(Rc::new(Level { ty, name, parent })).unwrapped()
@@ -46,7 +46,7 @@ impl<'a> Place<'a> {
         }
     }
 
-    /// Returns the path of a field or variant at this place.
+    /// Returns the path of a field or variant at this location.
     pub fn path_of(&self, name: &str) -> String {
         let above = self.and_above().filter_map(|one| one.0.name.as_deref());
         let mut names: Vec<_> = [name].into_iter().chain(above).collect();
@@ -65,7 +65,7 @@ impl<'a> Place<'a> {
         }
     }
 
-    /// Returns the place of a variant's content.
+    /// Returns the location of a variant's content.
     pub fn variant(&self, name: &'a str) -> Self {
         match self.as_enum().and_then(|one| one.variant(name)) {
             Some(variant) => self.named(&variant.ty, &variant.name),
@@ -73,7 +73,7 @@ impl<'a> Place<'a> {
         }
     }
 
-    /// Returns the place that has the entries of a map: with an internal tag, that of the variant.
+    /// Returns the location that has the entries of a map: with an internal tag, that of the variant.
     pub fn entries_of(&self, map: &Tree<'a>) -> Self {
         match (self.tag(), self.variant_of(map)) {
             (Some(_), Some(name)) => self.variant(name),
@@ -89,7 +89,7 @@ impl<'a> Place<'a> {
         }
     }
 
-    /// Returns the place of an entry of `map`.
+    /// Returns the location of an entry of `map`.
     pub fn entry(&self, map: &Tree<'a>, key: &Tree<'a>) -> Self {
         let name = match (self.ty(), key.as_str()) {
             (Type::Map(both), _) => return self.below(&both[1], None).unwrapped(),
@@ -108,9 +108,9 @@ impl<'a> Place<'a> {
         }
     }
 
-    /// Returns the place of an element.
+    /// Returns the location of an element.
     pub fn element(&self, position: usize) -> Self {
-        let place = match self.ty() {
+        let location = match self.ty() {
             Type::List(element) | Type::Set(element) => self.below(element, None),
             Type::Tuple(all) => {
                 let ty = all.get(position).unwrap_or(&Type::Opaque);
@@ -118,7 +118,7 @@ impl<'a> Place<'a> {
             }
             _ => self.below(&Type::Opaque, None),
         };
-        place.unwrapped()
+        location.unwrapped()
     }
 
     fn named(&self, ty: &'a Type, name: &'a str) -> Self {
@@ -147,6 +147,6 @@ impl<'a> Place<'a> {
     }
 
     fn and_above(&self) -> impl Iterator<Item = &Self> {
-        successors(Some(self), |place| place.0.parent.as_ref())
+        successors(Some(self), |location| location.0.parent.as_ref())
     }
 }
