@@ -453,6 +453,28 @@ fn files(page: &mut Page, folder: &Path) {
         "The type of the ids of a collection was changed.",
         Database::open::<NamedAnimal>(zoo()),
     );
+    renamed_field(page, &StorageConfiguration::new(folder.join("contacts")));
+}
+
+fn renamed_field(page: &mut Page, configuration: &StorageConfiguration) {
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "people")]
+    struct Before {
+        tel: Option<String>,
+    }
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "people")]
+    struct After {
+        phone: Option<String>,
+    }
+
+    let before = Database::open::<Before>(configuration.clone()).unwrap();
+    Before { tel: None }.push_into(&before).unwrap();
+    drop(before);
+    page.record(
+        "A field was renamed without an alias.",
+        Database::open::<After>(configuration.clone()),
+    );
 }
 
 /// Errors of `bonsaidb::files`.

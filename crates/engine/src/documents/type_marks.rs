@@ -193,3 +193,76 @@ impl fmt::Debug for TypeMarks {
         self.rows.fmt(f)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use bonsaidb_core::internal::value::types::Type;
+    use bonsaidb_core::schema::{CollectionName, Qualified};
+    use bonsaidb_store::{Options, Store};
+    use bonsaidb_testkit::disk::FaultyFolder;
+
+    use super::*;
+    use crate::tables::META_TABLE;
+
+    fn version(version: u16) -> Arc<DocumentType> {
+        Arc::new(DocumentType::new(version, Type::Any, Vec::new()))
+    }
+
+    /// Returns the marks of a program with version 3, in a collection that holds version 1.
+    fn open() -> (Database, TypeMarks) {
+        let store = Store::open(Arc::new(FaultyFolder::new(0)), Options::default());
+        let store = store.unwrap().database("db").unwrap();
+        let meta = store.table(META_TABLE).unwrap();
+        let rows = TypeRows::new(meta, &CollectionName::private("notes"));
+        let first = RecordedTypes::holding(version(1));
+        store
+            .transact(|plan| rows.update(plan, &mut |types| types.clone_from(&first)))
+            .unwrap();
+        let mut marks = TypeMarks::new(rows, &version(3));
+        marks.store = Some(store.clone());
+        (store, marks)
+    }
+
+    fn held(store: &Database, marks: &TypeMarks) -> Vec<u16> {
+        let types = marks.read(&store.snapshot().unwrap()).unwrap();
+        let mut versions = Vec::from_iter(types.held().map(|ty| ty.version));
+        versions.sort_unstable();
+        versions
+    }
+
+    #[test]
+    fn only_a_committed_write_holds_its_type() {
+        let (store, marks) = open();
+        let dry_run = |plan: &mut Plan<'_>| {
+            marks.hold(plan, Some(&version(3)))?;
+            marks.hold(plan, Some(&version(3)))?;
+            plan.discard();
+            Result::<()>::Ok(())
+        };
+        store.transact(dry_run).unwrap();
+        assert_eq!(held(&store, &marks), [1]);
+        for (writer, expected) in [(3, &[1, 3][..]), (2, &[0, 1, 3])] {
+            let hold = |plan: &mut Plan<'_>| marks.hold(plan, Some(&version(writer)));
+            store.transact(hold).unwrap();
+            assert_eq!(held(&store, &marks), expected);
+        }
+    }
+
+    #[test]
+    fn a_type_that_writes_during_a_release_stays_held() {
+        let (store, marks) = open();
+        let begin = || store.transact(|plan| marks.begin_release(plan)).unwrap().0;
+        let finish = |release, is_needed| {
+            let finish = |plan: &mut Plan<'_>| marks.finish_release(plan, release, &|_| is_needed);
+            store.transact(finish).unwrap();
+            held(&store, &marks)
+        };
+        let first = begin();
+        let hold = |plan: &mut Plan<'_>| marks.hold(plan, Some(&version(1)));
+        store.transact(hold).unwrap();
+        let second = begin();
+        assert_eq!(finish(first, false), [1]);
+        assert_eq!(finish(second, true), [1]);
+        assert_eq!(finish(second, false), [3]);
+    }
+}

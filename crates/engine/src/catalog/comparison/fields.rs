@@ -1,5 +1,7 @@
 //! The differences between the held types of a collection and the program's type: their consequences and their messages.
 
+use std::sync::Arc;
+
 use bonsaidb_core::internal::catalog::CollectionDefinition;
 use bonsaidb_core::internal::value::types::{
     self, Absent, Change, Difference, DocumentType, Others, Step, Type,
@@ -26,8 +28,10 @@ pub(super) fn compare(
     for held in types.held().filter(|held| held.version <= own.version) {
         let reader = match held.version {
             0 => continue,
-            version if version == own.version => Some(own.clone()),
-            _ => continue,
+            // Nothing is known of its earlier versions either.
+            _ if own.contents == Type::Opaque => continue,
+            version if version == own.version => Some(Arc::clone(own)),
+            version => previous(types, definition, version),
         };
         let Some(reader) = reader else {
             add(retired(definition, held.version));
@@ -44,6 +48,20 @@ pub(super) fn compare(
         reported.for_each(&mut add);
         pair.reused_names(&differences).for_each(&mut add);
     }
+}
+
+/// Returns the program's type for an earlier version. If it has opened the collection, this is its record, with what it erased.
+fn previous(
+    types: &RecordedTypes,
+    definition: &CollectionDefinition,
+    version: u16,
+) -> Option<Arc<DocumentType>> {
+    let contents = definition.previous_type(version)?;
+    let erasing = |removed| DocumentType::new(version, contents.clone(), removed);
+    let is_same =
+        |one: &&Arc<DocumentType>| one.fingerprint() == erasing(one.removed.clone()).fingerprint();
+    let recorded = types.all().rfind(is_same).cloned();
+    Some(recorded.unwrap_or_else(|| Arc::new(erasing(Vec::new()))))
 }
 
 fn retired(definition: &CollectionDefinition, version: u16) -> SchemaChange {

@@ -121,8 +121,8 @@ fn unknown_collection(
             format!("CollectionName::new({authority:?}, {name:?})")
         };
         text = format!(
-            "{text}. If the empty collection `{}` is meant, correct its name, or move the \
-             documents with the step `steps.rename_collection(\"rename\", {former}, ..)`",
+            "{text}. If the empty collection `{}` is meant, correct its name, or add the step \
+             `steps.rename_collection(\"rename-{name}\", {former}, ItsType::collection_name())`",
             similar.name
         );
     }

@@ -1,0 +1,92 @@
+//! A release that adds `#[expires]`. With `#[serde(default)]`, which is 1970, it used to delete all documents.
+
+use std::time::{Duration, SystemTime};
+
+use bonsaidb_core::key::time::TimestampAsSeconds;
+use bonsaidb_core::schema::{Collection, Schema, SerializedCollection};
+use bonsaidb_local::Consequence::{Refused, Warning};
+use bonsaidb_local::{Consequence, SchemaChangeKind};
+use serde::{Deserialize, Serialize};
+use tempfile::TempDir;
+
+use super::opening::{changes, open, write, written_by};
+
+const YEAR: Duration = Duration::from_hours(365 * 24);
+
+const fn long_ago() -> SystemTime {
+    SystemTime::UNIX_EPOCH
+}
+
+macro_rules! releases {
+    ($($(#[$meta:meta])* $name:ident { $($fields:tt)* })*) => {$(
+        #[derive(Debug, Serialize, Deserialize, Collection)]
+        #[collection(name = "accounts")]
+        $(#[$meta])*
+        pub struct $name { $($fields)* }
+    )*};
+}
+
+releases! {
+    #[derive(Default)] Before {}
+    ByDefault { #[serde(default)] #[expires(after = YEAR)] last_seen: TimestampAsSeconds }
+    ByFunction { #[serde(default = "long_ago")] #[expires(after = YEAR)] last_seen: SystemTime }
+    #[derive(Default)] #[serde(default, rename_all = "camelCase")]
+    ByContainer { #[expires(after = YEAR)] last_seen: TimestampAsSeconds }
+    AtOnce { #[serde(default = "SystemTime::now")] #[expires] last_seen: SystemTime }
+    FromNow { #[serde(default = "SystemTime::now")] #[expires(after = YEAR)] last_seen: SystemTime }
+    Optional { #[serde(default)] #[expires(after = YEAR)] last_seen: Option<SystemTime> }
+    Unmarked { #[serde(default = "long_ago")] last_seen: SystemTime }
+}
+
+impl Default for Unmarked {
+    fn default() -> Self {
+        let last_seen = SystemTime::now();
+        Self { last_seen }
+    }
+}
+
+fn expiry<S: Schema>(folder: &TempDir) -> Option<Consequence> {
+    let mut changes = changes::<S>(folder).into_iter();
+    let change = changes.find(|change| change.kind == SchemaChangeKind::Expiry);
+    change.map(|change| change.consequence)
+}
+
+#[test]
+fn a_default_that_has_expired_is_refused() {
+    let folder = written_by::<Before>();
+    assert_eq!(expiry::<ByDefault>(&folder), Some(Refused));
+    assert_eq!(expiry::<ByFunction>(&folder), Some(Refused));
+    assert_eq!(expiry::<AtOnce>(&folder), Some(Refused));
+    let refused = changes::<ByContainer>(&folder);
+    assert_eq!(refused[0].field.as_deref(), Some("lastSeen"));
+    let db = open::<Before>(&folder).unwrap();
+    assert_eq!(Before::all(&db).count().unwrap(), 1);
+}
+
+#[test]
+fn it_is_refused_for_a_field_that_an_earlier_release_has_added() {
+    let folder = written_by::<Before>();
+    write::<Unmarked>(&folder);
+    assert_eq!(expiry::<ByFunction>(&folder), Some(Refused));
+}
+
+#[test]
+fn it_is_refused_after_a_rollback_has_written() {
+    let folder = tempfile::tempdir().unwrap();
+    assert_eq!(expiry::<ByFunction>(&folder), None);
+    write::<Before>(&folder);
+    assert_eq!(expiry::<ByFunction>(&folder), Some(Refused));
+}
+
+#[test]
+fn any_other_is_reported_once() {
+    fn check<S: Schema>(folder: &TempDir) {
+        assert_eq!(expiry::<S>(folder), Some(Warning));
+        assert_eq!(expiry::<S>(folder), None);
+        let db = open::<Before>(folder).unwrap();
+        assert_eq!(Before::all(&db).count().unwrap(), 1);
+    }
+    check::<FromNow>(&written_by::<Before>());
+    check::<Optional>(&written_by::<Before>());
+    check::<ByFunction>(&written_by::<Unmarked>());
+}
