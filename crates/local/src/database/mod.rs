@@ -76,13 +76,33 @@ impl Database {
     /// # Errors
     ///
     /// Those of [`Storage::open`], [`core::Error::SchemaMismatch`](bonsaidb_core::Error) if the
-    /// database was created with another schema, [`core::Error::StepFailed`](bonsaidb_core::Error).
+    /// database was created with another schema, [`Error::IncompatibleType`](crate::Error::IncompatibleType) if its types would
+    /// misread the stored documents, [`core::Error::StepFailed`](bonsaidb_core::Error).
     pub fn open<DB: Schema>(configuration: StorageConfiguration) -> Result<Self> {
         let storage = Storage::open(configuration.with_schema::<DB>()?)?;
-        if storage.is_read_only() {
-            return Ok(storage.database::<DB>("default")?);
+        let opened = if storage.is_read_only() {
+            storage.database::<DB>("default")
+        } else {
+            storage.create_database::<DB>("default", true)
+        };
+        opened.map_err(|error| Self::typed_refusal(&storage, &DB::schema_name(), error))
+    }
+
+    /// Returns a refusal of the types with its changes, of which the error of a connection has only the message.
+    #[cold]
+    fn typed_refusal(
+        storage: &Storage,
+        schema: &bonsaidb_core::schema::SchemaName,
+        error: bonsaidb_core::Error,
+    ) -> crate::Error {
+        if let bonsaidb_core::Error::Storage { kind, .. } = &error
+            && *kind == bonsaidb_core::StorageErrorKind::Incompatible
+            && let Err(refusal @ crate::Error::IncompatibleType { .. }) =
+                storage.catalog().open("default", Some(schema))
+        {
+            return refusal;
         }
-        Ok(storage.create_database::<DB>("default", true)?)
+        error.into()
     }
 
     pub(crate) fn new(state: Arc<OpenDatabase>, storage: Storage) -> Self {

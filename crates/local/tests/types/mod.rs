@@ -1,9 +1,14 @@
 //! Types that change between the releases of a program.
 
 mod conversions;
+mod history;
+mod keep;
+mod new_expiry;
+mod opening;
 mod renamed_collections;
 mod restored_steps;
+#[cfg(feature = "full")]
+mod restored_types;
 mod steps;
-mod keep;
 mod unchanged;
 mod unique_fill;

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, SystemTime};
 
-use bonsaidb_core::key::time::TimestampAsSeconds;
+use bonsaidb_core::keyvalue::Timestamp;
 use bonsaidb_core::schema::{Collection, Schema, SerializedCollection};
 use bonsaidb_local::Consequence::{Refused, Warning};
 use bonsaidb_local::{Consequence, SchemaChangeKind};
@@ -28,10 +28,10 @@ macro_rules! releases {
 
 releases! {
     #[derive(Default)] Before {}
-    ByDefault { #[serde(default)] #[expires(after = YEAR)] last_seen: TimestampAsSeconds }
+    ByDefault { #[serde(default)] #[expires(after = YEAR)] last_seen: Timestamp }
     ByFunction { #[serde(default = "long_ago")] #[expires(after = YEAR)] last_seen: SystemTime }
     #[derive(Default)] #[serde(default, rename_all = "camelCase")]
-    ByContainer { #[expires(after = YEAR)] last_seen: TimestampAsSeconds }
+    ByContainer { #[expires(after = YEAR)] last_seen: Timestamp }
     AtOnce { #[serde(default = "SystemTime::now")] #[expires] last_seen: SystemTime }
     FromNow { #[serde(default = "SystemTime::now")] #[expires(after = YEAR)] last_seen: SystemTime }
     Optional { #[serde(default)] #[expires(after = YEAR)] last_seen: Option<SystemTime> }

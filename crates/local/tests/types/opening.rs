@@ -1,7 +1,5 @@
 //! The comparison of a program's types with those that wrote the data: what opening refuses, reports and passes in silence.
 
-use std::path::Path;
-
 use bonsaidb_core::schema::{Collection, Schema, SerializedCollection};
 use bonsaidb_core::transaction::Transact;
 use bonsaidb_local::Consequence::{IndexBuilt, Information, Refused, Unreadable, Warning};
@@ -87,11 +85,14 @@ pub struct OtherPhone {
     phone: Option<String>,
 }
 
-pub fn open<S: Schema>(folder: impl AsRef<Path>) -> Result<Database, Error> {
+pub fn open<S: Schema>(folder: &TempDir) -> Result<Database, Error> {
     Database::open::<S>(StorageConfiguration::new(folder))
 }
 
-pub trait Release: Schema + SerializedCollection<Contents = Self, PrimaryKey = u64> + Default {}
+pub trait Release:
+    Schema + SerializedCollection<Contents = Self, PrimaryKey = u64> + Default
+{
+}
 impl<C: Schema + SerializedCollection<Contents = C, PrimaryKey = u64> + Default> Release for C {}
 
 pub fn write<C: Release>(folder: &TempDir) {
@@ -106,7 +107,7 @@ pub fn written_by<C: Release>() -> TempDir {
 }
 
 /// Returns what an opening reports or refuses.
-pub fn changes<S: Schema>(folder: impl AsRef<Path>) -> Vec<SchemaChange> {
+pub fn changes<S: Schema>(folder: &TempDir) -> Vec<SchemaChange> {
     match open::<S>(folder) {
         Ok(db) => db.schema_changes().unwrap(),
         Err(Error::IncompatibleType { changes, .. }) => changes,
@@ -125,8 +126,8 @@ pub fn expect(changes: &[SchemaChange], expected: &[(&str, Kind, Consequence)]) 
 
 #[test]
 fn new_optional_fields_wider_types_new_variants_and_aliases_are_not_mentioned() {
-    expect(&changes::<Large>(written_by::<Small>()), &[]);
-    expect(&changes::<AliasedPhone>(written_by::<Tel>()), &[]);
+    expect(&changes::<Large>(&written_by::<Small>()), &[]);
+    expect(&changes::<AliasedPhone>(&written_by::<Tel>()), &[]);
     let folder = written_by::<Tel>();
     write::<TelAndMail>(&folder);
     expect(&changes::<TelAndMail>(&folder), &[]);
@@ -139,6 +140,7 @@ fn an_unmarked_rename_is_refused_and_changes_nothing() {
     let writable = StorageConfiguration::new(&folder);
     for configuration in [writable.clone(), writable.clone().read_only(), writable] {
         let error = Database::open::<Phone>(configuration).unwrap_err();
+        assert!(matches!(error, Error::IncompatibleType { .. }));
         assert_eq!(
             error.to_string(),
             "the types of this program do not fit the data of `default`: collection \
@@ -148,13 +150,13 @@ fn an_unmarked_rename_is_refused_and_changes_nothing() {
         );
     }
     expect(&changes::<IndexedTel>(&folder), &[]);
-    expect(&changes::<OtherPhone>(written_by::<Tel>()), &[]);
+    expect(&changes::<OtherPhone>(&written_by::<Tel>()), &[]);
 }
 
 #[test]
 fn all_refusals_are_listed_with_their_paths() {
     let renamed = |field| (field, Kind::FieldRenamed, Refused);
-    let changes = changes::<AtAvenue>(written_by::<AtStreet>());
+    let changes = changes::<AtAvenue>(&written_by::<AtStreet>());
     expect(&changes, &[renamed("address.floor"), renamed("tel")]);
 }
 
@@ -210,9 +212,9 @@ fn a_type_that_was_accepted_opens_again() {
 #[test]
 fn what_fails_at_a_read_is_reported() {
     let added = [("age", Kind::FieldAdded, Unreadable)];
-    expect(&changes::<TelAndAge>(written_by::<Tel>()), &added);
+    expect(&changes::<TelAndAge>(&written_by::<Tel>()), &added);
     let denied = [("tel", Kind::FieldRemoved, Unreadable)];
-    expect(&changes::<Strict>(written_by::<Tel>()), &denied);
+    expect(&changes::<Strict>(&written_by::<Tel>()), &denied);
 }
 
 #[test]
@@ -235,7 +237,7 @@ fn another_with_is_refused_unless_it_has_only_moved() {
 
 #[test]
 fn a_new_index_is_listed() {
-    let changes = changes::<IndexedTel>(written_by::<Tel>());
+    let changes = changes::<IndexedTel>(&written_by::<Tel>());
     assert!(matches!(&*changes, [only] if only.consequence == IndexBuilt));
 }
 

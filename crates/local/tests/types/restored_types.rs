@@ -106,5 +106,9 @@ fn an_earlier_state_holds_the_types_that_were_released_since() {
     repository.restore_until("old", then, "work").unwrap();
     storage.close().unwrap();
     assert!(is_refused::<Phone>(folder.path()));
-    assert!(open::<Phone>(folder.path()).database::<Phone>("old").is_ok());
+    assert!(
+        open::<Phone>(folder.path())
+            .database::<Phone>("old")
+            .is_ok()
+    );
 }
