@@ -39,6 +39,8 @@ pub(crate) enum Failure {
     Unsent,
     /// The connection has ended, and the request may have been executed.
     Lost,
+    /// The server has executed nothing, and asks for the description of the request's types.
+    UnknownTypes,
     /// A retry does not help.
     Final(Error),
 }
@@ -285,7 +287,7 @@ impl Connection {
             }
             Event::Fault(id, fault) => {
                 if let Some(waiting) = self.lock().waiting.remove(&id) {
-                    waiting.fail(Failure::Final(decode_fault(&fault)));
+                    waiting.fail(decode_fault(&fault));
                 }
             }
             Event::Push(id, message) => return self.handle_push(id, message),
@@ -428,14 +430,15 @@ pub(crate) fn disconnected() -> Error {
     core::Error::Networking(networking::Error::Disconnected).into()
 }
 
-fn decode_fault(fault: &[u8]) -> Error {
-    match decode::<Fault>(fault) {
+fn decode_fault(fault: &[u8]) -> Failure {
+    Failure::Final(match decode::<Fault>(fault) {
+        Ok(fault) if fault.is_unknown_types() => return Failure::UnknownTypes,
         Ok(fault) => match fault.into_api_error() {
             Ok((name, error)) => Error::Api { name, error },
             Err(fault) => core::Error::from(fault).into(),
         },
         Err(error) => error.into(),
-    }
+    })
 }
 
 bonsaidb_core::internal::debug_fields!(self => Connection { number: self.number });
@@ -453,6 +456,10 @@ impl From<Failure> for Error {
         match failure {
             Failure::Final(error) => error,
             Failure::Unsent | Failure::Lost => disconnected(),
+            Failure::UnknownTypes => core::Error::protocol(
+                "the server asks for types that it has, or that the request lacks",
+            )
+            .into(),
         }
     }
 }

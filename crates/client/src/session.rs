@@ -83,7 +83,7 @@ impl RemoteSession {
             }
             // The request itself then fails, and is retried.
             Err(Failure::Unsent | Failure::Lost) => return Ok(0),
-            Err(Failure::Final(error)) => return Err(error),
+            Err(failure) => return Err(failure.into()),
         };
         *binding = Binding {
             connection: Arc::downgrade(connection),

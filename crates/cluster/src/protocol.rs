@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use std::time::Duration;
 
 use bonsaidb_core::schema::SchemaName;
+use bonsaidb_wire::TypesHeader;
 use serde::{Deserialize, Serialize};
 
 use crate::backup_protocol::BackupRequest;
@@ -29,10 +30,11 @@ pub(crate) enum PeerRequest<'a> {
         /// The highest term of the caller, sampled after its reads began.
         term: Option<u64>,
     },
-    /// Returns the result of a write, and an index that includes it.
+    /// Returns the result of a write, and an index that includes it. There is no result if the node asks for the types.
     Forward {
         group: u64,
         request: LeaderRequest,
+        types: TypesHeader,
     },
     /// Returns once the node has applied `_admin` up to this index, and has synced its groups with the catalog.
     Apply(u64),

@@ -12,6 +12,7 @@ use bonsaidb_store::{self as store, TableId};
 
 use crate::changes::{TransactionLog, Waiters};
 use crate::documents::{Collection, IdShare};
+use crate::mismatch::Mismatches;
 use crate::options::EngineOptions;
 use crate::replica::ReplicaState;
 use crate::sync::lock;
@@ -57,6 +58,7 @@ pub struct Context {
     pub(crate) collections: BTreeMap<CollectionName, Collection>,
     /// The collections that wait for their rename, each with the error for its uses.
     pub(crate) awaited: Vec<(CollectionName, core::Error)>,
+    pub(crate) mismatches: Mismatches,
     pub(crate) replica: ReplicaState,
     pub(crate) change_count: AtomicU64,
     /// Set when the engine opens. The observer owns this context, so the reference is weak.

@@ -15,6 +15,7 @@ use bonsaidb_core::schema::view::map::Serialized;
 use bonsaidb_store::Snapshot;
 
 use crate::Result;
+use crate::callers::Caller;
 use crate::database::Engine;
 use crate::documents::Documents;
 use crate::documents::packed::UNKNOWN;
@@ -23,7 +24,11 @@ use crate::query::{IdScan, Prepared, Scanner};
 use crate::views::{Query, Reads, ViewIndex, ViewSnapshot};
 
 /// The unread part of a selection.
-pub struct Cursor(Option<Source>);
+pub struct Cursor {
+    source: Option<Source>,
+    /// The caller, if it may miss fields of the documents.
+    pub(crate) reader: Option<Box<Caller>>,
+}
 
 /// The scan behind a cursor. The flag says whether pages have the contents of the documents.
 enum Source {
@@ -38,9 +43,9 @@ impl Cursor {
         if let (Some(ids), Selection::Find { projection, .. }) = (selection.as_list(), &selection) {
             let with_contents = matches!(projection, Projection::Documents);
             let scan = IdScan::open(engine, ids)?;
-            return Ok(Self(Some(Source::List(scan, with_contents))));
+            return Ok(Self::of(Source::List(scan, with_contents)));
         }
-        Ok(Self(Some(match selection {
+        Ok(Self::of(match selection {
             Selection::Find { query, projection } => {
                 let prepared = engine.prepare(*query, None)?;
                 let scanner = Scanner::new(engine, &prepared, &projection)?;
@@ -57,7 +62,14 @@ impl Cursor {
                 let query = view.select_query(engine, &snapshot, &query)?;
                 Source::View(Arc::clone(view), snapshot, query, binding, with_documents)
             }
-        })))
+        }))
+    }
+
+    const fn of(source: Source) -> Self {
+        Self {
+            source: Some(source),
+            reader: None,
+        }
     }
 
     /// Reads a whole selection. A view query borrows its snapshot, which is cheaper than a cursor that owns it.
@@ -93,12 +105,19 @@ impl Cursor {
         engine: &Arc<Engine>,
         mut capacity: PageCapacity,
     ) -> Result<Option<Page>> {
-        let Some(source) = &mut self.0 else {
+        let Some(source) = &mut self.source else {
             return Ok(None);
         };
-        let page = source.next_page(engine, &mut capacity);
+        let page = match &self.reader {
+            None => source.next_page(engine, &mut capacity),
+            Some(reader) => {
+                capacity.flat_bytes = None;
+                let page = source.next_page(engine, &mut capacity);
+                page.and_then(|page| reader.check_read(&page.documents).map(|()| page))
+            }
+        };
         if page.is_err() || !capacity.is_full {
-            self.0 = None;
+            self.source = None;
         }
         let has_more = capacity.is_full;
         Ok(Some(Page { has_more, ..page? }))

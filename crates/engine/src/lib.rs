@@ -12,6 +12,7 @@
 #![allow(rustdoc::private_intra_doc_links)]
 
 mod alarm;
+mod callers;
 pub mod catalog;
 pub mod changes;
 pub mod changeset;
@@ -31,6 +32,7 @@ pub mod index;
 pub mod jobs;
 pub mod kv;
 pub mod limits;
+mod mismatch;
 mod options;
 pub mod parallel;
 pub mod progress;

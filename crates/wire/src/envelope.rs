@@ -5,10 +5,10 @@ use bonsaidb_core::connection::ReadLevel;
 use bonsaidb_core::internal::request::Bookmark;
 use serde::{Deserialize, Serialize, Serializer};
 
-use crate::Identity;
+use crate::{Identity, TypesHeader};
 
 /// The body of a request frame. A server authorizes a long request by its envelope, before it decodes the operation.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Envelope<'a> {
     /// The number of a session on this connection, or 0 for none.
     pub session: u64,
@@ -23,6 +23,8 @@ pub struct Envelope<'a> {
     /// An encoded [`Request`](bonsaidb_core::internal::request::Request) if there is a database, and otherwise a [`Control`](crate::Control).
     #[serde(serialize_with = "serialize_bytes")]
     pub operation: &'a [u8],
+    /// The types that a request was written for. A client without types has none, and nor has a request without documents.
+    pub types: Option<TypesHeader>,
 }
 
 impl<'a> Envelope<'a> {
@@ -35,10 +37,11 @@ impl<'a> Envelope<'a> {
             cluster: None,
             database,
             operation,
+            types: None,
         }
     }
 
-    /// Decodes the first bytes of an envelope. The operation is truncated.
+    /// Decodes the first bytes of an envelope. The operation is truncated, and the types are left out.
     pub fn from_prefix(prefix: &'a [u8]) -> Option<Self> {
         let (fields, operation) =
             postcard::take_from_bytes::<(_, _, _, _, _, usize)>(prefix).ok()?;
@@ -50,6 +53,7 @@ impl<'a> Envelope<'a> {
             cluster,
             database,
             operation,
+            types: None,
         })
     }
 }

@@ -21,8 +21,24 @@ pub struct Fault {
 
 /// The code of an error that belongs to a custom API.
 const API: u16 = 0;
+/// The code by which a server asks for the description of a request's types.
+const UNKNOWN_TYPES: u16 = u16::MAX;
 
 impl Fault {
+    /// Returns the answer to a request that was not executed, since the server does not know its [types](crate::TypesHeader).
+    pub fn unknown_types() -> Self {
+        Self {
+            code: UNKNOWN_TYPES,
+            text: "send the request again, with the description of its types".to_owned(),
+            detail: Vec::new(),
+        }
+    }
+
+    /// Whether this is [`unknown_types`](Self::unknown_types).
+    pub const fn is_unknown_types(&self) -> bool {
+        self.code == UNKNOWN_TYPES
+    }
+
     /// Wraps the error of a custom API.
     pub fn of_api(name: ApiName, error: Bytes) -> Self {
         let text = format!("api `{name}` returned an application error");
@@ -178,6 +194,7 @@ mod tests {
                 stored_version: 2,
                 known_version: 2,
                 unknown_fields: vec![text()],
+                reason: Some(text()),
             })),
             Error::Overloaded {
                 database: text(),

@@ -10,6 +10,7 @@ mod envelope;
 mod fault;
 mod frame;
 mod framing;
+mod known_types;
 mod recent;
 mod stamp;
 
@@ -33,5 +34,6 @@ pub use driver::Driver;
 pub use envelope::{ClusterOptions, Envelope, WriteNumber};
 pub use fault::Fault;
 pub use framing::Framing;
+pub use known_types::{KnownTypes, TypesHeader};
 pub use recent::Recent;
 pub use stamp::{OrderFilter, Stamp};

@@ -46,7 +46,7 @@ fn request_bytes_are_stable() {
         ..Envelope::new(Some("db"), &get)
     };
     let expected = "01 e0 d4 03 00 00 01 02 64 62 18 05 07 70 72 69 76 61 74 65 05 6e 6f 74 65 73 \
-                    08 00 00 00 00 00 00 01 02";
+                    08 00 00 00 00 00 00 01 02 00";
     assert_eq!(hex(&encode(&request).unwrap()), expected);
     assert_eq!(hex(&encode(&Response::Document(None)).unwrap()), "05 00");
     let request = Envelope {
@@ -57,7 +57,7 @@ fn request_bytes_are_stable() {
     };
     assert_eq!(
         hex(&encode(&request).unwrap()),
-        "01 e0 d4 03 01 03 04 00 00 04 03 02 64 62"
+        "01 e0 d4 03 01 03 04 00 00 04 03 02 64 62 00"
     );
 }
 

@@ -124,6 +124,7 @@ impl AsyncClient {
             session: self.session.as_deref(),
             database,
             operation: encode(operation)?,
+            types: None,
             effect,
             // The next message must not be sent before the new server has this one.
             may_hedge: effect != Effect::BufferedWrite,
@@ -185,7 +186,7 @@ impl AsyncStorageHandle for AsyncClient {
     }
 
     async fn database_handle<DB: Schema>(&self, name: &str) -> Result<Self::Child> {
-        let schematic = Arc::new(DB::schematic()?);
+        let schematic = self.link.schematic::<DB>()?;
         Ok(AsyncRemoteDatabase::new(self, name, schematic))
     }
 

@@ -20,6 +20,7 @@ use bonsaidb_wire::runtime::Instant;
 use super::pages::RemotePages;
 use super::{AsyncClient, AsyncRemoteSubscriber};
 use crate::deadline::pause;
+use crate::link::PreparedCall;
 
 /// The pause between the attempts of a long poll to reach its server.
 const RETRY_INTERVAL: Duration = Duration::from_millis(250);
@@ -77,6 +78,15 @@ impl HasSchema for AsyncRemoteDatabase {
 }
 
 impl AsyncRemoteDatabase {
+    /// Encodes a request, with the types that it was written for.
+    pub(super) fn prepare_request(&self, request: &Request) -> Result<PreparedCall<'_>> {
+        let has_types = request.has_types() && self.schematic.collections().next().is_some();
+        Ok(PreparedCall {
+            types: has_types.then(|| &**self.schematic.caller_types()),
+            ..self.prepare(Some(&self.name), request, request.effect())?
+        })
+    }
+
     /// Splits a wait for a change into polls that end within the request timeout. Once it has a position, it retries for that
     /// long if the server is unreachable.
     async fn poll_change(&self, mut poll: Box<ChangeRequest>) -> Result<Response> {
@@ -92,7 +102,7 @@ impl AsyncRemoteDatabase {
             poll.after = seen.map(|position| position.wrapping_sub(switches));
             poll.wait = wait.saturating_sub(begun.elapsed()).min(timeout / 2);
             let request = Request::Change(poll.clone());
-            let call = self.prepare(Some(&self.name), &request, request.effect())?;
+            let call = self.prepare_request(&request)?;
             match self.link.call(&call).await.map_err(networking_error) {
                 Ok(response) => {
                     let mut change = Change::try_from(decode::<Response>(&response.last)?)?;
@@ -135,7 +145,7 @@ impl AsyncService for AsyncRemoteDatabase {
             }
             request => request,
         };
-        let mut call = self.prepare(Some(&self.name), &request, request.effect())?;
+        let mut call = self.prepare_request(&request)?;
         // A failed condition is a response, and the retry may have committed since.
         call.may_hedge &= !matches!(&request, Request::Write(write) if write.keys.is_some());
         drop(request);

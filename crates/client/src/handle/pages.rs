@@ -24,7 +24,7 @@ impl RemotePages {
         selection: Selection,
     ) -> Result<Self, crate::Error> {
         let request = Request::Select(selection);
-        let call = database.prepare(Some(&database.name), &request, request.effect())?;
+        let call = database.prepare_request(&request)?;
         let (first, rest) = database.link.read(&call).await?;
         Ok(Self {
             first,

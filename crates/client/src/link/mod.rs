@@ -5,14 +5,18 @@ mod dialer;
 mod health;
 mod retry;
 
+use std::any::TypeId;
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bonsaidb_core as core;
 use bonsaidb_core::connection::ReadLevel;
+use bonsaidb_core::internal::catalog::CallerTypes;
 use bonsaidb_core::internal::request::{Bookmark, Effect};
 use bonsaidb_core::networking;
+use bonsaidb_core::schema::{Schema, Schematic};
 use bonsaidb_wire::runtime::{Handle, Instant};
 use bonsaidb_wire::{Identity, decode};
 use tokio::sync::watch;
@@ -46,6 +50,8 @@ pub(crate) struct Link {
     server: Mutex<(Option<Identity>, u64)>,
     write_slots: WriteSlots,
     bookmarks: Bookmarks,
+    /// The schemas of the handles. Describing their types takes longer than a request.
+    schematics: Mutex<BTreeMap<TypeId, Arc<Schematic>>>,
 }
 
 type Connected = Result<Arc<ConnectionGuard>>;
@@ -64,6 +70,8 @@ pub(crate) struct PreparedCall<'a> {
     pub session: Option<&'a RemoteSession>,
     pub database: Option<&'a str>,
     pub operation: Vec<u8>,
+    /// The types that the operation was written for, if they matter.
+    pub types: Option<&'a CallerTypes>,
     pub effect: Effect,
     /// Whether the response to an attempt still counts after a retry was sent.
     pub may_hedge: bool,
@@ -83,11 +91,27 @@ impl Link {
             server: Mutex::default(),
             write_slots: WriteSlots::default(),
             bookmarks: Bookmarks::default(),
+            schematics: Mutex::default(),
         }))
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
         self.current.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns the definition of a schema, which is built once.
+    pub fn schematic<S: Schema>(&self) -> core::Result<Arc<Schematic>> {
+        let all = || {
+            self.schematics
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner)
+        };
+        if let Some(known) = all().get(&TypeId::of::<S>()) {
+            return Ok(Arc::clone(known));
+        }
+        let schematic = Arc::new(S::schematic()?);
+        all().insert(TypeId::of::<S>(), Arc::clone(&schematic));
+        Ok(schematic)
     }
 
     fn is_closed(&self) -> bool {

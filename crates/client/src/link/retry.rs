@@ -13,7 +13,7 @@ use std::time::Duration;
 use bonsaidb_core as core;
 use bonsaidb_core::internal::request::Effect;
 use bonsaidb_wire::runtime::Instant;
-use bonsaidb_wire::{ClusterOptions, Envelope, Identity, WriteNumber, encode};
+use bonsaidb_wire::{ClusterOptions, Envelope, Identity, TypesHeader, WriteNumber, encode};
 
 use super::dialer::{BACKOFF, random};
 use super::{Connected, Link, PreparedCall};
@@ -54,6 +54,7 @@ where
         give_up_at: None,
         backoff: BACKOFF.0,
         losses: 0,
+        describes_types: false,
     };
     // The oldest attempt on a server that the client has left. A long request may still complete there first.
     let mut hedged = None;
@@ -106,6 +107,8 @@ struct Retry<'a> {
     backoff: Duration,
     /// The number of lost connections.
     losses: usize,
+    /// Whether a server has asked for the description of the types.
+    describes_types: bool,
 }
 
 impl Retry<'_> {
@@ -199,6 +202,11 @@ impl Retry<'_> {
         let link = self.link;
         match failure {
             Failure::Unsent => return Ok(()),
+            Failure::UnknownTypes if self.describes_types => return Err(failure.into()),
+            Failure::UnknownTypes => {
+                self.describes_types = true;
+                return Ok(());
+            }
             Failure::Lost => {
                 if !link.can_fail_over() {
                     self.limit_reconnect(if connection.has_shut_down() {
@@ -288,7 +296,9 @@ impl Retry<'_> {
             bookmark: self.link.bookmarks.of(prepared.database),
             first_server,
         });
+        let types = (prepared.types).map(|types| TypesHeader::new(types, self.describes_types));
         let envelope = Envelope {
+            types: (types.transpose()).map_err(|error| Failure::Final(error.into()))?,
             session,
             timeout_ms: u32::try_from(left.as_millis()).unwrap_or(u32::MAX),
             write,

@@ -21,6 +21,7 @@ use bonsaidb_core::connection::ReadLevel;
 use bonsaidb_core::internal::request::{RequestContext, Response};
 use bonsaidb_core::keyvalue::Timestamp;
 use bonsaidb_local::internal::{Cluster, Databases};
+use bonsaidb_wire::{KnownTypes, TypesHeader};
 use tokio::sync::Semaphore;
 use tokio::task::unconstrained;
 use tokio::time::{Instant, timeout};
@@ -60,6 +61,9 @@ pub(crate) struct Forwarder {
     pubsub: Arc<PubSub>,
     this: Weak<Self>,
     tokens: Tokens,
+    /// The types of other nodes, and of their clients.
+    #[init(KnownTypes::new(8))]
+    types: KnownTypes,
     admission: Admission,
     backup_snapshots: backup::OpenSnapshots,
     #[init(Semaphore::new(FORWARDED_READS_MAX))]
@@ -275,7 +279,8 @@ impl Peers for Forwarder {
         &self,
         database: &str,
         request: &LeaderRequest,
-    ) -> Result<Response, core::Error> {
+        types: TypesHeader,
+    ) -> Result<Option<Response>, core::Error> {
         let catalog = self.groups.catalog();
         // Until the catalog is applied, the handle may belong to a deleted database of this name.
         let is_current =
@@ -288,6 +293,7 @@ impl Peers for Forwarder {
             let request = PeerRequest::Forward {
                 group: self.groups.channel(group),
                 request: request.clone(),
+                types,
             };
             let route = self.groups.routes.get(group);
             let (result, index) = self.locator.call_leader(group, &request).await?;
@@ -303,13 +309,13 @@ impl Peers for Forwarder {
         &self,
         database: &str,
         mut read: ForwardedRead,
-    ) -> Result<ReadOutput, core::Error> {
+    ) -> Result<Option<ReadOutput>, core::Error> {
         read.context.bookmark = read.context.bookmark.max(self.bookmark(database));
         let id = self.groups.catalog().id(database);
         let begun =
             unconstrained(self.begin_read(id.ok_or_else(|| self.unavailable(database))?, read));
         let (mut output, call) = begun.await.map_err(|_| self.unavailable(database))?;
-        if let Ok(ReadOutput::Pages(pages)) = &mut output {
+        if let Ok(Some(ReadOutput::Pages(pages))) = &mut output {
             *pages = Some(Box::new(RemotePages(Some(call))));
         }
         output

@@ -8,7 +8,9 @@ use async_trait::async_trait;
 use bonsaidb_core as core;
 use bonsaidb_core::internal::request::page::{AsyncPages, Page};
 use bonsaidb_core::permissions::Permissions;
+use bonsaidb_local::Database;
 use bonsaidb_local::internal::{LocalService, Replication};
+use bonsaidb_wire::TypesHeader;
 use tokio::time::{sleep, timeout};
 
 use super::Forwarder;
@@ -25,21 +27,41 @@ const QUEUE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The duration of a long poll.
 const WATCH_TIMEOUT: Duration = Duration::from_secs(30);
 
-pub(crate) type ReadResult<T = ReadOutput> = core::Result<T>;
+pub(crate) type ReadResult<T = Option<ReadOutput>> = core::Result<T>;
 
 impl Forwarder {
     /// Executes a forwarded request as the leader.
-    pub async fn serve_write(&self, group: u64, request: LeaderRequest) -> Result<Vec<u8>> {
+    pub async fn serve_write(
+        &self,
+        group: u64,
+        request: LeaderRequest,
+        types: &TypesHeader,
+    ) -> Result<Vec<u8>> {
         let running = self.locator.require_leader(group)?;
         let local = LocalService::open(self.node.storage.clone(), &running.database).await;
         if running.group.is_terminated() {
             return Err(Error::NoLeader); // The name may have been reused by another database.
         }
-        let result = match local {
-            Ok(local) => execute_as_leader(self, &local, &request).await,
-            Err(error) => Err(retryable(error)),
+        let local = local.map_err(retryable);
+        let result = match local.and_then(|local| self.for_caller(local, types)) {
+            Ok(Some(local)) => execute_as_leader(self, &local, &request).await.map(Some),
+            refused => refused.map(|_| None),
         };
         Ok(encode(&(result, running.group.applied()?))?)
+    }
+
+    /// Returns the service for requests with these types, or `None` if the other node must describe them.
+    fn for_caller(
+        &self,
+        local: LocalService,
+        types: &TypesHeader,
+    ) -> core::Result<Option<LocalService>> {
+        let own = local.schematic().caller_types();
+        if types.fingerprint == own.fingerprint() {
+            return Ok(Some(local));
+        }
+        let types = self.types.learn(types, own)?;
+        Ok(types.map(|types| local.with(Database::clone(&local).with_caller(types))))
     }
 
     pub async fn begin_read(&self, id: u64, read: ForwardedRead) -> Result<(ReadResult, Call)> {
@@ -72,7 +94,7 @@ impl Forwarder {
         drop(permit);
         let output = output.transpose().ok_or(Error::NoLeader)?;
         let mut message = encode(&output)?;
-        let Ok(ReadOutput::Pages(Some(mut pages))) = output else {
+        let Ok(Some(ReadOutput::Pages(Some(mut pages)))) = output else {
             return Ok(message);
         };
         loop {
@@ -86,12 +108,13 @@ impl Forwarder {
         }
     }
 
-    /// Returns `None` if this node has no replica.
+    /// Returns `None` if this node has no replica, and no output if it asks for the types.
+    #[allow(clippy::option_option)]
     async fn read_for_peer(
         &self,
         database: &str,
         read: ForwardedRead,
-    ) -> ReadResult<Option<ReadOutput>> {
+    ) -> ReadResult<Option<Option<ReadOutput>>> {
         let _permit = self.forwarded_reads.acquire().await;
         // The forwarding node has authorized the read. The session applies the size limit. If that node's program has no rules yet, it
         // sends no actor, and ours treat the session as anonymous.
@@ -103,7 +126,10 @@ impl Forwarder {
         if let Some(actor) = &read.actor {
             storage = Replication(&storage).for_actor(actor.clone());
         }
-        let local = &LocalService::open(storage, database).await?;
+        let local = LocalService::open(storage, database).await?;
+        let Some(local) = &self.for_caller(local, &read.types)? else {
+            return Ok(Some(None));
+        };
         if let Some(actor) = &read.actor {
             actor.check_program(local.schematic(), &[])?;
         }
@@ -119,7 +145,10 @@ impl Forwarder {
             }
             body => body.decode()?,
         };
-        Ok(reader.read_local(&read).await?.map(|(_, output)| output))
+        Ok(reader
+            .read_local(&read)
+            .await?
+            .map(|(_, output)| Some(output)))
     }
 
     /// Wakes the local change feeds of a remote database at its next commit.

@@ -116,9 +116,11 @@ impl Services {
                 let index = self.reads.index_as_leader(&running, caller).await?;
                 encode(&(index, crate::now()))?
             }
-            PeerRequest::Forward { group, request } => {
-                Box::pin(self.forwarder.serve_write(group, request)).await?
-            }
+            PeerRequest::Forward {
+                group,
+                request,
+                types,
+            } => Box::pin(self.forwarder.serve_write(group, request, &types)).await?,
             PeerRequest::Apply(index) => {
                 let admin = self.groups.admin()?;
                 timeout(

@@ -12,6 +12,7 @@ use std::sync::Arc;
 use bonsaidb_core as core;
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::connection::ReadLevel;
+use bonsaidb_core::internal::catalog::CallerTypes;
 use bonsaidb_core::internal::request::write::Applied;
 use bonsaidb_core::internal::request::{RequestContext, Response};
 use bonsaidb_engine::Error;
@@ -22,7 +23,7 @@ use bonsaidb_local::{Database, DatabaseNonBlocking};
 use tokio::time::Instant;
 
 use super::backoff::Backoff;
-use super::peers::{LeaderRequest, Peers};
+use super::peers::{LeaderRequest, Peers, with_types};
 use super::transaction::{RoutedRead, RoutedWrite};
 
 /// Executes a request on the current leader, local or remote, and retries across elections.
@@ -37,8 +38,7 @@ pub(super) async fn send(
         let result = if replica.access().engine.store.takes_writes() {
             execute_as_leader(peers, &replica, &request).await
         } else {
-            peers
-                .forward(local.name(), &request)
+            with_types(local, |types| peers.forward(local.name(), &request, types))
                 .await
                 .map_err(attribute_to_leader)
         };
@@ -151,7 +151,10 @@ async fn commit_write(
     let is_quick = replica.is_quick_to_plan(&write.write);
     let (planned, refused) = (Arc::clone(write), Arc::clone(write));
     let committed = replica.commit(is_quick, move |access| {
-        let (writer, write) = (&access.engine.writer, planned.submission(access.wait));
+        let (writer, write) = (
+            &access.engine.writer,
+            planned.submission(access.wait, access.caller),
+        );
         access
             .engine
             .housekeeper
@@ -169,12 +172,12 @@ async fn commit_write(
         Err(error) if error.is_unavailable() => return Err(error),
         refusal => refusal,
     };
-    if is_retry && !is_read && write.submission(WaitPolicy::Block).needs_outcome() {
+    if is_retry && !is_read && write.submission(WaitPolicy::Block, None).needs_outcome() {
         // Committing the refusal also confirms the leadership (invariants 2 and 3).
         let recorded = replica.commit(false, move |access| {
             let writer = &access.engine.writer;
             writer.submit_refusal(
-                refused.submission(access.wait),
+                refused.submission(access.wait, access.caller),
                 refusal.as_ref().err().cloned(),
             )
         });
@@ -196,8 +199,8 @@ async fn read_head(
         let (engine, RoutedRead { read, actor }) = (access.engine, &*routed);
         engine.housekeeper.repairer.retry_write(access.wait, || {
             let result = match actor {
-                Some(actor) => engine.writer.read_as(actor, read),
-                None => engine.writer.read(read),
+                Some(actor) => engine.writer.read_as(actor, read, access.caller),
+                None => engine.writer.read(read, access.caller),
             };
             Ok(PendingWrite::Done(Some(Box::new(result?))))
         })
@@ -236,11 +239,15 @@ impl RoutedWrite {
             && !self.write.is_confirmation()
     }
 
-    const fn submission(&self, wait: WaitPolicy) -> Submission<'_> {
+    const fn submission<'a>(
+        &'a self,
+        wait: WaitPolicy,
+        caller: Option<&'a CallerTypes>,
+    ) -> Submission<'a> {
         Submission {
             write: &self.write,
             token: Some(&self.token),
-            caller: None,
+            caller,
             restored: self.restored.as_ref(),
             step: None,
             fencing_token: self.fencing_token.as_ref(),

@@ -13,6 +13,8 @@ use bonsaidb_core::internal::request::write::Write;
 use bonsaidb_core::internal::request::{Request, RequestContext, Response};
 use bonsaidb_core::keyvalue::Timestamp;
 use bonsaidb_core::{Error, Result};
+use bonsaidb_local::Database;
+use bonsaidb_wire::TypesHeader;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
@@ -47,11 +49,18 @@ pub(crate) trait Peers: Send + Sync {
         deadline: Instant,
     ) -> Result<bool>;
 
-    /// Sends a read to a node that may have the database, once.
-    async fn forward_read(&self, database: &str, read: ForwardedRead) -> Result<ReadOutput>;
+    /// Sends a read to a node that may have the database, once. Returns `None` if that node asks for the description of the types.
+    async fn forward_read(&self, database: &str, read: ForwardedRead)
+    -> Result<Option<ReadOutput>>;
 
-    /// Sends a request to the leader, once. Fails if no other node is known to lead.
-    async fn forward(&self, database: &str, request: &LeaderRequest) -> Result<Response>;
+    /// Sends a request to the leader, once. Fails if no other node is known to lead. Returns `None` if the leader asks for the
+    /// description of the types.
+    async fn forward(
+        &self,
+        database: &str,
+        request: &LeaderRequest,
+        types: TypesHeader,
+    ) -> Result<Option<Response>>;
 
     /// The end of a [`LEADER_TIMEOUT`] that begins now. It is later on a slow network.
     fn deadline(&self) -> Instant;
@@ -102,6 +111,7 @@ pub(crate) enum ReplicaRead {
 pub(crate) struct ForwardedRead {
     pub read: ReadBody,
     pub context: RequestContext,
+    pub types: TypesHeader,
     /// Whether the response has the size limit of a session.
     pub is_limited: bool,
     /// Set if access rules apply.
@@ -140,6 +150,21 @@ pub(crate) enum ReadOutput {
     NeedsLeader(Write),
     /// Between nodes, the pages follow separately.
     Pages(#[serde(skip)] Option<Box<dyn AsyncPages>>),
+}
+
+/// Forwards a request with the types of its caller, and again with their description if the other node asks for it.
+pub(super) async fn with_types<T, F: Future<Output = Result<Option<T>>>>(
+    local: &Database,
+    forward: impl Fn(TypesHeader) -> F,
+) -> Result<T> {
+    let own = local.schematic().caller_types();
+    let types = local.access().caller.unwrap_or(own);
+    for is_described in [false, true] {
+        if let Some(output) = forward(TypesHeader::new(types, is_described)?).await? {
+            return Ok(output);
+        }
+    }
+    Err(unexpected_output())
 }
 
 pub(super) fn unexpected_output() -> Error {

@@ -13,7 +13,9 @@ use tokio::time::Instant;
 
 use super::backoff::Backoff;
 use super::leader;
-use super::peers::{ForwardedRead, LeaderRequest, Peers, ReadBody, ReadOutput, ReplicaRead};
+use super::peers::{
+    ForwardedRead, LeaderRequest, Peers, ReadBody, ReadOutput, ReplicaRead, with_types,
+};
 use super::transaction::get_on_leader;
 use crate::worker::{keep_worker, without_worker};
 
@@ -53,7 +55,8 @@ impl<'a> Reader<'a> {
                 self.peers.watch(name);
             }
             leader::current_replica(self.local).await?;
-            let forwarded = ForwardedRead {
+            let forwarded = |types| ForwardedRead {
+                types,
                 read: self.body_of(&read),
                 context: self.context,
                 is_limited: self.local.session().is_some(),
@@ -61,7 +64,11 @@ impl<'a> Reader<'a> {
             };
             // The workers bound the memory of the responses that arrive.
             let kept = keep_worker();
-            match self.peers.forward_read(name, forwarded).await {
+            match with_types(self.local, |types| {
+                self.peers.forward_read(name, forwarded(types))
+            })
+            .await
+            {
                 Err(error) if error.is_unavailable() && Instant::now() < until => {}
                 output => return output,
             }

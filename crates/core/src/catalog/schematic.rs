@@ -2,6 +2,7 @@
 
 use std::any::TypeId;
 use std::collections::{BTreeMap, HashSet};
+use std::sync::{Arc, OnceLock};
 
 use crate::catalog::attachments::AttachmentDefinition;
 use crate::catalog::definition::{CollectionDefinition, CollectionFunctions, DescribedCollection};
@@ -9,7 +10,7 @@ use crate::catalog::foreign_key::{self, ForeignKey};
 use crate::catalog::search::SearchDefinition;
 use crate::catalog::steps::{self, Rename, Step};
 use crate::catalog::upgrade::BeginUpgrade;
-use crate::catalog::{Collection, Schema, Serialized, View};
+use crate::catalog::{CallerTypes, Collection, Schema, Serialized, View};
 use crate::expr::evaluate::Evaluator;
 use crate::value::document::{BorrowedDocument, DocumentId, KeyId};
 use crate::value::key::{KeyDescription, KeyLayout};
@@ -33,6 +34,7 @@ pub struct Schematic {
     foreign_keys: Vec<ForeignKey>,
     pub(crate) steps: Vec<Step>,
     renames: Vec<Rename>,
+    caller_types: OnceLock<Arc<CallerTypes>>,
     #[cfg(feature = "access")]
     pub(crate) policies: BTreeMap<CollectionName, super::rules::Policy>,
 }
@@ -276,9 +278,17 @@ impl Schematic {
             foreign_keys: Vec::new(),
             steps: Vec::new(),
             renames: Vec::new(),
+            caller_types: OnceLock::new(),
             #[cfg(feature = "access")]
             policies: BTreeMap::new(),
         }
+    }
+
+    /// Returns the types that the requests of a program with this schema are written for.
+    #[doc(hidden)]
+    #[inline]
+    pub fn caller_types(&self) -> &Arc<CallerTypes> {
+        (self.caller_types).get_or_init(|| Arc::new(CallerTypes::of(self)))
     }
 
     /// Returns true if the type `C` was defined.

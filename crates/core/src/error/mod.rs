@@ -256,8 +256,9 @@ pub enum Error {
         /// The number of failed attempts.
         attempts: u32,
     },
-    /// A write would replace a document that a newer program wrote, and lose a part of it.
-    #[error("{0}: update the program (in a cluster, on every node) to change it")]
+    /// A write would lose a part of a document that a newer program wrote, or a request would mean something else to a program
+    /// with other types. Nothing was written.
+    #[error("{0}")]
     NewerDocument(Box<NewerDocument>),
     /// Too many writes wait for a database of a cluster, or a write under access rules or validators keeps conflicting with others.
     /// Nothing was written. A client retries by itself, and returns this error when its timeout leaves no time for that.

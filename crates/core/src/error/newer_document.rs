@@ -1,4 +1,4 @@
-//! The details of a write that was refused because it would destroy data of a newer program.
+//! The details of a request that was refused because it would destroy or misread the data of a program with other types.
 
 use std::fmt::{self, Display};
 
@@ -23,10 +23,23 @@ pub struct NewerDocument {
     /// The paths of the fields that the write would drop. Empty if the type cannot read the document at all, or the session
     /// may not get it.
     pub unknown_fields: Vec<String>,
+    /// The message, if the request was refused because the types of two programs differ. The versions are then those of the
+    /// program that has the database and of the caller, and `unknown_fields` has the field that differs, if there is one.
+    pub reason: Option<String>,
 }
 
 impl Display for NewerDocument {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(reason) = &self.reason {
+            return f.write_str(reason);
+        }
+        self.describe(f)?;
+        f.write_str(": update the program (in a cluster, on every node) to change it")
+    }
+}
+
+impl NewerDocument {
+    fn describe(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.id {
             Some(id) => display::Document(&self.collection, id).fmt(f)?,
             None => write!(f, "a document of `{}`", self.collection)?,

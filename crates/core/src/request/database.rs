@@ -234,6 +234,22 @@ impl Request {
         Vec::new()
     }
 
+    /// Whether its meaning depends on the types of collections.
+    pub const fn has_types(&self) -> bool {
+        if let Self::Write(write) = self {
+            return write.has_documents() || write.view_deletion.is_some();
+        }
+        !matches!(
+            self,
+            Self::Publish(..)
+                | Self::GetKey(..)
+                | Self::KeyExpiration(..)
+                | Self::ListKeys(_)
+                | Self::CountShards
+                | Self::Compact(_)
+        )
+    }
+
     /// Returns the operations on documents, if the request is a write.
     pub fn operations(&self) -> &[Operation] {
         if let Self::Write(write) = self {

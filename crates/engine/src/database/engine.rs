@@ -29,6 +29,7 @@ use crate::housekeeping::Housekeeper;
 use crate::idempotency::IDEMPOTENCY_TABLE;
 use crate::index::Indexes;
 use crate::kv::KeyValueStore;
+use crate::mismatch::Mismatches;
 use crate::options::EngineOptions;
 use crate::query::Prepared;
 use crate::replica::ReplicaState;
@@ -165,6 +166,7 @@ impl Engine {
             idempotency_table: table(IDEMPOTENCY_TABLE),
             collections,
             awaited,
+            mismatches: Mismatches::default(),
             replica,
             change_count: 0.into(),
             observer: OnceLock::new(),

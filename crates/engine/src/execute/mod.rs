@@ -22,6 +22,7 @@ use bonsaidb_store::Snapshot;
 #[cfg(feature = "access")]
 use self::restricted::Restricted;
 pub use self::writes::DeletionRetries;
+use crate::callers::TypeCheck;
 use crate::cursor::documents;
 use crate::database::Engine;
 use crate::limits::{Budget, PageCapacity};
@@ -101,13 +102,23 @@ impl<'a> Access<'a> {
 
     /// Executes an authorized request on the calling thread. A transaction returns when it is durable.
     pub fn execute(&self, request: Request) -> Result<Response> {
-        self.engine.housekeeper.repairer.run_once(|| {
+        let execute = |request| {
             #[cfg(feature = "access")]
             if let Some(actor) = self.restricted_actor() {
                 return Restricted::new(self, &actor)?.execute(request);
             }
             self.dispatch(request)
+        };
+        let repairer = &self.engine.housekeeper.repairer;
+        repairer.run_once(|| match self.type_check() {
+            Some(check) => check.request(request, &execute),
+            None => execute(request),
         })
+    }
+
+    #[inline]
+    fn type_check(&self) -> Option<TypeCheck<'a>> {
+        TypeCheck::new(self.engine, self.caller)
     }
 
     fn dispatch(&self, request: Request) -> Result<Response> {
@@ -173,6 +184,20 @@ impl<'a> Access<'a> {
         collection: &CollectionName,
         id: &DocumentId,
     ) -> Result<Option<OwnedDocument>> {
+        let Some(check) = self.type_check() else {
+            return self.get_visible(collection, id);
+        };
+        let document = self.get_visible(collection, id)?;
+        check.caller(collection)?.check_read(&document)?;
+        Ok(document)
+    }
+
+    #[inline]
+    fn get_visible(
+        &self,
+        collection: &CollectionName,
+        id: &DocumentId,
+    ) -> Result<Option<OwnedDocument>> {
         #[cfg(feature = "access")]
         if let Some(actor) = self.restricted_actor() {
             return Restricted::new(self, &actor)?.get(collection, id);
@@ -210,6 +235,17 @@ impl<'a> Access<'a> {
     /// Reads a whole selection.
     #[inline]
     pub fn select(&self, selection: Selection) -> Result<Page> {
+        if let Some(check) = self.type_check()
+            && let Some(reader) = check.selection(&selection)?
+        {
+            let page = self.select_visible(selection)?;
+            return reader.check_read(&page.documents).map(|()| page);
+        }
+        self.select_visible(selection)
+    }
+
+    #[inline]
+    fn select_visible(&self, selection: Selection) -> Result<Page> {
         #[cfg(feature = "access")]
         if let Some(actor) = self.restricted_actor() {
             return self
@@ -223,13 +259,17 @@ impl<'a> Access<'a> {
 
     /// Opens the cursor of a selection.
     pub fn scan(&self, selection: Selection) -> Result<Cursor> {
-        self.engine.housekeeper.repairer.run_once(|| {
+        let reader = self.type_check().map(|check| check.selection(&selection));
+        let reader = reader.transpose()?.flatten();
+        let mut cursor = self.engine.housekeeper.repairer.run_once(|| {
             #[cfg(feature = "access")]
             if let Some(actor) = self.restricted_actor() {
                 return Restricted::new(self, &actor)?.scan(selection);
             }
             Cursor::open(self.engine, selection)
-        })
+        })?;
+        cursor.reader = reader.map(Box::new);
+        Ok(cursor)
     }
 
     fn aggregate(&self, query: Query, aggregation: Aggregation) -> Result<Vec<Group>> {

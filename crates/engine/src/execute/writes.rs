@@ -85,9 +85,9 @@ impl Access<'_> {
         let execute = || {
             #[cfg(feature = "access")]
             if let Some(actor) = self.actor() {
-                return self.engine.writer.read_as(&actor, read);
+                return self.engine.writer.read_as(&actor, read, self.caller);
             }
-            self.engine.writer.read(read)
+            self.engine.writer.read(read, self.caller)
         };
         self.engine.housekeeper.repairer.retry_write(self.wait, || {
             Ok(PendingWrite::Done(Some(Box::new(execute()?))))
@@ -177,6 +177,9 @@ impl Access<'_> {
 
     /// Returns the documents of a query's mappings, if the policy allows their deletion, and their snapshot.
     fn select_deletions(&self, query: &ViewQuery) -> Result<(Vec<DocumentId>, Snapshot)> {
+        if let Some(check) = self.type_check() {
+            check.view(query, false)?;
+        }
         #[cfg(feature = "access")]
         if let Some(actor) = self.restricted_actor() {
             Restricted::new(self, &actor)?

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use bonsaidb_core as core;
 use bonsaidb_core::document::{DocumentId, Revision};
+use bonsaidb_core::internal::catalog::CallerTypes;
 use bonsaidb_core::internal::request::query::Query;
 use bonsaidb_core::internal::request::write::reads::{
     ClosureRead, NEW_IDS_MAX, Output, QueryRead, Read, ReadResult, ReadSet, ReadSets, ReadVersion,
@@ -19,6 +20,7 @@ use super::head_query::{HeadQuery, check_query_count, conflict, read_live};
 use super::hook::Hook;
 use super::work::Work;
 use super::{PendingWrite, Writer};
+use crate::callers::TypeCheck;
 use crate::documents::{Collection, Documents, IdAssigner};
 use crate::limits::Budget;
 use crate::query::{Overlay, Prepared};
@@ -260,18 +262,23 @@ impl Part<'_> {
 
 impl Writer {
     /// Executes a read of a closure. It waits for no commit.
-    pub fn read(&self, read: &ClosureRead) -> Result<ReadResult> {
-        self.read_with(read, None)
+    pub fn read(&self, read: &ClosureRead, caller: Option<&CallerTypes>) -> Result<ReadResult> {
+        self.read_with(read, caller, None)
     }
 
     pub(super) fn read_with(
         &self,
         read: &ClosureRead,
+        caller: Option<&CallerTypes>,
         hook: Option<&dyn Hook>,
     ) -> Result<ReadResult> {
         check_query_count(read.count_queries())?;
-        let validator = Validator::new(self, &read.earlier)?;
-        validator.read(self.context.collection(&read.collection)?, &read.read, hook)
+        let execute = || {
+            let validator = Validator::new(self, &read.earlier)?;
+            validator.read(self.context.collection(&read.collection)?, &read.read, hook)
+        };
+        let check = TypeCheck::new(&self.context, caller);
+        check.map_or_else(execute, |check| check.closure_read(read, &execute))
     }
 
     /// Ends a closure that writes nothing.

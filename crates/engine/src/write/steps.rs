@@ -10,6 +10,7 @@ use bonsaidb_store::{Pending, Plan};
 use super::hook::Hook;
 use super::transaction::{Step, TransactionPlanner};
 use super::{PendingWrite, Submission, Submitted, Writer, submitted};
+use crate::callers::TypeCheck;
 use crate::idempotency::IdempotentWrite;
 use crate::kv::LockedWrite;
 use crate::sync::WaitPolicy;
@@ -50,6 +51,13 @@ impl Writer {
             let text = "a write that has the reads of a closure must change something, or have \
                         no operations";
             return Err(core::Error::invalid_request(text).into());
+        }
+        if submission.restored.is_none()
+            && let Some(check) = TypeCheck::new(&self.context, submission.caller)
+        {
+            check.write(write, &|name, id, contents| {
+                self.check_contents(name, id, contents)
+            })?;
         }
         let mut restarts = 0;
         loop {
@@ -171,6 +179,11 @@ impl PreparedWrite<'_, '_> {
     ) -> Result<Vec<OperationResult>> {
         let write = self.submission.write;
         let results = planner.plan(plan, &mut self.steps, write)?;
+        if planner.has_modifications
+            && let Some(check) = TypeCheck::new(&planner.writer.context, self.submission.caller)
+        {
+            check.results(write, &results, plan)?;
+        }
         let has_matched_nothing =
             planner.has_modifications && planner.changed == 0 && write.id_counters.is_empty();
         if write.has_documents() && !has_matched_nothing || planner.step.is_some() {

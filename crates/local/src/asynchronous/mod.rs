@@ -344,6 +344,17 @@ impl AsyncDatabase {
         self
     }
 
+    /// Returns a handle whose requests were written for these types.
+    #[must_use]
+    #[doc(hidden)] // for servers
+    pub fn with_caller(
+        mut self,
+        types: std::sync::Arc<core::internal::catalog::CallerTypes>,
+    ) -> Self {
+        self.database = self.database.with_caller(types);
+        self
+    }
+
     /// Returns a handle whose reads have this level where the database is replicated.
     #[must_use]
     pub fn with_read_level(&self, level: core::connection::ReadLevel) -> Self {

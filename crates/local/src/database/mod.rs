@@ -12,6 +12,7 @@ use std::sync::Arc;
 
 use bonsaidb_core::connection::{HasSchema, HasSession, Session, StorageConnection};
 use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::internal::catalog::CallerTypes;
 use bonsaidb_core::internal::request::{Needs, Resource};
 use bonsaidb_core::internal::support::opaque::Opaque;
 use bonsaidb_core::permissions::Permissions;
@@ -62,6 +63,8 @@ pub struct Database {
     pub(crate) state: Opaque<Arc<OpenDatabase>>,
     pub(crate) storage: Storage,
     pub(crate) routing: Routing,
+    /// The types of the client or node that the handle acts for, unless they are this program's.
+    pub(crate) caller: Option<Arc<CallerTypes>>,
 }
 
 /// The methods of database handles that never block.
@@ -110,6 +113,7 @@ impl Database {
             state: Opaque::new(state),
             storage,
             routing: Routing::Default,
+            caller: None,
         }
     }
 
@@ -124,6 +128,7 @@ impl Database {
         Access {
             policy: self,
             token,
+            caller: self.caller.as_deref(),
             ..Access::new(&self.state.engine)
         }
     }
@@ -197,6 +202,7 @@ impl Database {
             state: self.state.clone(),
             storage,
             routing: self.routing.clone(),
+            caller: self.caller.clone(),
         })
     }
 }

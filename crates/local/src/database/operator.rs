@@ -28,6 +28,7 @@ impl Database {
                 .storage
                 .for_actor(Actor::of(session, &self.state.name).into_operator()),
             routing: self.routing.clone(),
+            caller: self.caller.clone(),
         })
     }
 

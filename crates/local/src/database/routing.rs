@@ -6,6 +6,7 @@ use std::sync::Arc;
 use bonsaidb_core as core;
 use bonsaidb_core::arc_bytes::ArcBytes;
 use bonsaidb_core::connection::ReadLevel;
+use bonsaidb_core::internal::catalog::CallerTypes;
 use bonsaidb_core::internal::request::write::WriteToken;
 use bonsaidb_core::internal::request::{Bookmark, RequestContext, Scope};
 
@@ -50,6 +51,16 @@ impl Database {
     #[doc(hidden)]
     pub fn with_context(mut self, context: RequestContext) -> Self {
         self.routing = Routing::Context(Arc::new((context, None)));
+        self
+    }
+
+    /// Returns a handle whose requests were written for these types.
+    #[must_use]
+    #[doc(hidden)] // for servers and the cluster
+    #[inline]
+    pub fn with_caller(mut self, types: Arc<CallerTypes>) -> Self {
+        let own = self.state.schematic.caller_types();
+        self.caller = (types.fingerprint() != own.fingerprint()).then_some(types);
         self
     }
 
@@ -128,6 +139,7 @@ impl Database {
             return Err(core::Error::DatabaseNotFound(self.state.name.clone()).into());
         }
         replica.routing = Routing::Local;
+        replica.caller.clone_from(&self.caller);
         Ok(replica)
     }
 
@@ -136,6 +148,7 @@ impl Database {
         let state = self.state.newest();
         (!state.is_outdated()).then(|| Self {
             routing: Routing::Local,
+            caller: self.caller.clone(),
             ..Self::new(state, self.storage.clone())
         })
     }
@@ -190,6 +203,10 @@ impl Database {
             context.level = Some(ReadLevel::Current);
         }
         context.bookmark.index = 0;
-        Self::new(shard, self.storage.clone()).with_context(context)
+        let shard = Self {
+            caller: self.caller.clone(),
+            ..Self::new(shard, self.storage.clone())
+        };
+        shard.with_context(context)
     }
 }

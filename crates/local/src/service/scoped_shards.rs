@@ -28,6 +28,7 @@ impl ScopedShards<'_> {
         // Shards lag independently, so a stale membership could meet a newer document.
         let unrestricted = service.with(Database {
             storage: service.storage.unrestricted(),
+            caller: None,
             ..service.with_read_level(ReadLevel::Current)
         });
         let mut all = BTreeMap::new();

@@ -1,8 +1,11 @@
 //! The decoding and admission of a client request: checks of its quota, database access and failover epoch, and the
 //! choice of how a retry is deduplicated.
 
+use std::sync::{Arc, LazyLock};
+
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
-use bonsaidb_core::connection::HasSession;
+use bonsaidb_core::connection::{HasSchema, HasSession};
+use bonsaidb_core::internal::catalog::CallerTypes;
 use bonsaidb_core::internal::request::write::WriteToken;
 use bonsaidb_core::internal::request::{Bookmark, Effect, Needs, Request, RequestContext, Scope};
 use bonsaidb_core::{Error, networking};
@@ -12,6 +15,9 @@ use bonsaidb_wire::{Control, Envelope, Fault, WriteNumber, decode, encode};
 
 use super::{Connection, limits};
 
+/// The types of a client that has none.
+static NO_TYPES: LazyLock<Arc<CallerTypes>> = LazyLock::new(Arc::default);
+
 /// A decoded request.
 pub(super) struct Incoming {
     pub operation: Operation,
@@ -19,6 +25,8 @@ pub(super) struct Incoming {
     pub storage: AsyncStorage,
     /// The context, with an idempotency token if the storage deduplicates the write.
     pub context: RequestContext,
+    /// The types that it was written for.
+    pub types: Arc<CallerTypes>,
     /// The token, if the result goes to the volatile tier instead.
     pub cached_write: Option<WriteToken>,
 }
@@ -83,7 +91,13 @@ impl Connection {
     }
 
     /// Decodes and admits a request. One that `is_large` has passed the check of the load before it was sent.
-    pub(super) async fn decode(&self, body: &[u8], is_large: bool) -> Result<Incoming, Error> {
+    ///
+    /// Returns `None` if the client must describe its types first.
+    pub(super) async fn decode(
+        &self,
+        body: &[u8],
+        is_large: bool,
+    ) -> Result<Option<Incoming>, Error> {
         if self.quota.is_privileged() {
             self.quota.current().await_capacity().await;
         }
@@ -114,12 +128,44 @@ impl Connection {
             .write
             .filter(|_| effect != Effect::Read && context.token.is_none())
             .map(|write| self.token_of(write));
-        Ok(Incoming {
+        let types = match self.known_types(&envelope) {
+            None => Box::pin(self.learn_types(&envelope, &storage)).await?,
+            known => known,
+        };
+        Ok(types.map(|types| Incoming {
             operation,
             storage,
             context,
+            types,
             cached_write,
-        })
+        }))
+    }
+
+    /// Returns the types of a request, if this connection has met them before.
+    pub(super) fn known_types(&self, envelope: &Envelope<'_>) -> Option<Arc<CallerTypes>> {
+        let header = envelope.types.as_ref();
+        header.map_or_else(
+            || Some(Arc::clone(&NO_TYPES)),
+            |header| self.types.get(header),
+        )
+    }
+
+    async fn learn_types(
+        &self,
+        envelope: &Envelope<'_>,
+        storage: &AsyncStorage,
+    ) -> Result<Option<Arc<CallerTypes>>, Error> {
+        let (Some(header), Some(name)) = (&envelope.types, envelope.database) else {
+            return Err(Error::protocol("only a request for a database has types"));
+        };
+        // A session that may do nothing there gets no work done, and does not learn whether the database exists.
+        limits::hide_database(storage, name, || {
+            let request = decode::<Request>(envelope.operation)?;
+            request.needs().check(storage.session(), name)
+        })?;
+        limits::check_name(name)?;
+        let database = storage.database_by_name(name).await?;
+        (self.types).learn(header, database.schematic().caller_types())
     }
 
     pub(super) fn context_of(

@@ -22,7 +22,9 @@ use bonsaidb_core::internal::boxed;
 use bonsaidb_engine::sync::lock;
 use bonsaidb_local::Subscriber;
 use bonsaidb_local::internal::Limiter;
-use bonsaidb_wire::{Connection as WireConnection, Driver, Event, Identity, Limits, Side};
+use bonsaidb_wire::{
+    Connection as WireConnection, Driver, Event, Identity, KnownTypes, Limits, Side,
+};
 use tokio::sync::Notify;
 use tokio::task::AbortHandle;
 
@@ -53,6 +55,7 @@ struct Connection {
     /// The client's id, which is the same across reconnects.
     identity: OnceLock<Identity>,
     state: Mutex<State>,
+    types: KnownTypes,
 
     /// Whether the connection is confidential, so that it may carry passwords.
     is_confidential: bool,
@@ -104,6 +107,7 @@ pub(crate) async fn serve(
         quota,
         identity: OnceLock::new(),
         state: Mutex::default(),
+        types: KnownTypes::new(1),
         is_confidential,
     });
     state.clients.insert(connection.number, &connection.client);

@@ -69,7 +69,8 @@ impl Connection {
         let context = self.context_of(&envelope, request.effect()).ok()?;
         let database = Databases(self.client.storage_for(envelope.session).as_blocking())
             .if_open(name)?
-            .with_context(context);
+            .with_context(context)
+            .with_caller(self.known_types(&envelope)?);
         let (operation, since) = (request.name(), std::time::Instant::now());
         let (reply, commit) = match catch_unwind(AssertUnwindSafe(|| database.try_inline(request)))
         {

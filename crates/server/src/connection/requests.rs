@@ -11,6 +11,7 @@ use bonsaidb_core::Error;
 use bonsaidb_core::arc_bytes::ArcBytes;
 use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::connection::{HasSession, Session};
+use bonsaidb_core::internal::catalog::CallerTypes;
 use bonsaidb_core::internal::request::change::{Change, ChangeRequest};
 use bonsaidb_core::internal::request::page::{AsyncPages, Page, Selection};
 use bonsaidb_core::internal::request::{
@@ -48,7 +49,8 @@ impl Connection {
         let memory = lock(&self.channel.buffers).large.remove(&id);
         let (state, meter) = (&self.server.state, self.quota.meter());
         let incoming = match meter.run(pin!(self.decode(&body, memory.is_some()))).await {
-            Ok(incoming) => incoming,
+            Ok(Some(incoming)) => incoming,
+            Ok(None) => return Err(Fault::unknown_types()),
             Err(error) => {
                 let reply = Err(error.into());
                 meter.begin().end(false);
@@ -91,6 +93,7 @@ impl Connection {
             operation,
             storage,
             context,
+            types,
             ..
         } = incoming;
         let name = match &operation {
@@ -111,7 +114,8 @@ impl Connection {
         let (timer, running) = (state.metrics.begin(self.protocol(), name), meter.begin());
         let reply = match operation {
             Operation::Database(_, request) => {
-                let served = self.serve_database(id, body, &envelope, &storage, context, request);
+                let caller = (context, types);
+                let served = self.serve_database(id, body, &envelope, &storage, caller, request);
                 let served = meter.run(pin!(served)).await;
                 served.map(Reply::Whole).or_else(|error| {
                     let request = || decode::<Request>(envelope.operation);
@@ -170,12 +174,13 @@ impl Connection {
         body: &ArcBytes<'static>,
         envelope: &Envelope<'_>,
         storage: &AsyncStorage,
-        context: RequestContext,
+        (context, types): (RequestContext, Arc<CallerTypes>),
         request: Option<Request>,
     ) -> Result<Vec<u8>, Error> {
         let name = envelope.database.unwrap_or_default();
         limits::check_name(name)?;
-        let database = storage.database_by_name(name).await?.with_context(context);
+        let database = storage.database_by_name(name).await?;
+        let database = database.with_context(context).with_caller(types);
         let on_worker = |database, request| {
             Box::pin(self.serve_on_worker(id, body, envelope, database, request))
         };

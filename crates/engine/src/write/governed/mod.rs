@@ -15,6 +15,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use bonsaidb_core::internal::catalog::CallerTypes;
 use bonsaidb_core::internal::request::query::Query;
 use bonsaidb_core::internal::request::write::Write;
 use bonsaidb_core::internal::request::write::reads::{
@@ -89,15 +90,20 @@ impl Writer {
     }
 
     /// Like [`read`](Self::read), without the documents that the rules hide from `actor`.
-    pub fn read_as(&self, actor: &Actor, read: &ClosureRead) -> Result<ReadResult> {
+    pub fn read_as(
+        &self,
+        actor: &Actor,
+        read: &ClosureRead,
+        caller: Option<&CallerTypes>,
+    ) -> Result<ReadResult> {
         actor.check_program(&self.context.schematic, &[])?;
         if actor.is_operator {
-            return self.read(read);
+            return self.read(read, caller);
         }
         let (rights, mut read) = (self.rights(actor)?, read.clone());
         forget_versions(&mut read.earlier);
         self.confine(&rights, read.queries_mut())?;
-        self.read_with(&read, Some(&Checks::new(self, actor)))
+        self.read_with(&read, caller, Some(&Checks::new(self, actor)))
             .or_else(|error| Err(rights.redact(&self.context.store.snapshot()?, error)))
     }
 

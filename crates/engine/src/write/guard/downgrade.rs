@@ -98,6 +98,7 @@ impl CollectionPlanner<'_> {
             stored_version,
             known_version,
             unknown_fields,
+            reason: None,
         }))
         .into()
     }

@@ -1,0 +1,281 @@
+//! [`Caller`]: the check of one caller's queries, writes and answers in one collection.
+
+use std::sync::Arc;
+
+use bonsaidb_core::document::{DocumentId, OwnedDocument};
+use bonsaidb_core::internal::catalog::{CallerTypes, Schematic, versions};
+use bonsaidb_core::internal::expr::syntax::{Filter, Segment, Test};
+use bonsaidb_core::internal::request::query::{
+    Aggregate, Aggregation, Projection, Query, ViewQuery,
+};
+use bonsaidb_core::internal::request::write::{Modification, Mutation, Target};
+use bonsaidb_core::schema::CollectionName;
+use bonsaidb_core::{self as core, NewerDocument};
+use bonsaidb_store::Read;
+
+use crate::context::Context;
+use crate::mismatch::{Cause, Mismatch, Use, Verdict};
+use crate::{Error, Result};
+
+const REMEDY: &str = "update the older of the two programs (in a cluster, on every node)";
+
+/// A caller, as far as its type of one collection differs from the other types of that collection.
+#[derive(Debug)]
+pub(crate) struct Caller {
+    pub collection: CollectionName,
+    /// The version of the caller's type, and that of this program's.
+    versions: [u16; 2],
+    /// Whether the caller's type is neither unknown nor this program's.
+    pub is_foreign: bool,
+    /// The differences to the caller's type.
+    theirs: Option<Arc<Mismatch>>,
+    /// The differences to this program's type, which evaluates the requests of all callers.
+    own: Option<Arc<Mismatch>>,
+}
+
+impl Caller {
+    /// Compares the types. Fails if the caller would misread the ids.
+    pub fn new(
+        context: &Context,
+        types: Option<&CallerTypes>,
+        name: &CollectionName,
+        reader: &dyn Read,
+    ) -> Result<Self> {
+        let collection = context.collection(name)?;
+        let (ty, recorded) = (
+            &collection.document_type,
+            collection.recorded_types(reader)?,
+        );
+        let own = context.mismatches.get(ty, ty, &recorded);
+        let known = types.map_or(Some(ty), |types| types.collections.get(name));
+        let foreign = known.filter(|known| known.fingerprint() != ty.fingerprint());
+        let this = Self {
+            collection: name.clone(),
+            versions: [known.unwrap_or(ty).version, ty.version],
+            is_foreign: foreign.is_some(),
+            theirs: match foreign {
+                Some(foreign) => context.mismatches.get(foreign, ty, &recorded),
+                None => known.and_then(|_| own.clone()),
+            },
+            own,
+        };
+        let layout = &context.schematic.collection(name)?.layout;
+        match types.and_then(|types| types.ids.get(name)) {
+            Some(ids) if !layout.reads(ids) && !ids.reads(layout) => Err(this.refusal(&format!(
+                "the ids of `{name}` are `{layout}` in the program that has the database, and \
+                 `{ids}` in this one"
+            ))),
+            _ => Ok(this),
+        }
+    }
+
+    pub fn check_query(&self, query: &Query, schematic: &Schematic) -> Result<()> {
+        self.check_filter(&query.filter)?;
+        for key in &query.order {
+            self.check_path(&key.path, Use::Order)?;
+        }
+        let search = query.search.as_ref();
+        if let Some(search) = search.and_then(|_| schematic.search_definition(&self.collection)) {
+            let paths = search.fields.iter().map(|field| &field.path);
+            for path in paths.chain(&search.within) {
+                self.check_path(path, Use::Value)?;
+            }
+        }
+        Ok(())
+    }
+
+    pub fn check_filter(&self, filter: &Filter) -> Result<()> {
+        if !self.is_foreign && self.own.is_none() {
+            return Ok(());
+        }
+        filter.check()?;
+        if has_fields(filter) {
+            self.check_version()?;
+        }
+        self.check(&|mismatch| mismatch.check_filter(filter))
+    }
+
+    pub fn check_path(&self, path: &[Segment], used: Use) -> Result<()> {
+        if !is_id(path) {
+            self.check_version()?;
+        }
+        self.check(&|mismatch| mismatch.check_path(path, used))
+    }
+
+    pub fn check_projection(&self, projection: &Projection) -> Result<()> {
+        match projection {
+            Projection::Documents | Projection::Headers => Ok(()),
+            Projection::Fields(paths) => {
+                (paths.iter()).try_for_each(|path| self.check_path(path, Use::Value))
+            }
+            Projection::Group(aggregation) => self.check_aggregation(aggregation),
+        }
+    }
+
+    pub fn check_aggregation(&self, aggregation: &Aggregation) -> Result<()> {
+        for path in &aggregation.group_by {
+            self.check_path(path, Use::Value)?;
+        }
+        aggregation.aggregates.iter().try_for_each(|one| match one {
+            Aggregate::Count => Ok(()),
+            Aggregate::Sum(path) | Aggregate::Average(path) => self.check_path(path, Use::Value),
+            Aggregate::Min(path) | Aggregate::Max(path) => self.check_path(path, Use::Order),
+        })
+    }
+
+    /// Checks a view query. `types` are those of the caller, if the query or its answer has keys.
+    pub fn check_view(
+        &self,
+        query: &ViewQuery,
+        types: Option<&CallerTypes>,
+        schematic: &Schematic,
+    ) -> Result<()> {
+        let (name, view) = (&query.view, schematic.view_by_name(&query.view)?);
+        self.check_version()?;
+        if let Some(keys) = types.and_then(|types| types.keys.get(name))
+            && schematic.caller_types().keys.get(name) != Some(keys)
+        {
+            return Err(self.refusal(&format!(
+                "the keys of `{name}` are `{}` in the program that has the database, and of \
+                 another type in this one",
+                view.key_layout()
+            )));
+        }
+        let Some(index) = view.index_definition() else {
+            return self.check(&Mismatch::check_custom_view);
+        };
+        let columns = index.columns.iter().map(|column| &column.path);
+        let reduced = index.reductions.iter().map(|reduction| &reduction.path);
+        for path in columns.chain(reduced.filter(|path| !path.is_empty())) {
+            self.check_path(path, Use::Value)?;
+        }
+        (index.condition.iter()).try_for_each(|condition| self.check_filter(condition))
+    }
+
+    pub fn check_modification(&self, change: &Modification, schematic: &Schematic) -> Result<()> {
+        match &change.target {
+            Target::Id(_) => {}
+            Target::Ids(_, filter) => self.check_filter(filter)?,
+            Target::Query(query) => self.check_query(query, schematic)?,
+        }
+        let Mutation::Update(update) = &change.mutation else {
+            return Ok(());
+        };
+        self.check_version()?;
+        self.check(&|mismatch| mismatch.check_update(update))
+    }
+
+    /// Fails if this program would miss a value in the contents of a whole write.
+    pub fn check_written(&self, contents: &[u8]) -> Result<()> {
+        let checked = self.theirs.as_ref().map(|one| one.check_written(contents));
+        (checked.unwrap_or(Ok(()))).map_err(|cause| self.refusal_for(&cause, None))
+    }
+
+    /// Whether the documents that the caller reads must be checked.
+    pub fn may_miss_fields(&self) -> bool {
+        (self.theirs.as_ref()).is_some_and(|mismatch| mismatch.may_miss_fields)
+    }
+
+    /// Fails if the caller would miss a value in a document. The error names no document: the session may not be allowed to get it.
+    pub fn check_read<'a>(
+        &self,
+        documents: impl IntoIterator<Item = &'a OwnedDocument>,
+    ) -> Result<()> {
+        let Some(mismatch) = self.theirs.as_ref().filter(|one| one.may_miss_fields) else {
+            return Ok(());
+        };
+        let mut documents = documents.into_iter();
+        let checked = documents.try_for_each(|document| mismatch.check_read(&document.contents));
+        checked.map_err(|cause| self.refusal_for(&cause, None))
+    }
+
+    /// Fails if the caller could not read a document that its write returns.
+    pub fn check_answer(&self, document: &OwnedDocument) -> Result<()> {
+        let (Some(mismatch), id) = (&self.theirs, &document.header.id) else {
+            return Ok(());
+        };
+        let stored_version = versions::split(&document.contents).0;
+        if stored_version > self.versions[0] {
+            return Err(newer(NewerDocument {
+                id: Some(id.clone()),
+                stored_version,
+                ..self.details()
+            }));
+        }
+        let checked = mismatch.check_answer(&document.contents);
+        checked.map_err(|cause| self.refusal_for(&cause, Some(id)))
+    }
+
+    /// With another version, a field may have another meaning. This program's own requests check the version of each document.
+    fn check_version(&self) -> Result<()> {
+        let ([theirs, own], name) = (self.versions, &self.collection);
+        if theirs == own {
+            return Ok(());
+        }
+        Err(self.refusal(&format!(
+            "the request depends on fields of `{name}`, which has version {own} in the program \
+             that has the database, and version {theirs} in this one"
+        )))
+    }
+
+    fn check(&self, check: &dyn Fn(&Mismatch) -> Verdict) -> Result<()> {
+        let theirs = self.theirs.iter().filter(|_| self.is_foreign);
+        let checked = theirs.chain(&self.own).try_for_each(|one| check(one));
+        checked.map_err(|cause| self.refusal_for(&cause, None))
+    }
+
+    #[cold]
+    fn refusal_for(&self, Cause { field, text }: &Cause, id: Option<&DocumentId>) -> Error {
+        let subject = match &**field {
+            "" => String::new(),
+            field => format!("`{field}` of "),
+        };
+        newer(NewerDocument {
+            id: id.cloned(),
+            unknown_fields: vec![field.clone()],
+            reason: Some(format!(
+                "the request depends on {subject}`{}`, which {text}: {REMEDY}",
+                self.collection
+            )),
+            ..self.details()
+        })
+    }
+
+    #[cold]
+    fn refusal(&self, text: &str) -> Error {
+        newer(NewerDocument {
+            reason: Some(format!("{text}: {REMEDY}")),
+            ..self.details()
+        })
+    }
+
+    fn details(&self) -> NewerDocument {
+        NewerDocument {
+            collection: self.collection.clone(),
+            id: None,
+            stored_version: self.versions[1],
+            known_version: self.versions[0],
+            unknown_fields: Vec::new(),
+            reason: None,
+        }
+    }
+}
+
+fn newer(details: NewerDocument) -> Error {
+    core::Error::NewerDocument(Box::new(details)).into()
+}
+
+fn is_id(path: &[Segment]) -> bool {
+    path.first() == Some(&Segment::Id)
+}
+
+/// Whether a filter tests anything but the id.
+fn has_fields(filter: &Filter) -> bool {
+    match filter {
+        Filter::And(all) | Filter::Or(all) => all.iter().any(has_fields),
+        Filter::Not(inner) => has_fields(inner),
+        Filter::Field(path, Test::CompareField(_, other)) => !is_id(path) || !is_id(other),
+        Filter::Field(path, _) => !is_id(path),
+        _ => false,
+    }
+}

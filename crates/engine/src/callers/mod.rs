@@ -1,0 +1,233 @@
+//! The check that a request means to this program, and to the stored documents, what it meant to the program that wrote it.
+//!
+//! The caller is a client, another node, or this program itself after a rollback.
+//!
+//! Invariants:
+//! 1. A request is checked before it has an effect. So is the answer of a write, before its commit.
+//! 2. A request that depends only on what the types agree on is not refused.
+//! 3. A refusal of a read tells of types, and names no document.
+
+// A new request must be classified here.
+#![deny(clippy::wildcard_enum_match_arm)]
+
+#[allow(clippy::wildcard_enum_match_arm)] // filters are not exhaustive
+mod caller;
+
+use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::internal::catalog::CallerTypes;
+use bonsaidb_core::internal::request::change::Subject;
+use bonsaidb_core::internal::request::page::{Page, Selection};
+use bonsaidb_core::internal::request::query::{GroupLevel, Projection, Query, ViewQuery};
+use bonsaidb_core::internal::request::write::reads::{ClosureRead, Output, Read, ReadResult};
+use bonsaidb_core::internal::request::write::{Command, OperationResult, Write};
+use bonsaidb_core::internal::request::{Request, Response};
+use bonsaidb_core::schema::CollectionName;
+use bonsaidb_core::serialization;
+use bonsaidb_store::Plan;
+
+pub(crate) use self::caller::Caller;
+use crate::Result;
+use crate::context::Context;
+use crate::mismatch::{Mismatches, Use};
+
+/// The check of one request.
+#[derive(Clone, Copy)]
+pub(crate) struct TypeCheck<'a> {
+    context: &'a Context,
+    /// `None` for this program.
+    types: Option<&'a CallerTypes>,
+}
+
+/// The check that this program can read the contents of a whole write.
+type CheckContents<'a> = &'a dyn Fn(&CollectionName, Option<&DocumentId>, &[u8]) -> Result<()>;
+
+impl<'a> TypeCheck<'a> {
+    /// Returns `None` if the request cannot be refused. In a replicated database, another leader may record a type at any time.
+    #[inline]
+    pub fn new(context: &'a Context, types: Option<&'a CallerTypes>) -> Option<Self> {
+        let is_needless = types.is_none()
+            && !context.store.is_replicated()
+            && *(context.mismatches.is_harmless).get_or_init(|| is_harmless(context));
+        (!is_needless).then_some(Self { context, types })
+    }
+
+    pub fn caller(self, collection: &CollectionName) -> Result<Caller> {
+        let snapshot = self.context.store.snapshot()?;
+        Caller::new(self.context, self.types, collection, &snapshot)
+    }
+
+    /// Checks a read that has no entry point of its own, executes it, and checks its answer.
+    pub fn request(
+        self,
+        request: Request,
+        execute: &dyn Fn(Request) -> Result<Response>,
+    ) -> Result<Response> {
+        let mut reader = None;
+        match &request {
+            Request::GetMultiple(collection, _) => reader = Some(self.caller(collection)?),
+            Request::IdCounter(collection) => drop(self.caller(collection)?),
+            Request::Reduce(query, level) => drop(self.view(query, *level != GroupLevel::None)?),
+            Request::Aggregate(query, aggregation) | Request::Explain(query, Some(aggregation)) => {
+                self.query(query)?.check_aggregation(aggregation)?;
+            }
+            Request::Explain(query, None) | Request::PinSearch(query, _) => drop(self.query(query)?),
+            Request::Include(query, includes) => {
+                let caller = reader.insert(self.query(query)?);
+                for include in includes {
+                    caller.check_path(&include.path, Use::Value)?;
+                }
+            }
+            Request::Change(change) => self.subject(&change.subject)?,
+            // Their own entry points check them.
+            Request::Get(..) | Request::Select(_) | Request::Write(_) | Request::ClosureRead(_)
+            // These have no documents.
+            | Request::GetKey(..) | Request::ListKeys(_) | Request::KeyExpiration(..)
+            | Request::Publish(..) | Request::CountShards | Request::Compact(_) => {}
+        }
+        let response = execute(request)?;
+        if let (Some(reader), Response::Documents(documents)) = (&reader, &response) {
+            reader.check_read(documents)?;
+        }
+        if let (Some(reader), Response::Included(included)) = (&reader, &response) {
+            reader.check_read(&included.page.documents)?;
+            for field in &included.fields {
+                self.caller(&field.target)?.check_read(&field.documents)?;
+            }
+        }
+        Ok(response)
+    }
+
+    /// Checks a selection. Returns the caller if its pages have documents that must be checked too.
+    pub fn selection(self, selection: &Selection) -> Result<Option<Caller>> {
+        let (caller, has_documents) = match selection {
+            Selection::Find { query, projection } => {
+                let caller = self.query(query)?;
+                caller.check_projection(projection)?;
+                (caller, *projection == Projection::Documents)
+            }
+            Selection::Mappings {
+                query,
+                with_documents,
+            } => (self.view(query, true)?, *with_documents),
+        };
+        Ok((has_documents && caller.may_miss_fields()).then_some(caller))
+    }
+
+    /// Checks a view query, whose answer `has_keys` or not.
+    pub fn view(self, query: &ViewQuery, has_keys: bool) -> Result<Caller> {
+        let schematic = &self.context.schematic;
+        schematic.view_by_name(&query.view)?;
+        let has_keys = has_keys || query.key.is_some() || query.is_partial();
+        let caller = self.caller(&query.view.collection)?;
+        caller.check_view(query, self.types.filter(|_| has_keys), schematic)?;
+        Ok(caller)
+    }
+
+    /// Checks the next read of a closure, executes it, and checks its answer. The earlier reads have passed this check.
+    pub fn closure_read(
+        self,
+        read: &ClosureRead,
+        execute: &dyn Fn() -> Result<ReadResult>,
+    ) -> Result<ReadResult> {
+        let (caller, mut has_page) = (self.caller(&read.collection)?, false);
+        if let Read::Query(read) = &read.read {
+            caller.check_query(&read.query, &self.context.schematic)?;
+            match &read.output {
+                Output::Rows(Projection::Documents) => has_page = true,
+                Output::Rows(projection) => caller.check_projection(projection)?,
+                Output::Groups(aggregation) => caller.check_aggregation(aggregation)?,
+            }
+        }
+        let result = execute()?;
+        caller.check_read(&result.documents)?;
+        if has_page && caller.may_miss_fields() {
+            let page = serialization::from_slice::<Page>(&result.output);
+            caller.check_read(&page.map_err(bonsaidb_core::Error::from)?.documents)?;
+        }
+        Ok(result)
+    }
+
+    /// Checks the operations of a write.
+    pub fn write(self, write: &Write, check_contents: CheckContents<'_>) -> Result<()> {
+        for (collection, _) in &write.id_counters {
+            self.caller(collection)?;
+        }
+        let runs = (write.operations).chunk_by(|one, next| one.collection == next.collection);
+        for run in runs {
+            let is_modification = |one: &Command| matches!(one, Command::Modify(_));
+            if self.types.is_none() && !run.iter().any(|one| is_modification(&one.command)) {
+                continue;
+            }
+            let caller = self.caller(&run[0].collection)?;
+            for operation in run {
+                let (id, contents) = match &operation.command {
+                    Command::Insert { id, contents } => (id.as_ref(), contents),
+                    Command::Update { header, contents } => (Some(&header.id), contents),
+                    Command::Overwrite { id, contents } => (Some(id), contents),
+                    Command::Modify(modification) => {
+                        caller.check_modification(modification, &self.context.schematic)?;
+                        continue;
+                    }
+                    Command::Delete { .. } | Command::Check { .. } => continue,
+                };
+                // A node that forwards a write has checked it by its own type, at most.
+                if caller.is_foreign {
+                    caller.check_written(contents)?;
+                    check_contents(&caller.collection, id, contents)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks the documents that a planned write returns.
+    pub fn results(
+        self,
+        write: &Write,
+        results: &[OperationResult],
+        plan: &Plan<'_>,
+    ) -> Result<()> {
+        for (operation, result) in write.operations.iter().zip(results) {
+            if let OperationResult::Modified(modified) = result
+                && !modified.documents.is_empty()
+            {
+                let caller = Caller::new(self.context, self.types, &operation.collection, plan)?;
+                (modified.documents.iter()).try_for_each(|one| caller.check_answer(one))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn query(self, query: &Query) -> Result<Caller> {
+        let caller = self.caller(&query.collection)?;
+        caller.check_query(query, &self.context.schematic)?;
+        Ok(caller)
+    }
+
+    fn subject(self, subject: &Subject) -> Result<()> {
+        match subject {
+            Subject::Documents(matching) => {
+                let caller = self.caller(&matching.collection)?;
+                caller.check_filter(&matching.filter)
+            }
+            // The answer has ids.
+            Subject::Transactions {
+                collection: Some(name),
+                ..
+            } if self.context.collection(name).is_ok() => self.caller(name).map(drop),
+            Subject::Transactions { .. } | Subject::Database | Subject::Keys => Ok(()),
+        }
+    }
+}
+
+/// After an error, each request is checked, and reports it.
+#[cold]
+fn is_harmless(context: &Context) -> bool {
+    let Ok(snapshot) = context.store.snapshot() else {
+        return false;
+    };
+    context.collections.values().all(|collection| {
+        let recorded = collection.recorded_types(&snapshot);
+        recorded.is_ok_and(|recorded| Mismatches::is_harmless(&collection.document_type, &recorded))
+    })
+}

@@ -1,0 +1,235 @@
+//! [`Mismatch`]: the differences between a caller's type of one collection and the types that evaluate and wrote its documents, in the
+//! form in which requests are checked against them.
+//!
+//! It is a pure function of descriptions. `callers` applies it to requests.
+
+mod cache;
+mod expressions;
+mod places;
+mod values;
+
+use std::sync::Arc;
+
+use bonsaidb_core::internal::value::types::{
+    Absent, Change, Difference, DocumentType, Others, Step, compare,
+};
+
+pub(crate) use self::cache::Mismatches;
+pub(crate) use self::expressions::Use;
+pub(crate) use self::places::Cause;
+use self::places::{Form, Mark, Place, Places};
+use crate::documents::RecordedTypes;
+
+/// The cause of a refusal, if there is one.
+pub(crate) type Verdict = Result<(), Arc<Cause>>;
+
+const RENAMED: &str = "has another name in a newer program";
+const RENAMED_HERE: &str = "has its former name in the program that has the database";
+const MERGED: &str =
+    "is a variant that one of the two programs has renamed, or merged with another";
+const UNKNOWN: &str = "is unknown to the program that has the database";
+const UNKNOWN_HERE: &str = "is unknown to this program";
+const RETYPED: &str = "has another type in the program that has the database";
+const VARIANTS: &str = "is an enum whose variants differ between the two programs";
+const UNREADABLE: &str = "has a value that this program cannot read";
+
+/// The marked places of a caller's type.
+#[derive(Debug)]
+pub(crate) struct Mismatch {
+    places: Places,
+    /// The version of the caller's type.
+    version: u16,
+    /// Whether anything differs that a request could meet.
+    matters: bool,
+    /// Whether a document may have a field under a name that the caller misses.
+    pub may_miss_fields: bool,
+    /// Whether the caller may write a field under a name that this program misses.
+    may_write_unread: bool,
+    /// A field whose stored values this program misses, if it is the caller. Any `map` function may read it.
+    missed_by_views: Mark,
+}
+
+impl Mismatch {
+    /// Compares a `caller`, which may be this program, with this program's `own` type and the recorded ones. Returns `None` if no
+    /// request can tell them apart.
+    fn new(
+        caller: &DocumentType,
+        own: &DocumentType,
+        recorded: &RecordedTypes,
+        is_held: &dyn Fn(&DocumentType) -> bool,
+    ) -> Option<Self> {
+        let mut this = Self {
+            places: Places::of(&caller.contents),
+            version: caller.version,
+            matters: false,
+            may_miss_fields: false,
+            may_write_unread: false,
+            missed_by_views: None,
+        };
+        let is_own = caller.fingerprint() == own.fingerprint();
+        let (mut previous, mut is_newer) = (None::<&DocumentType>, false);
+        for writer in recorded.all().map(|ty| &**ty).chain([own]) {
+            this.matters |= writer.version > caller.version;
+            // Documents of earlier versions are converted.
+            if writer.version != caller.version {
+                continue;
+            }
+            for difference in compare(&writer.contents, &caller.contents) {
+                this.mark_written(&difference);
+                if std::ptr::eq(writer, own) && !is_own {
+                    this.mark_evaluated(&difference);
+                } else if is_own && is_held(writer) {
+                    this.mark_held(&difference, is_newer);
+                }
+            }
+            if let Some(previous) = previous.replace(writer) {
+                for difference in compare(&writer.contents, &previous.contents) {
+                    this.mark_renamed_again(&difference);
+                }
+            }
+            is_newer |= writer.fingerprint() == own.fingerprint();
+        }
+        this.places.propagate();
+        this.matters.then_some(this)
+    }
+
+    /// Marks what a document of another writer can have, and the caller cannot read.
+    fn mark_written(&mut self, difference: &Difference) {
+        let (path, parent) = (&*difference.path, parent(difference));
+        let cause = cause(difference, UNREADABLE);
+        match &difference.change {
+            Change::FieldRenamedByWriter(name) => self.mark_missed(difference, name),
+            Change::FieldAdded(Absent::Error) => self.mark(path, |at| &mut at.required, &cause),
+            Change::Narrowed | Change::KindChanged => {
+                self.mark(path, |at| &mut at.narrower, &cause);
+            }
+            Change::VariantRemoved => self.mark(parent, |at| &mut at.narrower, &cause),
+            Change::FieldRemoved | Change::FieldReplaced(_) => {
+                let form = self.places.find(parent).map(|at| &self.places.0[at].form);
+                if matches!(form, Some(Form::Struct(Others::Denied))) {
+                    self.mark(parent, |at| &mut at.narrower, &cause);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Follows a field through several renames, of which the last may no longer have the caller's name as an alias.
+    fn mark_renamed_again(&mut self, difference: &Difference) {
+        if let Change::FieldRenamedByWriter(name) = &difference.change
+            && let Some((Step::Field(former), parent)) = difference.path.split_last()
+            && let Some(index) = self.places.find(parent)
+            && let place = &mut self.places.0[index]
+            && let Some(cause) = place.missed.get(former).cloned()
+            && !place.names.contains_key(name)
+        {
+            place.missed.insert(name.clone(), cause);
+        }
+    }
+
+    fn mark_missed(&mut self, difference: &Difference, name: &str) {
+        if let Some(index) = self.places.find(parent(difference)) {
+            let missed = &mut self.places.0[index].missed;
+            missed.insert(name.to_owned().into(), cause(difference, RENAMED));
+            (self.matters, self.may_miss_fields) = (true, true);
+        }
+    }
+
+    /// Marks what this program, which evaluates the requests, understands differently from their caller.
+    fn mark_evaluated(&mut self, difference: &Difference) {
+        let (path, parent) = (&*difference.path, parent(difference));
+        match &difference.change {
+            Change::FieldRenamedByWriter(_) => self.mark_field(difference, RENAMED),
+            Change::FieldAdded(_) => self.mark_field(difference, UNKNOWN),
+            Change::FieldRenamed(_) => {
+                self.mark_field(difference, RENAMED_HERE);
+                self.mark(path, |at| &mut at.unread, &cause(difference, RENAMED_HERE));
+                self.may_write_unread = true;
+            }
+            Change::FieldRemoved | Change::FieldReplaced(_) => {
+                let cause = cause(difference, UNKNOWN_HERE);
+                self.mark(parent, |at| &mut at.partial, &cause);
+                self.mark(parent, |at| &mut at.unordered, &cause);
+            }
+            Change::KindChanged | Change::WithChanged(_) => {
+                self.mark(path, |at| &mut at.changed, &cause(difference, RETYPED));
+            }
+            Change::VariantAdded => {
+                self.mark(path, |at| &mut at.unknown, &cause(difference, UNKNOWN));
+                self.mark_variants(parent);
+            }
+            Change::VariantRenamed(other) | Change::VariantRenamedByWriter(other) => {
+                self.mark_merged(difference, other);
+            }
+            Change::VariantRemoved | Change::VariantCaptured => self.mark_variants(parent),
+            Change::VariantsReordered => self.mark_variants(path),
+            Change::DefaultChanged | Change::Widened | Change::Narrowed => {}
+        }
+    }
+
+    /// Marks what this program would evaluate wrongly in the documents of a held type, which `is_newer` or older.
+    fn mark_held(&mut self, difference: &Difference, is_newer: bool) {
+        match &difference.change {
+            Change::FieldRenamedByWriter(_) => {
+                self.mark_field(difference, RENAMED);
+                self.missed_by_views = Some(cause(difference, RENAMED));
+            }
+            Change::VariantRenamedByWriter(other) if is_newer => {
+                self.mark_merged(difference, other);
+            }
+            Change::VariantRemoved | Change::VariantCaptured if is_newer => {
+                self.mark_variants(parent(difference));
+            }
+            _ => {}
+        }
+    }
+
+    fn mark_field(&mut self, difference: &Difference, text: &'static str) {
+        let cause = cause(difference, text);
+        self.mark(&difference.path, |at| &mut at.changed, &cause);
+        self.mark(parent(difference), |at| &mut at.partial, &cause);
+    }
+
+    /// Either name of a merged variant would match both.
+    fn mark_merged(&mut self, difference: &Difference, other: &str) {
+        let (parent, cause) = (parent(difference), cause(difference, MERGED));
+        let other = [parent, &[Step::Variant(other.to_owned().into())]].concat();
+        self.mark(&difference.path, |at| &mut at.changed, &cause);
+        self.mark(&other, |at| &mut at.changed, &cause);
+        self.mark_variants(parent);
+    }
+
+    fn mark_variants(&mut self, path: &[Step]) {
+        let whole = Difference {
+            path: path.to_vec(),
+            change: Change::VariantsReordered,
+        };
+        self.mark(path, |at| &mut at.unordered, &cause(&whole, VARIANTS));
+    }
+
+    fn mark(&mut self, path: &[Step], mark: fn(&mut Place) -> &mut Mark, cause: &Arc<Cause>) {
+        if let Some(index) = self.places.find(path) {
+            mark(&mut self.places.0[index]).get_or_insert_with(|| Arc::clone(cause));
+            self.matters = true;
+        }
+    }
+
+    /// Fails if a view whose fields are not known may have missed the values of one.
+    pub fn check_custom_view(&self) -> Verdict {
+        refuse(self.missed_by_views.as_ref())
+    }
+}
+
+fn parent(difference: &Difference) -> &[Step] {
+    let path = &difference.path;
+    &path[..path.len().saturating_sub(1)]
+}
+
+fn cause(difference: &Difference, text: &'static str) -> Arc<Cause> {
+    let field = difference.field();
+    Arc::new(Cause { field, text })
+}
+
+fn refuse(mark: Option<&Arc<Cause>>) -> Verdict {
+    mark.map_or(Ok(()), |cause| Err(Arc::clone(cause)))
+}

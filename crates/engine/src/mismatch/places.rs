@@ -1,0 +1,181 @@
+//! [`Place`]: one part of a caller's type, with what another type does differently there.
+//!
+//! The places of a type form a graph, in which a recursive type refers back to an earlier place. So a difference holds at every depth.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bonsaidb_core::internal::value::types::{Kind, Name, Others, Primitive, Step, Tagging, Type};
+
+/// The reason for a refusal.
+#[derive(Debug)]
+pub(crate) struct Cause {
+    /// The path of the field or variant.
+    pub field: String,
+    /// The end of a sentence about it.
+    pub text: &'static str,
+}
+
+pub(super) type Mark = Option<Arc<Cause>>;
+
+#[derive(Debug, Default)]
+pub(super) enum Form {
+    /// A type without described parts.
+    #[default]
+    Leaf,
+    Primitive(Primitive),
+    List,
+    Map,
+    Tuple,
+    Struct(Others),
+    /// With whether it reads unknown variants.
+    Enum(Tagging, bool),
+    /// The type of this place, which contains it.
+    Recursive(usize),
+}
+
+/// A part of a type. An `Option` shares the place of its content.
+#[derive(Debug, Default)]
+pub(super) struct Place {
+    pub form: Form,
+    pub kind: Option<Kind>,
+    pub is_optional: bool,
+    /// The places one level below. A map has its keys first.
+    pub parts: Vec<usize>,
+    /// The place of each name and alias of a field or variant.
+    pub names: BTreeMap<Name, usize>,
+    /// The name of this field or variant means something else to the other type.
+    pub changed: Mark,
+    /// The other type lacks this variant.
+    pub unknown: Mark,
+    /// A place below has `changed`.
+    pub changed_below: Mark,
+    /// The two types differ in the fields of this struct, so a constant does not stand for a whole value.
+    pub partial: Mark,
+    /// The two types may order the values differently.
+    pub unordered: Mark,
+    /// The other type writes values here that this one may be unable to read.
+    pub narrower: Mark,
+    /// This type requires the field, and the other does not write it.
+    pub required: Mark,
+    /// The database's program would miss the value of this field.
+    pub unread: Mark,
+    /// The later names of the fields of this struct, under which this type misses their values.
+    pub missed: BTreeMap<Name, Arc<Cause>>,
+}
+
+/// All places of a type. The first is the whole.
+#[derive(Debug)]
+pub(super) struct Places(pub Vec<Place>);
+
+impl Places {
+    pub fn of(ty: &Type) -> Self {
+        let mut places = Self(Vec::new());
+        places.add(ty, &mut Vec::new());
+        places
+    }
+
+    fn add(&mut self, ty: &Type, above: &mut Vec<usize>) -> usize {
+        let index = self.0.len();
+        self.0.push(Place::default());
+        self.fill(index, ty, above);
+        index
+    }
+
+    /// `above` has the place of each type that contains `ty`.
+    fn fill(&mut self, index: usize, ty: &Type, above: &mut Vec<usize>) {
+        let target = |levels: u16| above.get(above.len().checked_sub(levels.into())?).copied();
+        let place = &mut self.0[index];
+        place.kind = ty.kind();
+        place.is_optional |= matches!(ty, Type::Option(_));
+        place.form = match ty {
+            Type::Primitive(primitive) => Form::Primitive(*primitive),
+            Type::List(_) | Type::Set(_) => Form::List,
+            Type::Map(_) => Form::Map,
+            Type::Tuple(_) => Form::Tuple,
+            Type::Struct(one) => Form::Struct(one.others),
+            Type::Enum(one) => Form::Enum(one.tagging.clone(), one.has_other),
+            Type::Recursive(levels) => target(*levels).map_or(Form::Leaf, Form::Recursive),
+            _ => Form::Leaf,
+        };
+        above.push(index);
+        if let Type::Option(inner) | Type::Known(_, inner) = ty {
+            self.fill(index, inner, above);
+        } else {
+            for (position, child) in ty.children().into_iter().enumerate() {
+                let part = self.add(child, above);
+                let place = &mut self.0[index];
+                place.parts.push(part);
+                place
+                    .names
+                    .extend(names(ty, position).map(|name| (name, part)));
+            }
+        }
+        above.pop();
+    }
+
+    /// Returns the place that describes the values at `index`.
+    pub fn resolve(&self, index: usize) -> &Place {
+        match self.0[index].form {
+            Form::Recursive(target) => &self.0[target],
+            _ => &self.0[index],
+        }
+    }
+
+    /// Returns the place at the end of a difference's path, if this type has it.
+    pub fn find(&self, path: &[Step]) -> Option<usize> {
+        path.iter().try_fold(0, |index, step| {
+            let place = &self.0[index];
+            let part = match step {
+                Step::Field(name) | Step::Variant(name) => place.names.get(name),
+                Step::Position(position) => place.parts.get(*position),
+                Step::Element => place.parts.last(),
+                Step::Key => place.parts.first(),
+            };
+            part.copied()
+        })
+    }
+
+    /// Passes `changed_below` and `unordered` on to all places that contain a marked one.
+    pub fn propagate(&mut self) {
+        let mut has_changed = true;
+        while std::mem::take(&mut has_changed) {
+            for index in (0..self.0.len()).rev() {
+                let place = &self.0[index];
+                let parts = || place.parts.iter().map(|part| &self.0[*part]);
+                let inside = || parts().chain([self.resolve(index)]);
+                let changed = parts().find_map(|part| part.changed.clone());
+                let below = changed.or_else(|| inside().find_map(|one| one.changed_below.clone()));
+                let unordered = inside().find_map(|one| one.unordered.clone());
+                let place = &mut self.0[index];
+                for (mark, found) in [
+                    (&mut place.changed_below, below),
+                    (&mut place.unordered, unordered),
+                ] {
+                    if mark.is_none() && found.is_some() {
+                        (*mark, has_changed) = (found, true);
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// Iterates over the name and the aliases of a child.
+fn names(ty: &Type, position: usize) -> impl Iterator<Item = Name> {
+    let named = match ty {
+        Type::Struct(one) => one
+            .fields
+            .get(position)
+            .map(|one| (&one.name, &one.aliases)),
+        Type::Enum(one) => one
+            .variants
+            .get(position)
+            .map(|one| (&one.name, &one.aliases)),
+        _ => None,
+    };
+    let named = named.into_iter();
+    named
+        .flat_map(|(name, aliases)| aliases.iter().chain([name]))
+        .cloned()
+}
