@@ -1,1 +1,5 @@
 //! Types that change between the releases of a program.
+
+mod other_callers;
+mod programs;
+mod renamed_fields;

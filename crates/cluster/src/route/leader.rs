@@ -60,6 +60,11 @@ fn attribute_to_leader(mut error: core::Error) -> core::Error {
     let is_serialization = error.is_serialization();
     let message = match &mut error {
         core::Error::InvalidJson { message, .. } | core::Error::UnknownField(message) => message,
+        core::Error::InvalidDocument { reason, .. } => reason,
+        core::Error::NewerDocument(newer) => match &mut newer.reason {
+            Some(reason) => reason,
+            None => return error,
+        },
         core::Error::Other { error, .. } if is_serialization => error,
         _ => return error,
     };

@@ -70,7 +70,9 @@ impl<'a> TypeCheck<'a> {
             Request::Aggregate(query, aggregation) | Request::Explain(query, Some(aggregation)) => {
                 self.query(query)?.check_aggregation(aggregation)?;
             }
-            Request::Explain(query, None) | Request::PinSearch(query, _) => drop(self.query(query)?),
+            Request::Explain(query, None) | Request::PinSearch(query, _) => {
+                self.query(query)?;
+            }
             Request::Include(query, includes) => {
                 let caller = reader.insert(self.query(query)?);
                 for include in includes {
@@ -211,11 +213,14 @@ impl<'a> TypeCheck<'a> {
                 caller.check_filter(&matching.filter)
             }
             // The answer has ids.
-            Subject::Transactions {
-                collection: Some(name),
-                ..
-            } if self.context.collection(name).is_ok() => self.caller(name).map(drop),
-            Subject::Transactions { .. } | Subject::Database | Subject::Keys => Ok(()),
+            Subject::Transactions { collection, .. } => {
+                let names = self.types.iter().flat_map(|types| types.ids.keys());
+                names
+                    .filter(|name| collection.as_ref().is_none_or(|only| only == *name))
+                    .filter(|name| self.context.collection(name).is_ok())
+                    .try_for_each(|name| self.caller(name).map(drop))
+            }
+            Subject::Database | Subject::Keys => Ok(()),
         }
     }
 }

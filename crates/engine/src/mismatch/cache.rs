@@ -9,16 +9,17 @@ use super::Mismatch;
 use crate::documents::RecordedTypes;
 use crate::sync::lock;
 
-/// The most places in all cached comparisons, each of some 200 bytes. Clients choose their types.
-const PLACES_MAX: usize = 32_768;
+/// The most locations in all cached comparisons, each of some 200 bytes. Clients choose their types.
+const LOCATIONS_MAX: usize = 32_768;
 
 /// The caller's type, this program's, and a hash of the recorded ones with their marks.
 type Key = (Fingerprint, Fingerprint, u128);
+type Known = BTreeMap<Key, Option<Arc<Mismatch>>>;
 
 #[derive(Debug, Default)]
 pub(crate) struct Mismatches {
-    /// With the number of their places.
-    known: Mutex<(BTreeMap<Key, Option<Arc<Mismatch>>>, usize)>,
+    /// With the number of their locations.
+    known: Mutex<(Known, usize)>,
     /// Whether this program's own requests need no check, whichever recorded types come to be held.
     pub is_harmless: OnceLock<bool>,
 }
@@ -49,11 +50,11 @@ impl Mismatches {
             held.any(|one| one.fingerprint() == ty.fingerprint())
         };
         let mismatch = Mismatch::new(caller, own, recorded, &is_held).map(Arc::new);
-        let (known, places) = &mut *lock(&self.known);
-        if *places > PLACES_MAX {
-            (*known, *places) = Default::default();
+        let (known, locations) = &mut *lock(&self.known);
+        if *locations > LOCATIONS_MAX {
+            (*known, *locations) = Default::default();
         }
-        *places += mismatch.as_ref().map_or(1, |one| one.places.0.len());
+        *locations += mismatch.as_ref().map_or(1, |one| one.locations.0.len());
         known.insert(key, mismatch.clone());
         mismatch
     }

@@ -10,7 +10,7 @@ use bonsaidb_core::internal::expr::syntax::{
 use bonsaidb_core::internal::value::types::Tagging;
 use bonsaidb_core::serialization::Value;
 
-use super::places::{Form, Place};
+use super::locations::{Form, Location};
 use super::{Cause, Mismatch, Verdict, refuse};
 
 /// The meaning that the values at a path must have in common for both programs.
@@ -46,11 +46,15 @@ impl Mismatch {
             let UpdateStep::Field(path, edit) = step else {
                 continue;
             };
-            let place = self.follow(0, path)?;
+            let location = self.follow(0, path)?;
             match edit {
-                Edit::Set(literal) => self.check_literal(place, literal, true)?,
-                Edit::Push(literal) => self.check_literal(self.element(place), literal, false)?,
-                Edit::Remove(literal) => self.check_literal(self.element(place), literal, true)?,
+                Edit::Set(literal) => self.check_literal(location, literal, true)?,
+                Edit::Push(literal) => {
+                    self.check_literal(self.element(location), literal, false)?
+                }
+                Edit::Remove(literal) => {
+                    self.check_literal(self.element(location), literal, true)?
+                }
                 _ => {}
             }
         }
@@ -68,85 +72,83 @@ impl Mismatch {
         }
     }
 
-    fn check_test(&self, from: usize, place: Option<usize>, test: &Test) -> Verdict {
+    fn check_test(&self, from: usize, location: Option<usize>, test: &Test) -> Verdict {
         match test {
             Test::Compare(comparison, literal) if Use::of(*comparison) == Use::Value => {
-                self.check_literal(place, literal, true)
+                self.check_literal(location, literal, true)
             }
-            Test::Compare(..) => self.check_use(place, Use::Order),
+            Test::Compare(..) => self.check_use(location, Use::Order),
             Test::CompareField(comparison, other) => {
-                self.check_use(place, Use::of(*comparison))?;
+                self.check_use(location, Use::of(*comparison))?;
                 self.check_use(self.follow(from, other)?, Use::of(*comparison))
             }
-            Test::In(literals) => {
-                (literals.iter()).try_for_each(|literal| self.check_literal(place, literal, true))
-            }
-            Test::Contains(literal) => self.check_literal(self.element(place), literal, true),
+            Test::In(literals) => (literals.iter())
+                .try_for_each(|literal| self.check_literal(location, literal, true)),
+            Test::Contains(literal) => self.check_literal(self.element(location), literal, true),
             Test::Any(inner) => {
-                let element = self.element(place);
+                let element = self.element(location);
                 element.map_or(Ok(()), |element| self.check_filter_at(element, inner))
             }
             Test::IsMissing => Ok(()),
-            _ => self.check_use(place, Use::Value),
+            _ => self.check_use(location, Use::Value),
         }
     }
 
-    fn check_use(&self, place: Option<usize>, used: Use) -> Verdict {
-        let Some(place) = place.map(|index| &self.places.0[index]) else {
+    fn check_use(&self, location: Option<usize>, used: Use) -> Verdict {
+        let Some(location) = location.map(|index| &self.locations.0[index]) else {
             return Ok(());
         };
-        refuse(place.changed_below.as_ref())?;
-        refuse(place.unordered.as_ref().filter(|_| used == Use::Order))
+        refuse(location.changed_below.as_ref())?;
+        refuse(location.unordered.as_ref().filter(|_| used == Use::Order))
     }
 
     /// Checks the names in a constant. One that `is_whole` replaces a stored value, or is compared with it.
-    fn check_literal(&self, place: Option<usize>, literal: &Literal, is_whole: bool) -> Verdict {
+    fn check_literal(&self, location: Option<usize>, literal: &Literal, is_whole: bool) -> Verdict {
         let value = match literal {
             Literal::Text(text) => Value::Text(text.clone()),
             // The binder refuses a constant that is malformed.
             Literal::Value(bytes) => Value::from_slice(bytes).unwrap_or(Value::None),
             // Key bytes have the numbers of variants.
-            Literal::Key(_) => return self.check_use(place, Use::Order),
+            Literal::Key(_) => return self.check_use(location, Use::Order),
             _ => return Ok(()),
         };
         let check = |index, value: &Value| {
             let is_struct = is_whole && matches!(value, Value::Map(_));
-            check_name(&self.places.0[index])?;
-            refuse((self.places.resolve(index).partial.as_ref()).filter(|_| is_struct))
+            check_name(&self.locations.0[index])?;
+            refuse((self.locations.resolve(index).partial.as_ref()).filter(|_| is_struct))
         };
-        place.map_or(Ok(()), |place| self.visit(place, &value, &check))
+        location.map_or(Ok(()), |location| self.visit(location, &value, &check))
     }
 
-    fn element(&self, place: Option<usize>) -> Option<usize> {
-        let place = self.places.resolve(place?);
-        let has_elements = matches!(place.form, Form::List | Form::Map | Form::Tuple);
-        place.parts.last().copied().filter(|_| has_elements)
+    fn element(&self, location: Option<usize>) -> Option<usize> {
+        let location = self.locations.resolve(location?);
+        let has_elements = matches!(location.form, Form::List | Form::Map | Form::Tuple);
+        location.parts.last().copied().filter(|_| has_elements)
     }
 
-    /// Returns the place at the end of a path, if it is described. Fails if a name on the way has changed.
+    /// Returns the location at the end of a path, if it is described. Fails if a name on the way has changed.
     fn follow(&self, mut index: usize, path: &[Segment]) -> Result<Option<usize>, Arc<Cause>> {
         for segment in path {
-            let place = self.places.resolve(index);
-            let next = match (&place.form, segment) {
+            let location = self.locations.resolve(index);
+            let next = match (&location.form, segment) {
                 (_, Segment::Id | Segment::Length) => None,
-                (_, Segment::Lower) => Some(index),
                 (Form::Enum(tagging, _), Segment::Name(name) | Segment::Member(name)) => {
-                    match (place.names.get(&**name), tagging) {
+                    match (location.names.get(&**name), tagging) {
                         (Some(variant), _) => Some(*variant),
                         (_, Tagging::Internal(tag) | Tagging::Adjacent(tag, _)) if tag == name => {
                             Some(index)
                         }
                         // It may be a field of any variant.
-                        _ => refuse(place.changed_below.as_ref()).map(|()| None)?,
+                        _ => refuse(location.changed_below.as_ref()).map(|()| None)?,
                     }
                 }
-                // A flattened struct and a newtype have no place of their own.
-                (_, Segment::Member(_)) => Some(index),
-                (Form::Struct(_), Segment::Name(name)) => place.names.get(&**name).copied(),
+                // A flattened struct and a newtype have no location of their own.
+                (_, Segment::Member(_) | Segment::Lower) => Some(index),
+                (Form::Struct(_), Segment::Name(name)) => location.names.get(&**name).copied(),
                 (Form::Tuple, Segment::Index(position)) => {
                     let position = usize::try_from(*position).ok();
-                    let part = position.and_then(|position| place.parts.get(position));
-                    part.or(place.parts.last()).copied()
+                    let part = position.and_then(|position| location.parts.get(position));
+                    part.or(location.parts.last()).copied()
                 }
                 (Form::Map, _) => {
                     let key = match segment {
@@ -154,21 +156,21 @@ impl Mismatch {
                         Segment::Key(key) => Literal::Value(key.clone()),
                         _ => Literal::Null,
                     };
-                    self.check_literal(place.parts.first().copied(), &key, true)?;
-                    place.parts.last().copied()
+                    self.check_literal(location.parts.first().copied(), &key, true)?;
+                    location.parts.last().copied()
                 }
                 _ => self.element(Some(index)),
             };
             let Some(next) = next else {
                 return Ok(None);
             };
-            check_name(&self.places.0[next])?;
+            check_name(&self.locations.0[next])?;
             index = next;
         }
-        check_name(&self.places.0[index]).map(|()| Some(index))
+        check_name(&self.locations.0[index]).map(|()| Some(index))
     }
 }
 
-fn check_name(place: &Place) -> Verdict {
-    refuse(place.changed.as_ref().or(place.unknown.as_ref()))
+fn check_name(location: &Location) -> Verdict {
+    refuse(location.changed.as_ref().or(location.unknown.as_ref()))
 }

@@ -5,7 +5,7 @@
 
 mod cache;
 mod expressions;
-mod places;
+mod locations;
 mod values;
 
 use std::sync::Arc;
@@ -16,8 +16,8 @@ use bonsaidb_core::internal::value::types::{
 
 pub(crate) use self::cache::Mismatches;
 pub(crate) use self::expressions::Use;
-pub(crate) use self::places::Cause;
-use self::places::{Form, Mark, Place, Places};
+pub(crate) use self::locations::Cause;
+use self::locations::{Form, Location, Locations, Mark};
 use crate::documents::RecordedTypes;
 
 /// The cause of a refusal, if there is one.
@@ -33,10 +33,10 @@ const RETYPED: &str = "has another type in the program that has the database";
 const VARIANTS: &str = "is an enum whose variants differ between the two programs";
 const UNREADABLE: &str = "has a value that this program cannot read";
 
-/// The marked places of a caller's type.
+/// The marked locations of a caller's type.
 #[derive(Debug)]
 pub(crate) struct Mismatch {
-    places: Places,
+    locations: Locations,
     /// The version of the caller's type.
     version: u16,
     /// Whether anything differs that a request could meet.
@@ -59,7 +59,7 @@ impl Mismatch {
         is_held: &dyn Fn(&DocumentType) -> bool,
     ) -> Option<Self> {
         let mut this = Self {
-            places: Places::of(&caller.contents),
+            locations: Locations::of(&caller.contents),
             version: caller.version,
             matters: false,
             may_miss_fields: false,
@@ -89,7 +89,7 @@ impl Mismatch {
             }
             is_newer |= writer.fingerprint() == own.fingerprint();
         }
-        this.places.propagate();
+        this.locations.propagate();
         this.matters.then_some(this)
     }
 
@@ -105,7 +105,10 @@ impl Mismatch {
             }
             Change::VariantRemoved => self.mark(parent, |at| &mut at.narrower, &cause),
             Change::FieldRemoved | Change::FieldReplaced(_) => {
-                let form = self.places.find(parent).map(|at| &self.places.0[at].form);
+                let form = self
+                    .locations
+                    .find(parent)
+                    .map(|at| &self.locations.0[at].form);
                 if matches!(form, Some(Form::Struct(Others::Denied))) {
                     self.mark(parent, |at| &mut at.narrower, &cause);
                 }
@@ -118,18 +121,18 @@ impl Mismatch {
     fn mark_renamed_again(&mut self, difference: &Difference) {
         if let Change::FieldRenamedByWriter(name) = &difference.change
             && let Some((Step::Field(former), parent)) = difference.path.split_last()
-            && let Some(index) = self.places.find(parent)
-            && let place = &mut self.places.0[index]
-            && let Some(cause) = place.missed.get(former).cloned()
-            && !place.names.contains_key(name)
+            && let Some(index) = self.locations.find(parent)
+            && let location = &mut self.locations.0[index]
+            && let Some(cause) = location.missed.get(former).cloned()
+            && !location.names.contains_key(name)
         {
-            place.missed.insert(name.clone(), cause);
+            location.missed.insert(name.clone(), cause);
         }
     }
 
     fn mark_missed(&mut self, difference: &Difference, name: &str) {
-        if let Some(index) = self.places.find(parent(difference)) {
-            let missed = &mut self.places.0[index].missed;
+        if let Some(index) = self.locations.find(parent(difference)) {
+            let missed = &mut self.locations.0[index].missed;
             missed.insert(name.to_owned().into(), cause(difference, RENAMED));
             (self.matters, self.may_miss_fields) = (true, true);
         }
@@ -207,9 +210,9 @@ impl Mismatch {
         self.mark(path, |at| &mut at.unordered, &cause(&whole, VARIANTS));
     }
 
-    fn mark(&mut self, path: &[Step], mark: fn(&mut Place) -> &mut Mark, cause: &Arc<Cause>) {
-        if let Some(index) = self.places.find(path) {
-            mark(&mut self.places.0[index]).get_or_insert_with(|| Arc::clone(cause));
+    fn mark(&mut self, path: &[Step], mark: fn(&mut Location) -> &mut Mark, cause: &Arc<Cause>) {
+        if let Some(index) = self.locations.find(path) {
+            mark(&mut self.locations.0[index]).get_or_insert_with(|| Arc::clone(cause));
             self.matters = true;
         }
     }

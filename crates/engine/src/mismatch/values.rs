@@ -1,11 +1,11 @@
-//! The check of documents against a [`Mismatch`]. It looks only at the places where two types differ, since a description does
+//! The check of documents against a [`Mismatch`]. It looks only at the locations where two types differ, since a description does
 //! not validate a document.
 
 use bonsaidb_core::internal::catalog::versions;
 use bonsaidb_core::internal::value::types::{Kind, Others, Primitive, Tagging};
 use bonsaidb_core::serialization::Value;
 
-use super::places::{Form, Place};
+use super::locations::{Form, Location};
 use super::{Mismatch, Verdict, refuse};
 
 type Visitor<'a> = &'a dyn Fn(usize, &Value) -> Verdict;
@@ -14,7 +14,7 @@ impl Mismatch {
     /// Fails if the caller would miss a value of a document, because its field has a later name.
     pub fn check_read(&self, contents: &[u8]) -> Verdict {
         self.visit_document(contents, &|index, value| {
-            let missed = &self.places.resolve(index).missed;
+            let missed = &self.locations.resolve(index).missed;
             refuse(fields(value).find_map(|(name, _)| missed.get(name)))
         })
     }
@@ -23,15 +23,17 @@ impl Mismatch {
     pub fn check_answer(&self, contents: &[u8]) -> Verdict {
         self.check_read(contents)?;
         self.visit_document(contents, &|index, value| {
-            let (at, place) = (&self.places.0[index], self.places.resolve(index));
-            if matches!(value, Value::None | Value::Unit) && (at.is_optional || place.is_optional) {
+            let (at, location) = (&self.locations.0[index], self.locations.resolve(index));
+            if matches!(value, Value::None | Value::Unit)
+                && (at.is_optional || location.is_optional)
+            {
                 return Ok(());
             }
-            let narrower = at.narrower.as_ref().or(place.narrower.as_ref());
-            refuse(narrower.filter(|_| !fits(place, value)))?;
-            let has = |part| fields(value).any(|(name, _)| place.names.get(name) == Some(part));
-            let required = |part: &usize| self.places.0[*part].required.as_ref();
-            let mut parts = place.parts.iter();
+            let narrower = at.narrower.as_ref().or(location.narrower.as_ref());
+            refuse(narrower.filter(|_| !fits(location, value)))?;
+            let has = |part| fields(value).any(|(name, _)| location.names.get(name) == Some(part));
+            let required = |part: &usize| self.locations.0[*part].required.as_ref();
+            let mut parts = location.parts.iter();
             refuse(parts.find_map(|part| required(part).filter(|_| !has(part))))
         })
     }
@@ -42,11 +44,11 @@ impl Mismatch {
             return Ok(());
         }
         self.visit_document(contents, &|index, _| {
-            refuse(self.places.0[index].unread.as_ref())
+            refuse(self.locations.0[index].unread.as_ref())
         })
     }
 
-    /// A document of another version or format has other places.
+    /// A document of another version or format has other locations.
     fn visit_document(&self, contents: &[u8], visitor: Visitor<'_>) -> Verdict {
         let (version, data) = versions::split(contents);
         match Value::from_slice(data) {
@@ -58,29 +60,29 @@ impl Mismatch {
     /// Calls `visitor` with a value and with each described part of it.
     pub(super) fn visit(&self, index: usize, value: &Value, visitor: Visitor<'_>) -> Verdict {
         visitor(index, value)?;
-        let place = self.places.resolve(index);
+        let location = self.locations.resolve(index);
         let visit = |(part, value): (&usize, &Value)| self.visit(*part, value, visitor);
-        match (&place.form, value) {
+        match (&location.form, value) {
             (Form::List, Value::List(all)) => {
-                place.parts.iter().cycle().zip(all).try_for_each(visit)
+                location.parts.iter().cycle().zip(all).try_for_each(visit)
             }
-            (Form::Tuple, Value::List(all)) => place.parts.iter().zip(all).try_for_each(visit),
+            (Form::Tuple, Value::List(all)) => location.parts.iter().zip(all).try_for_each(visit),
             (Form::Map, Value::Map(entries)) => {
                 let all = entries.iter().flat_map(|(key, value)| [key, value]);
-                place.parts.iter().cycle().zip(all).try_for_each(visit)
+                location.parts.iter().cycle().zip(all).try_for_each(visit)
             }
             (Form::Struct(_), _) => fields(value)
-                .filter_map(|(name, value)| Some((place.names.get(name)?, value)))
+                .filter_map(|(name, value)| Some((location.names.get(name)?, value)))
                 .try_for_each(visit),
             (Form::Enum(tagging, _), _) => {
                 let Some((variant, content)) = variant(tagging, value)
-                    .and_then(|(name, content)| Some((place.names.get(name)?, content)))
+                    .and_then(|(name, content)| Some((location.names.get(name)?, content)))
                 else {
                     return Ok(());
                 };
                 // An enum with a tag could contain itself, and the walk would never reach a smaller value.
                 let is_endless = std::ptr::eq(content, value)
-                    && matches!(self.places.0[*variant].form, Form::Recursive(_));
+                    && matches!(self.locations.0[*variant].form, Form::Recursive(_));
                 if is_endless {
                     return Ok(());
                 }
@@ -122,10 +124,10 @@ fn variant<'a>(tagging: &Tagging, value: &'a Value) -> Option<(&'a str, &'a Valu
     }
 }
 
-/// Whether the type at a place may take a value, apart from the values inside it.
-fn fits(place: &Place, value: &Value) -> bool {
+/// Whether the type at a location may take a value, apart from the values inside it.
+fn fits(location: &Location, value: &Value) -> bool {
     let holds = |magnitude: u128, bits: u8| magnitude.checked_shr(bits.into()).unwrap_or(0) == 0;
-    match (&place.form, value) {
+    match (&location.form, value) {
         (Form::Primitive(primitive), _) => match (primitive, value) {
             (Primitive::Unsigned(bits), Value::Unsigned(number)) => holds(*number, *bits),
             (Primitive::Signed(bits), Value::Unsigned(number)) => {
@@ -136,21 +138,21 @@ fn fits(place: &Place, value: &Value) -> bool {
             }
             (Primitive::Unsigned(_), Value::Negative(_)) => false,
             (Primitive::Char, Value::Text(text)) => text.chars().count() == 1,
-            _ => has_kind(place, value),
+            _ => has_kind(location, value),
         },
         (Form::Enum(Tagging::Untagged, _) | Form::Enum(_, true), _) => true,
         (Form::Enum(tagging, _), _) => {
-            variant(tagging, value).is_some_and(|(name, _)| place.names.contains_key(name))
+            variant(tagging, value).is_some_and(|(name, _)| location.names.contains_key(name))
         }
         (Form::Struct(Others::Denied), Value::Map(_)) => {
-            fields(value).all(|(name, _)| place.names.contains_key(name))
+            fields(value).all(|(name, _)| location.names.contains_key(name))
         }
-        (Form::Tuple, Value::List(all)) => all.len() == place.parts.len(),
-        _ => has_kind(place, value),
+        (Form::Tuple, Value::List(all)) => all.len() == location.parts.len(),
+        _ => has_kind(location, value),
     }
 }
 
-fn has_kind(place: &Place, value: &Value) -> bool {
+fn has_kind(location: &Location, value: &Value) -> bool {
     let kinds: &[Kind] = match value {
         Value::None | Value::Unit | Value::Some(_) => &[Kind::Unit],
         Value::Bool(_) => &[Kind::Bool],
@@ -160,5 +162,5 @@ fn has_kind(place: &Place, value: &Value) -> bool {
         Value::Bytes(_) | Value::List(_) => &[Kind::Bytes, Kind::List],
         Value::Map(_) => &[Kind::Map],
     };
-    place.kind.is_none_or(|kind| kinds.contains(&kind))
+    location.kind.is_none_or(|kind| kinds.contains(&kind))
 }

@@ -56,7 +56,7 @@ impl Writer {
             && let Some(check) = TypeCheck::new(&self.context, submission.caller)
         {
             check.write(write, &|name, id, contents| {
-                self.check_contents(name, id, contents)
+                Ok(self.check_contents(name, id, contents)?)
             })?;
         }
         let mut restarts = 0;

@@ -1,6 +1,6 @@
-//! [`Place`]: one part of a caller's type, with what another type does differently there.
+//! [`Location`]: one part of a caller's type, with what another type does differently there.
 //!
-//! The places of a type form a graph, in which a recursive type refers back to an earlier place. So a difference holds at every depth.
+//! The locations of a type form a graph, in which a recursive type refers back to an earlier location. So a difference holds at every depth.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -30,25 +30,25 @@ pub(super) enum Form {
     Struct(Others),
     /// With whether it reads unknown variants.
     Enum(Tagging, bool),
-    /// The type of this place, which contains it.
+    /// The type of this location, which contains it.
     Recursive(usize),
 }
 
-/// A part of a type. An `Option` shares the place of its content.
+/// A part of a type. An `Option` shares the location of its content.
 #[derive(Debug, Default)]
-pub(super) struct Place {
+pub(super) struct Location {
     pub form: Form,
     pub kind: Option<Kind>,
     pub is_optional: bool,
-    /// The places one level below. A map has its keys first.
+    /// The locations one level below. A map has its keys first.
     pub parts: Vec<usize>,
-    /// The place of each name and alias of a field or variant.
+    /// The location of each name and alias of a field or variant.
     pub names: BTreeMap<Name, usize>,
     /// The name of this field or variant means something else to the other type.
     pub changed: Mark,
     /// The other type lacks this variant.
     pub unknown: Mark,
-    /// A place below has `changed`.
+    /// A location below has `changed`.
     pub changed_below: Mark,
     /// The two types differ in the fields of this struct, so a constant does not stand for a whole value.
     pub partial: Mark,
@@ -64,31 +64,31 @@ pub(super) struct Place {
     pub missed: BTreeMap<Name, Arc<Cause>>,
 }
 
-/// All places of a type. The first is the whole.
+/// All locations of a type. The first is the whole.
 #[derive(Debug)]
-pub(super) struct Places(pub Vec<Place>);
+pub(super) struct Locations(pub Vec<Location>);
 
-impl Places {
+impl Locations {
     pub fn of(ty: &Type) -> Self {
-        let mut places = Self(Vec::new());
-        places.add(ty, &mut Vec::new());
-        places
+        let mut locations = Self(Vec::new());
+        locations.add(ty, &mut Vec::new());
+        locations
     }
 
     fn add(&mut self, ty: &Type, above: &mut Vec<usize>) -> usize {
         let index = self.0.len();
-        self.0.push(Place::default());
+        self.0.push(Location::default());
         self.fill(index, ty, above);
         index
     }
 
-    /// `above` has the place of each type that contains `ty`.
+    /// `above` has the location of each type that contains `ty`.
     fn fill(&mut self, index: usize, ty: &Type, above: &mut Vec<usize>) {
         let target = |levels: u16| above.get(above.len().checked_sub(levels.into())?).copied();
-        let place = &mut self.0[index];
-        place.kind = ty.kind();
-        place.is_optional |= matches!(ty, Type::Option(_));
-        place.form = match ty {
+        let location = &mut self.0[index];
+        location.kind = ty.kind();
+        location.is_optional |= matches!(ty, Type::Option(_));
+        location.form = match ty {
             Type::Primitive(primitive) => Form::Primitive(*primitive),
             Type::List(_) | Type::Set(_) => Form::List,
             Type::Map(_) => Form::Map,
@@ -104,9 +104,9 @@ impl Places {
         } else {
             for (position, child) in ty.children().into_iter().enumerate() {
                 let part = self.add(child, above);
-                let place = &mut self.0[index];
-                place.parts.push(part);
-                place
+                let location = &mut self.0[index];
+                location.parts.push(part);
+                location
                     .names
                     .extend(names(ty, position).map(|name| (name, part)));
             }
@@ -114,43 +114,43 @@ impl Places {
         above.pop();
     }
 
-    /// Returns the place that describes the values at `index`.
-    pub fn resolve(&self, index: usize) -> &Place {
+    /// Returns the location that describes the values at `index`.
+    pub fn resolve(&self, index: usize) -> &Location {
         match self.0[index].form {
             Form::Recursive(target) => &self.0[target],
             _ => &self.0[index],
         }
     }
 
-    /// Returns the place at the end of a difference's path, if this type has it.
+    /// Returns the location at the end of a difference's path, if this type has it.
     pub fn find(&self, path: &[Step]) -> Option<usize> {
         path.iter().try_fold(0, |index, step| {
-            let place = &self.0[index];
+            let location = &self.0[index];
             let part = match step {
-                Step::Field(name) | Step::Variant(name) => place.names.get(name),
-                Step::Position(position) => place.parts.get(*position),
-                Step::Element => place.parts.last(),
-                Step::Key => place.parts.first(),
+                Step::Field(name) | Step::Variant(name) => location.names.get(name),
+                Step::Position(position) => location.parts.get(*position),
+                Step::Element => location.parts.last(),
+                Step::Key => location.parts.first(),
             };
             part.copied()
         })
     }
 
-    /// Passes `changed_below` and `unordered` on to all places that contain a marked one.
+    /// Passes `changed_below` and `unordered` on to all locations that contain a marked one.
     pub fn propagate(&mut self) {
         let mut has_changed = true;
         while std::mem::take(&mut has_changed) {
             for index in (0..self.0.len()).rev() {
-                let place = &self.0[index];
-                let parts = || place.parts.iter().map(|part| &self.0[*part]);
+                let location = &self.0[index];
+                let parts = || location.parts.iter().map(|part| &self.0[*part]);
                 let inside = || parts().chain([self.resolve(index)]);
                 let changed = parts().find_map(|part| part.changed.clone());
                 let below = changed.or_else(|| inside().find_map(|one| one.changed_below.clone()));
                 let unordered = inside().find_map(|one| one.unordered.clone());
-                let place = &mut self.0[index];
+                let location = &mut self.0[index];
                 for (mark, found) in [
-                    (&mut place.changed_below, below),
-                    (&mut place.unordered, unordered),
+                    (&mut location.changed_below, below),
+                    (&mut location.unordered, unordered),
                 ] {
                     if mark.is_none() && found.is_some() {
                         (*mark, has_changed) = (found, true);
