@@ -74,7 +74,9 @@ impl CallerTypes {
     pub fn decode(description: &[u8]) -> Result<Self> {
         check_length(description)?;
         let types = serialization::from_slice::<Self>(description).map_err(Error::protocol)?;
-        //CHECK
+        for ty in types.collections.values() {
+            ty.check().map_err(Error::protocol)?;
+        }
         Ok(types)
     }
 }

@@ -50,10 +50,10 @@ impl Mismatch {
             match edit {
                 Edit::Set(literal) => self.check_literal(location, literal, true)?,
                 Edit::Push(literal) => {
-                    self.check_literal(self.element(location), literal, false)?
+                    self.check_literal(self.element(location), literal, false)?;
                 }
                 Edit::Remove(literal) => {
-                    self.check_literal(self.element(location), literal, true)?
+                    self.check_literal(self.element(location), literal, true)?;
                 }
                 _ => {}
             }

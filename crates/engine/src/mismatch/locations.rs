@@ -125,10 +125,10 @@ impl Locations {
     /// Returns the location at the end of a difference's path, if this type has it.
     pub fn find(&self, path: &[Step]) -> Option<usize> {
         path.iter().try_fold(0, |index, step| {
-            let location = &self.0[index];
+            let location = self.resolve(index);
             let part = match step {
                 Step::Field(name) | Step::Variant(name) => location.names.get(name),
-                Step::Position(position) => location.parts.get(*position),
+                Step::Position(position) => location.parts.get(*position).or(location.parts.last()),
                 Step::Element => location.parts.last(),
                 Step::Key => location.parts.first(),
             };

@@ -74,20 +74,9 @@ impl Mismatch {
             (Form::Struct(_), _) => fields(value)
                 .filter_map(|(name, value)| Some((location.names.get(name)?, value)))
                 .try_for_each(visit),
-            (Form::Enum(tagging, _), _) => {
-                let Some((variant, content)) = variant(tagging, value)
-                    .and_then(|(name, content)| Some((location.names.get(name)?, content)))
-                else {
-                    return Ok(());
-                };
-                // An enum with a tag could contain itself, and the walk would never reach a smaller value.
-                let is_endless = std::ptr::eq(content, value)
-                    && matches!(self.locations.0[*variant].form, Form::Recursive(_));
-                if is_endless {
-                    return Ok(());
-                }
-                visit((variant, content))
-            }
+            (Form::Enum(tagging, _), _) => variant(tagging, value)
+                .and_then(|(name, content)| Some((location.names.get(name)?, content)))
+                .map_or(Ok(()), visit),
             _ => Ok(()),
         }
     }
