@@ -166,6 +166,11 @@ impl<'a> TypeCheck<'a> {
                     Command::Insert { id, contents } => (id.as_ref(), contents),
                     Command::Update { header, contents } => (Some(&header.id), contents),
                     Command::Overwrite { id, contents } => (Some(id), contents),
+                    // The planner decodes it, after its merge with the stored document.
+                    Command::Save { contents, .. } => {
+                        caller.check_written(contents)?;
+                        continue;
+                    }
                     Command::Modify(modification) => {
                         caller.check_modification(modification, &self.context.schematic)?;
                         continue;
