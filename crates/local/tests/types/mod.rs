@@ -5,6 +5,7 @@ mod history;
 mod keep;
 mod new_expiry;
 mod opening;
+mod keep;
 mod renamed_collections;
 mod restored_steps;
 #[cfg(feature = "full")]
