@@ -193,7 +193,10 @@ fn a_changed_element_loses_what_the_latest_release_has_removed() {
 
 #[test]
 fn removed_names_are_erased_by_a_rewrite() {
-    release!(Erasing [removed = ["tel", "former.floor"]] { home: OldAddress, former: Vec<OldAddress> });
+    release!(Erasing [removed = ["tel", "former.floor"]] {
+        home: OldAddress,
+        former: Vec<OldAddress>,
+    });
     let folder = folder_with::<New, _>(contact());
     let db = open::<Erasing>(&folder);
     Erasing::update_fields(&1, &db, |c| c.calls.increment(1)).unwrap();
