@@ -1,5 +1,6 @@
 //! Types that change between the releases of a program.
 
+mod keep;
 mod other_callers;
 mod programs;
 mod renamed_fields;

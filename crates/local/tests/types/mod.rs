@@ -3,9 +3,9 @@
 mod conversions;
 mod history;
 mod keep;
+mod keep;
 mod new_expiry;
 mod opening;
-mod keep;
 mod renamed_collections;
 mod restored_steps;
 #[cfg(feature = "full")]

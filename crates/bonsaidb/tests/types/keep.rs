@@ -1,0 +1,80 @@
+//! A client, its server or a leader lacks a field, and changes another one.
+//!
+//! Regression: each of these writes succeeded, and erased the field.
+
+use bonsaidb::core::connection::Connection;
+use bonsaidb::core::find::{Findable, UpdateFields};
+use bonsaidb::core::schema::{Collection, SerializedCollection};
+use bonsaidb::core::transaction::Transact;
+use serde::{Deserialize, Serialize};
+
+use super::programs::{Nodes, Served, refused};
+
+macro_rules! release {
+    ($name:ident $([$option:ident])? { $($field:tt)* }) => {
+        #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, Collection)]
+        #[collection(name = "notes" $(, $option)?)]
+        struct $name { views: u32, $($field)* }
+    };
+}
+release!(Old {});
+release!(New { color: u32 });
+
+const NOTE: New = New { views: 0, color: 3 };
+
+fn old_writes_keep_the_color(old: &impl Connection, new: &impl Connection) {
+    NOTE.insert_into(&1, new).unwrap();
+    old.transact(|tx| Old::find(tx).update(|n| n.views.increment(1)))
+        .unwrap();
+    old.transact(|tx| tx.get_mut::<Old>(&1).map(|n| n.views += 1))
+        .unwrap();
+    Old::update_fields(&1, old, |n| n.views.increment(1)).unwrap();
+    New::update_fields(&1, new, |n| n.views.increment(1)).unwrap();
+    let mut note = Old::get(&1, old).unwrap().unwrap();
+    assert_eq!(note.contents.views, 4);
+    note.modify(old, |n| n.contents.views += 1).unwrap();
+    let header = Old { views: 6 }.overwrite_into(&1, old).unwrap().header;
+    let stored = New::get(&1, new).unwrap().unwrap();
+    assert_eq!(
+        (stored.header, stored.contents),
+        (header, New { views: 6, ..NOTE })
+    );
+}
+
+#[test]
+fn an_old_client_updates_a_document_with_a_new_required_field() {
+    let server = Served::with::<New>();
+    let old = server.client::<Old>();
+    old_writes_keep_the_color(&old, &server.client::<New>());
+    // There is nothing to merge a new document with.
+    assert!(Old { views: 1 }.overwrite_into(&2, &old).is_err());
+}
+
+#[test]
+fn an_old_server_keeps_the_fields_of_a_new_client() {
+    let server = Served::with::<Old>();
+    old_writes_keep_the_color(&server.client::<Old>(), &server.client::<New>());
+}
+
+#[test]
+fn a_node_that_is_not_updated_keeps_them_as_leader_and_as_follower() {
+    let nodes = Nodes::with::<Old, New>();
+    old_writes_keep_the_color(&nodes.leader, &nodes.follower);
+    let nodes = Nodes::with::<New, Old>();
+    old_writes_keep_the_color(&nodes.follower, &nodes.leader);
+}
+
+#[test]
+fn protection_refuses_only_whole_writes() {
+    release!(Protected [protect_unknown_fields] {});
+    let server = Served::with::<Protected>();
+    let (old, new) = (server.client::<Protected>(), server.client::<New>());
+    NOTE.insert_into(&1, &new).unwrap();
+    refused("color", Protected { views: 9 }.overwrite_into(&1, &old));
+    old.transact(|tx| tx.get_mut::<Protected>(&1).map(|n| n.views += 1))
+        .unwrap();
+    assert_eq!(
+        New::get(&1, &new).unwrap().unwrap().contents,
+        New { views: 1, ..NOTE }
+    );
+}
