@@ -676,6 +676,19 @@ fn rare_errors(page: &mut Page) {
             },
         ),
         (
+            "A step fails.",
+            Error::StepFailed(Box::new(bonsaidb::core::StepFailure {
+                database: "garden".to_owned(),
+                step: "water".to_owned(),
+                document: Some((Plant::collection_name(), DocumentId::from_u64(7))),
+                cause: "it is too dry".to_owned(),
+            })),
+        ),
+        (
+            "A program names a collection that a step has renamed.",
+            Error::collection_renamed(&Qualified::private("herbs"), &Plant::collection_name()),
+        ),
+        (
             "A stream is no longer valid.",
             Error::expired(
                 "the stream has ended: it was not read for too long, or its login was revoked",

@@ -113,7 +113,7 @@ fn check_tree(db: &Database, headers: &[CollectionHeader<u64>]) {
             .unwrap(),
         1
     );
-    assert_eq!(Note::search("word9", db).count().unwrap(), 1);
+    assert_eq!(Note::search(db, "word9").count().unwrap(), 1);
     assert_eq!(
         notes[0].contents.clone().push_into(db).unwrap().header.id,
         1_202
@@ -175,7 +175,7 @@ fn a_new_collection_that_has_documents_refuses_the_rename_until_it_is_empty() {
     );
     let db = deferred::<Office>(&folder);
     stray.delete(&db).unwrap();
-    assert_eq!(Note::search("word9", &db).count().unwrap(), 0);
+    assert_eq!(Note::search(&db, "word9").count().unwrap(), 0);
     assert_eq!(
         Note::find(&db)
             .filter(|note| note.text.eq("word9"))
@@ -247,7 +247,7 @@ fn a_read_only_opening_refuses_the_collection_and_backs_it_up() {
             .contains("waits for step")
     );
     assert_eq!(NotePin::all(&db).count().unwrap(), 1);
-    db.storage().backup(&location.path()).unwrap();
+    db.storage().backup(location.path()).unwrap();
 
     let target = tempfile::tempdir().unwrap();
     let db = open::<Office>(&target).unwrap();
@@ -256,7 +256,7 @@ fn a_read_only_opening_refuses_the_collection_and_backs_it_up() {
         RestoreOptions::default().replace(),
     ] {
         db.storage()
-            .restore_with(&location.path(), &options.only("default"))
+            .restore_with(location.path(), &options.only("default"))
             .unwrap();
         check_tree(
             &db.storage().database::<Office>("default").unwrap(),

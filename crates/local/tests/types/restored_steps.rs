@@ -10,7 +10,7 @@ use super::steps::{Counting, Note, deferred, open, stored, visits};
 
 fn backup(db: &Database) -> TempDir {
     let location = tempfile::tempdir().unwrap();
-    db.storage().backup(&location.path()).unwrap();
+    db.storage().backup(location.path()).unwrap();
     location
 }
 
@@ -23,7 +23,7 @@ fn a_restore_runs_the_steps_that_its_backup_lacks() {
     for location in [&before, &after] {
         let target = tempfile::tempdir().unwrap();
         let db = open::<Counting>(&target).unwrap();
-        let (storage, location) = (db.storage(), &location.path());
+        let (storage, location) = (db.storage(), location.path());
         for options in [only(), only().replace()] {
             storage.restore_with(location, &options).unwrap();
             assert_eq!(visits(&db), [1; 100]);
@@ -42,7 +42,7 @@ fn a_restore_runs_the_steps_that_its_backup_lacks() {
     Note::default().insert_into(&500, &db).unwrap();
     let refused = db
         .storage()
-        .restore_with(&before.path(), &only())
+        .restore_with(before.path(), &only())
         .unwrap_err();
     assert!(refused.to_string().contains("different steps"), "{refused}");
     assert_eq!(visits(&db), [0]);
