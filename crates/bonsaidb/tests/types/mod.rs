@@ -3,4 +3,5 @@
 mod keep;
 mod other_callers;
 mod programs;
+mod renamed_collections;
 mod renamed_fields;

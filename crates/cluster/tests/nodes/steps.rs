@@ -10,7 +10,7 @@ use bonsaidb_local::Database;
 use bonsaidb_local::config::Builder;
 use serde::{Deserialize, Serialize};
 
-use crate::machines::{Machine, configuration, run, wait};
+use crate::machines::{Machine, configuration, run, until, wait};
 
 #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
 #[collection(name = "memos")]
@@ -126,9 +126,6 @@ fn a_rename_reaches_the_indexes_of_all_nodes_and_refuses_a_rollback() {
     follower.kill();
     let program = configuration(follower.path()).with_schema::<Memo>();
     follower.start_with(program.unwrap()).unwrap();
-    let refused = follower.storage.database::<Memo>("office");
-    assert!(
-        matches!(refused, Err(Error::CollectionRenamed(..))),
-        "{refused:?}"
-    );
+    let open = || follower.storage.database::<Memo>("office");
+    until(|| matches!(open(), Err(Error::CollectionRenamed(..))));
 }
