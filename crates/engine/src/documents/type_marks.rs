@@ -241,7 +241,7 @@ mod tests {
         };
         store.transact(dry_run).unwrap();
         assert_eq!(held(&store, &marks), [1]);
-        for (writer, expected) in [(3, &[1, 3][..]), (2, &[0, 1, 3])] {
+        for (writer, expected) in [(3, &[1, 3][..]), (2, &[0, 1, 3][..])] {
             let hold = |plan: &mut Plan<'_>| marks.hold(plan, Some(&version(writer)));
             store.transact(hold).unwrap();
             assert_eq!(held(&store, &marks), expected);

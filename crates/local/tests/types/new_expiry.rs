@@ -11,7 +11,7 @@ use tempfile::TempDir;
 
 use super::opening::{changes, open, write, written_by};
 
-const YEAR: Duration = Duration::from_hours(365 * 24);
+const YEAR: Duration = Duration::from_secs(365 * 86_400);
 
 const fn long_ago() -> SystemTime {
     SystemTime::UNIX_EPOCH
