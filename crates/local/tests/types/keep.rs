@@ -242,15 +242,15 @@ fn an_older_release_does_not_write_over_a_renamed_field() {
     });
     Phone::update_fields(&1, &open::<Phone>(&folder), |c| c.phone.set(Some(6))).unwrap();
     let db = open::<Tel>(&folder);
-    refused("phone", first::<Tel>(&db).update(&db));
-    refused(
-        "phone",
-        db.transact(|tx| tx.get_mut::<Tel>(&1).map(|c| c.tel = Some(7))),
-    );
-    assert!(Tel::update_fields(&1, &db, |c| c.tel.set(Some(7))).is_err());
-    Tel::update_fields(&1, &db, |c| c.calls.increment(1)).unwrap();
-    db.transact(|tx| tx.get_mut::<Tel>(&1).map(|c| c.calls += 1))
-        .unwrap();
+    // It cannot read the document, so only its blind writes reach the merge.
+    let overwritten = Tel::default().overwrite_into(&1, &db);
+    refused("phone", overwritten.map_err(Error::from));
+    let update = Tel::find(&db).update(|c| c.tel.set(Some(7)));
+    refused("tel", update);
+    let updated = Tel::find(&db).update(|c| c.calls.increment(2));
+    assert_eq!(updated.unwrap(), 1);
+    drop(db);
+    let db = open::<Phone>(&folder);
     assert_eq!(
         first::<Phone>(&db).contents,
         Phone {
