@@ -11,7 +11,7 @@ use bonsaidb_core::schema::{CollectionName, Schematic};
 use bonsaidb_store::{self as store, TableId};
 
 use crate::changes::{TransactionLog, Waiters};
-use crate::documents::{Collection, IdShare};
+use crate::documents::{Collection, Fill, IdShare};
 use crate::mismatch::Mismatches;
 use crate::options::EngineOptions;
 use crate::replica::ReplicaState;
@@ -82,11 +82,42 @@ impl Context {
         })
     }
 
-    /// Returns a collection. Fails if the schema lacks it, it waits for its rename, or its encryption key is unavailable.
+    /// Returns a collection. Fails if the schema lacks it, it waits for its rename or for a [fill](Fill), or its encryption key is unavailable.
     #[inline]
     pub fn collection(&self, name: &CollectionName) -> Result<&Collection> {
         self.check_renamed(name)?;
-        self.stored_collection(name)
+        let collection = self.stored_collection(name)?;
+        if let Some(fill) = &collection.fill {
+            self.check_filled(collection, fill)?;
+        }
+        Ok(collection)
+    }
+
+    #[inline(never)]
+    fn check_filled(&self, collection: &Collection, fill: &Fill) -> Result<()> {
+        if fill.is_settled(&self.store) {
+            return Ok(());
+        }
+        let Some(field) = fill.due(collection, &self.store)? else {
+            return Ok(());
+        };
+        let subject = format!(
+            "documents of `{}` may lack the field `{field}`, whose default differs at each read",
+            collection.name
+        );
+        Err(Error::Core(match fill.failure.get() {
+            Some(failure) => failure.clone(),
+            None if self.options.read_only => core::Error::Storage {
+                kind: core::StorageErrorKind::ReadOnly,
+                message: format!(
+                    "{subject}, and a read-only storage cannot store it: open it for writing once"
+                ),
+            },
+            None => core::Error::unavailable(format!(
+                "{subject}. The leader stores it first: try again, and update the leader's \
+                 program if it lacks the field"
+            )),
+        }))
     }
 
     /// Fails if the documents of a collection still have its former name.
@@ -98,7 +129,7 @@ impl Context {
         }
     }
 
-    /// Like [`collection`](Self::collection), for a backup, which also copies the former collection of a rename.
+    /// Like [`collection`](Self::collection), for a fill, and for a backup, which also copies the former collection of a rename.
     #[inline]
     pub fn stored_collection(&self, name: &CollectionName) -> Result<&Collection> {
         let not_found = || {
@@ -137,9 +168,11 @@ impl Context {
         self.options.jobs.check_open()
     }
 
-    /// Logs the failure of background work, unless the storage is closing.
+    /// Logs the failure of background work, unless the storage is closing, or the work waits for a leader.
     pub fn warn_if_failed(&self, work: &str, outcome: Result<()>) {
-        if let (Err(error), Ok(())) = (outcome, self.check_open()) {
+        if let (Err(error), Ok(())) = (outcome, self.check_open())
+            && !matches!(&error, Error::Core(error) if error.is_unavailable())
+        {
             tracing::warn!(db.namespace = %self.name, %error, "{work} failed");
         }
     }

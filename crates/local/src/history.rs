@@ -105,6 +105,7 @@ fn check(schematic: &Schematic, path: &Path) -> Result<Vec<SchemaChange>> {
 fn changes_since(entry: &Entry, name: CollectionName, schematic: &Schematic) -> Vec<SchemaChange> {
     let mut stored = StoredSchema::default();
     stored.collections.push(StoredCollection {
+        filled: None,
         name,
         key: Some(entry.id.clone()),
         newest_version: entry.ty.version,

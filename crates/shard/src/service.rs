@@ -7,6 +7,7 @@ use std::hash::{BuildHasher, RandomState};
 use async_trait::async_trait;
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
 use bonsaidb_core::internal::request::change::{Change, Subject};
+use bonsaidb_core::internal::request::migration::{MigratedBatch, MigrationStep};
 use bonsaidb_core::internal::request::page::{AsyncPages, Selection};
 use bonsaidb_core::internal::request::query::include::{BoundIncludes, Include};
 use bonsaidb_core::internal::request::query::{Projection, Query};
@@ -65,6 +66,7 @@ impl AsyncService for Sharded<'_> {
                 Ok(search::pin_all(shards, &query, pin).await?.into())
             }
             Request::Include(query, includes) => self.include(*query, includes).await,
+            Request::Migrate(step) => Ok(self.migrate(step).await?.into()),
             Request::CountShards => Ok(shards.count().into()),
             Request::GetKey(..)
             | Request::ListKeys(_)
@@ -115,6 +117,24 @@ impl Sharded<'_> {
             Some(_) => Ok(Some(0)),
             None => self.shard_of(write).map(Some),
         }
+    }
+
+    /// Migrates one shard after the other.
+    async fn migrate(&self, step: Box<MigrationStep>) -> Result<Box<MigratedBatch>> {
+        let (shard, first) = (
+            step.shard,
+            MigrationStep::first(step.collection.clone(), step.version),
+        );
+        if !self.0.all().contains(&shard) {
+            return Err(Error::invalid_request(format!("there is no shard {shard}")));
+        }
+        let response = self.0.call(shard, Request::Migrate(step)).await?;
+        let mut batch = Box::<MigratedBatch>::try_from(response)?;
+        if batch.next.is_none() && shard < self.0.count() {
+            let shard = shard + 1;
+            batch.next = Some(MigrationStep { shard, ..first });
+        }
+        Ok(batch)
     }
 
     fn refuse_closure(&self) -> Error {

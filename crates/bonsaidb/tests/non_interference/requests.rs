@@ -6,6 +6,7 @@ use bonsaidb::core::arc_bytes::serde::Bytes;
 use bonsaidb::core::document::{DocumentId, Header, OwnedDocument, Revision};
 use bonsaidb::core::internal::expr::syntax::{Edit, Filter, Literal, Update, UpdateStep};
 use bonsaidb::core::internal::request::change::{ChangeRequest, Subject};
+use bonsaidb::core::internal::request::migration::MigrationStep;
 use bonsaidb::core::internal::request::query::GroupLevel;
 use bonsaidb::core::internal::request::query::include::Include;
 use bonsaidb::core::internal::request::write::reads::{
@@ -26,7 +27,8 @@ impl Generator<'_> {
         let (name, mut query) = (kind.name(), Box::new(self.query(kind)));
         let key = "key".to_owned();
         match previous {
-            R::PinSearch(..) => R::Write(self.write()),
+            R::PinSearch(..) => R::Migrate(Box::new(MigrationStep::first(name, 1))),
+            R::Migrate(_) => R::Write(self.write()),
             R::Write(_) if self.chance(75) => R::Write(self.write()),
             R::Write(_) => R::ClosureRead(Box::new(ClosureRead {
                 earlier: self.maybe(30, Self::guessed_reads).unwrap_or_default(),

@@ -1,6 +1,7 @@
 //! Types that change between the releases of a program.
 
 mod keep;
+mod migrations;
 mod other_callers;
 mod programs;
 mod renamed_collections;

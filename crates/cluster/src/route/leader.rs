@@ -13,6 +13,7 @@ use bonsaidb_core as core;
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::connection::ReadLevel;
 use bonsaidb_core::internal::catalog::CallerTypes;
+use bonsaidb_core::internal::request::migration::MigrationStep;
 use bonsaidb_core::internal::request::write::Applied;
 use bonsaidb_core::internal::request::{RequestContext, Response};
 use bonsaidb_engine::Error;
@@ -95,6 +96,18 @@ pub(crate) async fn execute_as_leader(
     let (write, is_retry) = match request {
         LeaderRequest::Write(write, is_retry) => (write, is_retry),
         LeaderRequest::Read(read) => return Box::pin(read_head(peers, &replica, read)).await,
+        LeaderRequest::Migrate(step, actor) => {
+            let (step, actor) = (MigrationStep::clone(step), actor.clone());
+            let batch = replica.run(move |replica| {
+                let access = replica.access();
+                if let Some(actor) = &actor {
+                    let writer = &access.engine.writer;
+                    writer.check_may_migrate(actor, &step.collection)?;
+                }
+                access.engine.migrate(step, access.caller)
+            });
+            return Ok(Box::new(batch.await.map_err(retryable)?).into());
+        }
         LeaderRequest::Prepare => {
             let built = replica.run(build_eager_views).await;
             return built.map(Response::Done).map_err(retryable);
@@ -137,13 +150,14 @@ async fn prepared(local: &LocalService) -> Result<LocalService, Error> {
     Err(core::Error::unavailable("the leader cannot open the tables of the database").into())
 }
 
-/// A view that cannot be built does not stop the others.
+/// A fill that fails, or a view that cannot be built, does not stop the others.
 fn build_eager_views(replica: &Database) -> Result<(), Error> {
     let engine = replica.access().engine;
+    let filled = engine.fill_as_leader();
     let eager = engine.views().filter(|view| view.policy.is_eager());
     eager
         .map(|view| view.build(engine))
-        .fold(Ok(()), Result::and)
+        .fold(filled, Result::and)
 }
 
 async fn commit_write(

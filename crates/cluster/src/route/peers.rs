@@ -7,6 +7,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bonsaidb_core::arc_bytes::OwnedBytes;
 use bonsaidb_core::connection::ReadLevel;
+use bonsaidb_core::internal::request::migration::MigrationStep;
 use bonsaidb_core::internal::request::page::{AsyncPages, Selection};
 use bonsaidb_core::internal::request::query::ViewQuery;
 use bonsaidb_core::internal::request::write::Write;
@@ -90,10 +91,12 @@ pub(crate) trait Peers: Send + Sync {
 pub(crate) enum LeaderRequest {
     /// Commits a write. The flag says whether an earlier attempt may still be in flight: `Applied`.
     Write(Arc<RoutedWrite>, bool),
-    /// Creates the tables of the schema, and builds its eager views: `Done`.
+    /// Creates the tables of the schema, runs its fills, and builds its eager views: `Done`.
     Prepare,
     /// Reads for a closure: `ClosureRead`.
     Read(Arc<RoutedRead>),
+    /// Executes one step of a migration. The actor is set if access rules apply: `Migrated`.
+    Migrate(Box<MigrationStep>, Option<bonsaidb_engine::rules::Actor>),
 }
 
 /// A read that any replica can execute. New variants go to the end.

@@ -36,6 +36,10 @@ impl Writer<'_> {
         match request {
             Request::Write(write) => self.write(write).await,
             Request::ClosureRead(read) => Box::pin(self.read(*read)).await,
+            Request::Migrate(step) => {
+                let request = LeaderRequest::Migrate(step, self.local.actor_for_peer());
+                Box::pin(leader::send(self.peers, self.local, request)).await
+            }
             _ => Err(Error::internal("a read was routed as a write")),
         }
     }

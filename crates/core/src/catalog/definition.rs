@@ -229,6 +229,11 @@ impl CollectionDefinition {
         Ok(contents.to_vec())
     }
 
+    /// Whether the program can compare the stored names of a document with those that its type writes.
+    pub fn has_names(&self) -> bool {
+        self.format == Some("pot") && self.source.format().is_some()
+    }
+
     /// Applies an edit to stored contents, outside of the engine. The engine judges what is lost, when the result is saved.
     pub fn keep_edit(&self, stored: &[u8], edited: Edited) -> Vec<u8> {
         let round_trip = |contents: &[u8]| self.reencode(contents);

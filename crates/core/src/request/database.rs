@@ -13,6 +13,7 @@ use crate::auth::builtin::DatabaseAction;
 use crate::auth::builtin::DatabaseAction::{Document, KeyValue, View};
 use crate::auth::builtin::{DocumentAction, KeyValueAction, PubSubAction, ViewAction};
 use crate::request::keyvalue::KeyRange;
+use crate::request::migration::MigrationStep;
 use crate::request::page::Selection;
 use crate::request::query::ViewQuery;
 use crate::request::query::include::Include;
@@ -64,6 +65,8 @@ pub enum Request {
     IdCounter(CollectionName),
     /// Pins the snapshot of a search under this id, as the first phase of a search of several shards: `SearchStatistics`.
     PinSearch(Box<Query>, u64),
+    /// Rewrites the next documents as their type writes them: `Migrated`.
+    Migrate(Box<MigrationStep>),
 }
 
 /// The part of a database that [`Request::Compact`] names.
@@ -140,6 +143,7 @@ impl Request {
                 Document(DocumentAction::List),
                 Resource::Collection(collection),
             ),
+            Self::Migrate(step) => Needs::Rewrite(&step.collection),
             Self::CountShards => Needs::Anything,
             Self::Compact(target) => Needs::action(
                 DatabaseAction::Compact,
@@ -201,6 +205,7 @@ impl Request {
             Self::KeyExpiration(..) => ("key_expiration", Read, Replica),
             Self::Change(request) => (request.subject.operation_name(), Read, Replica),
             Self::IdCounter(_) => ("id_counter", Read, Replica),
+            Self::Migrate(_) => ("migrate", Idempotent, Leader),
             Self::CountShards => ("count_shards", Read, Node),
             Self::Compact(_) => ("compact", Idempotent, Replica),
         }

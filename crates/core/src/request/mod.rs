@@ -12,6 +12,7 @@ mod database;
 mod effect;
 pub mod keyvalue;
 pub mod limits;
+pub mod migration;
 pub(crate) mod needs;
 pub mod page;
 pub mod query;

@@ -27,6 +27,8 @@ pub enum Needs<'a> {
     QueryAndReduce(&'a ViewName),
     /// Listing a collection, and getting any document of the included collections.
     Include(&'a CollectionName, &'a [Include]),
+    /// Listing a collection, and updating any of its documents.
+    Rewrite(&'a CollectionName),
     /// One action on each of several documents.
     Documents(DocumentAction, &'a CollectionName, &'a [DocumentId]),
     /// The permissions of each operation on documents.
@@ -160,6 +162,7 @@ impl<'a> Needs<'a> {
         match self {
             Self::Documents(_, _, ids) => ids.len(),
             Self::Include(_, includes) => 1 + includes.len(),
+            Self::Rewrite(_) => 2,
             Self::Topics(_, topics) => topics.len(),
             Self::Operations(operations) => operations.len(),
             Self::Write(write) => write.count_items(),
@@ -218,6 +221,13 @@ impl<'a> Needs<'a> {
                         Resource::AllDocuments(&include.target),
                     )
                 })
+            }
+            Self::Rewrite(name) => {
+                check(document(DocumentAction::List), Resource::Collection(name))?;
+                check(
+                    document(DocumentAction::Update),
+                    Resource::AllDocuments(name),
+                )
             }
             Self::User(action, _) => check(BonsaiAction::Server(action), Resource::User(0)),
             Self::Documents(action, collection, ids) => ids

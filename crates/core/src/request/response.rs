@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use crate::catalog::{Database, SchemaSummary};
 use crate::request::change::Change;
 use crate::request::keyvalue::Value;
+use crate::request::migration::MigratedBatch;
 use crate::request::page::Page;
 use crate::request::query::include::Included;
 use crate::request::query::{Explanation, Group, Partial, SearchStatistics};
@@ -88,6 +89,8 @@ responses! {
     Id(Option<DocumentId>),
     /// The statistics of a search.
     SearchStatistics(SearchStatistics),
+    /// The result of one step of a migration.
+    Migrated(Box<MigratedBatch>),
 }
 
 impl Response {

@@ -82,6 +82,7 @@ impl<'a> TypeCheck<'a> {
             Request::Change(change) => self.subject(&change.subject)?,
             // Their own entry points check them.
             Request::Get(..) | Request::Select(_) | Request::Write(_) | Request::ClosureRead(_)
+            | Request::Migrate(_)
             // These have no documents.
             | Request::GetKey(..) | Request::ListKeys(_) | Request::KeyExpiration(..)
             | Request::Publish(..) | Request::CountShards | Request::Compact(_) => {}

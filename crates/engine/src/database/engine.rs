@@ -28,6 +28,7 @@ use crate::documents::{self, Collection};
 use crate::housekeeping::Housekeeper;
 use crate::idempotency::IDEMPOTENCY_TABLE;
 use crate::index::Indexes;
+use crate::index::single_flight::SingleFlight;
 use crate::kv::KeyValueStore;
 use crate::mismatch::Mismatches;
 use crate::options::EngineOptions;
@@ -51,6 +52,8 @@ pub struct Engine {
     pub key_value: Arc<KeyValueStore>,
     /// The write path.
     pub writer: Writer,
+    /// Serializes the fills.
+    pub(super) fill_flight: SingleFlight<()>,
     /// The live queries.
     pub(crate) live: Arc<Dispatcher>,
     /// The runs of the steps.
@@ -89,6 +92,10 @@ impl Engine {
             ) {
                 Err(error)
                     if may_repair && error.is_damaged_page() && drop_damaged_indexes(store)? => {}
+                Ok(engine) if !options.read_only && !store.is_replicated() => {
+                    engine.fill_at_opening();
+                    return Ok(engine);
+                }
                 opened => return opened,
             }
         }
@@ -211,6 +218,7 @@ impl Engine {
             indexes,
             views,
             key_value,
+            fill_flight: SingleFlight::default(),
             schema_changes,
         })
     }
@@ -347,6 +355,7 @@ impl Engine {
     pub fn set_migrated(&self, remote_writes: u64) {
         // The successor of an outdated engine starts its own.
         if self.replica.set_migrated(remote_writes) && !self.is_outdated() {
+            self.start_fills();
             self.housekeeper.start();
             // Other leaders may have stored documents that expire.
             self.writer.expiry_alarm.request(std::time::Duration::ZERO);

@@ -4,6 +4,7 @@ mod engine;
 mod expiry_sweeper;
 #[cfg(feature = "replication")]
 pub mod follower;
+mod migrations;
 pub mod recovery_marker;
 mod step_lock;
 

@@ -24,7 +24,7 @@ use crate::catalog::description::Description;
 use crate::compression::Compression;
 use crate::documents::change_log::{self, ChangePosition};
 use crate::documents::field_names::{FieldNames, field_names_table};
-use crate::documents::{Packing, RecordedTypes, TypeMarks, TypeRows, packed, replaced};
+use crate::documents::{Fill, Packing, RecordedTypes, TypeMarks, TypeRows, packed, replaced};
 use crate::tables::{ABSENT, META_TABLE, change_log_table, id_keys, overflow_table, table_name};
 use crate::user_code;
 
@@ -48,9 +48,13 @@ pub fn update(plan: &mut Plan<'_>, schematic: &Schematic, scope: Scope) -> Resul
         } else {
             FieldNames::new(collection, |name| plan.find_table(name, scope)).repair(plan);
             super::natural_ids::update(plan, schematic, collection)?;
-            let rows = TypeRows::new(plan.table(META_TABLE, scope)?, collection);
+            let (meta, definition) = (
+                plan.table(META_TABLE, scope)?,
+                schematic.collection(collection)?,
+            );
             let documents = plan.table(&table_name(collection), scope)?;
-            rows.record(plan, documents, schematic.collection(collection)?)?;
+            TypeRows::new(meta, collection).record(plan, documents, definition)?;
+            super::fill::update(plan, meta, collection, definition.document_type())?;
         }
     }
     Ok(())
@@ -89,6 +93,8 @@ pub struct Collection {
     pub document_type: Arc<DocumentType>,
     /// The marks of the types that have written its documents.
     pub types: TypeMarks,
+    /// Set if the type has computed defaults.
+    pub(crate) fill: Option<Box<Fill>>,
     /// The version of the type.
     version: u16,
     /// Whether a lazy index reads the change log. Otherwise it is not written; an index added later starts with a full
@@ -146,7 +152,8 @@ impl Collection {
             let all: &mut ReadFields = replaced_fields.get_or_insert_default();
             all.add(&fields_read_by(view, &fields));
         }
-        Ok(Self {
+        let mut collection = Self {
+            fill: None,
             replaced,
             replaced_fields,
             fields,
@@ -182,7 +189,9 @@ impl Collection {
             generates_ids: definition.generates_ids,
             natural_id: definition.natural_id,
             natural_ids_match: OnceLock::new(),
-        })
+        };
+        collection.fill = Fill::open(&collection, snapshot);
+        Ok(collection)
     }
 
     /// Returns the recorded types, as far as `reader` needs them: all that wrote a document that it can see are held.

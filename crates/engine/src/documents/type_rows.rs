@@ -45,6 +45,12 @@ impl TypeRows {
         Ok(reader.get(self.meta, &self.key)?.unwrap_or_default())
     }
 
+    /// Whether no other type than `own` is recorded.
+    pub(super) fn has_only(&self, reader: &dyn Read, own: &DocumentType) -> bool {
+        let marks = self.marks(reader).ok().and_then(|row| decode(&row));
+        marks.is_none_or(|(_, marks)| marks.iter().all(|(one, _)| *one == own.fingerprint()))
+    }
+
     /// Makes a plan depend on the marks.
     pub(super) fn guard(&self, plan: &mut Plan<'_>) {
         plan.guard(self.meta, &self.key);

@@ -168,6 +168,7 @@ impl<'a> Access<'a> {
             #[cfg(not(feature = "search"))]
             Request::PinSearch(query, _) => return Err(crate::query::search_disabled(&query)),
             Request::Reduce(query, level) => self.reduce(query, level)?.into(),
+            Request::Migrate(step) => Box::new(engine.migrate(*step, self.caller)?).into(),
             Request::Change(request) => self.change(&request)?.into(),
             Request::Compact(target) => self.compact(&target)?.into(),
             Request::Publish(..) | Request::CountShards => {

@@ -70,6 +70,10 @@ impl<'a> Restricted<'a> {
             Request::IdCounter(collection) => {
                 self.require_whole(collection, "read the id counter of")?;
             }
+            Request::Migrate(step) => {
+                let writer = &self.access.engine.writer;
+                writer.check_may_migrate(self.rights.actor, &step.collection)?;
+            }
             // Their own entry points apply the rules.
             Request::Get(..) | Request::Select(_) | Request::Write(_) | Request::ClosureRead(_)
             // These read no hidden document.

@@ -29,6 +29,8 @@ pub struct EagerUpdates<'a> {
     pub(crate) views: &'a [Arc<ViewIndex>],
     /// For each unique view, the emissions of the written documents. Uniqueness is checked on the end state.
     unique: Vec<Vec<Replacement>>,
+    /// Set if the writes change no value, so that they cannot take the key of an unreadable document.
+    pub(crate) keeps_keys: bool,
 }
 
 /// One write of a document.
@@ -48,6 +50,7 @@ impl<'a> EagerUpdates<'a> {
         Self {
             views,
             unique: Vec::new(),
+            keeps_keys: false,
         }
     }
 
@@ -144,7 +147,7 @@ impl<'a> EagerUpdates<'a> {
         }
         for (view, mapped) in self.views.iter().zip(self.unique.drain(..)) {
             if !mapped.is_empty() {
-                plan_end_state(view, plan, mapped)?;
+                plan_end_state(view, plan, mapped, self.keeps_keys)?;
             }
         }
         Ok(())
@@ -191,6 +194,7 @@ fn plan_end_state(
     index: &ViewIndex,
     plan: &mut Plan<'_>,
     mut mapped: Vec<Replacement>,
+    is_rewrite: bool,
 ) -> Result<()> {
     let is_sorted = mapped.is_sorted_by(|one, next| one.id < next.id);
     if !is_sorted {
@@ -225,12 +229,12 @@ fn plan_end_state(
     };
     if index.kind == ViewKind::CountingIndex && mapped.iter().zip(&before).all(keeps_keys) {
         // Such an entry holds nothing but its key and id.
-        return index.skipped.check_complete(plan, tables, |_| true);
+        return index.skipped.check_complete(plan, tables, |_| !is_rewrite);
     }
 
     let mut changes = EntryWriter::new(index, plan)?;
     changes.replace_all_keys(plan, &mapped, &before)?;
-    if !only_repairs {
+    if !only_repairs && !is_rewrite {
         // An unreadable document may have any of the keys.
         index.skipped.check_complete(plan, tables, |_| true)?;
     }

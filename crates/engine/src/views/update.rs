@@ -14,7 +14,7 @@ use bonsaidb_store::{self as store, Plan, Snapshot};
 
 use crate::context::Context;
 use crate::documents::Collection;
-use crate::index::{Batch, Interest, Replaced};
+use crate::index::{Batch, IndexPosition, Interest, Replaced};
 use crate::progress::{IndexingProgress, ProgressReporter};
 use crate::tables::has_row;
 use crate::user_code;
@@ -387,6 +387,17 @@ impl ViewIndex {
         }
         let built = Indexer::new(self, context, &mut reporter).and_then(Indexer::build);
         built.map_err(|error| self.map_read_only(error))
+    }
+
+    /// Plans that an eager view is built again. The caller keeps builds and other writers away.
+    pub(crate) fn restart_build(&self, plan: &mut Plan<'_>) -> Result<()> {
+        if let Some(mut state) = self.state(plan)?
+            && !state.cursor.scan_from.as_ref().is_some_and(Vec::is_empty)
+        {
+            state.cursor = IndexPosition::restart(plan.index());
+            plan.put(self.states, self.state_key.clone(), state.encode());
+        }
+        Ok(())
     }
 
     /// Whether an eager view is built, and has no [rivals](super::rivals).

@@ -389,6 +389,14 @@ impl<'a> CollectionPlanner<'a> {
         stored: Option<&[u8]>,
     ) -> Result<OperationResult> {
         self.hold_type(plan)?;
+        let filled = match &self.collection.fill {
+            Some(fill) if self.is_command => self.fill_foreign(plan, fill, contents)?,
+            _ => None,
+        };
+        let (revision, contents) = match &filled {
+            Some(filled) => (Revision::with_id(revision.id, filled), &filled[..]),
+            None => (revision, contents),
+        };
         let before = stored.map_or(Ok(0), |stored| packed::overflow_length(stored, &id))?;
         let packing = &self.collection.packing;
         let is_short = contents.len() <= overflow::INLINE_BYTES_MAX;

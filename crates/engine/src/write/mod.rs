@@ -18,6 +18,7 @@ mod guard;
 mod head_query;
 mod hook;
 mod integrity;
+mod migration;
 mod modify;
 mod pending;
 mod reads;
@@ -48,6 +49,7 @@ use constraints::Constraints;
 pub(crate) use eviction::EVICTION_BATCH;
 use governed::MembershipViews;
 use hook::Hook;
+pub(crate) use migration::MigrationKind;
 pub use pending::PendingWrite;
 #[cfg(feature = "replication")]
 pub use restore_fence::Fence;

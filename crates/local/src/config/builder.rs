@@ -106,6 +106,9 @@ pub trait Builder: Sized {
         fn subscriber_bytes(bytes: usize) { storage_mut().subscriber_bytes = bytes }
         /// Calls `listener` after each batch while a new or changed view is built. It runs on its own thread, and may use
         /// the database. The query or transaction that needs the view waits for it.
+        ///
+        /// A database that stores a new computed default reports that as the view `_fill`. It is still opening then, so the
+        /// listener must not use it.
         fn on_indexing_progress(listener: impl Fn(&IndexingProgress) + Send + Sync + 'static) {
             storage_mut().progress = ProgressListener::new(listener)
         }

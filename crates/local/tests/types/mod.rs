@@ -1,9 +1,12 @@
 //! Types that change between the releases of a program.
 
 mod conversions;
+mod fills;
 mod history;
 mod keep;
 mod keep;
+mod keep;
+mod migrate;
 mod new_expiry;
 mod opening;
 mod renamed_collections;

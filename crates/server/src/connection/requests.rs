@@ -302,6 +302,7 @@ fn subject(request: &[u8]) -> Option<String> {
         Request::Select(Selection::Mappings { query, .. }) | Request::Reduce(query, _) => {
             Some(query.view.to_string())
         }
+        Request::Migrate(step) => Some(step.collection.to_string()),
         Request::Write(write) => Some(write.view_deletion?.view.to_string()),
         _ => None,
     }

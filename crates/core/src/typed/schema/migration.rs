@@ -1,26 +1,20 @@
-//! Online migration: rewriting documents of previous versions, in batches.
+//! Online migration: rewriting the documents that are not stored as their type writes them, in batches.
 //!
-//! A step reads a batch and rewrites its outdated documents in one transaction. On a conflict, it reads them again.
-//! Each document carries its version, so a migration is idempotent and may stop after any step.
+//! The database executes each step, in one transaction. A migration is idempotent, and may stop after any step.
 
+use std::collections::BTreeSet;
 use std::marker::PhantomData;
 
 use bonsaidb_macros::twin;
 
-use crate::catalog::versions;
-use crate::request::page::{DamagedDocument, Page, Selection};
-use crate::request::write::Transaction;
+use crate::request::Request;
+use crate::request::migration::{MigratedBatch, MigrationStep};
 #[cfg(feature = "async")]
 use crate::typed::connection::AsyncConnection;
-use crate::typed::connection::{Bound, Connection, Range, Sort};
-use crate::typed::document::{CollectionDocument, DocumentId};
+use crate::typed::connection::Connection;
 use crate::typed::schema::SerializedCollection;
 use crate::{Error, Result};
 
-/// The target size of a batch, which bounds memory and the delay for other writers.
-const STEP_BYTES: usize = 512 * 1024;
-/// The maximum number of documents in a batch.
-const STEP_MAX: u32 = 1_024;
 /// The maximum number of errors reported.
 const ERRORS_MAX: usize = 1_000;
 
@@ -30,12 +24,15 @@ const ERRORS_MAX: usize = 1_000;
 pub struct Migrated<PrimaryKey> {
     /// The number of documents converted and stored.
     pub converted: u64,
-    /// The number that already had the current version.
+    /// The number that were stored as the type writes them already.
     pub current: u64,
-    /// The number left unchanged because they are unreadable: damaged, or written by a newer program.
+    /// The number left unchanged because they are unreadable: damaged, not convertible, or written by a newer program.
     pub unreadable: u64,
     /// The ids and errors of the first 1,000 unreadable documents.
     pub errors: Vec<(PrimaryKey, Error)>,
+    /// The paths of the stored fields that the type lacks, up to 100 for each shard. They are kept: to erase one, list it in
+    /// `#[collection(removed = [..])]`.
+    pub unknown_fields: BTreeSet<String>,
 }
 
 impl<PrimaryKey> Migrated<PrimaryKey> {
@@ -52,22 +49,28 @@ impl<PrimaryKey> Default for Migrated<PrimaryKey> {
             current: 0,
             unreadable: 0,
             errors: Vec::new(),
+            unknown_fields: BTreeSet::new(),
         }
     }
 }
 
-/// Converts the documents of `Cl` that are of previous versions, from
-/// [`SerializedCollection::migrate_async`].
+/// Rewrites the documents of `Cl` that are not stored as the type writes them, from [`SerializedCollection::migrate_async`].
+///
+/// It converts earlier versions, stores defaults, replaces aliases by the present names, and erases the fields that
+/// `#[collection(removed = [..])]` lists. It keeps other unknown fields. After a run without unreadable documents and
+/// [unknown fields](Migrated::unknown_fields), the next release may drop the aliases, `removed` and the earlier types, unless an
+/// older program has written since.
+///
+/// The database converts the documents by its own type, and runs no validator. Without `#[derive(Collection)]` or the default
+/// format it cannot see names, and converts only versions.
 ///
 /// [`run`](Self::run) converts everything. With [`step`](Self::step), a program can report progress and stop early.
 #[must_use = "nothing happens before `run` or `step`"]
 #[twin(optional)]
 pub struct AsyncMigration<'a, Cn, Cl: SerializedCollection> {
     connection: &'a Cn,
-    /// The first document of the next step.
-    next: Bound<DocumentId>,
-    /// The size of the next batch, in documents. Smaller batches conflict less often.
-    limit: u32,
+    /// `None` after the last step.
+    next: Option<MigrationStep>,
     migrated: Migrated<Cl::PrimaryKey>,
     collection: PhantomData<fn() -> Cl>,
 }
@@ -77,8 +80,7 @@ impl<'a, Cn: AsyncConnection, Cl: SerializedCollection> AsyncMigration<'a, Cn, C
     pub(crate) fn new(connection: &'a Cn) -> Self {
         Self {
             connection,
-            next: Bound::Unbounded,
-            limit: STEP_MAX,
+            next: Some(MigrationStep::first(Cl::collection_name(), Cl::version())),
             migrated: Migrated::default(),
             collection: PhantomData,
         }
@@ -103,83 +105,30 @@ impl<'a, Cn: AsyncConnection, Cl: SerializedCollection> AsyncMigration<'a, Cn, C
     ///
     /// # Errors
     ///
-    /// Any error of reading or writing documents. Earlier steps stay committed.
+    /// [`Error::NewerDocument`] if the server has another type than `Cl`. [`Error::PermissionDenied`] without the permissions to
+    /// list and update all documents, or under access rules. Any error of writing documents. Earlier steps stay committed.
     pub async fn step(&mut self) -> Result<bool> {
-        let ids = Range {
-            start: self.next.clone(),
-            end: Bound::Unbounded,
-        };
-        let Page {
-            documents, damaged, ..
-        } = self.read(ids).await?;
-        let ids = documents.last().map(|document| &document.header.id);
-        let Some(last) = ids.max(damaged.last().map(|damaged| &damaged.id)) else {
+        let Some(step) = self.next.clone() else {
             return Ok(false);
         };
-        let next = Bound::Excluded(last.clone());
-        let (mut step, mut transaction) = (Migrated::default(), Transaction::new());
-        for document in &documents {
-            if versions::split(&document.contents).0 == Cl::version() {
-                step.current += 1;
-                continue;
-            }
-            match CollectionDocument::<Cl>::try_from(document) {
-                Ok(document) => {
-                    document.update_in_transaction(&mut transaction)?;
-                    step.converted += 1;
-                }
-                Err(error) => step.add_unreadable(document.header.id.deserialize().ok(), error),
+        let response = self
+            .connection
+            .execute_request(Request::Migrate(Box::new(step)));
+        let batch = *Box::<MigratedBatch>::try_from(response.await?)?;
+        let migrated = &mut self.migrated;
+        migrated.converted += batch.converted;
+        migrated.current += batch.current;
+        migrated.unreadable += batch.errors.len() as u64;
+        for (id, error) in batch.errors {
+            if let (Ok(id), ..ERRORS_MAX) = (id.deserialize(), migrated.errors.len()) {
+                migrated.errors.push((id, error));
             }
         }
-        for DamagedDocument { id, error, .. } in damaged {
-            step.add_unreadable(id.deserialize().ok(), error);
+        self.next = batch.next;
+        if let Some(next) = &self.next {
+            let unknown = next.position.unknown_fields.iter().cloned();
+            migrated.unknown_fields.extend(unknown);
         }
-        let shards = self.connection.count_shards().await?;
-        for transaction in transaction.split_by_shard(shards) {
-            let written = self.connection.apply_transaction(transaction).await;
-            if let Err(Error::DocumentConflict(..) | Error::DocumentNotFound(..)) = written {
-                self.limit = self.limit.div_ceil(4);
-                return Ok(true);
-            }
-            written?;
-        }
-        self.next = next;
-        self.limit = STEP_MAX.min(2 * self.limit);
-        self.migrated.add(step);
-        Ok(true)
-    }
-
-    /// Reads the next batch.
-    async fn read(&self, ids: Range<DocumentId>) -> Result<Page> {
-        let (collection, limit) = (Cl::collection_name(), Some(self.limit));
-        let selection = Selection::documents(&collection, ids, Sort::Ascending, limit, true);
-        let mut pages = self.connection.read_in_pages(selection).await?;
-        let (mut read, mut bytes) = (Page::default(), 0);
-        while bytes < STEP_BYTES
-            && let Some(page) = pages.next_page().await?
-        {
-            let lengths = page.documents.iter();
-            bytes += lengths
-                .map(|document| document.contents.len())
-                .sum::<usize>();
-            read.documents.extend(page.documents);
-            read.damaged.extend(page.damaged);
-        }
-        Ok(read)
-    }
-}
-
-impl<PrimaryKey> Migrated<PrimaryKey> {
-    fn add(&mut self, step: Self) {
-        self.converted += step.converted;
-        self.current += step.current;
-        self.unreadable += step.unreadable;
-        let capacity = ERRORS_MAX.saturating_sub(self.errors.len());
-        self.errors.extend(step.errors.into_iter().take(capacity));
-    }
-
-    fn add_unreadable(&mut self, id: Option<PrimaryKey>, error: Error) {
-        self.unreadable += 1;
-        self.errors.extend(id.map(|id| (id, error)));
+        Ok(self.next.is_some())
     }
 }

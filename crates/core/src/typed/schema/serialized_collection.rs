@@ -230,7 +230,8 @@ pub trait SerializedCollection: Collection {
         AsyncList::new(connection::AsyncList::new(connection, RangeRef::from(..)))
     }
 
-    /// Returns a migration that rewrites the documents of [previous versions](versions).
+    /// Returns a migration that rewrites the documents of [previous versions](versions), and those with former or missing
+    /// fields.
     fn migrate_async<C: AsyncConnection>(connection: &C) -> AsyncMigration<'_, C, Self>
     where
         Self: Sized,

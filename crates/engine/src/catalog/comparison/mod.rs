@@ -18,6 +18,7 @@ use bonsaidb_core::schema::Schematic;
 
 pub(crate) use self::opening::{at_opening, log};
 use super::stored_schema::{StoredCollection, StoredSchema};
+use crate::documents::ComputedFields;
 use crate::schema_change::{Consequence, SchemaChange, SchemaChangeKind as Kind};
 use crate::{Error, Result};
 
@@ -81,6 +82,21 @@ pub fn compare_collection(
     }
     fields::compare(&stored.types, definition, changes);
     changes.extend(expiry::compare(&stored.types, definition));
+    changes.extend(due_fill(stored, definition));
+}
+
+fn due_fill(stored: &StoredCollection, definition: &CollectionDefinition) -> Option<SchemaChange> {
+    let (own, types) = (definition.document_type(), &stored.types);
+    if stored.filled == Some(own.fingerprint()) || !types.holds_other_than(own) {
+        return None;
+    }
+    let field = ComputedFields::of(own, types).lacked_by_held(types, own)?;
+    let text = format!(
+        "documents may lack the field `{field}`, whose default may differ at each read: they are \
+         rewritten with it, before the collection is used"
+    );
+    let name = Some(&stored.name);
+    Some(SchemaChange::new(name, Kind::FieldAdded, Consequence::Rewrite, text).at(&field))
 }
 
 /// Returns the stored type of the ids, if the program cannot read them.

@@ -107,6 +107,17 @@ impl Writer {
             .or_else(|error| Err(rights.redact(&self.context.store.snapshot()?, error)))
     }
 
+    /// Fails unless `actor` may migrate a collection, which bypasses its rules and validators.
+    pub fn check_may_migrate(&self, actor: &Actor, collection: &CollectionName) -> Result<()> {
+        actor.check_program(&self.context.schematic, &[])?;
+        if !actor.is_operator && is_governed(&self.context.schematic, collection) {
+            return Err(self
+                .rights(actor)?
+                .denied(collection, DocumentAction::Update));
+        }
+        Ok(())
+    }
+
     /// Whether the writes of `actor` to a collection need checks. A foreign key may lead to another collection's rules.
     pub(crate) fn concerns(&self, actor: &Actor, collection: &CollectionName) -> bool {
         let schematic = &self.context.schematic;

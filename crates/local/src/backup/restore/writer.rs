@@ -182,6 +182,7 @@ impl<'a> RestoreWriter<'a> {
     fn add_types(&mut self, collection: &CollectionName) -> Result<()> {
         let types = self.types.get(&self.steps.stored_name(collection));
         let mut stored = StoredCollection {
+            filled: None,
             name: collection.clone(),
             key: None,
             newest_version: 1,

@@ -1,0 +1,175 @@
+//! Tests of fills: a computed default is stored once, before anything reads or indexes it.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+
+use bonsaidb_core::connection::Connection;
+use bonsaidb_core::schema::{Collection, Schema, SerializedCollection};
+use bonsaidb_local::config::{Builder, StorageConfiguration};
+use bonsaidb_local::{Consequence, Database};
+use serde::{Deserialize, Serialize};
+use tempfile::TempDir;
+
+fn next_number() -> u64 {
+    static NEXT: AtomicU64 = AtomicU64::new(0);
+    NEXT.fetch_add(1, Ordering::Relaxed)
+}
+
+#[derive(Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "orders")]
+#[index(number, unique)]
+struct Before {
+    number: u32,
+    note: String,
+}
+
+/// It lacks `note`, so the former type stays held.
+#[derive(Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "orders")]
+#[index(number, unique)]
+#[index(ticket, unique)]
+struct Order {
+    number: u32,
+    #[serde(default = "next_number")]
+    ticket: u64,
+}
+
+fn open<S: Schema>(folder: &TempDir) -> Database {
+    Database::open::<S>(StorageConfiguration::new(folder)).unwrap()
+}
+
+fn store(folder: &TempDir, numbers: std::ops::Range<u32>) {
+    let orders = numbers.map(|number| Before {
+        number,
+        note: String::new(),
+    });
+    Before::push_all(orders, &open::<Before>(folder)).unwrap();
+}
+
+/// Returns the tickets, which a second read and the index must confirm.
+fn tickets(db: &Database) -> Vec<u64> {
+    let orders = Order::all(db).query().unwrap();
+    for order in &orders {
+        let found = Order::find(db).filter(|one| one.ticket.eq(order.contents.ticket));
+        assert_eq!(found.documents().unwrap()[0].header, order.header);
+    }
+    assert_eq!(Order::by_number(db).query().unwrap().len(), orders.len());
+    assert!(db.verify().unwrap().is_empty());
+    orders.iter().map(|order| order.contents.ticket).collect()
+}
+
+fn is_due(db: &Database) -> bool {
+    let changes = db.schema_changes().unwrap();
+    changes
+        .iter()
+        .any(|change| change.consequence == Consequence::Rewrite)
+}
+
+/// Regression: each read gave another value, and a lookup found nothing.
+#[test]
+fn a_computed_default_is_stored_once_and_again_after_a_rollback() {
+    let folder = tempfile::tempdir().unwrap();
+    store(&folder, 0..10);
+    let db = open::<Order>(&folder);
+    let (first, last_write) = (tickets(&db), db.last_transaction_id().unwrap());
+    assert!(is_due(&db));
+    drop(db);
+    let db = open::<Order>(&folder);
+    assert_eq!(
+        (tickets(&db), db.last_transaction_id().unwrap()),
+        (first.clone(), last_write)
+    );
+    assert!(!is_due(&db));
+    drop(db);
+
+    store(&folder, 10..12);
+    let second = tickets(&open::<Order>(&folder));
+    assert_eq!((&second[..10], second.len()), (&first[..], 12));
+    assert_eq!(tickets(&open::<Order>(&folder)), second);
+}
+
+#[test]
+fn a_read_only_storage_refuses_the_collection_until_it_is_filled() {
+    let folder = tempfile::tempdir().unwrap();
+    store(&folder, 0..3);
+    let read_only = || Database::open::<Order>(StorageConfiguration::new(&folder).read_only());
+    let db = read_only().unwrap();
+    for error in [
+        Order::get(&1, &db).unwrap_err(),
+        Order::find(&db).documents().unwrap_err(),
+    ] {
+        let text = error.to_string();
+        assert!(
+            text.contains("`ticket`") && text.contains("read-only"),
+            "{text}"
+        );
+    }
+    drop(db);
+    let filled = tickets(&open::<Order>(&folder));
+    assert_eq!(tickets(&read_only().unwrap()), filled);
+}
+
+#[test]
+fn a_fill_reports_its_progress_before_the_indexes() {
+    let folder = tempfile::tempdir().unwrap();
+    store(&folder, 0..1_100);
+    let events = Arc::new(Mutex::new(Vec::new()));
+    let listener = Arc::clone(&events);
+    let configuration = StorageConfiguration::new(&folder).on_indexing_progress(move |progress| {
+        let event = (
+            progress.view.name.as_ref().to_owned(),
+            progress.documents,
+            progress.is_complete,
+        );
+        listener.lock().unwrap().push(event);
+    });
+    drop(Database::open::<Order>(configuration).unwrap());
+    let expected = [(1_024, false), (1_100, false), (1_100, true)];
+    let expected = expected.map(|(count, is_complete)| ("_fill".to_owned(), count, is_complete));
+    assert_eq!(events.lock().unwrap()[..3], expected);
+}
+
+#[test]
+fn a_default_that_differs_from_the_recorded_one_is_stored() {
+    fn seconds<const NOW: u64>() -> u64 {
+        NOW
+    }
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "orders")]
+    struct Stamped<const NOW: u64> {
+        number: u32,
+        note: String,
+        #[serde(default = "seconds::<NOW>")]
+        seen_at: u64,
+    }
+
+    let folder = tempfile::tempdir().unwrap();
+    store(&folder, 0..1);
+    drop(open::<Stamped<1>>(&folder));
+    drop(open::<Stamped<2>>(&folder));
+    let order = Stamped::<3>::get(&1, &open::<Stamped<3>>(&folder))
+        .unwrap()
+        .unwrap();
+    assert_eq!(order.contents.seen_at, 2);
+}
+
+#[test]
+fn a_restore_fills_the_documents_of_an_older_backup() {
+    let [folder, backup, restored] = [(); 3].map(|()| tempfile::tempdir().unwrap());
+    store(&folder, 0..3);
+    open::<Before>(&folder)
+        .storage()
+        .backup(&backup.path().to_owned())
+        .unwrap();
+    let configuration = StorageConfiguration::new(&restored)
+        .with_schema::<Order>()
+        .unwrap();
+    let storage = bonsaidb_local::Storage::open(configuration).unwrap();
+    storage.restore(&backup.path().to_owned()).unwrap();
+    drop(storage);
+    let first = tickets(&open::<Order>(&restored));
+    assert_eq!(
+        (first.len(), tickets(&open::<Order>(&restored))),
+        (3, first)
+    );
+}
