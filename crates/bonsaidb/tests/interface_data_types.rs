@@ -609,12 +609,7 @@ fn operations_are_plain_data() {
     ));
     let operation =
         Operation::overwrite_serialized::<Memo, u64>(&1, &Memo { text: "a".into() }).unwrap();
-    let Command::Save {
-        id,
-        revision: None,
-        contents,
-    } = operation.command
-    else {
+    let Command::Overwrite { id, contents } = operation.command else {
         panic!("{operation:?}");
     };
     assert_eq!(id, DocumentId::from_u64(1));
@@ -630,13 +625,7 @@ fn operations_are_plain_data() {
     };
     let operation =
         Operation::update_serialized::<Memo>(typed, &Memo { text: "b".into() }).unwrap();
-    assert!(matches!(
-        operation.command,
-        Command::Save {
-            revision: Some(_),
-            ..
-        }
-    ));
+    assert!(matches!(operation.command, Command::Update { .. }));
     let operation = Operation::check_document_is_current::<Memo, _>(&typed).unwrap();
     assert!(matches!(
         operation.command,

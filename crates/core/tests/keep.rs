@@ -2,11 +2,14 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
+use bonsaidb_core::document::{CollectionHeader, DocumentId, Revision};
 use bonsaidb_core::internal::catalog::keep::{Keeper, Merged, is_same};
 use bonsaidb_core::internal::expr::evaluate::Edited;
+use bonsaidb_core::internal::request::write::Write;
 use bonsaidb_core::internal::value::types::{DocumentType, Type};
 use bonsaidb_core::schema::{Collection, Schema};
 use bonsaidb_core::serialization::{from_slice, to_vec};
+use bonsaidb_core::transaction::{Command, Operation, Transaction};
 use bonsaidb_core::{Error, Result};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -194,4 +197,50 @@ fn only_the_order_of_hashed_containers_does_not_count() {
         &both([1, 3], [2, 4]),
         &round_trip::<Both>
     ));
+}
+
+#[test]
+fn a_typed_operation_looks_raw_until_it_is_applied_and_passes_nothing_on() {
+    #[derive(Serialize, Deserialize, Collection)]
+    #[collection(name = "memos", primary_key = String)]
+    struct Memo;
+
+    let applied = |operation: Operation| {
+        let mut parts = Transaction::from(operation).split_by_shard(4).into_iter();
+        Write::from(parts.next().unwrap())
+            .operations
+            .remove(0)
+            .command
+    };
+    for key in ["a".to_owned(), "long".repeat(20)] {
+        let plain = DocumentId::new::<String, String>(&key).unwrap();
+        let (id, revision) = (key.clone(), Revision::new(b""));
+        let update = Operation::update_serialized::<Memo>(CollectionHeader { id, revision }, &Memo);
+        let update = update.unwrap();
+        assert!(matches!(&update.command, Command::Update { header, .. } if header.id == plain));
+        assert!(matches!(
+            applied(update),
+            Command::Save {
+                revision: Some(_),
+                ..
+            }
+        ));
+
+        let overwrite = Operation::overwrite_serialized::<Memo, String>(&key, &Memo).unwrap();
+        let Command::Overwrite { id: marked, .. } = overwrite.command.clone() else {
+            panic!("{overwrite:?}");
+        };
+        assert_eq!(to_vec(&marked).unwrap(), to_vec(&plain).unwrap());
+        let raw = Operation::overwrite(Memo::collection_name(), marked, Vec::new());
+        assert!(matches!(applied(raw), Command::Overwrite { .. }));
+
+        let Command::Save { id, contents, .. } = applied(overwrite) else {
+            panic!("it is raw");
+        };
+        let by_hand = Operation {
+            collection: Memo::collection_name(),
+            command: Command::Overwrite { id, contents },
+        };
+        assert!(matches!(applied(by_hand), Command::Overwrite { .. }));
+    }
 }

@@ -1,6 +1,8 @@
 //! One operation of a transaction (the insert, update, overwrite, deletion or revision check of a document), and its
 //! result.
 
+use std::mem::take;
+
 use arc_bytes::serde::Bytes;
 use serde::{Deserialize, Serialize};
 
@@ -60,7 +62,7 @@ pub enum Command {
     #[doc(hidden)]
     Modify(Box<Modification>),
     /// Stores a value of the writer's type, and keeps the stored fields that this type lacks. With a revision it is otherwise an
-    /// `Update`, and without one an `Overwrite`.
+    /// `Update`, and without one an `Overwrite`. The public constructors return those, and a `Write` turns them into this.
     #[doc(hidden)]
     Save {
         /// The document's id.
@@ -115,7 +117,12 @@ impl Operation {
     }
 
     /// Replaces the contents of the document of `header`, if it still has that revision. The bytes are stored as they are.
-    pub fn update(collection: CollectionName, header: Header, contents: impl Into<Bytes>) -> Self {
+    pub fn update(
+        collection: CollectionName,
+        mut header: Header,
+        contents: impl Into<Bytes>,
+    ) -> Self {
+        header.id.set_typed(false);
         let contents = contents.into();
         Self::new(collection, Command::Update { header, contents })
     }
@@ -123,9 +130,10 @@ impl Operation {
     /// Stores `contents` under `id`, and replaces any existing document.
     pub fn overwrite(
         collection: CollectionName,
-        id: DocumentId,
+        mut id: DocumentId,
         contents: impl Into<Bytes>,
     ) -> Self {
+        id.set_typed(false);
         let contents = contents.into();
         Self::new(collection, Command::Overwrite { id, contents })
     }
@@ -148,6 +156,45 @@ impl Operation {
                 contents,
             },
         )
+    }
+
+    /// Returns the `Update` or, without a revision, the `Overwrite` that becomes a [`save`](Self::save) when it is applied.
+    pub(crate) fn typed(
+        collection: CollectionName,
+        mut id: DocumentId,
+        revision: Option<Revision>,
+        contents: Vec<u8>,
+    ) -> Self {
+        id.set_typed(true);
+        let contents = contents.into();
+        let command = match revision {
+            Some(revision) => Command::Update {
+                header: Header { id, revision },
+                contents,
+            },
+            None => Command::Overwrite { id, contents },
+        };
+        Self::new(collection, command)
+    }
+
+    /// Turns a [typed](Self::typed) operation into its `Save`, whose id has no mark.
+    #[inline]
+    pub(crate) fn resolve_typed(&mut self) {
+        let (id, revision, contents) = match &mut self.command {
+            Command::Update { header, contents } => {
+                (&mut header.id, Some(&header.revision), contents)
+            }
+            Command::Overwrite { id, contents } => (id, None, contents),
+            _ => return,
+        };
+        if id.is_typed() {
+            id.set_typed(false);
+            self.command = Command::Save {
+                id: take(id),
+                revision: revision.copied(),
+                contents: take(contents),
+            };
+        }
     }
 
     /// Deletes the document of `header`, if it still has that revision.

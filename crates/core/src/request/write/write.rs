@@ -203,7 +203,8 @@ impl Write {
 
 impl From<Transaction> for Write {
     #[inline]
-    fn from(Transaction { operations }: Transaction) -> Self {
+    fn from(Transaction { mut operations }: Transaction) -> Self {
+        operations.iter_mut().for_each(Operation::resolve_typed);
         Self {
             operations,
             ..Self::default()

@@ -140,7 +140,8 @@ impl<'a> Write<'a> {
     /// # Errors
     ///
     /// [`Error::Unsupported`] for other operations, and in a sharded database.
-    pub fn apply(&mut self, operation: Operation) -> Result<()> {
+    pub fn apply(&mut self, mut operation: Operation) -> Result<()> {
+        operation.resolve_typed();
         self.host.apply(operation)
     }
 

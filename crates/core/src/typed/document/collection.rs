@@ -117,7 +117,7 @@ impl<C: SerializedCollection> CollectionDocument<C> {
     pub async fn update_async<Cn: AsyncConnection>(&mut self, connection: &Cn) -> Result<()> {
         let Header { id, revision } = self.header()?;
         let contents = serialize_for::<C>(&id, &self.contents)?;
-        let save = Operation::save(C::collection_name(), id, Some(revision), contents);
+        let save = Operation::typed(C::collection_name(), id, Some(revision), contents);
         let header = updated_header(connection.apply_transaction(save.into()).await?)?;
         self.header = CollectionHeader::try_from(header)?;
         #[cfg(feature = "access")]

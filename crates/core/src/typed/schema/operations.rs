@@ -54,7 +54,7 @@ impl Operation {
     ) -> Result<Self> {
         let header = Header::try_from(header)?;
         let contents = serialize_for::<C>(&header.id, contents)?;
-        Ok(Self::save(
+        Ok(Self::typed(
             C::collection_name(),
             header.id,
             Some(header.revision),
@@ -76,7 +76,7 @@ impl Operation {
     {
         let id = DocumentId::new::<C::PrimaryKey, Key>(id)?;
         let contents = serialize_for::<C>(&id, contents)?;
-        Ok(Self::save(C::collection_name(), id, None, contents))
+        Ok(Self::typed(C::collection_name(), id, None, contents))
     }
 }
 

@@ -24,11 +24,13 @@ use crate::{Error, Result};
 pub struct DocumentId(Bytes);
 
 const INLINE: usize = 30;
+/// The bit of an inline id's length that is its [mark](DocumentId::set_typed).
+const TYPED: u8 = 1 << 7;
 
 #[derive(Clone)]
 enum Bytes {
     Inline { length: u8, bytes: [u8; INLINE] },
-    Shared(Arc<[u8]>),
+    Shared { is_typed: bool, bytes: Arc<[u8]> },
 }
 
 /// A text that is not hexadecimal.
@@ -93,6 +95,27 @@ impl DocumentId {
         Ok(key)
     }
 
+    /// Marks the id in an `Update` or `Overwrite` whose contents a type has serialized, or clears the mark.
+    ///
+    /// Typed writes keep unknown fields and raw ones do not, but BonsaiDb 0.5 gives both the same public commands, which have no
+    /// room for the difference. Comparisons, hashes and serde ignore the mark, and it ends when the operation joins a `Write`.
+    #[inline]
+    pub(crate) const fn set_typed(&mut self, is_set: bool) {
+        match &mut self.0 {
+            Bytes::Inline { length, .. } if is_set => *length |= TYPED,
+            Bytes::Inline { length, .. } => *length &= !TYPED,
+            Bytes::Shared { is_typed, .. } => *is_typed = is_set,
+        }
+    }
+
+    #[inline]
+    pub(crate) const fn is_typed(&self) -> bool {
+        match &self.0 {
+            Bytes::Inline { length, .. } => *length & TYPED != 0,
+            Bytes::Shared { is_typed, .. } => *is_typed,
+        }
+    }
+
     /// The bytes as text, if they are printable ASCII.
     fn printable(&self) -> Option<&str> {
         self.iter()
@@ -108,8 +131,8 @@ impl Deref for DocumentId {
     #[inline]
     fn deref(&self) -> &[u8] {
         match &self.0 {
-            Bytes::Inline { length, bytes } => &bytes[..usize::from(*length)],
-            Bytes::Shared(bytes) => bytes,
+            Bytes::Inline { length, bytes } => &bytes[..usize::from(*length & !TYPED)],
+            Bytes::Shared { bytes, .. } => bytes,
         }
     }
 }
@@ -163,7 +186,10 @@ impl TryFrom<&[u8]> for DocumentId {
         if bytes.len() <= INLINE {
             Ok(Self::inline(bytes))
         } else if bytes.len() <= Self::MAX_LENGTH {
-            Ok(Self(Bytes::Shared(bytes.into())))
+            Ok(Self(Bytes::Shared {
+                is_typed: false,
+                bytes: bytes.into(),
+            }))
         } else {
             Err(Error::DocumentIdTooLong)
         }
