@@ -83,9 +83,11 @@ fn a_step_waits_for_the_last_node() {
     let first = deploy::<Counting>(&mut leader);
     wait(|| Memo { visits: 0 }.overwrite_into(&301, &first));
     // The leader's own run asks the follower too.
-    assert!(wait(|| match first.access().engine.run_steps(false) {
-        Err(error) if !error.to_string().contains("waits for node") => Err(error),
-        outcome => Ok(outcome.is_err()),
+    assert!(wait(|| {
+        match first.access().engine.newest().run_steps(false) {
+            Err(error) if !error.to_string().contains("waits for node") => Err(error),
+            outcome => Ok(outcome.is_err()),
+        }
     }));
     let second = deploy::<Counting>(&mut follower);
     for db in [&second, &first] {

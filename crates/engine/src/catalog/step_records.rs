@@ -1,6 +1,7 @@
 //! The record of the steps that a database has run: one JSON row of the meta table, so that an opening reads it at once.
 //!
 //! The row changes only in the transaction that has the writes of a step, and only if it is the row that the step has read.
+//! A schema with steps has a second copy after its documents, so that a salvage that loses one does not repeat the steps.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +9,7 @@ use bonsaidb_core as core;
 use bonsaidb_core::StepFailure;
 use bonsaidb_core::internal::catalog::steps::{Rename, Step, StepAction};
 use bonsaidb_core::schema::{CollectionName, Schematic};
-use bonsaidb_store::{Plan, Snapshot, TableId};
+use bonsaidb_store::{Plan, Read, Scope, Snapshot, TableId};
 use serde::{Deserialize, Serialize};
 
 use crate::tables::{META_TABLE, read_row};
@@ -16,6 +17,8 @@ use crate::{Error, Result};
 
 /// The key of the row.
 pub(crate) const KEY: &[u8] = b"steps";
+/// The table with the second copy, under the same key.
+const COPY_TABLE: &str = "steps";
 /// The container of the row's before-images in the history.
 pub const STEPS: &str = "~steps";
 
@@ -32,6 +35,8 @@ pub(crate) struct StepRecord {
     pub is_done: bool,
     /// The number of documents visited.
     pub documents: u64,
+    /// The collection that it has begun to visit.
+    pub collection: Option<CollectionName>,
     /// The last visited id, and the last id of the collection when the step began.
     pub range: Option<(Vec<u8>, Vec<u8>)>,
     /// Whether the step has inserted documents within that range.
@@ -79,7 +84,11 @@ pub enum StepState {
 impl StepRecords {
     /// Reads the row.
     pub fn read(snapshot: &Snapshot) -> Result<Self> {
-        Self::decode(read_row(snapshot, META_TABLE, KEY)?.as_deref())
+        let row = match read_row(snapshot, META_TABLE, KEY)? {
+            None => read_row(snapshot, COPY_TABLE, KEY)?,
+            row => row,
+        };
+        Self::decode(row.as_deref())
     }
 
     /// Like [`read`](Self::read), but damage does not stop a schema without steps.
@@ -109,9 +118,10 @@ impl StepRecords {
         meta: TableId,
         change: impl FnOnce(&mut Self, &mut Plan<'_>) -> Result<()>,
     ) -> Result<()> {
+        repair(plan, meta);
         let mut records = Self::decode(plan.get_guarded(meta, KEY)?.as_deref())?;
         change(&mut records, plan)?;
-        plan.put(meta, KEY.to_vec(), records.encode()?);
+        store(plan, meta, records.encode()?);
         Ok(())
     }
 
@@ -213,6 +223,38 @@ impl StepRecords {
             }
         }
         listed
+    }
+}
+
+/// Writes both copies of the row. A write to a damaged page would stop all checkpoints.
+pub(crate) fn store(plan: &mut Plan<'_>, meta: TableId, row: Vec<u8>) {
+    let copy = plan.find_table(COPY_TABLE, Scope::Replicated);
+    if let Some(copy) = copy.filter(|copy| plan.get(*copy, KEY).is_ok()) {
+        plan.put(copy, KEY.to_vec(), row.clone());
+    }
+    plan.put(meta, KEY.to_vec(), row);
+}
+
+/// Creates the table of the second copy if the schema has steps, and repairs the copies.
+pub(crate) fn set_up(plan: &mut Plan<'_>, meta: TableId, schematic: &Schematic) -> Result<()> {
+    if !schematic.steps().is_empty() {
+        plan.table(COPY_TABLE, Scope::Replicated)?;
+    }
+    repair(plan, meta);
+    Ok(())
+}
+
+/// Replaces a missing copy by the other one.
+fn repair(plan: &mut Plan<'_>, meta: TableId) {
+    let Some(copy) = plan.find_table(COPY_TABLE, Scope::Replicated) else {
+        return;
+    };
+    match (plan.get_guarded(meta, KEY), plan.get(copy, KEY)) {
+        (Ok(None), Ok(Some(row))) => plan.put(meta, KEY.to_vec(), row),
+        (Ok(Some(row)), Ok(other)) if other.as_ref() != Some(&row) => {
+            plan.put(copy, KEY.to_vec(), row);
+        }
+        _ => {}
     }
 }
 

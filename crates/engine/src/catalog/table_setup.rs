@@ -4,7 +4,7 @@
 use bonsaidb_core::schema::Schematic;
 use bonsaidb_store::{self as store, Scope};
 
-use super::{description, index_kinds, schema_name};
+use super::{description, index_kinds, schema_name, step_records};
 use crate::changes::{TRANSACTIONS_TABLE, epoch};
 use crate::idempotency::IDEMPOTENCY_TABLE;
 use crate::kv::{EXPIRATIONS_TABLE, KEYS_TABLE};
@@ -38,6 +38,7 @@ pub(crate) fn plan_replicated_tables(
     }
     documents::update(plan, schematic, Scope::Replicated)?;
     description::update(plan, meta, schematic)?;
+    step_records::set_up(plan, meta, schematic)?;
     index_kinds::table_update(Some(schematic))(plan, Scope::Replicated)
 }
 

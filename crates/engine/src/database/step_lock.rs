@@ -2,6 +2,7 @@
 
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread::ThreadId;
 use std::time::Instant;
 
 use bonsaidb_core as core;
@@ -16,6 +17,8 @@ pub(crate) struct StepLock {
     pub are_pending: AtomicBool,
     /// Whether a leader has queued or begun its job.
     pub has_job: AtomicBool,
+    /// The thread that runs them.
+    pub thread: Mutex<Option<ThreadId>>,
     /// Locked during a run. It holds the failure of the last one, with its time.
     pub last_failure: Mutex<Option<(Instant, core::Error)>>,
 }

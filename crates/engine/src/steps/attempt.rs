@@ -23,6 +23,7 @@ use crate::documents::{Documents, List};
 use crate::limits::PageCapacity;
 use crate::sync::{WaitPolicy, lock};
 use crate::tables::{META_TABLE, read_row};
+use crate::views::Expired;
 use crate::write::{StepCommit, Submission};
 use crate::{Access, Error, Result, user_code, with_sources};
 
@@ -126,7 +127,7 @@ impl<'a> Attempt<'a> {
         };
         let submit = || engine.writer.submit(submission);
         let repairer = &engine.housekeeper.repairer;
-        repairer.retry_write(WaitPolicy::Block, submit)?.wait()?;
+        Expired::suspend(|| repairer.retry_write(WaitPolicy::Block, submit))?.wait()?;
         Ok(())
     }
 
@@ -163,6 +164,7 @@ impl<'a> Attempt<'a> {
         let record = StepRecord {
             is_done: range.is_none(),
             documents,
+            collection: Some(collection.clone()),
             range,
             has_inserts: inserts.exist,
             ..StepRecord::default()
@@ -185,6 +187,18 @@ impl<'a> Attempt<'a> {
                         and lacks the list of the documents that it had inserted, so restore an \
                         earlier or a later backup";
             return Err(Setback::Final(text.to_owned()));
+        }
+        if let Some(first) = &self.record.collection
+            && first != name
+            && !self
+                .records
+                .former_names()
+                .any(|names| names == (first, name))
+        {
+            return Err(Setback::Final(format!(
+                "it has begun with the documents of `{first}`, and now names `{name}`, so give \
+                 the step for that collection another name"
+            )));
         }
         let (start, end) = match &self.record.range {
             Some((last, end)) => (Bound::Excluded(last[..].try_into()?), end.clone()),
@@ -251,5 +265,5 @@ fn execute_read(engine: &Arc<Engine>, read: &ClosureRead) -> core::Result<Box<Re
              shards: use the id of the visited document, or `push`",
         ));
     }
-    Ok(Access::new(engine).submit_read(read)?.wait()?)
+    Ok(Expired::suspend(|| Access::new(engine).submit_read(read))?.wait()?)
 }

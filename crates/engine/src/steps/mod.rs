@@ -1,7 +1,7 @@
 //! The running of a schema's steps: by the thread that opens a database, or by a background job of its leader.
 //!
 //! 1. Each transaction of a step changes the [record](crate::catalog::step_records) by compare-and-set, so it commits once.
-//! 2. Nothing expires on the thread of a step, and the sweeper deletes nothing while a step is pending.
+//! 2. Nothing expires for the reads and writes of a step, and the sweeper deletes nothing while a step is pending.
 //! 3. A leader runs a step only if all nodes declare it.
 
 mod attempt;
@@ -21,7 +21,6 @@ use crate::catalog::step_records::StepRecords;
 use crate::database::Engine;
 use crate::progress::{ProgressReporter, StepProgress};
 use crate::sync::lock;
-use crate::views::Expired;
 use crate::{Error, Result};
 
 /// The time for which a failure stands, before a leader or the request of a session tries again.
@@ -50,7 +49,8 @@ impl Engine {
 
     /// Runs the pending steps on this thread, or waits for the thread that does. With `reuses_failure`, a recent failure is returned.
     pub fn run_steps(self: &Arc<Self>, reuses_failure: bool) -> Result<()> {
-        if Expired::is_suspended() && self.is_running_steps() {
+        let this_thread = Some(std::thread::current().id());
+        if *lock(&self.step_lock.thread) == this_thread && self.is_running_steps() {
             let text = "a step cannot open its own database: use its transaction";
             return Err(core::Error::user_code(text).into());
         }
@@ -64,7 +64,9 @@ impl Engine {
             return Err(error.clone().into());
         }
         *last_failure = None;
-        let outcome = Expired::suspend(|| self.run_pending(&mut reporter));
+        *lock(&self.step_lock.thread) = this_thread;
+        let outcome = self.run_pending(&mut reporter);
+        *lock(&self.step_lock.thread) = None;
         match &outcome {
             Ok(()) => {
                 self.step_lock.are_pending.store(false, Release);

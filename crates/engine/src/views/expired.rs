@@ -23,7 +23,7 @@ use crate::views::{State, ViewIndex, ViewSnapshot, emitted, map};
 use crate::{Error, Result, alarm};
 
 thread_local! {
-    /// Whether this thread runs a step, for which nothing has expired.
+    /// Whether this thread reads or writes for a step, for which nothing has expired.
     static IS_SUSPENDED: Cell<bool> = const { Cell::new(false) };
 }
 
@@ -31,8 +31,8 @@ thread_local! {
 #[derive(Clone, Debug)]
 pub struct Expired {
     index: Arc<ExpiryIndex>,
-    /// The time since the Unix epoch.
-    now: Duration,
+    /// The time since the Unix epoch, unless expiry is suspended.
+    now: Option<Duration>,
     /// Whether the index covers all documents.
     is_indexed: bool,
     /// Whether deleted documents count as expired.
@@ -95,7 +95,7 @@ impl Expired {
         Ok(live)
     }
 
-    /// Runs `work` with the clock of this thread's reads and writes at the Unix epoch.
+    /// Runs a read or a write of a step, for which nothing has expired.
     pub(crate) fn suspend<T>(work: impl FnOnce() -> T) -> T {
         /// Restores the state, even after a panic.
         struct RestoreOnDrop(bool);
@@ -110,20 +110,15 @@ impl Expired {
         work()
     }
 
-    /// Whether this thread is within [`suspend`](Self::suspend).
-    pub(crate) fn is_suspended() -> bool {
-        IS_SUSPENDED.get()
+    fn has_passed(&self, time: Duration) -> bool {
+        self.now.is_some_and(|now| time <= now)
     }
 
     fn open(index: &Arc<ExpiryIndex>, reader: &dyn Read) -> Result<Self> {
         let state = State::read(reader, index.state.0, &index.state.1)?;
         Ok(Self {
             index: Arc::clone(index),
-            now: if Self::is_suspended() {
-                Duration::ZERO
-            } else {
-                alarm::now()
-            },
+            now: (!IS_SUSPENDED.get()).then(alarm::now),
             is_indexed: index.entries != ABSENT
                 && state.is_some_and(|state| state.cursor.scan_from.is_none()),
             includes_deleted: false,
@@ -141,7 +136,7 @@ impl Expired {
     /// Returns whether a document has expired. One that cannot be read has not.
     pub fn contains(&self, reader: &dyn Read, id: &[u8]) -> Result<bool> {
         Ok(match self.time_of(reader, id)? {
-            Some(time) => time <= self.now,
+            Some(time) => self.has_passed(time),
             None => {
                 self.includes_deleted && !crate::tables::has_row(reader, self.index.documents, id)?
             }
@@ -150,7 +145,9 @@ impl Expired {
 
     /// Returns whether a document that is not stored yet has expired.
     pub fn covers(&self, document: &OwnedDocument) -> Result<bool> {
-        Ok(self.time_in(document)?.is_some_and(|time| time <= self.now))
+        Ok(self
+            .time_in(document)?
+            .is_some_and(|time| self.has_passed(time)))
     }
 
     /// Returns the ids of all expired documents, if the index has them and they are at most `limit`.
@@ -182,7 +179,7 @@ impl Expired {
                     Sort::Ascending,
                     |mapping| {
                         let time = self.decode_time(&mapping.key)?;
-                        if time <= self.now && entries.len() < limit {
+                        if self.has_passed(time) && entries.len() < limit {
                             entries.push(ExpiryEntry {
                                 time,
                                 id: mapping.source.id,

@@ -2,7 +2,7 @@
 
 use bonsaidb_store::{Plan, TableId};
 
-use crate::catalog::step_records::{KEY, STEPS};
+use crate::catalog::step_records::{self, KEY, STEPS};
 use crate::changeset::{key_of, push_whole};
 use crate::{Error, Result};
 
@@ -22,7 +22,7 @@ impl StepCommit {
         if plan.get_guarded(meta, KEY)? != self.before {
             return Err(Error::ConditionFailed);
         }
-        plan.put(meta, KEY.to_vec(), self.after.clone());
+        step_records::store(plan, meta, self.after.clone());
         for (key, exists) in &self.marks {
             if *exists {
                 plan.put(meta, key.clone(), Vec::new());

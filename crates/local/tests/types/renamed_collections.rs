@@ -266,6 +266,19 @@ fn a_read_only_opening_refuses_the_collection_and_backs_it_up() {
 }
 
 #[test]
+fn an_older_program_replaces_nothing_by_a_renamed_collection() {
+    let ((newer, _), (older, _)) = (stored(), stored());
+    let location = tempfile::tempdir().unwrap();
+    let storage = open::<Office>(&newer).unwrap().storage();
+    storage.backup(location.path()).unwrap();
+    let db = open::<Before>(&older).unwrap();
+    let options = RestoreOptions::default().replace().only("default");
+    let refused = db.storage().restore_with(location.path(), &options);
+    assert!(refused.unwrap_err().to_string().contains("was renamed"));
+    assert_eq!(Memo::all(&db).count().unwrap(), 1_200);
+}
+
+#[test]
 fn incremental_backups_and_the_history_cross_a_rename() {
     let [folder, location] = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let configuration = || StorageConfiguration::new(&folder).keep_history(true);

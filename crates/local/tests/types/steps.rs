@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, SystemTime};
+use std::time::SystemTime;
 
 use bonsaidb_core::connection::{Connection, StorageConnection};
 use bonsaidb_core::find::Findable;
@@ -196,6 +196,23 @@ fn a_failed_step_keeps_its_batches_and_resumes() {
 }
 
 #[test]
+fn a_stopped_step_is_reported_and_resumes_only_in_its_collection() {
+    release!(Stopping, |steps| steps.each::<Note>("count", |note, _| {
+        u8::try_from(note.header.id)?;
+        Ok(())
+    }));
+    release!(Moved, |steps| steps.each::<Tag>("count", |_, _| Ok(())));
+    let folder = stored(300);
+    failure(open::<Stopping>(&folder));
+    assert!(failure(open::<Moved>(&folder)).cause.contains("has begun"));
+    let changes = open::<Note>(&folder).unwrap().schema_changes().unwrap();
+    let is_reported = changes
+        .iter()
+        .any(|one| one.to_string().contains("stopped"));
+    assert!(is_reported, "{changes:?}");
+}
+
+#[test]
 fn a_killed_step_resumes() {
     release!(Dying, |steps| steps.each::<Note>("count", |note, _| {
         if note.header.id == 700 {
@@ -325,7 +342,7 @@ fn a_step_precedes_expiry() {
             Ok(())
         }
     ));
-    let (folder, until) = (stored(0), Some(SystemTime::now() - Duration::from_secs(60)));
+    let (folder, until) = (stored(0), Some(SystemTime::UNIX_EPOCH));
     let past = Lasting {
         visits: 0,
         labels: HashMap::new(),

@@ -83,6 +83,10 @@ impl Steps {
     ///
     /// The documents are processed in batches. Each is one transaction, which also records the position. The documents that the
     /// step inserts are not visited. With shards, the transaction reaches only the documents of one shard, by their ids.
+    ///
+    /// A value that equals the field's default is no change, and is not stored. So run
+    /// [`migrate`](SerializedCollection::migrate) before a release drops a default or an alias. That also records that no document
+    /// has an earlier type.
     #[rustfmt::skip] // It would join the bounds in one overlong line.
     pub fn each<C: SerializedCollection>(
         &mut self,

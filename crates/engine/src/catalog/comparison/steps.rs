@@ -62,12 +62,14 @@ pub(super) fn compare(
         }
     }
     for status in stored.steps.list("", schematic) {
-        changes.extend(change_of(status, schematic));
+        let record = stored.steps.steps.get(&status.name);
+        let has_stopped = record.is_some_and(|record| record.range.is_some());
+        changes.extend(change_of(status, has_stopped, schematic));
     }
 }
 
 /// The cause of a failure is left out, since it may quote a document.
-fn change_of(status: StepStatus, schematic: &Schematic) -> Option<SchemaChange> {
+fn change_of(status: StepStatus, has_stopped: bool, schematic: &Schematic) -> Option<SchemaChange> {
     let StepStatus {
         name,
         state,
@@ -75,6 +77,14 @@ fn change_of(status: StepStatus, schematic: &Schematic) -> Option<SchemaChange> 
     } = status;
     let (consequence, text) = match state {
         StepState::Done => return None,
+        StepState::Unknown if has_stopped => {
+            let text = format!(
+                "step `{name}` has stopped after {documents} documents, and the schema lacks it: \
+                 declare it under the same name to resume it. Another step would visit those again"
+            );
+            let kind = Kind::UnknownStep(name);
+            return Some(SchemaChange::new(None, kind, Consequence::Warning, text));
+        }
         StepState::Unknown => {
             let text = format!("step `{name}` has run, and the schema lacks it");
             let kind = Kind::UnknownStep(name);

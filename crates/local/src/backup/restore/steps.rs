@@ -41,6 +41,7 @@ pub fn stored_names(schematic: &Schematic) -> impl Iterator<Item = (String, &Col
 impl RestoreWriter<'_> {
     /// Adds the record of a part of the backup, before its documents.
     pub fn add_steps(&mut self, records: &StepRecords) -> Result<()> {
+        records.check_names(&self.schematic())?;
         let is_needed = match (&self.steps.records, self.target) {
             (_, Target::Nowhere) => false,
             (Some(first), _) if first.has_same_progress(records) => false,
