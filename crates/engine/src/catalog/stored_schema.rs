@@ -1,4 +1,5 @@
-//! `StoredSchema`: all that a database has recorded about the programs that opened it, as one value that can be sent.
+//! `StoredSchema`: all that a database has recorded about the programs that opened it, as one value. It can be sent as JSON, but not
+//! in a positional format.
 
 use bonsaidb_core::internal::catalog::search::SearchDefinition;
 use bonsaidb_core::internal::value::types::Fingerprint;

@@ -36,7 +36,7 @@ pub(super) struct Entry {
 #[serde(from = "Portable", into = "Portable")]
 pub struct RecordedTypes {
     pub(super) entries: Vec<Entry>,
-    /// The version of the `#[expires]` with which the collection was last opened.
+    /// The identity of the `#[expires]` with which the collection was last opened.
     pub expiry: Option<u64>,
 }
 

@@ -11,10 +11,10 @@ use bonsaidb_core::internal::value::types::{DocumentType, Fingerprint, Type};
 use bonsaidb_core::schema::{CollectionName, Qualified};
 use bonsaidb_store::{ALL_KEYS, Plan, Read, TableId};
 
-use super::RecordedTypes;
 use super::recorded_types::{Entry, Mark};
+use super::{RecordedTypes, expiry_default};
 use crate::Result;
-use crate::tables::{ABSENT, has_rows};
+use crate::tables::{ABSENT, has_row, has_rows};
 
 /// The length of a fingerprint with its mark.
 const ENTRY_BYTES: usize = 24;
@@ -122,13 +122,21 @@ impl TypeRows {
         definition: &CollectionDefinition,
     ) -> Result<()> {
         let own = definition.document_type();
-        let expiry = definition.expiry.as_ref().map(|expiry| expiry.version);
-        // The usual opening reads one row.
+        let expiry = definition.expiry.as_ref().map(expiry_default::identity);
         let marks = self.marks(plan).ok().and_then(|row| decode(&row));
+        let key = self.description_key(own.fingerprint());
+        let is_listed = (marks.iter().flat_map(|(_, entries)| entries))
+            .any(|(one, _)| *one == own.fingerprint());
+        // A salvage may have lost the description alone.
+        if is_listed && matches!(has_row(&*plan, self.meta, &key), Ok(false)) {
+            let json = serde_json::to_vec(&**own).map_err(core::Error::internal)?;
+            plan.put(self.meta, key, json);
+        }
+        // The usual opening ends here.
         if marks.is_some_and(|(stored, marks)| {
             let is_own = |fingerprint| fingerprint == own.fingerprint();
             stored == expiry
-                && marks.iter().any(|(one, _)| is_own(*one))
+                && is_listed
                 && (marks.iter()).all(|(one, mark)| is_own(*one) == (*mark != Mark::Free))
         }) {
             return Ok(());

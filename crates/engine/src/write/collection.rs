@@ -343,6 +343,13 @@ impl<'a> CollectionPlanner<'a> {
         first: Revision,
         contents: &[u8],
     ) -> Result<OperationResult> {
+        if self.deferred.is_some()
+            && let Some(writer) = self.writer
+            && !Arc::ptr_eq(writer, &self.collection.document_type)
+        {
+            let definition = self.context.schematic.collection(&self.collection.name)?;
+            crate::documents::expiry_default::check_insert(definition, writer)?;
+        }
         self.ids.record_insert(plan, self.collection, &id)?;
         self.record_before_image(plan, &id, None)?;
         self.store(plan, id, first, contents, None)

@@ -25,7 +25,6 @@ pub struct Restored {
     /// The id counters to merge.
     pub counters: Vec<IdCounters>,
     /// The types of the documents. A collection that is missing here holds an opaque one.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub types: BTreeMap<CollectionName, RecordedTypes>,
     /// The steps that the documents have passed. They replace those of the database.
     pub steps: Option<StepRecords>,

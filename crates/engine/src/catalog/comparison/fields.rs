@@ -206,14 +206,15 @@ fn other_change(difference: &Difference, field: &str) -> Option<(Kind, Consequen
         Change::Narrowed | Change::KindChanged => {
             let text = format!(
                 "{subject} has another type, so documents whose value does not fit cannot be \
-                 read: {NEW_VERSION}"
+                 read. Mend them in a step and then run `migrate`, or {NEW_VERSION}"
             );
             (Kind::FieldType, Unreadable, text)
         }
         Change::VariantRemoved => {
             let text = format!(
-                "the variant {subject} is gone, so documents that have it cannot be read: add to \
-                 the variant that replaces it `#[serde(alias = \"{}\")]`",
+                "the variant {subject} is gone, so documents that have it cannot be read. Mend \
+                 them in a step and then run `migrate`, or add to the variant that replaces it \
+                 `#[serde(alias = \"{}\")]`",
                 field.rsplit('.').next().unwrap_or(field)
             );
             (Kind::VariantRemoved, Unreadable, text)
