@@ -94,9 +94,21 @@ impl Error {
         self.in_part(declared, true)
     }
 
+    #[cold]
+    pub(crate) fn in_newtype(mut self, newtype: Identify, option: Identify) -> Self {
+        if let Some(content) = self.0.parts.last_mut() {
+            content.newtype = Some([newtype(), option()]);
+        }
+        self
+    }
+
     fn in_part(mut self, declared: Identify, is_key: bool) -> Self {
         let declared = declared();
-        self.0.parts.push(Part { declared, is_key });
+        self.0.parts.push(Part {
+            declared,
+            is_key,
+            newtype: None,
+        });
         self
     }
 
@@ -115,21 +127,6 @@ impl Error {
     /// Returns the message without the field.
     pub fn message(&self) -> &str {
         &self.0.message
-    }
-
-    /// Returns the type's fields if a value was no struct, or its variants if a name was none of them. Otherwise it is empty.
-    #[doc(hidden)]
-    pub fn expected_names(&self) -> &'static [&'static str] {
-        match self.0.fault {
-            Fault::Mismatch(Request::Struct(names), _) | Fault::UnknownVariant(names) => names,
-            _ => &[],
-        }
-    }
-
-    /// Returns the number of steps of the path to the [field](Self::field).
-    #[doc(hidden)]
-    pub fn depth(&self) -> usize {
-        self.0.path.len()
     }
 
     /// Returns the path of the field at fault, such as `items[2].price`, or `None` if that is the whole value.

@@ -52,4 +52,6 @@ pub struct Part {
     pub declared: TypeId,
     /// Whether it is the key of a map.
     pub is_key: bool,
+    /// The newtype whose content it is, and the option of that. A wrapper such as `Reverse` declares itself, and reads that newtype.
+    pub newtype: Option<[TypeId; 2]>,
 }

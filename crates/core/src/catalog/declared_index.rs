@@ -34,7 +34,7 @@ pub struct DeclaredColumn {
 pub(crate) struct BoundIndex {
     /// `None` if a query cannot name all of its fields.
     pub definition: Option<IndexDefinition>,
-    /// A hash of what determines the entries, and is not in the text that the derive sees. 0 if there is nothing.
+    /// A hash of what determines the entries, and is not in the text that the derive sees.
     pub version: u64,
     condition: Option<(Evaluator, Predicate)>,
 }
@@ -146,11 +146,8 @@ impl Declaration {
         let mut inputs = Vec::new();
         let keys = self.columns.iter().map(|column| column.names);
         let fields = keys.chain(self.reductions.iter().map(|(_, names)| *names));
-        for path in fields
-            .filter(|names| names.len() > 1)
-            .filter_map(|names| evaluator.path_of(names))
-        {
-            evaluator.column(&path)?.append_fingerprint(&mut inputs)?;
+        for names in fields {
+            inputs.extend(evaluator.fingerprint(names)?.to_le_bytes());
         }
         if let Some((filter, predicate)) = condition {
             inputs.extend(serialization::to_vec(filter)?);
@@ -158,9 +155,6 @@ impl Declaration {
         }
         if self.columns.iter().any(|column| column.lower) {
             inputs.extend(<[u8; 3]>::from(char::UNICODE_VERSION));
-        }
-        if inputs.is_empty() {
-            return Ok(0);
         }
         let hash = Revision::new(&inputs).sha256;
         Ok(u64::from_le_bytes(std::array::from_fn(|at| hash[at])))

@@ -203,7 +203,9 @@ impl CollectionDefinition {
     ) -> Option<Type> {
         let level = select(self.source.reflection?)?;
         Some(match self.format {
-            Some("pot") => Levels(std::slice::from_ref(level)).describe_for_opening(),
+            Some("pot") => Levels(std::slice::from_ref(level))
+                .describe_for_opening()
+                .into_owned(),
             _ => Type::Opaque,
         })
     }

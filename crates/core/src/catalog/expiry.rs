@@ -133,7 +133,7 @@ fn index_name(collection: CollectionName) -> ViewName {
 /// The `#[expires]` of a collection, for the comparison with the types that wrote its documents.
 #[derive(Clone, Debug)]
 pub struct ExpiryDefinition {
-    /// The version of its index.
+    /// The hash of its declaration.
     pub version: u64,
     /// The stored name of the field, if it has a default.
     pub field: &'static str,
@@ -150,11 +150,12 @@ impl ExpiryDefinition {
 }
 
 impl Schematic {
-    /// Lets documents expire `after` the time that `read` finds in their contents. `version` identifies the field.
+    /// Lets documents expire `after` the time that `read` finds in their contents. `version` identifies the field, whose Rust name is `field`.
     #[doc(hidden)]
     pub fn define_expiry(
         &mut self,
         collection: CollectionName,
+        field: &str,
         version: u64,
         after: Duration,
         read: fn(&[u8]) -> Result<Option<i128>>,
@@ -169,6 +170,7 @@ impl Schematic {
                 default: || None,
             });
         }
+        let version = version ^ self.field_fingerprint(&collection, field)?;
         self.add_untyped_view(Box::new(ImplicitIndex {
             name: index_name(collection),
             version,

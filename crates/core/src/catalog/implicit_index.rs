@@ -4,7 +4,7 @@
 use crate::Result;
 use crate::catalog::index::IndexDefinition;
 use crate::catalog::reductions::{Count, Reduction};
-use crate::catalog::{Error, Serialized, ViewKind, ViewUpdatePolicy};
+use crate::catalog::{Error, Schematic, Serialized, ViewKind, ViewUpdatePolicy};
 use crate::value::document::BorrowedDocument;
 use crate::value::key::{KeyDescription, KeyLayout};
 use crate::value::names::{CollectionName, ViewName};
@@ -22,6 +22,18 @@ pub(crate) struct ImplicitIndex {
     pub keys: Keys,
     /// Set if queries by filter can use the index.
     pub definition: Option<IndexDefinition>,
+}
+
+impl Schematic {
+    /// Returns the part of an implicit index's version that the derive cannot see. `field` is a Rust name.
+    pub(super) fn field_fingerprint(
+        &self,
+        collection: &CollectionName,
+        field: &str,
+    ) -> Result<u64> {
+        let evaluator = self.evaluator(collection);
+        evaluator.map_or(Ok(0), |evaluator| evaluator.fingerprint(&[field]))
+    }
 }
 
 impl Serialized for ImplicitIndex {

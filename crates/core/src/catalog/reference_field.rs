@@ -185,6 +185,7 @@ impl Declaration {
         read: ReadField<F>,
     ) -> Result<()> {
         let definition = self.index_definition(schema, F::CARDINALITY, F::Key::LENGTH);
+        let fingerprint = schema.field_fingerprint(&self.collection, self.field)?;
         let name = index_name(self.collection, self.field);
         schema.add_foreign_key(ForeignKey {
             index: name.clone(),
@@ -196,7 +197,7 @@ impl Declaration {
         });
         schema.add_untyped_view(Box::new(ImplicitIndex {
             name,
-            version: self.version,
+            version: self.version ^ fingerprint,
             key: KeyDescription::for_key::<F::Key>(),
             layout: F::Key::layout(),
             definition,

@@ -17,7 +17,7 @@ use bonsaidb_core::schema::Collection;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::{Table, assert_matches};
+use super::{Table, assert_matches, assert_refused};
 
 #[allow(dead_code)]
 mod declarations {
@@ -131,9 +131,13 @@ fn generic_and_foreign_fields_use_their_serde_values() {
         foreign: Foreign(n),
     });
     let g = root::<Generic<u8>>();
-    let foreign = Filter::Field(
-        g.foreign.path(),
-        Test::Compare(Comparison::Greater, Literal::of(&1)),
+    let foreign = |comparison| {
+        let test = Test::Compare(comparison, Literal::of(&2));
+        Filter::Field(g.foreign.path(), test)
+    };
+    assert_refused(
+        Evaluator::of::<Generic<u8>>().predicate(&foreign(Comparison::Less)),
+        "has no known order",
     );
     assert_matches::<Generic<u8>>(
         &Table::of(&documents),
@@ -141,7 +145,7 @@ fn generic_and_foreign_fields_use_their_serde_values() {
             (g.value.gt(1), &[1]),
             (g.span.start.lt(-1), &[1]),
             (g.path.starts_with("2") & g.id.gt("1"), &[1]),
-            (foreign.into(), &[1]),
+            (foreign(Comparison::Equal).into(), &[1]),
         ],
     );
     assert!(

@@ -2,7 +2,7 @@
 //!
 //! A misspelt field there used to be absent in every document, so `!=` matched all of them.
 
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeMap, HashSet};
 
 use bonsaidb_core::field::{Fields, root};
 use bonsaidb_core::internal::expr::evaluate::Evaluator;
@@ -25,7 +25,7 @@ struct Order {
     nested: Nested,
     reflected: Reflected,
     hashed: Labels<HashSet<u8>>,
-    sorted: Labels<BTreeSet<u8>>,
+    listed: Listed,
     #[serde(flatten)]
     audit: Audit,
     #[serde(flatten)]
@@ -80,6 +80,12 @@ struct Labels<T> {
     all: T,
 }
 
+#[derive(Serialize, Deserialize, Fields)]
+struct Listed {
+    set: HashSet<u8>,
+    list: Vec<u8>,
+}
+
 fn order() -> Order {
     let audit = json!({"author": "ann", "at": "2030-01-01T00:00:00.5Z", "fee": "10.0"});
     let at = &audit["at"];
@@ -95,7 +101,7 @@ fn order() -> Order {
         },
         "reflected": {"due": at, "size": 3},
         "hashed": {"all": [1, 2]},
-        "sorted": {"all": [1, 2]},
+        "listed": {"set": (0..20).collect::<Vec<u8>>(), "list": [1, 2]},
         "author": "ann", "at": at, "fee": "10.0", "color": "red",
     }))
     .unwrap()
@@ -111,7 +117,7 @@ fn a_name_that_cannot_be_checked_is_refused() {
         ("contact.adress != 'a@b'", "derive `Fields`"),
         ("contact.any(@ != 1)", "derive `Fields`"),
         ("line.autor != 'ann'", "derive `Fields`"),
-        ("line.any(autor != 1)", "is no list"),
+        ("line.any(autor != 1)", "derive `Fields`"),
         ("nested.pair[1].autor != 'ann'", "did you mean `author`?"),
         ("nested.pair[2] != 1", "no field `@[2]`"),
         ("nested.pair[1].by != 'ann'", "alias of `author`"),
@@ -137,13 +143,7 @@ fn orders_and_updates_are_checked_too() {
 
 #[test]
 fn a_time_is_never_ordered_by_its_text() {
-    for path in [
-        "contact.at",
-        "line.at",
-        "nested.pair[1].at",
-        "reflected.due",
-        "at",
-    ] {
+    for path in ["contact.at", "line.at", "reflected.due", "at"] {
         assert_all_refused(&[(
             &format!("{path} > '2030-01-01T00:00:00Z'"),
             "derive `Fields`",
@@ -154,7 +154,9 @@ fn a_time_is_never_ordered_by_its_text() {
 #[test]
 fn a_decimal_is_never_compared_by_its_text() {
     for path in ["price", "nested.price", "line.fee", "fee"] {
-        assert_all_refused(&[(&format!("{path} == '10'"), "`Fields`")]);
+        for ten in ["'10'", "10"] {
+            assert_all_refused(&[(&format!("{path} == {ten}"), "`Fields`")]);
+        }
     }
 }
 
@@ -165,7 +167,7 @@ fn a_hash_set_is_never_compared_in_its_random_order() {
         table.matching::<Order>(o.hashed.eq(order().hashed)),
         "`HashSet`",
     );
-    assert_matches::<Order>(&table, vec![(o.sorted.eq(order().sorted), &[0])]);
+    assert_matches::<Order>(&table, vec![(o.listed.eq(order().listed), &[0])]);
 }
 
 #[test]
@@ -184,6 +186,9 @@ fn checked_names_and_dynamic_data_stay_usable() {
                 "nested.pair[0] == 1 && nested.pair[-1].author == 'ann'",
                 &[0],
             ),
+            ("nested.pair[1].at > '2030-01-01T00:00:00Z'", &[0]),
+            ("nested.pair[1].fee == 10 && nested.pair[1].fee > '9'", &[0]),
+            ("nested.pair[1].at == @.nested.audits.a.at", &[0]),
             ("price != 'free' && hashed.all.contains(1)", &[0]),
         ],
         &[],
@@ -361,6 +366,7 @@ fn a_name_that_may_be_an_alias_is_refused() {
     #[derive(Serialize, Deserialize)]
     struct Plain {
         one: Sku,
+        size: u8,
         other: Sku,
     }
     #[derive(Serialize, Deserialize, Collection)]
@@ -376,6 +382,7 @@ fn a_name_that_may_be_an_alias_is_refused() {
     };
     let plain = Plain {
         one: sku(),
+        size: 1,
         other: sku(),
     };
     check::<Item>(
@@ -384,6 +391,51 @@ fn a_name_that_may_be_an_alias_is_refused() {
         &[
             ("renamed.code != 'SKU1'", "derive `Fields`"),
             ("renamed.stage != 'New'", "derive `Fields`"),
+        ],
+    );
+}
+
+#[test]
+fn the_fields_of_a_tagged_variant_are_asked_for_each_constant() {
+    #[derive(Serialize, Deserialize)]
+    #[serde(tag = "kind")]
+    enum Event {
+        Sold {
+            #[serde(default, alias = "amount")]
+            count: u8,
+            share: f32,
+            code: String,
+            fee: Decimal,
+            at: std::time::SystemTime,
+            tags: Vec<String>,
+        },
+    }
+    #[derive(Serialize, Deserialize, Collection)]
+    #[collection(name = "logs")]
+    struct Log {
+        event: Event,
+    }
+    let event = Event::Sold {
+        count: 2,
+        share: 0.1,
+        code: "10".into(),
+        fee: Decimal::new(100, 1),
+        at: super::typed::day(1),
+        tags: vec!["new".into()],
+    };
+    check::<Log>(
+        &Table::of(&[Log { event }]),
+        &[
+            ("event.count > 1 && event.share == 0.1", &[0]),
+            ("event.code == '10' && event.code.contains('1')", &[0]),
+            ("event.at > '1970-01-01' && event.at == '1970-01-02'", &[0]),
+            ("event.tags.contains('new') && event.tags[0] == 'new'", &[0]),
+        ],
+        &[
+            ("event.amount != 2", "alias of `count`"),
+            ("event.fee == 10", "several serialized forms"),
+            ("event.fee > 9", "has no known order"),
+            ("event.count.starts_with('1')", "is no text"),
         ],
     );
 }

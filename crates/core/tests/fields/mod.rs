@@ -7,6 +7,7 @@ mod equality;
 mod equivalence;
 mod limits;
 mod nested_references;
+mod order;
 mod serde_attributes;
 #[cfg(feature = "json")]
 mod syntax;

@@ -135,7 +135,7 @@ pub struct Untyped;
 
 /// A misspelt field in a tagged enum, and text compared with a `SystemTime`, used to match nothing.
 #[test]
-fn types_without_reflection_are_traced() {
+fn types_without_reflection_are_described() {
     let table = Table::of(&[Event {
         meta: Meta {
             at: day(1),
@@ -177,9 +177,10 @@ fn types_without_reflection_are_traced() {
             ("meta.address > '9.0.0.0'", "derive `Fields`"),
             ("meta.parts.a.any(wieght < 3)", "did you mean `weight`?"),
             ("internal.y == 1", "no field `y`"),
-            ("internal.part.wieght == 1", "no field `wieght`"),
+            ("internal.part.wieght == 1", "`wieght` is misspelt"),
             ("internal.kind == 'Clikc'", "unknown variant"),
             ("internal.x == 'one'", "cannot take `one`"),
+            ("internal.note > 'a'", "has no known order"),
             ("adjacent.c.y == 1", "no field `y`"),
         ],
     );

@@ -67,7 +67,7 @@ impl BoundQuery {
         if bound.needs_order() {
             bound.binding = Binding::of_query(&bound.query, schematic);
             for field in &order.fields {
-                bound.binding = bound.binding.and_layout(field.column.layout().as_ref());
+                bound.binding = bound.binding.and_column(&field.column);
             }
             bound.order = order;
         }

@@ -3,12 +3,14 @@
 mod conversions;
 mod fills;
 mod history;
+mod index_rebuilds;
 mod keep;
 mod keep;
 mod keep;
 mod migrate;
 mod new_expiry;
 mod opening;
+mod page_tokens;
 mod renamed_collections;
 mod restored_steps;
 #[cfg(feature = "full")]

@@ -41,11 +41,15 @@ fn define(input: &DeriveInput, marked: &MarkedField<'_>, core: &Path) -> Result<
         marked.version(),
         marked.decode(core),
     );
-    let default = define_default(input, marked, core);
+    let (default, field) = (
+        define_default(input, marked, core),
+        name.unraw().to_string(),
+    );
     Ok(quote! {
         #core::schema::Schematic::define_expiry(
             schema,
             <Self as #core::schema::Collection>::collection_name(),
+            #field,
             #version ^ <#ty as #core::schema::ExpiryTime>::INDEX_VERSION,
             #after,
             |bytes| ::core::result::Result::Ok(

@@ -132,7 +132,13 @@ impl<'de> Deserializer<'de> for &mut Reader<'de> {
             self.deserialize_map(visitor)
         } else if let [atom::END, ..] = self.rest {
             // No value begins like this, so the read fails. Only as an element does the content show its type to the error.
-            visit_list(self, 1, visitor)
+            match visit_list(self, 1, visitor) {
+                // Only `transparent` gives no name.
+                Err(error) if !name.is_empty() => {
+                    Err(error.in_newtype(typeid::of::<V::Value>, typeid::of::<Option<V::Value>>))
+                }
+                result => result,
+            }
         } else {
             visitor.visit_newtype_struct(self)
         }

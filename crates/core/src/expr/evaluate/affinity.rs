@@ -33,7 +33,7 @@ pub(super) struct Keys {
 impl Keys {
     pub fn of(value: &Value) -> Self {
         let mut stored = Vec::new();
-        dynamic::encode(value, false, &mut stored);
+        dynamic::encode(value, &mut stored);
         let spelt = value
             .as_str()
             .and_then(spelt_key)

@@ -3,16 +3,17 @@
 use std::borrow::Cow;
 use std::cell::Cell;
 use std::ops::Bound::{Excluded, Included, Unbounded};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use super::affinity::Keys;
 use super::dynamic::SOME;
 use super::errors::{refused, uncheckable};
+use super::fuel::Fuel;
 use super::location::Location;
 use super::predicate::Residual;
+use super::slot::Slot;
 use super::step::Step;
 use super::stored::StoredField;
-use super::trace::{Fuel, Trace};
 use super::{Column, Predicate, RangeTest, Source};
 use crate::expr::reflect::{Levels, Shape};
 use crate::expr::syntax::{Comparison, Filter, Literal, SEGMENTS_MAX, Segment, Test};
@@ -169,7 +170,7 @@ impl<'a> Binder<'a> {
         let column = || {
             let column = self.column(scope, path)?;
             self.fuel
-                .spend(constants.saturating_mul(column.location.traces.cost()))
+                .spend(column.location.slots.cost(constants))
                 .map(|()| column)
         };
         match test {
@@ -216,7 +217,11 @@ impl<'a> Binder<'a> {
     /// Returns the location of a column's elements. The column becomes dynamic unless their type is known.
     pub fn elements(&self, column: &mut Column) -> Result<Location> {
         if !column.may_have_elements() {
-            return Err(refused(column.path(), &"is no list, set or map"));
+            return Err(if column.slots().known().iter().any(Slot::is_opaque) {
+                uncheckable(column.path())
+            } else {
+                refused(column.path(), &"is no list, set or map")
+            });
         }
         let element = column.leaf.element();
         let mut scope = Location::new(Some(element));
@@ -224,11 +229,7 @@ impl<'a> Binder<'a> {
             column.location.make_dynamic(&self.fuel)?;
             *column = Column::at(column.location.clone(), column.field_steps);
             scope = Location::new(None);
-            scope.traces = column
-                .location
-                .traces
-                .elements(&self.fuel)
-                .ok_or_else(|| uncheckable(column.path()))?;
+            scope.slots = column.location.slots.elements();
         }
         // The path appears in messages. It must not begin with the id, since the element is given.
         let named = column
@@ -289,6 +290,7 @@ impl Column {
             stored: None,
             is_untyped: false,
             is_ordered: false,
+            equality: OnceLock::new(),
         }
     }
 
@@ -307,11 +309,11 @@ impl Column {
     }
 
     fn may_be_text(&self) -> bool {
-        self.is_string() || (!self.is_container() && self.traces().allow(Trace::may_be_text))
+        self.is_string() || (!self.is_container() && self.slots().allow(Slot::may_be_text))
     }
 
     fn may_have_elements(&self) -> bool {
-        self.is_container() || (!self.is_string() && self.traces().allow(Trace::may_have_elements))
+        self.is_container() || (!self.is_string() && self.slots().allow(Slot::may_have_elements))
     }
 }
 
@@ -334,11 +336,9 @@ fn compare(
             }
         }
     }
-    #[cfg(feature = "json")]
-    if column.is_opaque() && column.leaf.codec().is_none() {
-        column
-            .traces()
-            .require_stored_texts(column.path(), literals, &binder.fuel)?;
+    if column.is_dynamic() && !column.is_key() && column.meaning().is_none() {
+        let slots = &column.location.slots;
+        slots.require_stored(column.path(), literals, &binder.fuel)?;
     }
     let predicate = if column.is_untyped {
         column.is_ordered = !matches!(comparison, Comparison::Equal | Comparison::NotEqual);
@@ -368,11 +368,13 @@ fn compare_fields(
 ) -> Result<Predicate> {
     let is_same_type = left.leaf.id().is_some() && left.leaf.id() == right.leaf.id();
     let is_order = !matches!(comparison, Comparison::Equal | Comparison::NotEqual);
-    let both = |test| left.traces().allow(test) && right.traces().allow(test);
+    let is_same_meaning = !is_same_type && left.bind_equality_with(&mut right);
+    let both = |test| left.slots().allow(test) && right.slots().allow(test);
     let is_comparable = is_same_type
-        || (both(Trace::is_number) && left.is_number() && right.is_number())
-        || both(Trace::is_free_text)
-        || both(Trace::is_time)
+        || is_same_meaning
+        || (both(Slot::is_number) && left.is_number() && right.is_number())
+        || both(Slot::is_free_text)
+        || both(Slot::is_time)
         || (!is_order && (left.is_dynamic() || right.is_dynamic()));
     if !is_comparable {
         let other = crate::expr::syntax::DisplayPath(right.path());

@@ -7,7 +7,7 @@ use super::column::{Column, Lookup};
 use super::dynamic::{self, SOME};
 use super::errors::refused;
 use super::ranges::{KeyRange, point};
-use super::trace::Trace;
+use super::slot::Slot;
 use crate::expr::syntax::{Comparison, Literal, Number};
 use crate::value::key::{KeyKind, KeyLayout};
 use crate::value::serialization::Value;
@@ -44,7 +44,7 @@ impl Column {
     /// Converts a constant to the serde value of the column's type, exactly.
     pub(super) fn coerce(&self, literal: &Literal) -> Result<Value> {
         let value = literal.value()?;
-        match self.traces().refusal(&value) {
+        match self.slots().refusal(&value) {
             None => Ok(value),
             Some(_)
                 if self.leaf.codec().is_some()
@@ -67,7 +67,11 @@ impl Column {
     ) -> Result<()> {
         let is_order = !matches!(comparison, Comparison::Equal | Comparison::NotEqual);
         if is_order {
-            self.require_order()?;
+            // Of a field in serde's buffer, only the stored number or time can be meant.
+            self.require_order_unless(match literal {
+                Literal::Number(_) => |slot| slot.is_buffered() && slot.is_number(),
+                _ => |slot| slot.is_buffered() && slot.is_time(),
+            })?;
         }
         if matches!(literal, Literal::Value(bytes) if bytes.len() > VALUE_BYTES_MAX) {
             return Err(Error::limit_exceeded(
@@ -94,7 +98,7 @@ impl Column {
         let position = self.position(&value);
         if !self.is_key() {
             if let Some(nanos) = value.as_str().and_then(time_text::parse_timestamp)
-                && self.traces().allow(Trace::is_time)
+                && self.slots().allow(Slot::is_time)
             {
                 let mut key = Vec::new();
                 dynamic::time(nanos, &mut key);
@@ -104,7 +108,7 @@ impl Column {
                 }
             }
             // A typed constant that is serialized as text may be a time or a variant.
-            let has_own_order = matches!(literal, Literal::Value(_)) && !self.traces().is_known();
+            let has_own_order = matches!(literal, Literal::Value(_)) && !self.slots().is_known();
             if let Ok(Position::At(key)) = &position
                 && is_order
                 && (!dynamic::is_ordered(key[0]) || (key[0] == dynamic::TEXT && has_own_order))
@@ -173,6 +177,13 @@ impl Column {
         if let Some(position) = self.among_dates(value) {
             return position;
         }
+        // The type's own parser may drop a part of the constant, such as the time of a date.
+        if !self.is_key() && self.meaning().is_some() {
+            let key = self.key_of(Lookup::Some(value));
+            return key
+                .map(Position::At)
+                .map_err(|error| self.misfit(value, &error));
+        }
         let failure = match self.leaf.codec().map(|codec| codec.convert(value)) {
             Some(Ok(typed)) => return self.key_of(Lookup::Some(&*typed)).map(Position::At),
             Some(Err(error)) => Some(self.misfit(value, &error)),
@@ -215,14 +226,14 @@ impl Column {
 
     #[allow(clippy::cast_possible_truncation)] // as the type would round it
     fn dynamic_position(&self, value: &Value) -> Result<Position> {
-        let traces = self.traces();
-        if let Some(reason) = traces.refusal(value)
-            && !(Number::of(value).is_some() && traces.allow(Trace::is_number))
+        let slots = self.slots();
+        if !(Number::of(value).is_some() && slots.allow(Slot::is_number))
+            && let Some(reason) = slots.refusal(value)
         {
             return Err(self.misfit(value, &reason));
         }
         let key = match *value {
-            Value::Float(float) if traces.is_known() && !traces.allow(|trace| !trace.is_f32()) => {
+            Value::Float(float) if slots.is_known() && !slots.allow(|slot| !slot.is_f32()) => {
                 self.key_of(Lookup::Some(&Value::Float((float as f32).into())))
             }
             _ => self.key_of(Lookup::Some(value)),
@@ -285,7 +296,7 @@ impl Column {
         )
     }
 
-    /// Places a time among dates, or times without a zone, as if these were in UTC. Their own parsers may drop its time or offset.
+    /// Slots a time among dates, or times without a zone, as if these were in UTC. Their own parsers may drop its time or offset.
     fn among_dates(&self, value: &Value) -> Option<Result<Position>> {
         let written = value.as_str().filter(|text| text.contains(':'))?;
         let layout = self

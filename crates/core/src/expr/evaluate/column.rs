@@ -2,14 +2,17 @@
 
 use std::any::Any;
 use std::borrow::Cow;
+use std::sync::{Arc, OnceLock};
 
 use super::dynamic::{self, NULL, SOME};
+use super::equality::Equality;
 use super::errors::refused;
 use super::evaluator::Budget;
 use super::location::Location;
+use super::normal::Meaning;
+use super::slot::{Slot, Slots};
 use super::step::{Step, walk};
 use super::stored::StoredField;
-use super::trace::{Trace, Traces};
 use crate::Result;
 use crate::expr::reflect::{Levels, Shape};
 use crate::expr::syntax::Segment;
@@ -19,7 +22,7 @@ use crate::value::serialization::Value;
 /// A path that is bound to a collection.
 ///
 /// If its type is a [`Key`](crate::key::Key), its keys are those of that type, inside of an `Option` if the value can be absent.
-/// Other keys are equal where the serde values are, and are valid only within one version of this crate.
+/// Other keys are equal where the normal forms of the serde values are, and are valid only within one version of this crate.
 #[derive(Clone, Debug)]
 pub struct Column {
     pub(super) location: Location,
@@ -36,6 +39,8 @@ pub struct Column {
     pub(super) is_untyped: bool,
     /// Whether the value is bound for its order, and not only for equality.
     pub(super) is_ordered: bool,
+    /// It is found at the first comparison of a value that is no key.
+    pub(super) equality: OnceLock<Arc<Equality>>,
 }
 
 /// The value of a column in one document.
@@ -73,9 +78,9 @@ impl Column {
     /// Returns whether the values can be numbers or decimals.
     pub fn is_number(&self) -> bool {
         match self.layout() {
-            Some(KeyLayout::Decimal) => true,
+            Some(KeyLayout::Decimal | KeyLayout::F32 | KeyLayout::F64) => true,
             Some(KeyLayout::Units { .. } | KeyLayout::Enum { .. }) => false,
-            _ => self.integer_range().is_some() || self.traces().allow(Trace::is_number),
+            _ => self.integer_range().is_some() || self.slots().allow(Slot::is_number),
         }
     }
 
@@ -156,19 +161,28 @@ impl Column {
         options.fold(leaf, |inner, _| Value::Some(Box::new(inner)))
     }
 
-    pub(super) fn traces(&self) -> Cow<'_, Traces> {
+    pub(super) fn slots(&self) -> Cow<'_, Slots> {
         match self.leaf.codec() {
-            None => Cow::Borrowed(&self.location.traces),
-            codec => Cow::Owned(Traces::of(codec)),
+            None => Cow::Borrowed(&self.location.slots),
+            Some(_) => Cow::Owned(Slots::of(self.leaf)),
         }
     }
 
     pub(super) fn require_order(&self) -> Result<()> {
-        if self.is_key() || self.traces().are_ordered() {
+        self.require_order_unless(|_| false)
+    }
+
+    /// Fails unless its keys have the order of its type, in each slot that is not exempt.
+    pub(super) fn require_order_unless(&self, is_exempt: fn(&Slot) -> bool) -> Result<()> {
+        if self.is_key()
+            || self.meaning().is_some_and(Meaning::is_ordered)
+            || (self.slots()).are_ordered(&|slot| slot.has_stored_order() || is_exempt(slot))
+        {
             return Ok(());
         }
         let remedy = if self.is_dynamic() {
-            "derive `Fields` for the types around it, and name its variant if several have it"
+            "derive `Fields` for the types around it and `Key` for its own, and name its variant \
+             if several have it"
         } else {
             "derive `Key` for its type, or turn on the feature of its crate"
         };
@@ -254,12 +268,12 @@ impl Column {
                 key.extend_from_slice(&(codec.encode)(value)?);
             }
             (Lookup::Some(value), None) => match value.downcast_ref() {
-                Some(value) => dynamic::encode(value, false, key),
-                None => dynamic::encode(
-                    &self.within_options(self.leaf.value(value)?.0),
-                    matches!(self.leaf.shape(), Shape::Set(_)),
-                    key,
-                ),
+                Some(value) if self.normal().is_none() => dynamic::encode(value, key),
+                Some(value) => dynamic::encode(&self.normalized(Value::clone(value))?, key),
+                None => {
+                    let value = self.normalized(self.leaf.value(value)?.0)?;
+                    dynamic::encode(&self.within_options(value), key);
+                }
             },
         }
         Ok(())

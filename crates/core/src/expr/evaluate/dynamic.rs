@@ -44,13 +44,13 @@ pub(super) fn holds(left: &[u8], comparison: Comparison, right: &[u8]) -> bool {
     }
 }
 
-/// Appends the key of a value. The order of a map's entries makes no difference, nor that of a list if it `is_set`.
-pub(super) fn encode(value: &Value, is_set: bool, key: &mut Vec<u8>) {
+/// Appends the key of a value. The order of a map's entries makes no difference.
+pub(super) fn encode(value: &Value, key: &mut Vec<u8>) {
     match value {
         Value::None | Value::Unit => key.push(NULL),
         Value::Some(inner) => {
             key.push(SOME);
-            encode(inner, false, key);
+            encode(inner, key);
         }
         Value::Bool(value) => key.extend_from_slice(&[BOOL, u8::from(*value)]),
         Value::Unsigned(number) => integer(false, *number, key),
@@ -61,7 +61,7 @@ pub(super) fn encode(value: &Value, is_set: bool, key: &mut Vec<u8>) {
         Value::List(elements) => parts(
             LIST,
             elements.iter().map(|one| part(&[one])).collect(),
-            is_set,
+            false,
             key,
         ),
         Value::Map(entries) => match time_of(entries) {
@@ -87,7 +87,7 @@ fn bytes(class: u8, content: &[u8], key: &mut Vec<u8>) {
 fn part(values: &[&Value]) -> Vec<u8> {
     let mut key = vec![SOME];
     for value in values {
-        encode(value, false, &mut key);
+        encode(value, &mut key);
     }
     key
 }

@@ -1,249 +1,226 @@
-//! The check that a serde value is canonical, so that it can stand for its Rust value in a test of equality.
+//! The check that the [normal form](super::normal) of a serde value is canonical, so that it can stand for its Rust value.
 //!
-//! The decimals 10 and 10.0 are equal, as is one instant at two offsets, but their texts differ. A text is taken for such a value
-//! if its type refuses other text in its place, and keeps two spellings of one value apart. The query then fails: only `Key` tells
-//! whether the type is a decimal or, say, a version number. An untagged enum may take other text as another variant, so a text
-//! also counts if the type changes its spelling.
-//!
-//! A `HashSet` has no canonical value either: it lists its elements in a random order.
+//! Where the description knows only the stored kind, text that spells a number or a time may be a decimal or an instant, which
+//! have several spellings. A list below a type without `Fields` may be a `HashSet`, whose order is random. The query then fails.
 
-use std::collections::BTreeSet;
+use std::any::TypeId;
+use std::sync::Arc;
 
-use super::trace::Trace;
-use super::{Column, dynamic};
-use crate::expr::reflect::Shape;
+use super::Column;
+use super::normal::{self, Meaning, has_part, walk};
+use super::slot::Slot;
+use crate::expr::reflect::{Levels, Role, Shape};
 use crate::expr::syntax::{DisplayPath, Number};
+use crate::value::key::decimal;
 use crate::value::serialization::Value;
 use crate::value::time_text::parse_instant;
+use crate::value::types::{Kind, Known, Node, Primitive, Tagging, Type};
 use crate::{Error, Result};
 
-/// The most suspects of one value that are tried one by one. Each takes several passes over the value.
-const SUSPECTS_MAX: usize = 32;
+/// The way to compare the values of a column by their description.
+#[derive(Debug)]
+pub(super) struct Equality {
+    /// The type, if the values differ from their normal forms.
+    normal: Option<Type>,
+    doubts: Vec<Doubt>,
+}
 
-/// The round trips of a value with a list. Each changes the order of a `HashSet` with a chance of more than a third.
-const ROUND_TRIPS: usize = 48;
+/// A slot where equal values may have different keys.
+#[derive(Debug)]
+struct Doubt {
+    slot: Slot,
+    /// Whether none of its lists may be a set.
+    has_true_lists: bool,
+}
 
-/// One instant at two offsets: in RFC 3339, in RFC 9557, and as the crate `time` writes it.
-const INSTANTS: [[&str; 2]; 3] = [
-    ["2030-01-01T13:00:00+01:00", "2030-01-01T14:00:00+02:00"],
-    [
-        "2030-01-01T13:00:00+01:00[+01:00]",
-        "2030-01-01T14:00:00+02:00[+02:00]",
-    ],
-    [
-        "2030-01-01 13:00:00.0 +01:00:00",
-        "2030-01-01 14:00:00.0 +02:00:00",
-    ],
-];
-
-/// The same in the compact form of `time`: the year, its day, four parts of the time, and three of the offset.
-const COMPACT_INSTANTS: [[i64; 9]; 2] = [
-    [2030, 1, 13, 0, 0, 0, 1, 0, 0],
-    [2030, 1, 14, 0, 0, 0, 2, 0, 0],
-];
-
-/// Returns the replacement of a suspect.
-type Change = fn(&Value) -> Value;
+impl Equality {
+    fn new(ty: Option<&Type>, slots: &[Slot]) -> Self {
+        let normal = ty.filter(|ty| normal::is_needed(ty)).cloned();
+        let is_doubtful = |ty: &Type| match ty {
+            Type::Opaque | Type::List(_) | Type::Recursive(_) => true,
+            Type::Custom(kind) => matches!(kind, Kind::Text | Kind::List),
+            Type::Enum(one) => one.has_other || one.tagging == Tagging::Untagged,
+            Type::Set(_) => normal.is_none(),
+            ty => has_several_forms(ty, normal.is_some()),
+        };
+        let doubtful = slots.iter().filter(|one| has_part(one.ty(), &is_doubtful));
+        let doubts = doubtful.map(|slot| Doubt {
+            has_true_lists: has_true_lists(slot.root, false, &mut Vec::new()),
+            slot: slot.clone(),
+        });
+        let doubts = doubts.collect();
+        Self { normal, doubts }
+    }
+}
 
 impl Column {
-    /// Returns whether the values are compared by their serde values, although they have a Rust type.
+    /// Returns `None` for a key, which needs no description.
     #[inline]
-    pub(super) fn is_opaque(&self) -> bool {
-        !self.is_key() && (self.leaf.codec().is_some() || self.location.traces.is_known())
+    fn equality(&self) -> Option<&Equality> {
+        if self.is_key() {
+            return self.equality.get().map(|known| &**known);
+        }
+        Some(self.equality.get_or_init(|| {
+            let slots = self.slots();
+            Arc::new(Equality::new(slots.only_type(), slots.known()))
+        }))
+    }
+
+    /// Makes two columns of different types comparable. Returns whether both are of one well-known type.
+    pub(super) fn bind_equality_with(&mut self, other: &mut Self) -> bool {
+        let [own, others] = [&*self, &*other].map(|column| column.slots().into_owned());
+        let shared = own.only_type().filter(|ty| others.only_type() == Some(ty));
+        for (column, slots) in [(self, &own), (other, &others)] {
+            let slots = if column.is_key() { &[] } else { slots.known() };
+            column.equality = Arc::new(Equality::new(shared, slots)).into();
+        }
+        shared.and_then(Meaning::of).is_some()
+    }
+
+    /// Returns the type, if the values differ from their normal forms.
+    pub(super) fn normal(&self) -> Option<&Type> {
+        self.equality()?.normal.as_ref()
+    }
+
+    #[inline]
+    fn doubts(&self) -> &[Doubt] {
+        self.equality().map_or(&[], |equality| &equality.doubts)
+    }
+
+    /// Returns whether some values of its type have no known equality.
+    #[inline]
+    pub(super) fn is_doubtful(&self) -> bool {
+        !self.doubts().is_empty()
+    }
+
+    /// Returns the meaning of the text of its values, if their keys follow that.
+    pub(super) fn meaning(&self) -> Option<Meaning> {
+        Meaning::of(self.normal()?)
+    }
+
+    pub(super) fn normalized(&self, value: Value) -> Result<Value> {
+        match self.normal() {
+            Some(ty) => normal::normalize(value, ty),
+            None => Ok(value),
+        }
     }
 
     /// Like [`require_canonical`](Self::require_canonical), for a constant, which may give a decimal as a number.
     pub(super) fn require_canonical_constant(&self, constant: &Value) -> Result<()> {
-        if !self.is_opaque() {
-            return Ok(());
+        for doubt in self.doubts() {
+            let slot = &doubt.slot;
+            let is_decimal =
+                || Number::of(constant).is_some() && slot.accepts(constant.to_string());
+            let stored = match slot.round_trip(constant) {
+                Some(stored) => stored,
+                None if slot.refusal(constant).is_some() => continue,
+                None if is_decimal() => constant.to_string().into(),
+                None => constant.clone(),
+            };
+            self.check(doubt, stored)?;
         }
-        self.require_canonical(&match self.round_trip(constant) {
-            Some(value) => value,
-            None if Number::of(constant).is_some() => constant.to_string().into(),
-            None => constant.clone(),
+        Ok(())
+    }
+
+    /// Fails if a value that equals this one can have another key.
+    pub(super) fn require_canonical(&self, value: &Value) -> Result<()> {
+        let mut doubts = self.doubts().iter();
+        doubts.try_for_each(|doubt| self.check(doubt, value.clone()))
+    }
+
+    fn check(&self, doubt: &Doubt, mut value: Value) -> Result<()> {
+        let (slot, is_normal) = (&doubt.slot, self.normal().is_some());
+        let is_text = value.as_str().is_some();
+        walk(&mut value, &Node::root(slot.ty()), &|part, ty| {
+            let may_be_set = match ty {
+                Type::List(_) => !doubt.has_true_lists,
+                Type::Set(_) => !is_normal,
+                ty => matches!(ty, Type::Opaque | Type::Custom(Kind::List)),
+            };
+            match (&*part, ty) {
+                (Value::List(elements), _) if may_be_set && elements.len() > 1 => Err(self
+                    .lacks_equality(
+                        "it may hold a `HashSet`, whose order is random: derive `Fields` for the \
+                         types around the list or set",
+                    )),
+                (Value::Text(text), Type::Opaque | Type::Custom(Kind::Text))
+                    if may_be_respelt(text, is_text.then_some(slot)) =>
+                {
+                    Err(self.lacks_equality(SEVERAL_FORMS))
+                }
+                _ if has_several_forms(ty, is_normal) => Err(self.lacks_equality(SEVERAL_FORMS)),
+                _ => Ok(()),
+            }
         })
     }
 
-    /// Fails if a value that equals this one can have another serde value.
-    pub(super) fn require_canonical(&self, value: &Value) -> Result<()> {
-        self.require_fixed_order(value)?;
-        let (suspects, traces) = (suspects_of(value), self.traces());
-        let is_canonical = |trace: &Trace| {
-            let is_ambiguous = |(index, suspect)| self.is_ambiguous(trace, value, index, suspect);
-            self.is_free(trace, &|change| {
-                edit_suspects(value, &mut |suspect| *suspect = change(suspect))
-            }) || (suspects.len() <= SUSPECTS_MAX && !suspects.iter().enumerate().any(is_ambiguous))
-        };
-        if suspects.is_empty() || traces.known().iter().all(is_canonical) {
-            return Ok(());
-        }
-        Err(Error::unsupported(format!(
-            "the field `{}` has no known equality, since equal decimals or times can have several \
-             serialized forms: derive `Key` for its type, or `Fields` to reach the value inside, \
-             and turn on the feature of that value's crate",
-            DisplayPath(self.path())
-        )))
-    }
-
-    /// Returns whether a suspect, which has this index among those of `value`, has several forms.
-    fn is_ambiguous(&self, trace: &Trace, value: &Value, index: usize, suspect: &Value) -> bool {
-        let with = |replacement: Value| {
-            let mut indexes = 0..;
-            edit_suspects(value, &mut |suspect| {
-                if indexes.next() == Some(index) {
-                    suspect.clone_from(&replacement);
-                }
-            })
-        };
-        let stay_apart = |spellings: [Value; 2]| {
-            let [one, other] = spellings.map(with);
-            trace.accepts(one.clone())
-                && trace.accepts(other.clone())
-                && (self.is_dynamic() || self.encode_key(&one).ok() != self.encode_key(&other).ok())
-        };
-        if self.is_free(trace, &|change| with(change(suspect))) {
-            return false;
-        }
-        let Some(text) = suspect.as_str() else {
-            return stay_apart(COMPACT_INSTANTS.map(compact));
-        };
-        let Some((whole, fraction)) = split_decimal(text) else {
-            return INSTANTS
-                .iter()
-                .any(|pair| stay_apart(pair.map(Value::from)));
-        };
-        let short = format!("{whole}.{}", fraction.trim_end_matches('0'));
-        stay_apart([
-            short.trim_end_matches('.').into(),
-            format!("{short}0").into(),
-        ])
-    }
-
-    /// Returns whether the type takes any text for some suspects, and keeps it. `with` returns the value after changing these.
-    fn is_free(&self, trace: &Trace, with: &dyn Fn(Change) -> Value) -> bool {
-        if !trace.accepts(with(spoil)) {
-            return false;
-        }
-        if self.leaf.codec().is_none() {
-            let refusal = trace.refusal(with(|_| Value::Bytes(vec![0xff])));
-            return !refusal.is_some_and(|reason| reason.contains("untagged enum"));
-        }
-        let texts = |value: &Value| {
-            suspects_of(value)
-                .iter()
-                .map(Value::to_string)
-                .collect::<BTreeSet<_>>()
-        };
-        let respelt = with(respell);
-        self.round_trip(&respelt)
-            .is_none_or(|kept| texts(&kept) == texts(&respelt))
-    }
-
-    /// Fails if a list within the value may be a `HashSet`. The column's own type is known to be a list or a set.
-    fn require_fixed_order(&self, value: &Value) -> Result<()> {
-        let shape = self.leaf.shape();
-        let may_vary = match (value, shape) {
-            (Value::List(elements), Shape::List(_) | Shape::Set(_)) => {
-                elements.iter().any(has_list)
-            }
-            _ => has_list(value),
-        };
-        let key = |value: &Value| {
-            let mut key = Vec::new();
-            dynamic::encode(value, matches!(shape, Shape::Set(_)), &mut key);
-            key
-        };
-        if !may_vary || self.traces().known().iter().all(Trace::is_any) {
-            return Ok(());
-        }
-        let next = || self.round_trip(value).as_ref().map(key);
-        let first = next();
-        if self.leaf.codec().is_some() && (0..ROUND_TRIPS).all(|_| next() == first) {
-            return Ok(());
-        }
-        Err(Error::unsupported(format!(
-            "the field `{}` has no known equality, since it may hold a `HashSet`, whose order is \
-             random: derive `Fields` for the types around the list or set, and compare that",
-            DisplayPath(self.path())
-        )))
-    }
-
-    fn round_trip(&self, value: &Value) -> Option<Value> {
-        let typed = self.leaf.codec()?.convert(value).ok()?;
-        Some(self.leaf.value(&*typed).ok()?.0)
+    #[cold]
+    fn lacks_equality(&self, reason: &str) -> Error {
+        let path = DisplayPath(self.path());
+        Error::unsupported(format!(
+            "the field `{path}` has no known equality, since {reason}"
+        ))
     }
 }
 
-/// Returns a copy of a value, after editing its *suspects*: the parts that read as a decimal, or as a time with an offset.
-fn edit_suspects(value: &Value, edit: &mut dyn FnMut(&mut Value)) -> Value {
-    let mut copy = value.clone();
-    let mut pending = vec![&mut copy];
-    while let Some(value) = pending.pop() {
-        match value {
-            _ if is_suspect(value) => edit(value),
-            Value::Some(inner) => pending.push(inner),
-            Value::List(elements) => pending.extend(elements),
-            Value::Map(entries) => {
-                pending.extend(entries.iter_mut().flat_map(|(key, value)| [key, value]));
-            }
-            _ => {}
+const SEVERAL_FORMS: &str = "equal decimals or times can have several serialized forms: derive \
+                             `Key` for its type, or `Fields` to reach the value inside, and turn \
+                             on the feature of that value's crate";
+
+/// Returns whether equal values of a type have different keys.
+fn has_several_forms(ty: &Type, is_normal: bool) -> bool {
+    match ty {
+        Type::Known(Known::Decimal | Known::OffsetInstant, _) => {
+            !is_normal || Meaning::of(ty).is_none()
         }
-    }
-    copy
-}
-
-fn suspects_of(value: &Value) -> Vec<Value> {
-    let mut suspects = Vec::new();
-    edit_suspects(value, &mut |suspect| suspects.push(suspect.clone()));
-    suspects
-}
-
-/// Returns whether a value is or holds a list of several elements.
-fn has_list(value: &Value) -> bool {
-    match value {
-        Value::List(elements) => elements.len() > 1 || elements.iter().any(has_list),
-        Value::Map(entries) => entries.iter().any(|(_, value)| has_list(value)),
-        _ => false,
-    }
-}
-
-fn is_suspect(value: &Value) -> bool {
-    match value {
-        Value::Text(text) => {
-            split_decimal(text).is_some() || (text.contains(':') && parse_instant(text).is_some())
-        }
-        Value::List(parts) => {
-            parts.len() == COMPACT_INSTANTS[0].len()
-                && parts.iter().all(|part| Number::of(part).is_some())
+        // The compact form of the crate `time` ends with three parts of an offset.
+        Type::Tuple(parts) if parts.len() == 9 => {
+            let offset = Type::Primitive(Primitive::Signed(8));
+            parts[0] != offset && parts[6..].iter().all(|part| *part == offset)
         }
         _ => false,
     }
 }
 
-/// Returns a value of a suspect's shape that is no decimal and no time.
-fn spoil(suspect: &Value) -> Value {
-    suspect
-        .as_str()
-        .map_or_else(|| compact([99; 9]), |text| format!("{text}x").into())
-}
-
-/// Returns a spelling of a suspect that a decimal or a time reads, and never writes.
-fn respell(suspect: &Value) -> Value {
-    match suspect.as_str() {
-        Some(time) if time.contains(':') => time.replacen('T', " ", 1).into(),
-        Some(decimal) => format!("0{}", decimal.trim_start_matches('-')).into(),
-        None => suspect.clone(),
+/// Returns whether a text may be one of several spellings of a decimal or a time. `slot` is its own, if that is known.
+///
+/// Neither is ever empty. An untagged enum may take the empty text as another variant.
+fn may_be_respelt(text: &str, slot: Option<&Slot>) -> bool {
+    let free = || slot.filter(|slot| slot.accepts(""));
+    if decimal::split(text).is_some() {
+        return free().is_none_or(|slot| slot.accepts(1_u8));
     }
+    let has_variants = |slot: &Slot| !matches!(slot.ty(), Type::Custom(_));
+    text.contains(':') && parse_instant(text).is_some() && free().is_none_or(has_variants)
 }
 
-fn compact(parts: [i64; 9]) -> Value {
-    Value::List(parts.map(Value::from).into())
-}
-
-/// Returns the parts before and after the point.
-fn split_decimal(text: &str) -> Option<(&str, &str)> {
-    let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
-    let digits = whole.strip_prefix('-').unwrap_or(whole);
-    let mut all = digits.bytes().chain(fraction.bytes());
-    (!digits.is_empty() && all.all(|byte| byte.is_ascii_digit())).then_some((whole, fraction))
+/// Returns whether the derive has seen each list in a type. It `is_custom` if other code serializes it.
+fn has_true_lists(ty: Levels, is_custom: bool, seen: &mut Vec<TypeId>) -> bool {
+    match ty.shape() {
+        Shape::Leaf => {
+            ty.codec().is_some() && !has_part(ty.describe(), &|one| matches!(one, Type::List(_)))
+        }
+        Shape::Set(_) if is_custom => false,
+        Shape::Structure(structure) => {
+            let (structure, id) = (structure(), (structure().id)());
+            if seen.contains(&id) {
+                return true;
+            }
+            seen.push(id);
+            structure
+                .members
+                .iter()
+                .enumerate()
+                .all(|(number, member)| {
+                    member.is_variant()
+                        || member.role() == Role::Skipped
+                        || has_true_lists(
+                            structure.type_of(number),
+                            member.role() == Role::Custom,
+                            seen,
+                        )
+                })
+        }
+        _ => has_true_lists(ty.element(), is_custom, seen),
+    }
 }

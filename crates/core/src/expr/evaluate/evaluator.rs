@@ -160,7 +160,7 @@ impl Evaluator {
     /// # Errors
     ///
     /// [`Error::UnknownField`]. [`Error::InvalidRequest`] for a test or constant that does not fit its field. [`Error::LimitExceeded`].
-    /// [`Error::Unsupported`] for the equality of a decimal, or a time with an offset, inside of a type that is no key, and for a
+    /// [`Error::Unsupported`] for the equality of a value that may hide a decimal, a time or a `HashSet`, and for a
     /// field that serde hides, as in an untagged enum without [`Fields`](crate::field::Fields).
     pub fn predicate(&self, filter: &Filter) -> Result<Predicate> {
         filter.check()?;

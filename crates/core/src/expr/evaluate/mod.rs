@@ -6,7 +6,9 @@
 //! Invariants:
 //! 1. An expression means what it would on the decoded Rust value. Stored bytes are read directly only where that is the same.
 //! 2. A comparison with constants is a test of key bytes against ranges, so a scan and an index cannot disagree.
-//! 3. Logic has two values. No order comparison matches `None`, and `!=` does.
+//! 3. A type that is no key is compared by its [description](crate::value::types). An order or an equality agrees with Rust's, or
+//!    is refused with the remedy. A path that ends at a key describes nothing.
+//! 4. Logic has two values. No order comparison matches `None`, and `!=` does.
 
 mod affinity;
 mod bind;
@@ -22,15 +24,17 @@ mod evaluator;
 mod field_key;
 mod field_sets;
 mod fingerprint;
+mod fuel;
 mod location;
 #[cfg(feature = "json")]
 mod named_fields;
+mod normal;
 mod predicate;
 mod ranges;
 mod row;
+mod slot;
 mod step;
 mod stored;
-mod trace;
 mod updater;
 
 pub use self::column::Column;

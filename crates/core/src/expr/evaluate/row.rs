@@ -80,7 +80,7 @@ impl<'a> Row<'a> {
     /// Checks a value that is compared with other stored values. Against a constant, the check of the constant suffices.
     #[inline]
     fn require_canonical(&mut self, column: &Column) -> Result<()> {
-        if column.is_opaque() {
+        if column.is_doubtful() {
             column.require_canonical(&self.value(column)?)?;
         }
         Ok(())
@@ -273,7 +273,7 @@ impl<'a> Row<'a> {
                 Value::Bytes(key[somes..].to_vec())
             }
         } else {
-            self.comparable_value(column)?
+            column.normalized(self.comparable_value(column)?)?
         };
         let key = column.affinity_key(&value);
         self.evaluator.budget.spend(key.len()).map(|()| key)

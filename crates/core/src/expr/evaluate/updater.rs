@@ -10,8 +10,8 @@ use super::bind::Binder;
 use super::edited::{Before, Edited};
 use super::errors::refused;
 use super::evaluator::Budget;
+use super::slot::Slot;
 use super::step::{Step, walk_mut};
-use super::trace::Trace;
 use super::{Column, Source, dynamic};
 use crate::error::display;
 use crate::expr::reflect::{Codec, Format, Levels, Shape};
@@ -269,7 +269,7 @@ impl FieldEdit {
             }
         };
         if let Operation::Set(null @ Value::None) = &operation
-            && let Some(reason) = location.traces.refusal(null)
+            && let Some(reason) = location.slots.refusal(null)
         {
             return Err(refused(path, &format_args!("is no option: {reason}")));
         }
@@ -355,7 +355,7 @@ impl Operation {
         let amount = match amount {
             // Floating-point arithmetic would round a large integer.
             Literal::Number(Number::Float(_))
-                if column.traces().refusal(&Value::Float(0.5)).is_some() =>
+                if column.slots().refusal(&Value::Float(0.5)).is_some() =>
             {
                 amount
                     .value()?
@@ -373,8 +373,9 @@ impl Operation {
             )
         })?;
         let is_f32 = column.integer_range().is_none()
-            && column.traces().is_known()
-            && column.traces().allow(Trace::is_f32);
+            && column.layout() != Some(KeyLayout::F64)
+            && column.slots().is_known()
+            && column.slots().allow(Slot::is_f32);
         Ok(Self::Add(
             if is_f32 {
                 Arithmetic::F32

@@ -40,6 +40,13 @@ impl Structure {
         self.attributes.contains(&(member, attribute))
     }
 
+    /// Whether it is an enum that has a variant without a tag.
+    pub(crate) fn has_untagged(&self) -> bool {
+        self.attributes
+            .iter()
+            .any(|row| row.1 == Attribute::Untagged)
+    }
+
     /// Returns the names under which a member is read. The first is no alias.
     pub(super) fn read_names(&self, member: usize) -> Vec<&'static str> {
         let mut names = vec![self.members[member].name()];

@@ -13,7 +13,6 @@ use std::any::{Any, TypeId};
 
 pub use self::attributes::{Attribute, Attributes};
 pub use self::containers::{Container, Nested, Wrapper};
-#[allow(unused_imports)]
 pub(crate) use self::describe::Position;
 pub use self::structure::{Member, Role, Structure, has_derived_deserialize};
 pub use self::vtables::{Codec, KeyCodec};

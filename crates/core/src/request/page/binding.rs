@@ -1,6 +1,6 @@
 //! [`Binding`]: the hash that ties a page token to the queries in which its position has the same meaning.
 //!
-//! It covers the collection or view, the order, the layouts of the keys, the searched text, the shape of the filter, and its
+//! It covers the collection and its version, the view, the order, the layouts of the keys, the searched text, the shape of the filter, and its
 //! constants except the bounds of ranges. So a filter such as `le(now)` can be paged. The range of ids, or of a view's keys, is not
 //! part of the shape: it may also gain or lose a bound. A prefix is a constant, although it selects a range.
 
@@ -10,9 +10,9 @@ use std::mem::discriminant;
 use serde::{Deserialize, Serialize};
 
 use crate::catalog::{Schematic, Serialized};
+use crate::expr::evaluate::Column;
 use crate::expr::syntax::{Comparison, Filter, Literal, Number, Segment, Test};
 use crate::request::query::{Query, SerializedQueryKey, ViewQuery};
-use crate::value::key::KeyLayout;
 use crate::value::names::CollectionName;
 
 /// The hash of a query. It detects mistakes, and is no protection against forgery.
@@ -21,7 +21,7 @@ pub struct Binding(pub(super) u32);
 
 impl Binding {
     /// Returns the binding of a query whose filter has been [checked](Filter::check).
-    /// Each sort field then adds [its layout](Self::and_layout).
+    /// Each sort field then adds [its layout](Self::and_column).
     pub fn of_query(query: &Query, schematic: &Schematic) -> Self {
         let mut state = State::of_collection(&query.collection, schematic);
         state.write(&query.prefix);
@@ -58,11 +58,11 @@ impl Binding {
         state.binding()
     }
 
-    /// Adds the layout of a sort field, which is `None` unless its type is a key.
+    /// Adds the layout of a sort field's keys, with its variants and the options around it.
     #[must_use]
-    pub fn and_layout(self, layout: Option<&KeyLayout>) -> Self {
+    pub fn and_column(self, column: &Column) -> Self {
         let mut state = State(self.0.into());
-        layout.hash(&mut state);
+        column.hash_order(&mut state);
         state.binding()
     }
 }
@@ -81,11 +81,14 @@ struct State(u64);
 
 impl State {
     fn of_collection(name: &CollectionName, schematic: &Schematic) -> Self {
-        let (mut state, ids) = (
+        let (mut state, types) = (
             Self(0),
-            schematic.collection(name).ok().map(|one| &one.layout),
+            schematic
+                .collection(name)
+                .ok()
+                .map(|one| (&one.layout, one.version)),
         );
-        (name.authority.as_ref(), name.name.as_ref(), ids).hash(&mut state);
+        (name.authority.as_ref(), name.name.as_ref(), types).hash(&mut state);
         state
     }
 

@@ -7,8 +7,9 @@ mod search;
 
 use super::dynamic::{key_of, unquoted};
 use super::errors::{refused, unknown_field};
+use super::fuel::Fuel;
+use super::slot::Slots;
 use super::step::Step;
-use super::trace::{Fuel, Traces};
 use crate::Result;
 use crate::expr::reflect::{Levels, Member, Role, Shape, Structure};
 use crate::expr::syntax::{Path, Segment};
@@ -19,13 +20,15 @@ use crate::value::serialization::Value;
 pub(super) struct Location {
     /// The canonical path, which names every inline member.
     pub path: Path,
+    /// The type before the steps.
+    pub root: Levels,
     pub steps: Vec<Step>,
     /// The type after the steps.
     pub ty: Levels,
     /// The keys of the tail, if the value is dynamic.
     pub tail: Option<Vec<Value>>,
     /// The knowledge of a dynamic value.
-    pub traces: Traces,
+    pub slots: Slots,
     /// The last type on the way that has a serde value, with the numbers of steps and segments up to it.
     serializable: Option<(Levels, usize, usize)>,
 }
@@ -35,10 +38,11 @@ impl Location {
     pub fn new(ty: Option<Levels>) -> Self {
         Self {
             path: Vec::new(),
+            root: ty.unwrap_or(Levels::UNKNOWN),
             steps: Vec::new(),
             ty: ty.unwrap_or(Levels::UNKNOWN),
             tail: ty.is_none().then(Vec::new),
-            traces: Traces::default(),
+            slots: Slots::default(),
             serializable: None,
         }
     }
@@ -53,7 +57,7 @@ impl Location {
         if let Some(tail) = &mut self.tail {
             tail.push(key_of(segment).ok_or_else(unknown)?);
             self.path.push(segment.clone());
-            return self.traces.enter(segment, fuel);
+            return self.slots.enter(segment, fuel);
         }
         self.unwrap();
         if let Some(&Step::Variant(structure, variant)) = self.steps.last() {
@@ -128,7 +132,7 @@ impl Location {
             )
         })?;
         self.steps.truncate(steps);
-        (self.ty, self.tail, self.traces) = (ty, Some(Vec::new()), Traces::of(ty.codec()));
+        (self.ty, self.tail, self.slots) = (ty, Some(Vec::new()), Slots::of(ty));
         let tail = self.path.split_off(segments);
         tail.iter()
             .filter(|segment| !matches!(segment, Segment::Member(_)))

@@ -2,8 +2,9 @@
 
 use super::Location;
 use crate::expr::evaluate::errors::{uncheckable, unknown_field};
+use crate::expr::evaluate::fuel::Fuel;
+use crate::expr::evaluate::slot::Slots;
 use crate::expr::evaluate::step::Step;
-use crate::expr::evaluate::trace::{Fuel, Traces};
 use crate::expr::reflect::{Role, Shape, Structure};
 use crate::expr::syntax::Segment;
 use crate::{Error, Result};
@@ -66,11 +67,11 @@ impl Location {
         !self.steps.iter().skip(shared).any(Step::is_partial)
     }
 
-    fn own_traces(&self) -> Result<Traces> {
+    fn own_slots(&self) -> Result<Slots> {
         match (&self.tail, self.ty.codec()) {
-            (Some(_), _) => Ok(self.traces.clone()),
+            (Some(_), _) => Ok(self.slots.clone()),
             (None, None) => Err(uncheckable(&self.path)),
-            (None, codec) => Ok(Traces::of(codec)),
+            (None, Some(_)) => Ok(Slots::of(self.ty)),
         }
     }
 
@@ -95,12 +96,12 @@ impl Location {
                 .any(|location| location.tail.is_some() || location.ty.id() != ty.id())
         {
             self.make_dynamic(fuel)?;
-            // The members know the field better than their parent's trace does.
-            self.traces = Traces::default();
+            // The members know the field better than their parent's description does.
+            self.slots = Slots::default();
             self.enter(segment, fuel)?;
-            self.traces = found[0].own_traces()?;
+            self.slots = found[0].own_slots()?;
             for other in &found[1..] {
-                self.traces.append(other.own_traces()?);
+                self.slots.append(other.own_slots()?);
             }
             return Ok(());
         }

@@ -2,7 +2,9 @@
 
 use super::examples::{Examples, Required};
 use super::position::{Entries, Position};
+use crate::value::key::timestamp::Timestamp;
 use crate::value::serialization::Value;
+use crate::value::time_text::{parse_date_time, parse_instant};
 use crate::value::types::Absent;
 
 /// The results of reading a struct twice, with only its required fields.
@@ -39,6 +41,9 @@ impl Defaults {
                 Absent::Unknown
             };
         };
+        if field(one, written).is_some_and(is_now) {
+            return Absent::Computed;
+        }
         match [one, other].map(|sample| field(sample, written).map(hash)) {
             [one, other] if one == other => Absent::Constant(one),
             _ => Absent::Computed,
@@ -49,6 +54,23 @@ impl Defaults {
 fn field<'a>(entries: &'a Entries, name: &str) -> Option<&'a Value> {
     let found = entries.iter().find(|(key, _)| key.as_str() == Some(name));
     found.map(|(_, value)| value)
+}
+
+/// Returns whether a value holds the present time, in seconds, in milliseconds or as text. Two reads miss such a coarse clock.
+fn is_now(value: &Value) -> bool {
+    // A date may be that of any time zone.
+    const TOLERANCE_SECONDS: u128 = 2 * 24 * 60 * 60;
+    let is_near =
+        |seconds: u128| seconds.abs_diff(Timestamp::now().seconds.into()) < TOLERANCE_SECONDS;
+    match value {
+        Value::Unsigned(number) => is_near(*number) || is_near(number / 1000),
+        Value::Text(text) => parse_instant(text)
+            .or_else(|| parse_date_time(text))
+            .is_some_and(|(seconds, _)| is_near(seconds.unsigned_abs())),
+        Value::List(all) => all.iter().any(is_now),
+        Value::Map(all) => all.iter().any(|(_, value)| is_now(value)),
+        _ => false,
+    }
 }
 
 /// Returns the default of an option.

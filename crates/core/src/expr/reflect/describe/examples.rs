@@ -130,6 +130,26 @@ impl Examples {
         Some(Value::Map(vec![(name.into(), content)]))
     }
 
+    /// Returns the name that an enum writes after it has read a variant. `tag` is the field of that name, if it has one.
+    pub fn written_variant(
+        &mut self,
+        at: &Position,
+        tag: Option<&str>,
+        name: &str,
+    ) -> Option<Value> {
+        let example = match tag {
+            Some(tag) => Value::Map(self.required(at, vec![(tag.into(), name.into())]).entries),
+            None => self.variant(at, name)?,
+        };
+        match (at.round_trip(example)?, tag) {
+            (Value::Map(entries), None) => Some(entries.into_iter().next()?.0),
+            (Value::Map(entries), _) => {
+                Some(entries.into_iter().find(|(key, _)| key.as_str() == tag)?.1)
+            }
+            (name, _) => tag.is_none().then_some(name),
+        }
+    }
+
     /// Returns the first `count` elements of a tuple, or those before one without an example.
     pub fn elements(&mut self, at: &Position, count: usize) -> Vec<Value> {
         let mut elements = Vec::new();

@@ -1,7 +1,5 @@
 //! Questions about the parts of a type that serde hides. Their names cannot be listed, but one name or one value can be tested.
 
-#![allow(dead_code)]
-
 use bonsaidb_pot::{Fault, Request};
 
 use super::examples::Examples;
@@ -71,6 +69,41 @@ impl Position {
             Verdict::Refused(_) => (!self.tag.is_empty()).then_some(false),
             Verdict::Unknown => None,
         }
+    }
+
+    /// Returns the name of the field that reads this name, which may be an alias. Serde names a field that is given twice.
+    pub fn written_field<'n>(&self, name: &'n str) -> Option<&'n str> {
+        let mut examples = Examples::new();
+        let required = examples.required(self, Vec::new());
+        let mut entries = required.entries;
+        if required.lacking == Some(name)
+            || entries.iter().any(|(key, _)| key.as_str() == Some(name))
+        {
+            return Some(name);
+        }
+        let example = examples.find(&self.unlisted_field(&entries, name.into()));
+        entries.resize(
+            entries.len() + 2,
+            (name.into(), example.unwrap_or(Value::None)),
+        );
+        match self.fault(Value::Map(entries))? {
+            Fault::DuplicateField(own) => Some(own),
+            _ => None,
+        }
+    }
+
+    /// Returns the key that the map here writes after it has read one.
+    pub fn written_key(&self, key: &str) -> Option<Value> {
+        let example = Examples::new().find(&self.entry(&[], key.into()))?;
+        match self.round_trip(Value::Map(vec![(key.into(), example)]))? {
+            Value::Map(entries) => Some(entries.into_iter().next()?.0),
+            _ => None,
+        }
+    }
+
+    /// Returns the name that the enum here writes after it has read a variant.
+    pub fn written_variant(&self, tag: Option<&str>, name: &str) -> Option<Value> {
+        Examples::new().written_variant(self, tag, name)
     }
 
     /// Returns why the type refuses a value here.

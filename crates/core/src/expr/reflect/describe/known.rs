@@ -157,7 +157,12 @@ pub(super) fn describe(codec: &'static Codec) -> Option<Type> {
 
 /// Describes what is inside the options and newtypes at a position, if it is well-known.
 pub(super) fn describe_asked(at: &Position, asked: &Asked) -> Option<Type> {
-    Some(asked.declared.iter().find_map(|id| find(*id))?.describe(at))
+    Some(
+        asked.declared[..asked.alike]
+            .iter()
+            .find_map(|id| find(*id))?
+            .describe(at),
+    )
 }
 
 fn find(id: TypeId) -> Option<&'static Row> {

@@ -12,6 +12,7 @@ mod table;
 mod traced;
 
 use std::any::TypeId;
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::{PoisonError, RwLock};
 
@@ -45,13 +46,13 @@ impl Levels {
 
     /// Like [`describe`](Self::describe). Where a panic ends the program, it runs none of its code: a `Deserialize` that unwraps
     /// must not prevent an opening.
-    pub fn describe_for_opening(self) -> Type {
+    pub fn describe_for_opening(self) -> Cow<'static, Type> {
         if cfg!(panic = "unwind") {
-            return self.describe().clone();
+            return Cow::Borrowed(self.describe());
         }
-        Describer::run(false, |describer| {
+        Cow::Owned(Describer::run(false, |describer| {
             describer.describe(self, &Position::NOWHERE)
-        })
+        }))
     }
 }
 

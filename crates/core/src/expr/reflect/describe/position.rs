@@ -44,6 +44,8 @@ pub(super) struct Asked {
     pub options: u8,
     /// The type of the field or element, followed by the contents of its newtypes.
     pub declared: Vec<TypeId>,
+    /// The number of these that mean the same. A wrapper that serde does not show, such as `Reverse`, may change the meaning.
+    pub alike: usize,
 }
 
 /// The answer of a type to a value.
@@ -145,12 +147,16 @@ impl Position {
         let inner = self.parts_below(&error, self.depth())?;
         let own = error.parts().get(inner.len());
         let own = own.map_or_else(root.id, |part| part.declared);
-        let inner = inner.iter().rev().map(|part| part.declared);
+        let inner = inner.iter().rev();
+        let declared = std::iter::once(own).chain(inner.clone().map(|part| part.declared));
+        let is_content =
+            |(part, outer): &(&Part, TypeId)| part.newtype.is_none_or(|ids| ids.contains(outer));
         Some(Asked {
             request,
             value,
             options: options.saturating_sub(self.options),
-            declared: std::iter::once(own).chain(inner).collect(),
+            alike: 1 + inner.zip(declared.clone()).take_while(is_content).count(),
+            declared: declared.collect(),
         })
     }
 

@@ -135,14 +135,9 @@ impl Describer {
     }
 
     fn trace_external(&mut self, at: &Position, names: Names) -> Type {
-        let written =
-            |this: &mut Self, name: &str| match at.round_trip(this.examples.variant(at, name)?)? {
-                Value::Map(entries) => Some(entries.into_iter().next()?.0),
-                name => Some(name),
-            };
         let content = |this: &mut Self, name: &str| this.trace(&at.entry(&[], name.into()));
         Type::Enum(Enum {
-            variants: self.variants(names, &written, &content),
+            variants: self.variants(at, None, names, &content),
             tagging: Tagging::External,
             has_other: at.accepts("".into()),
         })
@@ -151,9 +146,8 @@ impl Describer {
     /// An empty map reveals the tag, and an empty tag the variants. Serde buffers their fields.
     fn trace_internal(&mut self, at: &Position) -> Option<Type> {
         let (tag, names) = internal_tag(at)?;
-        let written = |this: &mut Self, name: &str| this.written_tag(at, tag, name);
         Some(Type::Enum(Enum {
-            variants: self.variants(names, &written, &|_, _| Type::Opaque),
+            variants: self.variants(at, Some(tag), names, &|_, _| Type::Opaque),
             tagging: Tagging::Internal(tag.into()),
             has_other: false,
         }))
@@ -161,7 +155,6 @@ impl Describer {
 
     fn trace_adjacent(&mut self, at: &Position, names: Names) -> Option<Type> {
         let (tag, content, names) = adjacent_tag(at, names)?;
-        let written = |this: &mut Self, name: &str| this.written_tag(at, tag, name);
         let describe = |this: &mut Self, name: &str| {
             let selected = vec![(tag.into(), name.into())];
             match this.trace(&at.entry(&selected, content.into())) {
@@ -172,36 +165,23 @@ impl Describer {
             }
         };
         Some(Type::Enum(Enum {
-            variants: self.variants(names, &written, &describe),
+            variants: self.variants(at, Some(tag), names, &describe),
             tagging: Tagging::Adjacent(tag.into(), content.into()),
             has_other: at.entry(&[], tag.into()).accepts("".into()),
         }))
     }
 
-    /// Returns the tag that an enum writes after it has read one.
-    fn written_tag(&mut self, at: &Position, tag: &str, name: &str) -> Option<Value> {
-        let required = self.examples.required(at, vec![(tag.into(), name.into())]);
-        let Value::Map(written) = at.round_trip(Value::Map(required.entries))? else {
-            return None;
-        };
-        Some(
-            written
-                .into_iter()
-                .find(|(key, _)| key.as_str() == Some(tag))?
-                .1,
-        )
-    }
-
     /// Groups the names that an enum reads by the name that it writes for each.
     fn variants(
         &mut self,
+        at: &Position,
+        tag: Option<&str>,
         names: Names,
-        written: &dyn Fn(&mut Self, &str) -> Option<Value>,
         content: &dyn Fn(&mut Self, &str) -> Type,
     ) -> Vec<Variant> {
         let mut variants: Vec<Variant> = Vec::new();
         for &name in names {
-            let own = written(self, name);
+            let own = self.examples.written_variant(at, tag, name);
             let own = names
                 .iter()
                 .find(|one| own.as_ref().and_then(Value::as_str) == Some(**one));
