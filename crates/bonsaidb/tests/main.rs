@@ -21,6 +21,8 @@ mod interface_manual_impls;
 mod interface_misuse;
 mod interface_working_directory;
 mod key_permissions;
+#[cfg(unix)] // Its clients use a Unix socket.
+mod life;
 mod local_async;
 mod local_blocking;
 mod login_typos;

@@ -274,3 +274,40 @@ impl Applied {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::request::query::AccessPolicy;
+    use crate::request::write::{Modification, Mutation};
+    use crate::value::names::{Name, Qualified, ViewName};
+
+    #[test]
+    fn a_dry_run_and_a_view_deletion_are_refused_beside_anything_else() {
+        let (collection, id) = (CollectionName::private("notes"), DocumentId::from_u64(1));
+        let view = ViewName {
+            collection: collection.clone(),
+            name: Name::new("by-tag"),
+        };
+        let deletion = Modification::new(Target::Id(id.clone()), Mutation::Delete);
+        let deletion = Operation::modify(collection.clone(), deletion);
+        let dry_run = Write {
+            dry_run: true,
+            ..deletion.clone().into()
+        };
+        let by_view = Write::delete_selected(ViewQuery::new(&view, None, AccessPolicy::NoUpdate));
+        let additions: [&dyn Fn(&mut Write); 3] = [
+            &|write| write.operations.push(deletion.clone()),
+            &|write| write.keys = Some(KeyWrite::default()),
+            &|write| write.id_counters.push((collection.clone(), id.clone())),
+        ];
+        for alone in [dry_run, by_view] {
+            alone.check_form().unwrap();
+            for add in additions {
+                let mut write = alone.clone();
+                add(&mut write);
+                assert!(matches!(write.check_form(), Err(Error::InvalidRequest(_))));
+            }
+        }
+    }
+}

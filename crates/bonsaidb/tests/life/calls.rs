@@ -1,0 +1,68 @@
+//! The calls of the program, and their answers, in terms that all releases share.
+
+use serde_json::Value as Json;
+
+/// The statuses of all releases, in their order.
+pub const STATUSES: [&str; 4] = ["Open", "Waiting", "Done", "Spam"];
+pub const WORDS: [&str; 3] = ["printer", "network", "invoice"];
+pub const PAGE_LENGTH: u32 = 3;
+
+/// A call. Tickets, statuses and prices are as the calling release has them.
+#[derive(Clone, Debug)]
+pub enum Call {
+    Get(u64),
+    Insert(u64, Json),
+    Overwrite(u64, Json),
+    /// Reads a ticket, changes its title, and writes it as a whole.
+    Update(u64, String),
+    /// The same in a closure.
+    UpdateInClosure(u64, String),
+    SetTitle(u64, String),
+    SetPhone(u64, u32),
+    /// Raises the price of the tickets with a status.
+    Raise(&'static str, u32),
+    RaiseInClosure(&'static str, u32),
+    DeleteByKey(&'static str),
+    DeleteDearerThan(u32),
+    /// Deletes a team with its tickets, and inserts it again.
+    ReplaceTeam(u64),
+    FindByCode(String),
+    FindByPhone(u32),
+    /// Lists the open tickets from a price on, by the partial index.
+    FindOpen(u32),
+    Search(&'static str),
+    SumPrices,
+    /// Reads the page after a token, in the order of the statuses.
+    Page(Option<String>),
+    Migrate,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum Answer {
+    Done,
+    Ticket(Option<Json>),
+    Number(u64),
+    Ids(Vec<u64>),
+    Page(Vec<u64>, Option<String>),
+}
+
+impl Call {
+    pub fn name(&self) -> String {
+        let text = format!("{self:?}");
+        text.split('(').next().unwrap().to_owned()
+    }
+
+    /// Returns the ticket of a call that concerns only one.
+    pub const fn id(&self) -> Option<u64> {
+        match self {
+            Self::Get(id)
+            | Self::Insert(id, _)
+            | Self::Overwrite(id, _)
+            | Self::Update(id, _)
+            | Self::UpdateInClosure(id, _)
+            | Self::SetTitle(id, _)
+            | Self::SetPhone(id, _) => Some(*id),
+            _ => None,
+        }
+    }
+}

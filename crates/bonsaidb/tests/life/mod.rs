@@ -1,0 +1,22 @@
+//! The test of a program's life: seeded histories of upgrades, rollbacks, clients of other releases, restores and kills.
+//!
+//! After each step the database equals a plain [`model`], or has refused for a reason that the model expects and changed nothing.
+//! A feature that stores or reads documents adds a [`Call`](calls::Call), or a step of the [`history`].
+
+mod calls;
+mod history;
+mod model;
+mod releases;
+mod site;
+
+use std::collections::BTreeSet;
+
+use bonsaidb_testkit::seeds::with_seeds;
+
+#[test]
+fn no_release_loses_data_or_gives_a_wrong_answer() {
+    let mut seen = BTreeSet::new();
+    with_seeds(4, |seed| seen.append(&mut history::run(seed, 150)));
+    // A database that refuses whatever another release sends would pass otherwise.
+    assert!(seen.contains("Update by another release"), "{seen:#?}");
+}

@@ -1,0 +1,323 @@
+//! The plain model: the values of all tickets, and what each release can make of them. It uses no description of a type.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Value as Json, json};
+
+use super::calls::{Answer, Call, PAGE_LENGTH, STATUSES};
+
+// The first release with each change.
+pub const COLOR: usize = 1;
+pub const WAITING: usize = 2;
+pub const PHONE: usize = 3;
+pub const PUBLIC_ID: usize = 4;
+pub const EXPIRY: usize = 5;
+pub const CENTS: usize = 6;
+pub const STEPS: usize = 7;
+
+/// The times of expiry that tickets get, in seconds since 1970.
+pub const PAST: u64 = 1_000;
+pub const FUTURE: u64 = 10_000_000_000;
+
+/// The values of a ticket, whichever release wrote them.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Ticket {
+    pub code: String,
+    pub title: String,
+    pub status: String,
+    pub cents: u64,
+    pub team: u64,
+    pub votes: Json,
+    pub city: String,
+    pub floor: Option<u64>,
+    pub phone: Option<u64>,
+    pub color: Option<String>,
+    /// `None` until the database has stored one.
+    pub public_id: Option<String>,
+    pub until: Option<u64>,
+    pub rank: u64,
+}
+
+/// The form in which a ticket is stored. The database is free to choose it, so the model observes it.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Form {
+    pub revision: u32,
+    pub is_in_cents: bool,
+    pub has_tel: bool,
+    pub has_phone: bool,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Model {
+    pub tickets: BTreeMap<u64, (Ticket, Form)>,
+    /// The tickets that have expired. A release without expiry sees those that were not deleted in time.
+    pub expired: BTreeMap<u64, Ticket>,
+    pub has_run_steps: bool,
+}
+
+/// The place of a ticket in the order of statuses.
+pub type Position = (usize, u64);
+
+/// Returns the cents in a release's unit of prices.
+pub const fn unit(release: usize) -> u64 {
+    if release >= CENTS { 1 } else { 100 }
+}
+
+impl Ticket {
+    /// Takes the values that JSON has, and keeps the others.
+    pub fn assign(&mut self, json: &Json, unit: u64) {
+        let text = |value: &Json| value.as_str().unwrap().to_owned();
+        for (name, value) in json.as_object().unwrap() {
+            match &**name {
+                "code" => self.code = text(value),
+                "title" => self.title = text(value),
+                "status" => self.status = text(value),
+                "price" => self.cents = value.as_u64().unwrap() * unit,
+                "team" => self.team = value.as_u64().unwrap(),
+                "votes" => self.votes = value.clone(),
+                "address" => self.assign(value, unit),
+                "city" => self.city = text(value),
+                "floor" => self.floor = value.as_u64(),
+                "tel" | "phone" => self.phone = value.as_u64(),
+                "color" => self.color = value.as_str().map(str::to_owned),
+                "public_id" => self.public_id = Some(text(value)),
+                "until" => self.until = value["secs_since_epoch"].as_u64(),
+                "rank" => self.rank = value.as_u64().unwrap(),
+                _ => panic!("no release has `{name}`"),
+            }
+        }
+    }
+
+    /// Returns the JSON of a release's struct.
+    pub fn as_seen_by(&self, release: usize) -> Json {
+        let mut json = json!({
+            "code": self.code, "title": self.title, "status": self.status, "team": self.team,
+            "price": self.cents / unit(release), "votes": self.votes,
+            "address": { "city": self.city },
+        });
+        json[if release >= PHONE { "phone" } else { "tel" }] = json!(self.phone);
+        if release >= COLOR {
+            json["address"]["floor"] = json!(self.floor);
+        }
+        let time = |seconds| json!({ "secs_since_epoch": seconds, "nanos_since_epoch": 0 });
+        for (releases, name, value) in [
+            (COLOR..EXPIRY, "color", json!(self.color)),
+            (PUBLIC_ID..usize::MAX, "public_id", json!(self.public_id)),
+            (EXPIRY..usize::MAX, "until", json!(self.until.map(time))),
+            (STEPS..usize::MAX, "rank", json!(self.rank)),
+        ] {
+            if releases.contains(&release) {
+                json[name] = value;
+            }
+        }
+        json
+    }
+
+    /// Whether the types of a release can hold its values.
+    pub fn fits(&self, release: usize) -> bool {
+        release >= WAITING || (self.status != "Waiting" && self.cents / 100 <= u32::MAX.into())
+    }
+
+    pub fn position(&self, id: u64) -> Position {
+        let rank = STATUSES.iter().position(|status| *status == self.status);
+        (rank.unwrap(), id)
+    }
+}
+
+impl Model {
+    /// Whether a release can read a ticket with all the values that it knows.
+    pub fn is_readable(&self, id: u64, release: usize) -> bool {
+        self.tickets.get(&id).is_none_or(|(ticket, form)| {
+            ticket.fits(release)
+                && (release >= CENTS || !form.is_in_cents)
+                && (release >= PHONE || !form.has_phone)
+        })
+    }
+
+    pub fn are_all_readable(&self, release: usize) -> bool {
+        self.tickets.keys().all(|id| self.is_readable(*id, release))
+    }
+
+    /// Returns the ids of the tickets that pass a test.
+    pub fn ids(&self, test: impl Fn(&Ticket) -> bool) -> Vec<u64> {
+        let some = self.tickets.iter().filter(|(_, (ticket, _))| test(ticket));
+        some.map(|(id, _)| *id).collect()
+    }
+
+    pub fn ticket(&mut self, id: u64) -> &mut Ticket {
+        &mut self.tickets.entry(id).or_default().0
+    }
+
+    fn delete(&mut self, test: impl Fn(&Ticket) -> bool) -> Answer {
+        let before = self.tickets.len();
+        self.tickets.retain(|_, (ticket, _)| !test(ticket));
+        Answer::Number((before - self.tickets.len()) as u64)
+    }
+
+    /// Executes the call of a release, and returns the right answer. A page begins behind `after`, and has no token.
+    pub fn apply(&mut self, call: &Call, caller: usize, after: Option<Position>) -> Answer {
+        let cents = |price: &u32| u64::from(*price) * unit(caller);
+        match call {
+            Call::Get(id) => {
+                let ticket = self.tickets.get(id);
+                return Answer::Ticket(ticket.map(|(ticket, _)| ticket.as_seen_by(caller)));
+            }
+            Call::Insert(id, json) | Call::Overwrite(id, json) => {
+                self.ticket(*id).assign(json, unit(caller));
+            }
+            Call::Update(id, title)
+            | Call::UpdateInClosure(id, title)
+            | Call::SetTitle(id, title) => {
+                self.ticket(*id).title.clone_from(title);
+            }
+            Call::SetPhone(id, number) => self.ticket(*id).phone = Some((*number).into()),
+            Call::Raise(status, by) | Call::RaiseInClosure(status, by) => {
+                let ids = self.ids(|ticket| ticket.status == *status);
+                for id in &ids {
+                    self.ticket(*id).cents += cents(by);
+                }
+                return Answer::Number(ids.len() as u64);
+            }
+            Call::DeleteByKey(status) => return self.delete(|ticket| ticket.status == *status),
+            Call::DeleteDearerThan(limit) => return self.delete(|one| one.cents > cents(limit)),
+            Call::ReplaceTeam(team) => _ = self.delete(|ticket| ticket.team == *team),
+            Call::FindByCode(code) => return Answer::Ids(self.ids(|one| one.code == *code)),
+            Call::FindByPhone(number) => {
+                return Answer::Ids(self.ids(|one| one.phone == Some((*number).into())));
+            }
+            Call::FindOpen(least) => {
+                let mut ids = self.ids(|one| one.status == "Open" && one.cents >= cents(least));
+                ids.sort_by_key(|id| self.tickets[id].0.cents);
+                return Answer::Ids(ids);
+            }
+            Call::Search(word) => return Answer::Ids(self.ids(|one| one.title.contains(word))),
+            Call::SumPrices => {
+                let prices = self.tickets.values().map(|(ticket, _)| ticket.cents);
+                return Answer::Number(prices.sum::<u64>() / unit(caller));
+            }
+            Call::Page(_) => {
+                let all = self.tickets.iter().map(|(id, (one, _))| one.position(*id));
+                let mut rest: Vec<_> = all.filter(|position| Some(*position) > after).collect();
+                rest.sort_unstable();
+                rest.truncate(PAGE_LENGTH as usize);
+                return Answer::Page(rest.into_iter().map(|(_, id)| id).collect(), None);
+            }
+            Call::Migrate => {}
+        }
+        Answer::Done
+    }
+
+    /// Returns why the database may refuse a call, after which the tickets would be `next`.
+    pub fn reason_to_refuse(
+        &self,
+        call: &Call,
+        (caller, server): (usize, usize),
+        next: &Self,
+    ) -> Option<&'static str> {
+        let differ_in = |change| (caller >= change) != (server >= change);
+        let is_whole = matches!(
+            call,
+            Call::Get(_)
+                | Call::Insert(..)
+                | Call::Overwrite(..)
+                | Call::Update(..)
+                | Call::UpdateInClosure(..)
+        );
+        let is_readable = match call.id() {
+            Some(id) => self.is_readable(id, caller),
+            None => self.are_all_readable(caller),
+        };
+        let names_phone = matches!(call, Call::SetPhone(..) | Call::FindByPhone(_));
+        let needs_status_key = matches!(
+            call,
+            Call::DeleteByKey(_)
+                | Call::Page(_)
+                | Call::Raise("Waiting", _)
+                | Call::RaiseInClosure("Waiting", _)
+        );
+        let fits = |(ticket, _): &(Ticket, Form)| ticket.fits(server);
+        let reasons = [
+            (!is_readable, "the caller cannot read a ticket"),
+            (
+                !self.are_all_readable(server),
+                "the server cannot read a ticket",
+            ),
+            (
+                !next.tickets.values().all(fits),
+                "the server cannot hold a value",
+            ),
+            (
+                differ_in(CENTS) && (!is_whole || caller > server),
+                "the versions differ",
+            ),
+            (
+                differ_in(PHONE) && names_phone,
+                "the field has another name",
+            ),
+            (
+                differ_in(WAITING) && needs_status_key,
+                "the variants differ",
+            ),
+            (
+                differ_in(STEPS) && matches!(call, Call::ReplaceTeam(_)),
+                "the teams are renamed",
+            ),
+            (
+                caller != server && matches!(call, Call::Migrate),
+                "it is not the server's type",
+            ),
+            (next.has_duplicate(), "a code is taken"),
+        ];
+        let mut reasons = reasons.into_iter().filter(|(holds, _)| *holds);
+        reasons.next().map(|(_, reason)| reason)
+    }
+
+    pub fn has_duplicate(&self) -> bool {
+        let mut tickets = self.tickets.values();
+        tickets.any(|(ticket, _)| self.ids(|other| other.code == ticket.code).len() > 1)
+    }
+
+    /// Compares the stored tickets with the model, and takes their forms. `erases_color` tells whether a release with `removed` has run.
+    pub fn check(
+        &mut self,
+        stored: BTreeMap<u64, (Ticket, Form)>,
+        server: usize,
+        erases_color: bool,
+    ) {
+        if server >= EXPIRY {
+            for id in self.ids(|ticket| ticket.until == Some(PAST)) {
+                self.expired.insert(id, self.tickets.remove(&id).unwrap().0);
+            }
+        } else {
+            for (id, ticket) in std::mem::take(&mut self.expired) {
+                if let Some((found, _)) = stored.get(&id) {
+                    let (color, public_id) = (found.color.clone(), found.public_id.clone());
+                    *self.ticket(id) = Ticket {
+                        color,
+                        public_id,
+                        ..ticket
+                    };
+                }
+            }
+        }
+        assert_eq!(
+            Vec::from_iter(stored.keys()),
+            Vec::from_iter(self.tickets.keys())
+        );
+        for (id, (found, form)) in &stored {
+            let expected = self.ticket(*id);
+            if erases_color && found.color.is_none() {
+                expected.color = None;
+            }
+            if expected.public_id.is_none() {
+                expected.public_id.clone_from(&found.public_id);
+            }
+            assert_eq!(found, expected, "ticket {id}");
+            assert!(
+                !(form.has_tel && form.has_phone),
+                "ticket {id} has both names"
+            );
+        }
+        self.tickets = stored;
+    }
+}

@@ -1,0 +1,388 @@
+//! Eight releases of a program that keeps tickets, and two with a mistake.
+//!
+//! | release | change |
+//! |---|---|
+//! | 1 | the optional fields `color` and `address.floor` |
+//! | 2 | a status in the middle, and a wider price |
+//! | 3 | `tel` becomes `phone`, with an alias |
+//! | 4 | `public_id`, with a generated default |
+//! | 5 | `until`, which expires; `color` is removed |
+//! | 6 | version 2, with prices in cents |
+//! | 7 | steps: the teams become groups, and each ticket gets a rank |
+
+use std::collections::HashMap;
+use std::path::Path;
+use std::time::SystemTime;
+
+use bonsaidb::client::{BlockingClient, BlockingRemoteDatabase};
+use bonsaidb::core::Error;
+use bonsaidb::core::find::LiveQuery;
+use bonsaidb::core::uuid::Uuid;
+use bonsaidb::prelude::*;
+use bonsaidb::transfer::export::Export;
+use bonsaidb::transfer::import::{Import, SqliteFile};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value as Json, json};
+
+use super::calls::{Answer, Call, PAGE_LENGTH};
+
+pub const DATABASE: &str = "support";
+pub const TEAMS: u64 = 6;
+
+type Tickets = Vec<(u64, Json)>;
+
+/// The code of one release.
+pub struct Release {
+    pub configure: fn(StorageConfiguration) -> StorageConfiguration,
+    /// Opens the database, and creates it with its teams if it is missing.
+    pub open: fn(&Storage) -> Result<Database, Error>,
+    pub connect: fn(&BlockingClient) -> BlockingRemoteDatabase,
+    pub call_embedded: fn(&Database, &Call) -> Result<Answer, Error>,
+    pub call_remote: fn(&BlockingRemoteDatabase, &Call) -> Result<Answer, Error>,
+    /// Follows the ids of the open tickets.
+    pub watch: fn(&BlockingRemoteDatabase) -> LiveQuery<'_, Vec<u64>>,
+    /// Exports to a file, imports that into a new database, and returns its tickets.
+    pub export_and_import: fn(&Database, &Path) -> anyhow::Result<Tickets>,
+}
+
+pub const RELEASES: [Release; 8] = [
+    r0::RELEASE,
+    r1::RELEASE,
+    r2::RELEASE,
+    r3::RELEASE,
+    r4::RELEASE,
+    r5::RELEASE,
+    r6::RELEASE,
+    r7::RELEASE,
+];
+
+fn parse<T: DeserializeOwned>(json: &Json) -> T {
+    serde_json::from_value(json.clone()).unwrap()
+}
+
+fn ids<T>(headers: &[bonsaidb::core::document::CollectionHeader<T>]) -> Vec<T>
+where
+    T: Copy,
+{
+    headers.iter().map(|header| header.id).collect()
+}
+
+macro_rules! types {
+    (
+        teams: $teams:literal, statuses: [$($status:ident)*], price: $price:ty,
+        address: { $($address:tt)* }, options: [$($option:tt)*], schema: [$($schema:tt)*],
+        fields: { $($field:tt)* }
+    ) => {
+        #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, Key)]
+        pub enum Status { $($status),* }
+
+        #[derive(Clone, Debug, Serialize, Deserialize)]
+        pub struct Address { pub city: String, $($address)* }
+
+        #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
+        #[collection(name = $teams)]
+        pub struct Team { pub name: String }
+
+        #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
+        #[collection(name = "tickets", $($option)*)]
+        #[index(code, unique)]
+        #[index(status)]
+        #[index(price, where = |t| t.status.eq(Status::Open))]
+        #[search(title)]
+        pub struct Ticket {
+            pub code: String,
+            pub title: String,
+            pub status: Status,
+            pub price: $price,
+            #[references(on_delete = cascade)]
+            pub team: Ref<Team>,
+            pub votes: HashMap<String, u32>,
+            pub address: Address,
+            $($field)*
+        }
+
+        #[derive(Debug, Schema)]
+        #[schema(name = "support", collections = [Team, Ticket], $($schema)*)]
+        pub struct Support;
+
+        pub fn configure(configuration: StorageConfiguration) -> StorageConfiguration {
+            configuration.with_schema::<Support>().unwrap()
+        }
+
+        pub fn open(storage: &Storage) -> Result<Database, Error> {
+            let db = storage.create_database::<Support>(DATABASE, true)?;
+            let missing = Team::all(&db).count()?..TEAMS;
+            if !missing.is_empty() {
+                Team::push_all(missing.map(|n| Team { name: n.to_string() }), &db)?;
+            }
+            Ok(db)
+        }
+    };
+}
+
+macro_rules! program {
+    ($price:ty, $phone:ident) => {
+        pub const RELEASE: Release = Release {
+            configure,
+            open,
+            connect: |client| client.database::<Support>(DATABASE).unwrap(),
+            call_embedded: call,
+            call_remote: call,
+            watch: |db| {
+                let open = Ticket::find(db).filter(|t| t.status.eq(Status::Open));
+                open.watch_with(|open| Ok(ids(&open.order_by(|t| t.id()).headers()?)))
+            },
+            export_and_import,
+        };
+
+        fn call(db: &impl Connection, call: &Call) -> Result<Answer, Error> {
+            let status = |name: &str| parse::<Status>(&json!(name));
+            let price = |price: &u32| <$price>::from(*price);
+            let (all, done) = (Ticket::find(db), |()| Answer::Done);
+            let found = |headers: Vec<_>| Answer::Ids(ids(&headers));
+            match call {
+                Call::Get(id) => Ticket::get(id, db)
+                    .map(|one| Answer::Ticket(one.map(|one| json!(one.contents)))),
+                Call::Insert(id, ticket) => {
+                    parse::<Ticket>(ticket).insert_into(id, db)?;
+                    Ok(Answer::Done)
+                }
+                Call::Overwrite(id, ticket) => {
+                    parse::<Ticket>(ticket).overwrite_into(id, db)?;
+                    Ok(Answer::Done)
+                }
+                Call::Update(id, title) => {
+                    let mut ticket = Ticket::get(id, db)?.unwrap();
+                    ticket.contents.title.clone_from(title);
+                    ticket.update(db).map(done)
+                }
+                Call::UpdateInClosure(id, title) => db
+                    .transact(|tx| tx.get_mut::<Ticket>(id).map(|t| t.title.clone_from(title)))
+                    .map(done),
+                Call::SetTitle(id, title) => {
+                    Ticket::update_fields(id, db, |t| t.title.set(title.clone()))
+                        .map(|_| Answer::Done)
+                }
+                Call::SetPhone(id, number) => {
+                    Ticket::update_fields(id, db, |t| t.$phone.set(Some(*number)))
+                        .map(|_| Answer::Done)
+                }
+                Call::Raise(name, by) => all
+                    .filter(|t| t.status.eq(status(name)))
+                    .update(|t| t.price.increment(price(by)))
+                    .map(Answer::Number),
+                Call::RaiseInClosure(name, by) => db
+                    .transact(|tx| {
+                        let some = Ticket::find(tx).filter(|t| t.status.eq(status(name)));
+                        some.update(|t| t.price.increment(price(by)))
+                    })
+                    .map(Answer::Number),
+                Call::DeleteByKey(name) => {
+                    let key = status(name);
+                    Ticket::by_status(db)
+                        .with_key(&key)
+                        .delete_docs()
+                        .map(Answer::Number)
+                }
+                Call::DeleteDearerThan(limit) => all
+                    .filter(|t| t.price.gt(price(limit)))
+                    .delete()
+                    .map(Answer::Number),
+                Call::ReplaceTeam(id) => {
+                    Team::get(id, db)?.unwrap().delete(db)?;
+                    Team {
+                        name: String::new(),
+                    }
+                    .insert_into(id, db)
+                    .unwrap();
+                    Ok(Answer::Done)
+                }
+                Call::FindByCode(code) => {
+                    all.filter(|t| t.code.eq(code.clone())).headers().map(found)
+                }
+                Call::FindByPhone(number) => {
+                    let some = all.filter(|t| t.$phone.eq(Some(*number)));
+                    some.order_by(|t| t.id()).headers().map(found)
+                }
+                Call::FindOpen(least) => all
+                    .filter(|t| t.status.eq(Status::Open) & t.price.ge(price(least)))
+                    .order_by(|t| t.price)
+                    .headers()
+                    .map(found),
+                Call::Search(word) => {
+                    let hits = Ticket::search(db, *word).limit(1_000).hits()?;
+                    let mut ids: Vec<_> = hits.iter().map(|hit| hit.document.header.id).collect();
+                    ids.sort_unstable();
+                    Ok(Answer::Ids(ids))
+                }
+                Call::SumPrices => all
+                    .sum(|t| t.price)
+                    .map(|sum| Answer::Number(sum.try_into().unwrap())),
+                Call::Page(token) => {
+                    let page = all.order_by(|t| t.status).page(PAGE_LENGTH.into(), token)?;
+                    let ids = page.items.iter().map(|one| one.header.id).collect();
+                    Ok(Answer::Page(ids, page.next))
+                }
+                Call::Migrate => Ticket::migrate(db).run().map(|_| Answer::Done),
+            }
+        }
+
+        fn export_and_import(db: &Database, file: &Path) -> anyhow::Result<Tickets> {
+            Export::new(db)?.overwrite(true).write_sqlite(file)?;
+            let copy = Database::open::<Support>(StorageConfiguration::default().memory_only())?;
+            drop(SqliteFile::open(file)?.import(&Import::new(), &copy)?);
+            let tickets = Ticket::all(&copy).query()?.into_iter();
+            Ok(tickets
+                .map(|one| (one.header.id, json!(one.contents)))
+                .collect())
+        }
+    };
+}
+
+mod r0 {
+    use super::*;
+    types! {
+        teams: "teams", statuses: [Open Done Spam], price: u32,
+        address: {}, options: [], schema: [],
+        fields: { pub tel: Option<u32> }
+    }
+    program!(u32, tel);
+}
+
+mod r1 {
+    use super::*;
+    types! {
+        teams: "teams", statuses: [Open Done Spam], price: u32,
+        address: { pub floor: Option<u32> }, options: [], schema: [],
+        fields: { pub tel: Option<u32>, pub color: Option<String> }
+    }
+    program!(u32, tel);
+}
+
+mod r2 {
+    use super::*;
+    types! {
+        teams: "teams", statuses: [Open Waiting Done Spam], price: u64,
+        address: { pub floor: Option<u32> }, options: [], schema: [],
+        fields: { pub tel: Option<u32>, pub color: Option<String> }
+    }
+    program!(u64, tel);
+}
+
+mod r3 {
+    use super::*;
+    types! {
+        teams: "teams", statuses: [Open Waiting Done Spam], price: u64,
+        address: { pub floor: Option<u32> }, options: [], schema: [],
+        fields: { #[serde(alias = "tel")] pub phone: Option<u32>, pub color: Option<String> }
+    }
+    program!(u64, phone);
+}
+
+mod r4 {
+    use super::*;
+    types! {
+        teams: "teams", statuses: [Open Waiting Done Spam], price: u64,
+        address: { pub floor: Option<u32> }, options: [], schema: [],
+        fields: {
+            #[serde(alias = "tel")] pub phone: Option<u32>,
+            pub color: Option<String>,
+            #[serde(default = "Uuid::now_v7")] pub public_id: Uuid,
+        }
+    }
+    program!(u64, phone);
+}
+
+mod r5 {
+    use super::*;
+    types! {
+        teams: "teams", statuses: [Open Waiting Done Spam], price: u64,
+        address: { pub floor: Option<u32> }, options: [removed = ["color"]], schema: [],
+        fields: {
+            #[serde(alias = "tel")] pub phone: Option<u32>,
+            #[serde(default = "Uuid::now_v7")] pub public_id: Uuid,
+            #[expires] pub until: Option<SystemTime>,
+        }
+    }
+    program!(u64, phone);
+}
+
+/// Implements the conversion from euros.
+macro_rules! from_version_1 {
+    () => {
+        impl TryFrom<r5::Ticket> for Ticket {
+            type Error = serde_json::Error;
+
+            fn try_from(former: r5::Ticket) -> Result<Self, Self::Error> {
+                let mut ticket = json!(former);
+                ticket["price"] = json!(former.price.checked_mul(100));
+                serde_json::from_value(ticket)
+            }
+        }
+    };
+}
+
+mod r6 {
+    use super::*;
+    types! {
+        teams: "teams", statuses: [Open Waiting Done Spam], price: u64,
+        address: { pub floor: Option<u32> }, options: [previous = [r5::Ticket]], schema: [],
+        fields: {
+            pub phone: Option<u32>,
+            pub public_id: Uuid,
+            #[expires] pub until: Option<SystemTime>,
+        }
+    }
+    program!(u64, phone);
+    from_version_1!();
+}
+
+mod r7 {
+    use super::*;
+    types! {
+        teams: "groups", statuses: [Open Waiting Done Spam], price: u64,
+        address: { pub floor: Option<u32> }, options: [previous = [r5::Ticket]],
+        schema: [steps = steps],
+        fields: {
+            pub phone: Option<u32>,
+            pub public_id: Uuid,
+            #[expires] pub until: Option<SystemTime>,
+            #[serde(default)] pub rank: u32,
+        }
+    }
+    program!(u64, phone);
+    from_version_1!();
+
+    fn steps(steps: &mut Steps) {
+        steps.rename_collection("groups", "teams", Team::collection_name());
+        steps.each::<Ticket>("rank", |ticket, _| {
+            ticket.contents.rank += 1;
+            Ok(())
+        });
+    }
+}
+
+/// Release 3 without its alias.
+pub mod forgotten_alias {
+    use super::*;
+    types! {
+        teams: "teams", statuses: [Open Waiting Done Spam], price: u64,
+        address: { pub floor: Option<u32> }, options: [], schema: [],
+        fields: { pub phone: Option<u32>, pub color: Option<String> }
+    }
+}
+
+/// Release 3 with a time of expiry whose default has passed.
+pub mod expired_default {
+    use super::*;
+    types! {
+        teams: "teams", statuses: [Open Waiting Done Spam], price: u64,
+        address: { pub floor: Option<u32> }, options: [], schema: [],
+        fields: {
+            #[serde(alias = "tel")] pub phone: Option<u32>,
+            pub color: Option<String>,
+            #[serde(default)] #[expires] pub last_seen: bonsaidb::core::keyvalue::Timestamp,
+        }
+    }
+}
