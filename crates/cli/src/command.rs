@@ -3,14 +3,15 @@
 
 use anyhow::Result;
 use bonsaidb_local::Error;
-use bonsaidb_local::cli::{Location, StorageCommand, admin, schema};
+use bonsaidb_local::cli::{Location, StorageCommand, admin};
 use bonsaidb_server::cli::certificate;
 use clap::Subcommand;
 
 use crate::backups::{self, BackupCommand};
 use crate::data::DataCommand;
 use crate::end_users::EndUsersCommand;
-use crate::failure::{UNREACHABLE, failure};
+use crate::failure::{UNREACHABLE, USAGE, failure};
+use crate::schema::SchemaCommand;
 use crate::serve::ServeCommand;
 use crate::target::Target;
 
@@ -42,8 +43,8 @@ pub enum Command {
     /// Manage accounts and permissions
     #[command(subcommand)]
     Admin(admin::Command),
-    /// Show schemas, their collections and views
-    Schema(schema::Command),
+    /// Show schemas, their collections and views, or check this program against the data
+    Schema(SchemaCommand),
 }
 
 impl From<StorageCommand> for Command {
@@ -54,7 +55,7 @@ impl From<StorageCommand> for Command {
             }
             StorageCommand::Restore(location) => Self::Restore(location),
             StorageCommand::Admin(command) => Self::Admin(command),
-            StorageCommand::Schema(command) => Self::Schema(command),
+            StorageCommand::Schema(show) => Self::Schema(SchemaCommand { action: None, show }),
         }
     }
 }
@@ -70,7 +71,7 @@ impl TryFrom<Command> for StorageCommand {
             }
             Command::Restore(location) => Ok(Self::Restore(location)),
             Command::Admin(command) => Ok(Self::Admin(command)),
-            Command::Schema(command) => Ok(Self::Schema(command)),
+            Command::Schema(SchemaCommand { action: None, show }) => Ok(Self::Schema(show)),
             command => Err(command),
         }
     }
@@ -103,11 +104,14 @@ impl Command {
             (Self::Admin(command), Target::Remote { client, .. }) => {
                 return classify(command.execute_async(client).await, target);
             }
+            (Self::Schema(command), _) if command.action.is_some() => {
+                return Err(failure(USAGE, "run `schema check` outside of the shell"));
+            }
             (Self::Schema(command), Target::Local(storage)) => {
-                return Ok(command.execute_async(storage).await?);
+                return Ok(command.show.execute_async(storage).await?);
             }
             (Self::Schema(command), Target::Remote { client, .. }) => {
-                return classify(command.execute_async(client).await, target);
+                return classify(command.show.execute_async(client).await, target);
             }
             (Self::EndUsers(command), _) => return command.execute(target).await,
             (Self::Serve(_), _) => "there is a server for this storage already",

@@ -22,6 +22,8 @@ pub(crate) const FORBIDDEN: u8 = 5;
 /// The server does not respond, or the folder is locked.
 pub(crate) const UNREACHABLE: u8 = 6;
 pub(crate) const DAMAGED: u8 = 7;
+/// `schema check` has found a database that the program would not open.
+pub(crate) const REFUSED: u8 = 8;
 
 pub(crate) fn failure(status: u8, text: impl Into<String>) -> anyhow::Error {
     let text = text.into();
@@ -115,7 +117,7 @@ pub(crate) fn format_error(error: &anyhow::Error) -> String {
 }
 
 /// Returns the exit status for an error: 2 usage, 3 not found, 4 conflict, 5 permission denied, 6 unreachable server or
-/// locked folder, 7 damaged data, and otherwise 1.
+/// locked folder, 7 damaged data, 8 a refusal that `schema check` has found, and otherwise 1.
 #[must_use]
 pub fn exit_code(error: &anyhow::Error) -> ExitCode {
     let status = error.chain().find_map(|cause| {

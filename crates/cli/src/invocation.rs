@@ -20,6 +20,7 @@ use crate::backups::BackupCommand;
 use crate::command::Command;
 use crate::failure::{USAGE, failure, unwrap_backend};
 use crate::output::Output;
+use crate::schema::{Action, SchemaCommand};
 use crate::serve::ServeCommand;
 use crate::shell;
 use crate::target::{Address, Login, Target};
@@ -114,6 +115,14 @@ impl Invocation {
             && let Some(shell) = command.completions()
         {
             return print_completions(*shell, application.parser());
+        }
+        if let Command::Schema(SchemaCommand {
+            action: Some(Action::Check(check)),
+            ..
+        }) = command
+        {
+            let configuration = application.storage_configuration().await?;
+            return check.run(self.address, &self.login, configuration).await;
         }
         if let Some(address) = self.address {
             return run_on(Target::connect(address, &self.login).await?, command).await;

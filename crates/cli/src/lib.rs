@@ -20,6 +20,7 @@ mod logins;
 mod output;
 mod platform;
 mod program;
+mod schema;
 mod serve;
 mod shell;
 mod table;

@@ -6,12 +6,14 @@ import { plainFiles } from "./files.js";
 import { long, short } from "./format.js";
 import documentList from "./list.js";
 import { address, replace } from "./router.js";
+import { schemaNotice } from "./schema.js";
 import { showLinks } from "./sidebar.js";
 
 export default function dataPage() {
   const sidebar = h("nav", { class: "sidebar", "aria-label": "Collections" });
   const content = h("div", { class: "content" });
   const element = h("div", { class: "page" }, sidebar, content);
+  const notice = h("div", { class: "attention" });
   let description;
   let recount;
   let pause = 0;
@@ -58,6 +60,7 @@ export default function dataPage() {
       { title: "Files", links: description.files ? [{ name: "All files", href: address(["data", description.name], "files"), isCurrent: !collection }] : [] },
       { title: "Internal", links: links.filter(({ internal }) => internal) },
     ]);
+    sidebar.prepend(notice);
   };
 
   return {
@@ -70,6 +73,8 @@ export default function dataPage() {
         if (wanted !== route) return;
         description = described;
         pause = 0;
+        fill(notice);
+        schemaNotice(database).then((found) => description === described && fill(notice, found));
       }
       collection = name;
       showCollections();

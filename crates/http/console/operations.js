@@ -3,6 +3,7 @@ import { follow, get, post, send, target } from "./api.js";
 import { button, dangerous, field, fill, form, h, notify, problem, table } from "./dom.js";
 import { bytes, count, duration, line, long, time } from "./format.js";
 import { address } from "./router.js";
+import { showSchema } from "./schema.js";
 
 const REFRESH_MS = 5000;
 const ADMIN = "_admin";
@@ -36,7 +37,7 @@ export default function operationsPage() {
       const size = sizes.find((one) => one.name === name) ?? {};
       const link = h("a", { href: address(["data", name]) }, name);
       return h("tr", {}, h("th", { scope: "row" }, link), h("td", {}, schema), h("td", { class: "number" }, bytes(size.bytes ?? size.file_bytes)),
-        h("td", { class: "end" }, button("Compact", () => begin({ name: "compact", database: name }), { class: "quiet" }), name !== ADMIN && dangerous("Delete", `Delete ${name} and all its data?`, remove(name), `Delete ${name}`)));
+        h("td", { class: "end" }, button("Schema", () => showSchema(name), { class: "quiet", "aria-label": `Schema of ${name}` }), button("Compact", () => begin({ name: "compact", database: name }), { class: "quiet" }), name !== ADMIN && dangerous("Delete", `Delete ${name} and all its data?`, remove(name), `Delete ${name}`)));
     };
     const create = async (values) => {
       await post("/db", Object.fromEntries(values));

@@ -50,6 +50,8 @@ mod limiter;
 #[cfg(feature = "password-hashing")]
 mod passwords;
 mod registry;
+#[cfg(feature = "maintenance")]
+mod release;
 mod service;
 mod shards;
 #[cfg(feature = "maintenance")]

@@ -1,13 +1,13 @@
 //! `ServerState`: the state that all connections of a server share, such as databases, sessions, quotas, certificates
 //! and metrics, and its initialization at startup.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use bonsaidb_core::connection::AsyncStorageConnection;
 use bonsaidb_core::permissions::Permissions;
-use bonsaidb_local::AsyncStorage;
 use bonsaidb_local::config::StorageConfiguration;
 use bonsaidb_local::internal::Databases;
+use bonsaidb_local::{AsyncStorage, Storage};
 use bonsaidb_wire::Identity;
 
 #[cfg(feature = "acme")]
@@ -68,6 +68,8 @@ pub struct ServerState {
     pub metrics: Arc<Metrics>,
     pub write_alarm: WriteAlarm,
     pub shutdown: Arc<Shutdown>,
+    /// Set when the databases were opened in the background.
+    opened: Arc<OnceLock<()>>,
 }
 
 impl ServerState {
@@ -148,6 +150,7 @@ impl ServerState {
             unprivileged: UnprivilegedConnections::default(),
             sessions,
             idempotency: VolatileResults::default(),
+            opened: Arc::default(),
             quotas: Quotas::new(options.request_workers.max(1), cores),
             metrics: Arc::default(),
             write_alarm: WriteAlarm::default(),
@@ -230,12 +233,19 @@ impl ServerState {
 
     /// Opens the databases of a single server in the background, which starts the builds of their indexes.
     pub(crate) fn open_databases(&self) {
-        if self.node_id().is_some() {
-            return;
-        }
-        let storage = self.storage.to_blocking();
-        let shutdown = Arc::clone(&self.shutdown);
-        tokio::task::spawn_blocking(move || Databases(&storage).open_all(|| shutdown.has_begun()));
+        self.open_databases_then(|_, _| {});
+    }
+
+    /// Does the same, and calls `then` when they are open. Only the first call opens them.
+    pub(crate) fn open_databases_then(&self, then: fn(&Storage, &Shutdown)) {
+        let (storage, is_node) = (self.storage.to_blocking(), self.node_id().is_some());
+        let (opened, shutdown) = (Arc::clone(&self.opened), Arc::clone(&self.shutdown));
+        tokio::task::spawn_blocking(move || {
+            if !is_node {
+                opened.get_or_init(|| Databases(&storage).open_all(|| shutdown.has_begun()));
+            }
+            then(&storage, &shutdown);
+        });
     }
 
     /// Runs a startup step. A cluster node retries it until it reaches a leader.

@@ -249,5 +249,9 @@ async fn check_accessibility(browser: &mut Browser, tab: &Tab) -> anyhow::Result
         browser.0.evaluate(tab, calm).await?;
         browser.audit(tab).await?;
     }
-    Ok(())
+    browser.go(tab, "#/operations").await?;
+    browser.click(tab, "Schema of notes").await?;
+    browser.see(tab, "The schema has no steps.").await?;
+    browser.audit(tab).await?;
+    browser.click(tab, "Close").await
 }

@@ -154,7 +154,9 @@ impl<Cli: CommandLine> Application for Erased<Cli> {
     }
 
     async fn storage_configuration(&mut self) -> anyhow::Result<StorageConfiguration> {
-        Ok(self.0.configuration().await?.storage)
+        // The backend may register schemas.
+        let configuration = Cli::Backend::configure(self.0.configuration().await?);
+        Ok(configuration.map_err(unwrap_backend)?.storage)
     }
 
     fn parser(&self) -> clap::Command {

@@ -1,5 +1,6 @@
 //! Types that change between the releases of a program.
 
+mod deployment;
 mod expired_default;
 mod keep;
 mod migrations;

@@ -199,6 +199,14 @@ impl StepRecords {
         Some((failure, record.failures))
     }
 
+    /// Removes the documents and causes of failures, for a reader who may not see all documents.
+    pub fn redact_failures(&mut self) {
+        for record in self.steps.values_mut() {
+            record.failed_at = None;
+            "the cause is in the log".clone_into(&mut record.cause);
+        }
+    }
+
     /// Lists the steps of a schema in order, and then the recorded ones that it lacks.
     pub fn list(&self, database: &str, schematic: &Schematic) -> Vec<StepStatus> {
         let status = |name: &String, state| StepStatus {

@@ -10,7 +10,7 @@ use crate::{Error, Result};
 pub const UNFINISHED_RECOVERY_KEY: &[u8] = b"recovery";
 
 /// Fails if the database has the marker row.
-pub(super) fn check_absent(name: &str, snapshot: &Snapshot) -> Result<()> {
+pub fn check_absent(name: &str, snapshot: &Snapshot) -> Result<()> {
     if read_row(snapshot, META_TABLE, UNFINISHED_RECOVERY_KEY)?.is_some() {
         return Err(Error::UnfinishedRecovery {
             database: name.to_owned(),

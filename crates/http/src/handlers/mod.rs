@@ -5,6 +5,7 @@ pub mod databases;
 pub mod documents;
 pub mod end_users;
 pub mod events;
+pub mod example;
 pub mod export;
 #[cfg(feature = "files")]
 pub mod files;
@@ -18,6 +19,7 @@ pub mod maintenance;
 pub mod modify;
 mod patch;
 pub mod permissions;
+pub mod schema;
 pub mod sign_up;
 mod statement;
 pub mod status;

@@ -161,7 +161,9 @@ mod tests {
         let params = ["a", "b", "c"].map(str::to_owned);
         let known = [
             "/db/{database}/events",
+            "/db/{database}/example/{collection}",
             "/db/{database}/export",
+            "/db/{database}/schema",
             "/db/{database}/docs/{collection}/{id}/files/{file}",
             "/db/{database}/files",
             "/db/{database}/files/{path}",

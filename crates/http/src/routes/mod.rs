@@ -26,8 +26,9 @@ use self::spec::*;
 #[cfg(feature = "files")]
 use crate::handlers::files::{attachments, plain};
 use crate::handlers::{
-    calls, databases, documents, end_users, events, export, find, groups, kv, login, maintenance,
-    modify, permissions, sign_up, status, tasks, tokens, transactions, users, views,
+    calls, databases, documents, end_users, events, example, export, find, groups, kv, login,
+    maintenance, modify, permissions, schema, sign_up, status, tasks, tokens, transactions, users,
+    views,
 };
 use crate::message::{Method, Request, Response};
 use crate::problem::{Problem, Result};
@@ -258,6 +259,16 @@ routes! {
     };
     DELETE "/db/{database}" DELETE_DATABASE "Delete a database" => databases::delete {
         query: &[CONFIRM]
+    };
+    GET "/db/{database}/schema" DESCRIBE
+        "Compare a database with the server's types and steps" => schema::show
+    {
+        query: &[RECORDED], response: SCHEMA
+    };
+    GET "/db/{database}/example/{collection}" DESCRIBE
+        "Get an example of a document, with its required fields" => example::show
+    {
+        response: DOCUMENT
     };
     GET "/db/{database}/docs/{collection}" LIST
         "List, search, count, group or explain the documents that match a filter" => find::find

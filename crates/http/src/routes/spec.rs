@@ -102,6 +102,10 @@ pub const BRIEF: &[Parameter] = &parameters! {
     Optional "brief" = "true", "Skip the document counts, which are slow for large collections";
 };
 
+pub const RECORDED: &[Parameter] = &parameters! {
+    Optional "recorded" = "true", "Add the internal records that `schema check` compares";
+};
+
 pub const TYPES: &[Parameter] = &parameters! {
     Optional "database" = r#""notes""#,
         "The database whose collections get typed paths: the caller's first unless set";
@@ -297,6 +301,16 @@ pub const DATABASE: &str = r#"{
             "behind": {"|": [12, null]}, "bytes": {"|": [16384, null]}
         }
     }]
+}"#;
+/// The comparison of a database with the server's schema.
+pub const SCHEMA: &str = r#"{
+    "database": "notes", "opens": true,
+    "changes": [{
+        "consequence": {"|": ["refused", "unreadable", "warning", "rewrite", "build", "drop", "note"]},
+        "collection": {"..": "private.notes"}, "field": {"..": "color"}, "message": "documents may lack the field `color`"
+    }],
+    "steps": [{"name": "move-tags", "state": {"|": ["done", "pending", "failed", "unknown"]}, "documents": 1204, "error": {"..": null}}],
+    "elsewhere": ["notes_2of4"], "recorded?": {"..": {}}
 }"#;
 /// The operations of a transaction.
 pub const CHANGES: &str = r#"[{"|": [

@@ -55,6 +55,7 @@ files! {
     "reference.js"
     "router.js"
     "rows.js"
+    "schema.js"
     "search.js"
     "selection.js"
     "shape.js"

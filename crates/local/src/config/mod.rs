@@ -256,6 +256,13 @@ impl StorageConfiguration {
         self.register(S::schematic)
     }
 
+    /// Returns the registered schemas.
+    #[cfg(feature = "cli")]
+    #[doc(hidden)] // for `schema check`
+    pub fn schemas(&self) -> impl Iterator<Item = &Schematic> {
+        self.schemas.values().map(|schematic| &**schematic)
+    }
+
     fn register(
         &mut self,
         schematic: fn() -> Result<Schematic, bonsaidb_core::Error>,

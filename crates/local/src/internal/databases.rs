@@ -59,7 +59,7 @@ impl Databases<'_> {
     pub fn open_all(self, is_stopping: impl Fn() -> bool) {
         let count_max = self.0.state.configuration.open_databases_max;
         for entry in self.0.catalog().entries().iter().flatten().take(count_max) {
-            // The first request reports a failure.
+            // The first request reports a failure, and so does `serve`.
             drop(
                 self.0
                     .open_by_name(&entry.name)

@@ -74,6 +74,12 @@ pub mod accounts {
     pub use crate::accounts::*;
 }
 
+/// The check of a release against a database.
+#[cfg(feature = "maintenance")]
+pub mod release {
+    pub use crate::release::*;
+}
+
 /// The virtual file system, for the files of the server and the command line.
 pub mod vfs {
     pub use bonsaidb_store::{DATA_FILE, DiskFolder, Folder, OpenMode, platform};

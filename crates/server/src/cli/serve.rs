@@ -9,6 +9,7 @@ use async_trait::async_trait;
 use bonsaidb_core::internal::boxed;
 use bonsaidb_core::permissions::{Statement, bonsai::SCAN_BUDGET};
 use bonsaidb_local::StorageNonBlocking;
+use bonsaidb_local::internal::release::log_problems;
 use bonsaidb_wire::socket::bind_tcp;
 use clap::Args;
 use tokio::time::sleep;
@@ -217,6 +218,9 @@ impl Serve {
             let (fallback, task) = options.start(&resolved, server).await?;
             (service, extension) = (Arc::new(Chain(service, fallback)), task);
         }
+        server.state().open_databases_then(|storage, shutdown| {
+            log_problems(storage, || shutdown.has_begun());
+        });
         let serving = async {
             tokio::try_join!(
                 self.listen_quic(server, quic),
