@@ -77,7 +77,7 @@ pub use options::{ClusterHooks, EngineOptions, KeyValuePersistence, PersistenceT
 
 pub use cursor::Cursor;
 pub use fold::Fold;
-pub use redact::redact;
+pub use redact::{REDACTED, redact};
 pub use schema_change::{Consequence, SchemaChange, SchemaChangeKind};
 
 pub use progress::{ProgressPosition, ProgressTracker};

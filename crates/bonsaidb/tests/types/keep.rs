@@ -78,3 +78,31 @@ fn protection_refuses_only_whole_writes() {
         New { views: 1, ..NOTE }
     );
 }
+
+#[test]
+fn an_old_server_does_not_drop_a_new_field_of_an_element() {
+    #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+    struct Plain {
+        count: u32,
+    }
+    #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+    struct Colored {
+        count: u32,
+        color: Option<u32>,
+    }
+    release!(Before { items: Vec<Plain> });
+    release!(After { items: Vec<Colored> });
+
+    let server = Served::with::<Before>();
+    let items = vec![Colored {
+        count: 1,
+        color: Some(3),
+    }];
+    After { views: 0, items }
+        .insert_into(&1, &server.client::<After>())
+        .unwrap();
+    let old = server.client::<Before>();
+    let mut note = Before::get(&1, &old).unwrap().unwrap();
+    note.contents.items[0].count = 2;
+    refused("items.color", note.update(&old));
+}

@@ -34,7 +34,11 @@ impl Display for NewerDocument {
             return f.write_str(reason);
         }
         self.describe(f)?;
-        f.write_str(": update the program (in a cluster, on every node) to change it")
+        f.write_str(": update the program (in a cluster, on every node) to change it")?;
+        if self.unknown_fields.is_empty() {
+            return Ok(());
+        }
+        f.write_str(", or list them in `removed` if no program needs them")
     }
 }
 

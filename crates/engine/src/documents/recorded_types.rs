@@ -74,6 +74,19 @@ impl RecordedTypes {
             .any(|entry| entry.fingerprint != fingerprint)
     }
 
+    /// Iterates over the types of the same version that were recorded after `ty`.
+    pub fn later_than(&self, ty: &DocumentType) -> impl Iterator<Item = &Type> {
+        let (later, version) = (
+            self.position(ty).map_or(usize::MAX, |at| at + 1),
+            ty.version,
+        );
+        let later = self
+            .all()
+            .skip(later)
+            .filter(move |one| one.version == version);
+        later.map(|one| &one.contents)
+    }
+
     /// Whether no type was recorded after `ty`.
     pub fn is_latest(&self, ty: &DocumentType) -> bool {
         let latest = self.entries.last();

@@ -78,7 +78,8 @@ impl<'a> Rewriter<'a> {
         let others = self.recorded.all().filter(|one| one.version == own.version);
         let others: Vec<_> = others.map(|one| &one.contents).collect();
         let round_trip = |contents: &[u8]| definition.reencode(contents);
-        let keeper = Keeper::new(own, &round_trip).beside(&others);
+        let later: Vec<_> = self.recorded.later_than(own).collect();
+        let keeper = Keeper::new(own, &round_trip).beside(&others).before(&later);
         let kept = user_code::call("deserialization", || keeper.rewrite(stored))?;
         if let Some(path) = kept.misread.first().or(kept.lost.first()) {
             let text = format!("a rewrite would lose its field `{path}`, which this program lacks");

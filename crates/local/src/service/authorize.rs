@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 #[cfg(feature = "async")]
 use async_trait::async_trait;
 use bonsaidb_core::connection::{HasSession, Session};
-use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::document::{DocumentId, Revision};
 use bonsaidb_core::internal::request::change::Subject;
 #[cfg(feature = "async")]
 use bonsaidb_core::internal::request::page::AsyncPages;
@@ -18,6 +18,7 @@ use bonsaidb_core::internal::request::{AsyncService, Effect};
 use bonsaidb_core::internal::request::{DataUse, Needs, Request, Response, Service};
 use bonsaidb_core::permissions::bonsai::{DocumentAction, SCAN_BUDGET, database_resource_name};
 use bonsaidb_core::schema::CollectionName;
+use bonsaidb_core::transaction::{Command, OperationResult};
 use bonsaidb_core::{Error, Result};
 use bonsaidb_macros::twin;
 
@@ -55,6 +56,7 @@ impl AsyncService for AsyncAuthorize<'_> {
         #[only(async)]
         let routed = (database.is_distributed() && request.effect() == Effect::Read)
             .then(|| Box::new(request.clone()));
+        let blind = blind_saves(database, &request);
         let mut response = inner.call(request).await;
         #[only(async)]
         if let Some(request) = routed {
@@ -62,6 +64,9 @@ impl AsyncService for AsyncAuthorize<'_> {
         }
         if let (Some(collection), Ok(Response::Page(page))) = (&view_collection, &response) {
             check_documents(database, collection, page)?;
+        }
+        if let Ok(Response::Applied(Some(applied))) = &mut response {
+            redact_merged(&blind, &mut applied.documents);
         }
         if let Ok(Response::Change(change)) = &mut response {
             change.redact(&|name| database.check_keys(DataUse::Read(name)).is_ok());
@@ -178,6 +183,29 @@ fn check_get(database: &Database, collection: &CollectionName, id: &DocumentId) 
 }
 
 /// Removes from an error the ids and hashes of documents that the session may not get.
+/// Returns the positions and the hashes of the typed whole writes of documents that the session may not get.
+fn blind_saves(database: &Database, request: &Request) -> Vec<(usize, [u8; 32])> {
+    let operations = request.operations().iter().enumerate();
+    let blind = operations.filter_map(|(position, one)| match &one.command {
+        Command::Save { id, contents, .. } if check_get(database, &one.collection, id).is_err() => {
+            Some((position, Revision::new(contents).sha256))
+        }
+        _ => None,
+    });
+    blind.collect()
+}
+
+/// Hides the revisions of those that were merged with stored fields, which could be guessed from the hash.
+fn redact_merged(blind: &[(usize, [u8; 32])], results: &mut [OperationResult]) {
+    for (position, submitted) in blind {
+        if let Some(OperationResult::DocumentUpdated { header, .. }) = results.get_mut(*position)
+            && header.revision.sha256 != *submitted
+        {
+            header.revision = bonsaidb_engine::REDACTED;
+        }
+    }
+}
+
 fn redact(database: &Database, error: Error) -> Error {
     let may_get = |collection: &_, id: &_| check_get(database, collection, id).is_ok();
     bonsaidb_engine::redact(error, &may_get)

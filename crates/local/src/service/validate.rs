@@ -16,7 +16,9 @@ pub(super) fn validate(
         Command::Insert { id, contents } => (id.as_ref(), contents),
         Command::Update { header, contents } => (Some(&header.id), contents),
         // The engine checks it after its merge with the stored document.
-        Command::Save { .. } if access.caller.is_some() => return Ok(()),
+        Command::Save { .. } if access.caller.is_some() || access.engine.store.is_replicated() => {
+            return Ok(());
+        }
         Command::Overwrite { id, contents } | Command::Save { id, contents, .. } => {
             (Some(id), contents)
         }

@@ -341,3 +341,64 @@ fn a_validator_keeps_unknown_fields_and_no_session_changes_them() {
     assert!(matches!(changed, Error::Refused(_)), "{changed}");
     assert_eq!(first::<Later>(&db).contents, later(6, 5));
 }
+
+#[test]
+fn an_element_does_not_get_the_field_of_one_whose_value_it_takes() {
+    let mut new = contact();
+    new.former[0].floor = None;
+    let folder = folder_with::<Old, _>(new);
+    let db = open::<Old>(&folder);
+    let mut old = first::<Old>(&db);
+    old.contents.former = vec![OldAddress { zip: 3 }, OldAddress { zip: 4 }];
+    refused("former.floor", old.update(&db));
+    // Its `None` is no loss.
+    old.contents.former = vec![OldAddress { zip: 9 }, OldAddress { zip: 3 }];
+    old.update(&db).unwrap();
+}
+
+#[test]
+fn a_rollback_does_not_erase_a_removed_name_that_is_in_use_again() {
+    release!(Erasing [removed = ["tel"]] {});
+    let folder = folder_with::<Erasing, _>(Tel {
+        calls: 0,
+        tel: Some(5),
+    });
+    let db = open::<Erasing>(&folder);
+    Erasing::update_fields(&1, &db, |c| c.calls.increment(1)).unwrap();
+    Erasing { calls: 2 }.overwrite_into(&1, &db).unwrap();
+    db.transact(|tx| tx.get_mut::<Erasing>(&1).map(|c| c.calls += 1))
+        .unwrap();
+    assert_eq!(
+        first::<Tel>(&db).contents,
+        Tel {
+            calls: 3,
+            tel: Some(5)
+        }
+    );
+}
+
+#[test]
+fn a_session_that_may_not_get_learns_no_hash_of_kept_fields() {
+    use bonsaidb_core::permissions::Statement;
+    use bonsaidb_core::permissions::bonsai::{BonsaiAction, DatabaseAction, DocumentAction};
+
+    let folder = folder_with::<Old, _>(contact());
+    let overwrite = BonsaiAction::Database(DatabaseAction::Document(DocumentAction::Overwrite));
+    let session = Session {
+        id: None,
+        authentication: SessionAuthentication::None,
+        permissions: Permissions::from(vec![Statement::for_any().allowing(&overwrite)]),
+    };
+    let storage = open::<Old>(&folder).storage().assume_session(session);
+    let db = storage.unwrap().database::<Old>("default").unwrap();
+    let hash = |id| {
+        Old::default()
+            .overwrite_into(&id, &db)
+            .unwrap()
+            .header
+            .revision
+            .sha256
+    };
+    assert_eq!(hash(1_u64), [0; 32]);
+    assert_ne!(hash(2), [0; 32]);
+}

@@ -28,7 +28,7 @@ impl<'a> Merge<'_, 'a> {
             let positions: Pairs = (0..after.len()).map(Some).collect();
             (positions.clone(), positions)
         } else {
-            (sources(stored, before), pair(before, after, None))
+            (sources(stored, before), origins(location, before, after))
         };
         let (mut is_merged, mut new) = (vec![false; stored.len()], Vec::new());
         let mut merged = Vec::with_capacity(after.len());
@@ -79,6 +79,7 @@ impl<'a> Merge<'_, 'a> {
         for unknown in inner.unknown {
             match written.get_mut(&unknown.digest) {
                 Some(count @ 1..) => *count -= 1,
+                _ if self.inputs.is_redundant(&unknown) => {}
                 _ => _ = self.found.lost.insert(unknown.path),
             }
         }
@@ -95,6 +96,21 @@ fn sources(stored: &[Tree<'_>], read: &[Tree<'_>]) -> Pairs {
         let mut free = (0..stored.len()).filter(|at| !taken.contains(at));
         for source in pairs.iter_mut().filter(|source| source.is_none()) {
             *source = free.next();
+        }
+    }
+    pairs
+}
+
+/// Finds the element that each new one was before the change.
+fn origins(location: &Location<'_>, before: &[Tree<'_>], after: &[Tree<'_>]) -> Pairs {
+    let mut pairs = pair(before, after, None);
+    // In a list that was edited in place, an element may have got the former value of another.
+    if before.len() == after.len()
+        && pairs.contains(&None)
+        && !matches!(location.ty(), Type::Set(_))
+    {
+        for (position, origin) in pairs.iter_mut().enumerate() {
+            origin.take_if(|old| *old != position);
         }
     }
     pairs

@@ -5,9 +5,11 @@ use std::collections::{BTreeSet, HashMap};
 
 use bonsaidb_pot::Tree;
 
-use super::Unknown;
 use super::digest::{Digest, hash, of_key};
 use super::location::Location;
+use super::paths::{absent_at, describes};
+use super::{Keeper, Unknown};
+use crate::expr::reflect::absent_option;
 use crate::value::types::{Absent, Change, DocumentType, Name, Others, Step, Type, compare};
 
 /// The stored value, and that of the writer before and after its change.
@@ -56,6 +58,7 @@ impl Style {
 pub(super) struct Inputs<'t, 'a> {
     writer: &'a DocumentType,
     others: &'a [&'a Type],
+    later: &'a [&'a Type],
     pub values: Values<'t, 'a>,
     /// Whether the writer's type has read the stored value. Otherwise its description has.
     pub has_read: bool,
@@ -64,15 +67,11 @@ pub(super) struct Inputs<'t, 'a> {
 }
 
 impl<'t, 'a> Inputs<'t, 'a> {
-    pub const fn new(
-        writer: &'a DocumentType,
-        others: &'a [&'a Type],
-        values: Values<'t, 'a>,
-        has_read: bool,
-    ) -> Self {
+    pub const fn new(keeper: &Keeper<'a>, values: Values<'t, 'a>, has_read: bool) -> Self {
         Self {
-            writer,
-            others,
+            writer: keeper.ty,
+            others: keeper.others,
+            later: keeper.later,
             values,
             has_read,
             renames: OnceCell::new(),
@@ -89,6 +88,15 @@ impl<'t, 'a> Inputs<'t, 'a> {
         };
         let tree = merge.values(&Location::root(&self.writer.contents), self.values);
         (tree, merge.found)
+    }
+
+    /// Whether the other types read the same if an unknown entry is absent.
+    pub fn is_redundant(&self, unknown: &Unknown) -> bool {
+        let mut read = self
+            .others
+            .iter()
+            .filter_map(|ty| absent_at(ty, &unknown.path));
+        unknown.is_none && read.all(|absent| absent == absent_option())
     }
 
     fn renames(&self) -> &[(Name, Name)] {
@@ -190,7 +198,11 @@ impl<'a> Merge<'_, 'a> {
             Some(after)
         } else {
             let digest = Digest::default().of(stored);
-            self.found.unknown.push(Unknown { path, digest });
+            self.found.unknown.push(Unknown {
+                path,
+                digest,
+                is_none: false,
+            });
             Some(stored)
         }
     }
@@ -275,7 +287,11 @@ impl<'a> Merge<'_, 'a> {
             .entry(group)
             .or_insert_with(|| path.clone());
         let digest = Digest::default().of_entry(key, value);
-        self.found.unknown.push(Unknown { path, digest });
+        self.found.unknown.push(Unknown {
+            path,
+            digest,
+            is_none: value.is_none(),
+        });
         true
     }
 
@@ -319,6 +335,7 @@ impl<'a> Merge<'_, 'a> {
 
     fn is_removed(&self, path: &str) -> bool {
         self.inputs.writer.removed.iter().any(|one| one == path)
+            && !self.inputs.later.iter().any(|ty| describes(ty, path))
     }
 }
 

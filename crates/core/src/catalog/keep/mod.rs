@@ -13,6 +13,7 @@ mod lists;
 mod location;
 mod merge;
 mod order;
+mod paths;
 mod probe;
 mod projection;
 
@@ -20,6 +21,7 @@ use bonsaidb_pot::Tree;
 
 use self::merge::{Inputs, Style};
 pub use self::order::{is_same, may_reorder};
+pub use self::paths::describes;
 use crate::Result;
 use crate::catalog::versions;
 use crate::expr::evaluate::{Before, Edited};
@@ -34,6 +36,7 @@ pub struct Keeper<'a> {
     ty: &'a DocumentType,
     round_trip: RoundTrip<'a>,
     others: &'a [&'a Type],
+    later: &'a [&'a Type],
 }
 
 crate::support::debug_fields!(self => Keeper<'_> { ty: self.ty });
@@ -59,6 +62,8 @@ pub struct Unknown {
     pub path: String,
     /// A hash of its name and value, which holds within this process.
     pub digest: u64,
+    /// Whether its value is `None`.
+    pub is_none: bool,
 }
 
 impl From<Vec<u8>> for Merged {
@@ -78,6 +83,7 @@ impl<'a> Keeper<'a> {
             ty,
             round_trip,
             others: &[],
+            later: &[],
         }
     }
 
@@ -85,6 +91,12 @@ impl<'a> Keeper<'a> {
     #[must_use]
     pub const fn beside(self, others: &'a [&'a Type]) -> Self {
         Self { others, ..self }
+    }
+
+    /// Adds the types of later releases. A `removed` name that one of them uses again is not erased.
+    #[must_use]
+    pub const fn before(self, later: &'a [&'a Type]) -> Self {
+        Self { later, ..self }
     }
 
     /// Applies the difference that an edit has made to the stored contents.
@@ -172,7 +184,7 @@ impl<'a> Keeper<'a> {
         let round_trip = before.is_some().then_some(self.round_trip);
         let before = before.unwrap_or_else(|| projection::project(&self.ty.contents, &stored_tree));
         let values = [&stored_tree, &before, &after_tree];
-        let inputs = Inputs::new(self.ty, self.others, values, round_trip.is_some());
+        let inputs = Inputs::new(self, values, round_trip.is_some());
         let style = Style {
             // The crate `pot` has written some types in a form that a marked value does not have.
             keeps_values: style.keeps_values && bonsaidb_pot::is_marked(versions::split(stored).1),

@@ -6,7 +6,7 @@ use std::slice;
 use bonsaidb_core as core;
 use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::document::{DocumentId, OwnedDocument, Revision};
-use bonsaidb_core::internal::catalog::keep::{Keeper, Unknown};
+use bonsaidb_core::internal::catalog::keep::Unknown;
 use bonsaidb_core::internal::expr::evaluate::Edited;
 use bonsaidb_core::transaction::{Command, Operation, OperationResult};
 use bonsaidb_store::Plan;
@@ -16,7 +16,7 @@ use super::checks::{built, refused};
 use crate::write::collection::CollectionPlanner;
 use crate::write::modify::Modifier;
 use crate::write::transaction::{Step, TransactionPlanner};
-use crate::{Error, Result, user_code};
+use crate::{Error, Result};
 
 /// The most bytes that the `Check` commands of a restricted session read in one attempt.
 const CHECKED_BYTES_MAX: usize = 64 << 20;
@@ -231,12 +231,12 @@ fn rewrite(
         let row = writes.read_existing(plan, id)?;
         writes.check_replacement(plan, id, &row, submitted)?;
     }
-    let unknown = unknown_to_program(writes, submitted)?;
+    let unknown = unknown_to_program(writes, plan, submitted)?;
     if unknown.is_empty() {
         return Ok(contents.into());
     }
     // No rule or validator sees these fields, so a session may only leave them as they are.
-    let stored = old.and_then(|old| unknown_to_program(writes, old).ok());
+    let stored = old.and_then(|old| unknown_to_program(writes, plan, old).ok());
     let mut stored = stored.iter().flatten();
     if let Some(new) = unknown
         .iter()
@@ -250,11 +250,16 @@ fn rewrite(
 }
 
 /// Returns the sorted fields and variants in `contents` that this program's type lacks.
-fn unknown_to_program(writes: &CollectionPlanner<'_>, contents: &[u8]) -> Result<Vec<Unknown>> {
-    let mut kept = user_code::call("deserialization", || {
-        let round_trip = |contents: &[u8]| writes.reencode(contents);
-        Keeper::new(&writes.collection.document_type, &round_trip).rewrite(contents)
-    })?;
+fn unknown_to_program(
+    writes: &CollectionPlanner<'_>,
+    plan: &Plan<'_>,
+    contents: &[u8],
+) -> Result<Vec<Unknown>> {
+    let (own, recorded) = (
+        &writes.collection.document_type,
+        writes.collection.recorded_types(plan)?,
+    );
+    let mut kept = writes.with_keeper(&recorded, own, |keeper| keeper.rewrite(contents))?;
     kept.unknown.sort_unstable();
     Ok(kept.unknown)
 }

@@ -6,17 +6,18 @@
 mod downgrade;
 
 use std::borrow::Cow;
+use std::sync::Arc;
 
 use bonsaidb_core as core;
 use bonsaidb_core::document::DocumentId;
-use bonsaidb_core::internal::catalog::keep::{Keeper, Merged, is_same};
+use bonsaidb_core::internal::catalog::keep::{Keeper, Merged, describes, is_same};
 use bonsaidb_core::internal::expr::evaluate::{Before, Edited};
-use bonsaidb_core::internal::value::types::DocumentType;
+use bonsaidb_core::internal::value::types::{DocumentType, Type};
 use bonsaidb_store::Plan;
 
 use super::collection::CollectionPlanner;
 use super::transaction::check_natural_id;
-use crate::documents::packed;
+use crate::documents::{RecordedTypes, packed};
 use crate::{Error, Result, user_code};
 
 /// The most paths that a refusal lists.
@@ -120,7 +121,35 @@ impl CollectionPlanner<'_> {
         self.keep(plan, id, &self.collection.document_type, merge)
     }
 
-    /// Runs a merge. Only the latest type may lose what it does not know, since no later one has written it.
+    /// Calls `merge` with the keeper of a type.
+    pub fn with_keeper<T>(
+        &self,
+        recorded: &RecordedTypes,
+        writer: &DocumentType,
+        merge: impl FnOnce(Keeper<'_>) -> core::Result<T>,
+    ) -> Result<T> {
+        let others = recorded.all().filter(|one| one.version == writer.version);
+        let others: Vec<_> = others.map(|one| &one.contents).collect();
+        // The age of an unrecorded client is unknown, so this program's type counts as later.
+        let own = &self.collection.document_type;
+        let own = (own.fingerprint() != writer.fingerprint()).then_some(&own.contents);
+        let later: Vec<_> = recorded.later_than(writer).chain(own).collect();
+        let round_trip = |contents: &[u8]| self.reencode(contents);
+        let keeper = Keeper::new(writer, &round_trip)
+            .beside(&others)
+            .before(&later);
+        user_code::call("serialization", || merge(keeper))
+    }
+
+    /// Whether a newer program than the recorded ones may need a path: the caller, or an unrecorded writer.
+    fn may_be_newer(&self, recorded: &RecordedTypes, path: &str) -> bool {
+        let has_path = |ty: &Arc<DocumentType>| describes(&ty.contents, path);
+        self.writer.is_some_and(has_path)
+            || recorded.held().any(|ty| ty.contents == Type::Opaque)
+                && !recorded.all().any(has_path)
+    }
+
+    /// Runs a merge. Only the latest type may lose something, and only what an earlier one has written.
     #[inline(never)]
     fn keep(
         &self,
@@ -130,16 +159,11 @@ impl CollectionPlanner<'_> {
         merge: impl FnOnce(Keeper<'_>) -> Merged,
     ) -> Result<Vec<u8>> {
         let recorded = self.collection.recorded_types(plan)?;
-        let others = recorded.all().filter(|one| one.version == writer.version);
-        let others: Vec<_> = others.map(|one| &one.contents).collect();
-        let kept = user_code::call("serialization", || {
-            let round_trip = |contents: &[u8]| self.reencode(contents);
-            Ok::<_, Error>(merge(Keeper::new(writer, &round_trip).beside(&others)))
-        })?;
+        let kept = self.with_keeper(&recorded, writer, |keeper| Ok(merge(keeper)))?;
+        let is_latest = recorded.is_latest(writer);
+        let is_needed = |path: &String| !is_latest || self.may_be_newer(&recorded, path);
         let mut refused = kept.misread;
-        if !recorded.is_latest(writer) {
-            refused.extend(kept.lost);
-        }
+        refused.extend(kept.lost.into_iter().filter(is_needed));
         if refused.is_empty() {
             return Ok(kept.contents);
         }
@@ -147,7 +171,7 @@ impl CollectionPlanner<'_> {
         Err(self.refusal(id, [writer.version; 2], refused))
     }
 
-    pub fn reencode(&self, contents: &[u8]) -> core::Result<Vec<u8>> {
+    fn reencode(&self, contents: &[u8]) -> core::Result<Vec<u8>> {
         let definition = self.context.schematic.collection(&self.collection.name)?;
         definition.reencode(contents)
     }

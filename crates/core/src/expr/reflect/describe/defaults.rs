@@ -74,7 +74,7 @@ fn is_now(value: &Value) -> bool {
 }
 
 /// Returns the default of an option.
-pub(super) fn none() -> Absent {
+pub(crate) fn none() -> Absent {
     Absent::Constant(Some(hash(&Value::None)))
 }
 

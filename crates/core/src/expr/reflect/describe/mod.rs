@@ -18,6 +18,7 @@ use std::sync::{PoisonError, RwLock};
 
 use bonsaidb_pot::Request;
 
+pub(crate) use self::defaults::none as absent_option;
 use self::examples::Examples;
 pub(crate) use self::position::Position;
 use super::{Codec, Levels, Shape};
