@@ -2,6 +2,7 @@
 
 use std::num::ParseIntError;
 
+use bonsaidb_core::find::Findable;
 use bonsaidb_core::schema::{Collection, SerializedCollection};
 use bonsaidb_local::Database;
 use bonsaidb_local::config::{Builder, StorageConfiguration};

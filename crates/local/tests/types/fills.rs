@@ -4,6 +4,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use bonsaidb_core::connection::Connection;
+use bonsaidb_core::find::Findable;
 use bonsaidb_core::schema::{Collection, Schema, SerializedCollection};
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_local::{Consequence, Database};
@@ -159,13 +160,13 @@ fn a_restore_fills_the_documents_of_an_older_backup() {
     store(&folder, 0..3);
     open::<Before>(&folder)
         .storage()
-        .backup(&backup.path().to_owned())
+        .backup(backup.path())
         .unwrap();
     let configuration = StorageConfiguration::new(&restored)
         .with_schema::<Order>()
         .unwrap();
     let storage = bonsaidb_local::Storage::open(configuration).unwrap();
-    storage.restore(&backup.path().to_owned()).unwrap();
+    storage.restore(backup.path()).unwrap();
     drop(storage);
     let first = tickets(&open::<Order>(&restored));
     assert_eq!(
