@@ -69,7 +69,10 @@ impl Column {
         if is_order {
             // Of a field in serde's buffer, only the stored number or time can be meant.
             self.require_order_unless(match literal {
-                Literal::Number(_) => |slot| slot.is_buffered() && slot.is_number(),
+                Literal::Number(_) => |slot| {
+                    (slot.is_buffered() && slot.is_number())
+                        || (slot.is_opaque() && !slot.accepts(1_u8))
+                },
                 _ => |slot| slot.is_buffered() && slot.is_time(),
             })?;
         }

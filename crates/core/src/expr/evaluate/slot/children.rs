@@ -40,8 +40,12 @@ impl Slot {
                 self.child(index, Some(Step::Position(index)))
             }
             (Type::Any | Type::Opaque | Type::Recursive(_), Segment::Name(name)) => {
-                let found = self.unlisted_field(name, segment, fuel)?;
-                found.ok_or_else(|| hides(segment))?
+                match (self.unlisted_field(name, segment, fuel)?, self.steps.last()) {
+                    (Some(field), _) => field,
+                    // Another variant may have it.
+                    (None, Some(Step::Variant(_))) => return Err(unknown()),
+                    (None, _) => return Err(hides(segment)),
+                }
             }
             (Type::Any | Type::Opaque | Type::Recursive(_) | Type::Custom(Kind::List), _) => {
                 fuel.spend(self.question_cost())?;

@@ -206,6 +206,10 @@ impl Examples {
             } else {
                 at.unlisted_field(&entries, name.into())
             };
+            // A struct in a buffer denies the field of one around it.
+            if at.buffered_depth() > 0 && field.fault(Value::None) == Some(Fault::UnknownField) {
+                break true;
+            }
             let Some(example) = self.find(&field) else {
                 lacking = Some(name);
                 break false;
