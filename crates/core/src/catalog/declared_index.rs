@@ -146,7 +146,8 @@ impl Declaration {
         let mut inputs = Vec::new();
         let keys = self.columns.iter().map(|column| column.names);
         let fields = keys.chain(self.reductions.iter().map(|(_, names)| *names));
-        for names in fields {
+        // A count reads no field.
+        for names in fields.filter(|names| !names.is_empty()) {
             inputs.extend(evaluator.fingerprint(names)?.to_le_bytes());
         }
         if let Some((filter, predicate)) = condition {

@@ -161,7 +161,7 @@ fn types_without_reflection_are_described() {
         ("internal.kind == 'Click' && internal.x > 0", &[0]),
         ("internal.note == null && internal.part.weight == 3", &[0]),
         ("adjacent.t == 'Click' && adjacent.c.x == 1", &[0]),
-        ("adjacent.c > 0", &[]),
+        ("adjacent.c == 0", &[]),
         ("free.a.contains('b') && free.b.c == null && $id < 1", &[0]),
     ];
     check::<Untyped>(&table, matching, &[]);
@@ -181,6 +181,7 @@ fn types_without_reflection_are_described() {
             ("internal.kind == 'Clikc'", "unknown variant"),
             ("internal.x == 'one'", "cannot take `one`"),
             ("internal.note > 'a'", "has no known order"),
+            ("adjacent.c > 0", "has no known order"),
             ("adjacent.c.y == 1", "no field `y`"),
         ],
     );

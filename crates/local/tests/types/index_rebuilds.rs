@@ -135,7 +135,7 @@ macro_rules! fingerprints {
             text: String,
             #[expires]
             until: Until,
-            #[references(Note)]
+            #[references(Note, on_delete = cascade)]
             #[serde(default = "parent")]
             parent: Option<u64>,
             $($more)*

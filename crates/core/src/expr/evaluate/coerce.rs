@@ -69,10 +69,7 @@ impl Column {
         if is_order {
             // Of a field in serde's buffer, only the stored number or time can be meant.
             self.require_order_unless(match literal {
-                Literal::Number(_) => |slot| {
-                    (slot.is_buffered() && slot.is_number())
-                        || (slot.is_opaque() && !slot.accepts(1_u8))
-                },
+                Literal::Number(_) => |slot| slot.is_buffered() && slot.is_number(),
                 _ => |slot| slot.is_buffered() && slot.is_time(),
             })?;
         }
