@@ -19,4 +19,13 @@ mod key_value_numbers;
 mod key_value_operations;
 mod key_vectors;
 mod pot_without_types;
+#[cfg(all(
+    feature = "chrono",
+    feature = "jiff",
+    feature = "json",
+    feature = "rust_decimal",
+    feature = "time",
+    feature = "uuid"
+))]
+mod types;
 mod validated_writes;

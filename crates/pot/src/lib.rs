@@ -75,6 +75,19 @@ pub fn to_identifier<T: Serialize + ?Sized>(value: &T) -> Result<Vec<u8>, Error>
     Ok(writer.finish(false))
 }
 
+/// Serializes a value that was read from bytes without a [mark](is_marked), so that types read their compact forms from it again.
+///
+/// # Errors
+///
+/// Those of [`to_vec`].
+#[doc(hidden)]
+pub fn to_unmarked(value: &Value) -> Result<Vec<u8>, Error> {
+    let mut writer = Writer::new();
+    value.serialize(&mut writer)?;
+    writer.needs_marks.set(false);
+    Ok(writer.finish(false))
+}
+
 /// Deserializes a value. Text and bytes can be borrowed from `bytes`.
 ///
 /// # Errors

@@ -1,7 +1,8 @@
 //! The declaration of the former fields that a program erases: `#[collection(removed = [..])]`.
 
 use super::{Collection, Schematic};
-use crate::value::types::{Node, Type};
+use crate::value::names::CollectionName;
+use crate::value::types::{DEPTH_MAX, Node, Type};
 use crate::{Error, Result};
 
 impl Schematic {
@@ -21,11 +22,7 @@ impl Schematic {
         self.set_removed(&C::collection_name(), paths)
     }
 
-    fn set_removed(
-        &mut self,
-        name: &crate::value::names::CollectionName,
-        paths: &'static [&'static str],
-    ) -> Result<()> {
+    fn set_removed(&mut self, name: &CollectionName, paths: &'static [&'static str]) -> Result<()> {
         let collection = self.collection_mut(name)?;
         collection.set_removed(paths);
         let root = Node::root(&collection.document_type().contents);
@@ -61,5 +58,5 @@ fn reads(node: Node<'_>, path: &str) -> bool {
         };
         named.is_some_and(|ty| rest.is_empty() || reads(node.child(ty), rest))
     }
-    below(node, path, crate::value::types::DEPTH_MAX)
+    below(node, path, DEPTH_MAX)
 }

@@ -1,6 +1,7 @@
 //! Values and their encodings: keys, names, the ids and revisions of documents, index entries, Pot and JSON.
 
 pub mod document;
+pub(crate) mod ignored;
 #[cfg(feature = "json")]
 pub mod json;
 pub mod key;
@@ -9,6 +10,7 @@ pub(crate) mod names;
 pub mod serialization;
 pub mod time_text;
 pub mod types;
+pub(crate) mod unordered_hash;
 mod untyped_key;
 
 pub use bonsaidb_pot::is_marked;

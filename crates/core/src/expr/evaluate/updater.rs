@@ -312,7 +312,7 @@ impl FieldEdit {
                 ) =>
             {
                 let unknown =
-                    super::dropped::unknown_name(self.codec, &value, &self.codec.write(location)?);
+                    super::dropped::unknown_name(self.codec, &value, &self.codec.write(location)?)?;
                 unknown.map_or(Ok(effect), |name| {
                     let problem = format!("cannot be updated: there is no field `{name}`");
                     Err(Error::UnknownField(super::errors::of_field(

@@ -523,13 +523,10 @@ fn check_version(data: &[u8], known: u16) -> Result<()> {
 
 #[cold]
 fn unreadable(error: &dyn std::fmt::Display) -> Error {
-    let error = error.to_string();
-    let help = if error.contains("missing field") {
-        "if the field is new, put `#[serde(default)]` on it, or list the former type in `previous`"
-    } else {
-        "if the type has changed, `previous` of the collection's derive reads the former one"
-    };
-    Error::serialization(format_args!("{error}; {help}"))
+    Error::serialization(format_args!(
+        "{error}; if the type has changed, put `#[serde(default)]` on a new field, or list the \
+         former type in `previous`"
+    ))
 }
 
 /// The transaction that pushes all of `contents`, and the contents.

@@ -1,6 +1,7 @@
 //! The lossless JSON deserializer. It decodes the [tagged forms](super) of values that plain JSON cannot hold, tracks
 //! the path of an error, and records ignored fields.
 
+use std::any::TypeId;
 use std::borrow::Cow;
 use std::cell::{Cell, RefCell};
 use std::fmt::{self, Write};
@@ -49,9 +50,9 @@ pub(super) struct Reading<'de> {
     /// The path of the value that is being read, or that has failed.
     path: RefCell<Vec<Step<'de>>>,
     pub ignored: RefCell<Vec<Vec<Step<'de>>>>,
-    /// Whether an object was read as a map. Serde buffers tagged and flattened values as maps, and drops their unknown
-    /// fields silently.
-    pub has_maps: Cell<bool>,
+    /// Whether an object was read as a map, or a long number as any value. Serde buffers tagged and flattened values as maps,
+    /// and drops their unknown fields silently. An unknown type may round the number.
+    pub may_lose: Cell<bool>,
     pub has_forms: Cell<bool>,
     pub value_forms: Cell<usize>,
     /// The parsed outermost level, if the caller has it. A struct takes it.
@@ -98,6 +99,21 @@ impl<'de> Reading<'de> {
         }
         paths
     }
+}
+
+#[cfg_attr(
+    not(feature = "rust_decimal"),
+    allow(unused_variables, clippy::missing_const_for_fn)
+)]
+fn is_decimal(id: TypeId) -> bool {
+    #[cfg(feature = "rust_decimal")]
+    return [
+        TypeId::of::<rust_decimal::Decimal>(),
+        TypeId::of::<Option<rust_decimal::Decimal>>(),
+    ]
+    .contains(&id);
+    #[cfg(not(feature = "rust_decimal"))]
+    false
 }
 
 pub(super) fn format_path(path: &[Step<'_>]) -> String {
@@ -147,17 +163,18 @@ impl<'r, 'de> Reader<'r, 'de> {
     }
 
     /// Returns the node for a type that takes several kinds of value. A decimal gets a long number as text, since an `f64` would round it.
-    fn node_for(self, expected: &dyn Expected) -> Result<Node<'de>> {
+    fn node_for(self, value: fn() -> TypeId) -> Result<Node<'de>> {
         match self.node()? {
-            Node::Number(digits)
-                if digits.len() > f64::DIGITS as usize
-                    && expected.to_string().starts_with("a Decimal") =>
-            {
-                Ok(Node::Text(digits))
+            Node::Number(digits) if digits.len() > f64::DIGITS as usize => {
+                if is_decimal(value()) {
+                    return Ok(Node::Text(digits));
+                }
+                self.reading.may_lose.set(true);
+                Ok(Node::Number(digits))
             }
             node => {
                 if matches!(node, Node::Object(_)) {
-                    self.reading.has_maps.set(true);
+                    self.reading.may_lose.set(true);
                 }
                 Ok(node)
             }
@@ -327,7 +344,7 @@ impl<'de> Deserializer<'de> for Reader<'_, 'de> {
         if let Some(text) = self.json.unescaped() {
             return visitor.visit_borrowed_str(text);
         }
-        self.visit(&self.node_for(&visitor)?, visitor)
+        self.visit(&self.node_for(typeid::of::<V::Value>)?, visitor)
     }
 
     fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {

@@ -1,9 +1,9 @@
-//! Detection of unknown JSON fields within `#[serde(flatten)]`, `tag` and `untagged`, which serde drops silently.
+//! The search for JSON fields that serde [ignores](crate::value::ignored) silently: those within `flatten`, `tag` and `untagged`.
 //!
-//! An input field that is missing after a round trip may also be an alias, or skipped when empty. It is unknown if the
-//! value still deserializes with garbage in that field. The same round trip shows a decimal that serde has rounded there.
+//! The same round trip shows a decimal that serde has rounded there.
 
 use std::collections::{HashMap, HashSet};
+use std::ops::Range;
 
 use super::node::{Json, Node};
 use super::patch::identity;
@@ -12,15 +12,15 @@ use super::rewrite;
 use super::slot::Slot;
 use super::spans::Spans;
 use crate::Result;
+use crate::value::ignored::{Edit, Parent, Suspects};
 
-/// The maximum number of fields probed per value. Each probe deserializes the whole value.
-const PROBES_MAX: usize = 16;
-const GARBAGE: &str = r#"[[{"":[]}],0,""]"#;
+/// The path of a field, and its value.
+type Suspect<'de> = (Vec<Step<'de>>, Json<'de>);
 
 impl<'de> Reading<'de> {
     /// Adds the fields of `input` that serde has dropped from `value` to those that were ignored. Fails if it has rounded a decimal.
     pub fn find_dropped(&self, input: Json<'de>, value: &dyn Slot) -> Result<()> {
-        let Some(output) = self.has_maps.get().then(|| rewrite(value)).flatten() else {
+        let Some(output) = self.may_lose.get().then(|| rewrite(value)).flatten() else {
             return Ok(());
         };
         let Ok(written) = Json::parse(&output.json) else {
@@ -34,24 +34,56 @@ impl<'de> Reading<'de> {
         let mut missing = Missing {
             known: known.collect(),
             path: Vec::new(),
-            found: Vec::new(),
+            found: Suspects::new(),
         };
         missing.compare(input, written.with(&Spans::new(written.as_str())))?;
-        for (path, field) in missing.found {
-            let (text, field) = (input.as_str(), field.as_str());
-            let start = field.as_ptr().addr() - text.as_ptr().addr();
-            let probe = [&text[..start], GARBAGE, &text[start + field.len()..]].concat();
-            let (mut scratch, spans) = (value.scratch(), Spans::new(&probe));
-            let read = Json::parse(probe.as_bytes())
-                .and_then(|probe| scratch.read(&Reading::new(self.mode), probe.with(&spans)));
-            let again = read.ok().and_then(|()| rewrite(&*scratch));
-            // Lengths are compared, since sets and maps are written in any order.
-            if again.is_some_and(|again| again.json.len() == output.json.len()) {
-                ignored.push(path);
-            }
-        }
+        let text = input.as_str();
+        let dropped = missing.found.ignored(text.len(), &|edit, fields| {
+            let edited = edited(text, edit, fields);
+            let (mut scratch, spans) = (value.scratch(), Spans::new(&edited));
+            let edited = Json::parse(edited.as_bytes()).ok()?.with(&spans);
+            scratch.read(&Reading::new(self.mode), edited).ok()?;
+            Json::parse(&rewrite(&*scratch)?.json).ok()?.to_value().ok()
+        })?;
+        ignored.extend(dropped.into_iter().map(|((path, _), _)| path));
         Ok(())
     }
+}
+
+/// Returns the text after an edit of some of its fields, which are in its order.
+fn edited(text: &str, edit: Edit, fields: &[&Suspect<'_>]) -> String {
+    let (mut edited, mut copied) = (String::new(), 0);
+    for entry in fields.iter().filter_map(|field| entry(text, field)) {
+        edited.push_str(&text[copied..entry.start]);
+        copied = entry.end;
+        if edit == Edit::Repeat {
+            edited.extend([&text[entry.clone()], ",", &text[entry]]);
+        } else if let Some(rest) = text[entry.end..].trim_ascii_start().strip_prefix(',') {
+            copied = text.len() - rest.len();
+        } else if let Some(before) = edited.trim_ascii_end().strip_suffix(',') {
+            edited.truncate(before.len());
+        }
+    }
+    edited + &text[copied..]
+}
+
+/// Returns the span of a field's name and value. In the form `$map`, they are in brackets.
+fn entry(text: &str, (path, value): &Suspect<'_>) -> Option<Range<usize>> {
+    let Step::Key(key) = path.last()? else {
+        return None;
+    };
+    let offset = |part: Json<'_>| {
+        part.as_str()
+            .as_ptr()
+            .addr()
+            .checked_sub(text.as_ptr().addr())
+    };
+    let (start, end) = (offset(*key)?, offset(*value)? + value.as_str().len());
+    let after_key = text.get(start + key.as_str().len()..end)?;
+    if after_key.trim_ascii_start().starts_with(':') {
+        return Some(start..end);
+    }
+    Some(text[..start].rfind('[')?..end + text[end..].find(']')? + 1)
 }
 
 /// The search for fields that the input has and the output lacks.
@@ -59,8 +91,7 @@ struct Missing<'de> {
     /// The addresses of the keys that are known to be ignored.
     known: HashSet<usize>,
     path: Vec<Step<'de>>,
-    /// Paths, and the values at their ends.
-    found: Vec<(Vec<Step<'de>>, Json<'de>)>,
+    found: Suspects<Suspect<'de>>,
 }
 
 impl<'de> Missing<'de> {
@@ -71,14 +102,18 @@ impl<'de> Missing<'de> {
                     .into_iter()
                     .map(|(key, value)| (identity(key), value));
                 let output = output.collect::<HashMap<_, _>>();
-                for (key, value) in input {
+                let names: Vec<_> = input.iter().map(|(key, _)| identity(*key)).collect();
+                let missing = names.iter().filter(|name| !output.contains_key(&***name));
+                let counts = (input.len(), missing.count());
+                let parent = Parent::new(self.path.len(), counts, output.keys());
+                for (name, (key, value)) in names.iter().zip(input) {
                     self.path.push(Step::Key(key));
-                    if let Some(&written) = output.get(&*identity(key)) {
+                    if let Some(&written) = output.get(&**name) {
                         self.compare(value, written)?;
-                    } else if self.found.len() < PROBES_MAX
-                        && !self.known.contains(&key.as_str().as_ptr().addr())
-                    {
-                        self.found.push((self.path.clone(), value));
+                    } else if !self.known.contains(&key.as_str().as_ptr().addr()) {
+                        let is_empty = matches!(value.as_str(), "null" | "[]" | "{}" | "\"\"");
+                        self.found
+                            .add((self.path.clone(), value), &parent, name, is_empty)?;
                     }
                     self.path.pop();
                 }

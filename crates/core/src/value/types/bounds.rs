@@ -22,20 +22,22 @@ impl DocumentType {
     pub fn check(&self) -> Result<(), InvalidType> {
         let is_valid = self.removed.len() <= NODES_MAX
             && self.removed.iter().all(is_short)
-            && self.contents.is_bounded(Place::ROOT, &mut (NODES_MAX - 1));
+            && self
+                .contents
+                .is_bounded(Nesting::ROOT, &mut (NODES_MAX - 1));
         is_valid.then_some(()).ok_or(InvalidType)
     }
 }
 
 #[derive(Clone, Copy)]
-struct Place {
+struct Nesting {
     /// The number of types above.
     depth: usize,
     /// How many of the nearest of them stand for the same stored value.
     same_value: usize,
 }
 
-impl Place {
+impl Nesting {
     const ROOT: Self = Self {
         depth: 0,
         same_value: 0,
@@ -45,11 +47,11 @@ impl Place {
 impl Type {
     /// Makes each part opaque that [`DocumentType::check`] would refuse.
     pub(crate) fn prune(&mut self) {
-        self.prune_at(Place::ROOT, &mut (NODES_MAX - 1));
+        self.prune_at(Nesting::ROOT, &mut (NODES_MAX - 1));
     }
 
-    fn prune_at(&mut self, place: Place, left: &mut usize) {
-        let Some(below) = self.admit(place, left) else {
+    fn prune_at(&mut self, nesting: Nesting, left: &mut usize) {
+        let Some(below) = self.admit(nesting, left) else {
             *self = Self::Opaque;
             return;
         };
@@ -58,20 +60,20 @@ impl Type {
         }
     }
 
-    fn is_bounded(&self, place: Place, left: &mut usize) -> bool {
-        self.admit(place, left).is_some_and(|below| {
+    fn is_bounded(&self, nesting: Nesting, left: &mut usize) -> bool {
+        self.admit(nesting, left).is_some_and(|below| {
             let mut children = self.children().into_iter();
             children.all(|child| child.is_bounded(below, left))
         })
     }
 
-    /// Takes the size of the next level from `left`, and returns its place. Returns `None` if it breaks a limit.
-    fn admit(&self, place: Place, left: &mut usize) -> Option<Place> {
+    /// Takes the size of the next level from `left`, and returns its nesting. Returns `None` if it breaks a limit.
+    fn admit(&self, nesting: Nesting, left: &mut usize) -> Option<Nesting> {
         let mut names = Vec::new();
         let (size, is_same_value) = match self {
             Self::Recursive(levels) => {
-                let targets = place.same_value + 1..=place.depth;
-                return targets.contains(&usize::from(*levels)).then_some(place);
+                let targets = nesting.same_value + 1..=nesting.depth;
+                return targets.contains(&usize::from(*levels)).then_some(nesting);
             }
             Self::Struct(one) => {
                 for field in &one.fields {
@@ -96,14 +98,14 @@ impl Type {
             Self::Known(..) | Self::Option(_) => (1, true),
             other => (other.children().len(), false),
         };
-        if (size > 0 && place.depth == DEPTH_MAX) || !names.into_iter().all(is_short) {
+        if (size > 0 && nesting.depth == DEPTH_MAX) || !names.into_iter().all(is_short) {
             return None;
         }
         *left = left.checked_sub(size)?;
-        Some(Place {
-            depth: place.depth + 1,
+        Some(Nesting {
+            depth: nesting.depth + 1,
             same_value: if is_same_value {
-                place.same_value + 1
+                nesting.same_value + 1
             } else {
                 0
             },

@@ -6,6 +6,7 @@ use crate::value::key::timestamp::Timestamp;
 use crate::value::serialization::Value;
 use crate::value::time_text::{parse_date_time, parse_instant};
 use crate::value::types::Absent;
+use crate::value::unordered_hash;
 
 /// The results of reading a struct twice, with only its required fields.
 pub(super) struct Defaults {
@@ -44,7 +45,7 @@ impl Defaults {
         if field(one, written).is_some_and(is_now) {
             return Absent::Computed;
         }
-        match [one, other].map(|sample| field(sample, written).map(hash)) {
+        match [one, other].map(|sample| field(sample, written).map(unordered_hash::of_value)) {
             [one, other] if one == other => Absent::Constant(one),
             _ => Absent::Computed,
         }
@@ -75,34 +76,5 @@ fn is_now(value: &Value) -> bool {
 
 /// Returns the default of an option.
 pub(crate) fn none() -> Absent {
-    Absent::Constant(Some(hash(&Value::None)))
-}
-
-/// Returns a hash that is the same in each run and each release. The order of entries and elements does not count, since that
-/// of a `HashMap` or a `HashSet` is random.
-fn hash(value: &Value) -> u64 {
-    let joined = |kind: u8, parts: [u64; 2]| {
-        fnv([kind]
-            .into_iter()
-            .chain(parts.into_iter().flat_map(u64::to_le_bytes)))
-    };
-    match value {
-        Value::List(all) => joined(0, [all.iter().map(hash).fold(0, u64::wrapping_add), 0]),
-        Value::Map(all) => {
-            let entries = all
-                .iter()
-                .map(|(key, value)| joined(1, [hash(key), hash(value)]));
-            joined(2, [entries.fold(0, u64::wrapping_add), 0])
-        }
-        Value::Text(text) => joined(3, [fnv(text.bytes()), 0]),
-        Value::Float(number) => joined(4, [number.to_bits(), 0]),
-        scalar => fnv(scalar.to_string().bytes()),
-    }
-}
-
-/// The 64 bits of FNV-1a.
-fn fnv(bytes: impl Iterator<Item = u8>) -> u64 {
-    bytes.fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
-        (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
-    })
+    Absent::Constant(Some(unordered_hash::of_value(&Value::None)))
 }

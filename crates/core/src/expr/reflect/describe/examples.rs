@@ -97,13 +97,9 @@ impl Examples {
             Request::Map | Request::Struct(_) => self.map(at),
             Request::Enum(names) => names.iter().find_map(|name| self.variant(at, name)),
             Request::Any => {
-                let others = [
-                    1_u8.into(),
-                    true.into(),
-                    Value::List(Vec::new()),
-                    Value::None,
-                ];
-                first(at, texts().chain(others)).or_else(|| self.map(at))
+                let scalar = first(at, texts().chain([1_u8.into(), true.into()]));
+                let empty = || first(at, [Value::List(Vec::new()), Value::None]);
+                scalar.or_else(|| self.map(at)).or_else(empty)
             }
         }
     }

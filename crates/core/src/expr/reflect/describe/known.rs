@@ -6,7 +6,7 @@ use std::sync::{Arc, LazyLock, OnceLock};
 use std::{net, num, path};
 
 use super::Describer;
-use super::position::{Asked, Position};
+use super::position::{Demand, Position};
 use crate::expr::reflect::Codec;
 use crate::value::key::time::limited::{
     self, BonsaiEpoch, LimitedResolutionDuration, LimitedResolutionTimestamp, UnixEpoch,
@@ -156,7 +156,7 @@ pub(super) fn describe(codec: &'static Codec) -> Option<Type> {
 }
 
 /// Describes what is inside the options and newtypes at a position, if it is well-known.
-pub(super) fn describe_asked(at: &Position, asked: &Asked) -> Option<Type> {
+pub(super) fn describe_asked(at: &Position, asked: &Demand) -> Option<Type> {
     Some(
         asked.declared[..asked.alike]
             .iter()

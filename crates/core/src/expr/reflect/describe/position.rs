@@ -36,7 +36,7 @@ pub(crate) struct Position {
 }
 
 /// What a type does when it comes to a position.
-pub(super) struct Asked {
+pub(super) struct Demand {
     pub request: Request,
     /// The type that its visitor makes, if that has parts.
     pub value: Option<TypeId>,
@@ -137,7 +137,7 @@ impl Position {
     }
 
     /// Returns what the type asks for here, unless it hides that.
-    pub(super) fn ask(&self) -> Option<Asked> {
+    pub(super) fn ask(&self) -> Option<Demand> {
         let root = self.root.filter(|_| self.is_visible())?;
         let keys = self.frames.iter().filter(|one| matches!(one, Frame::Key));
         let (error, options) = guarded(|| root.read_gap(&self.whole(Value::None), keys.count()))??;
@@ -151,7 +151,7 @@ impl Position {
         let declared = std::iter::once(own).chain(inner.clone().map(|part| part.declared));
         let is_content =
             |(part, outer): &(&Part, TypeId)| part.newtype.is_none_or(|ids| ids.contains(outer));
-        Some(Asked {
+        Some(Demand {
             request,
             value,
             options: options.saturating_sub(self.options),
@@ -175,7 +175,8 @@ impl Position {
 
     /// Offers a value. The levels around it may lack other parts, which does not count.
     pub(super) fn offer(&self, value: Value) -> Verdict {
-        let has_fields = matches!(value, Value::Map(_));
+        // In a buffer, a field that is missing belongs to a struct around the value, unless that has fields itself.
+        let may_lack_fields = self.buffered_depth() == 0 || matches!(value, Value::Map(_));
         let read = self
             .root
             .and_then(|root| guarded(|| root.convert(&self.whole(value)).err()));
@@ -185,7 +186,7 @@ impl Position {
         let is_own = |error: &Error| {
             let is_missing = matches!(error.fault(), Fault::MissingField(_));
             let depth = self.buffer.unwrap_or(self.depth());
-            self.parts_below(error, depth).is_some() && (has_fields || !is_missing)
+            self.parts_below(error, depth).is_some() && (may_lack_fields || !is_missing)
         };
         error
             .filter(is_own)

@@ -9,7 +9,7 @@ use super::position::Position;
 use super::{Describer, known};
 use crate::expr::reflect::{Attribute, Levels, Role, Shape, Structure};
 use crate::value::types::{
-    Absent, Enum, Field, Name, Others, Primitive, Struct, Tagging, Type, Variant,
+    Absent, Enum, Field, Known, Name, Others, Primitive, Struct, Tagging, Type, Variant,
 };
 
 /// The fields of a struct or of one variant, or the variants of an enum.
@@ -254,6 +254,10 @@ impl Describer {
             match self.defaults(fields, at, defaults).absent(read, &name) {
                 // Two reads miss a clock in seconds.
                 found if is_function && is_time && found != defaults::none() => Absent::Computed,
+                // The struct cannot be read without examples of its required fields.
+                Absent::Unknown if is_function && matches!(ty, Type::Known(Known::Uuid, _)) => {
+                    Absent::Computed
+                }
                 Absent::Unknown | Absent::Error => Absent::Constant(None),
                 found => found,
             }

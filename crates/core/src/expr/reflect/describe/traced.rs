@@ -3,7 +3,7 @@
 use bonsaidb_pot::{Fault, Request};
 
 use super::defaults::Defaults;
-use super::position::{Asked, Position};
+use super::position::{Demand, Position};
 use super::{Ancestor, Describer, known};
 use crate::value::serialization::Value;
 use crate::value::types::{Enum, Field, Kind, Others, Primitive, Struct, Tagging, Type, Variant};
@@ -17,7 +17,7 @@ impl Describer {
         })
     }
 
-    fn trace_options(&mut self, at: &Position, asked: &Asked, options: u8) -> Type {
+    fn trace_options(&mut self, at: &Position, asked: &Demand, options: u8) -> Type {
         if let Some(inner) = options.checked_sub(1) {
             return Type::Option(
                 self.below(|this| this.trace_options(at, asked, inner))
@@ -28,7 +28,7 @@ impl Describer {
     }
 
     /// Describes what is inside the options at a position, as if it were not well-known.
-    pub(super) fn trace_unknown(&mut self, at: &Position, asked: &Asked) -> Type {
+    pub(super) fn trace_unknown(&mut self, at: &Position, asked: &Demand) -> Type {
         let request = asked.request;
         let describe = |this: &mut Self| this.trace_request(at, request);
         // A type contains itself by a struct or an enum, unless it is a newtype. Else it would depend on where a trace begins.
