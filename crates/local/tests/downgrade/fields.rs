@@ -161,6 +161,17 @@ fn clearing_a_reference_drops_no_field() {
 }
 
 #[test]
+fn a_field_update_keeps_a_field_of_all_entries_of_a_hash_map() {
+    let styles = (0..20).map(|n| (n.to_string(), json!({ "size": 1, "color": n })));
+    let db = with_document::<Note>(json!({ "styles": styles.collect::<Value>() }));
+    for title in ["a", "b", "c"] {
+        Note::update_fields(&1, &db, |n| n.title.set(title)).unwrap();
+    }
+    let stored = Any::get(&1, &db).unwrap().unwrap().contents.0;
+    assert_eq!(stored["styles"]["7"]["color"], 7);
+}
+
+#[test]
 fn a_writer_that_keeps_the_field_may_write() {
     let db = with_document::<Note>(json!({ "color": 1 }));
     Any(json!({ "color": 2 })).overwrite_into(&1, &db).unwrap();

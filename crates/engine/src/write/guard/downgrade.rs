@@ -72,11 +72,11 @@ impl CollectionPlanner<'_> {
         let own = &self.collection.document_type;
         let refusal = |fields| self.refusal(id, [own.version; 2], fields);
         let mut dropped = find(stored)?.ok_or_else(|| refusal(Vec::new()))?;
-        dropped.retain(|field| !own.removed.iter().any(|removed| removed == field));
+        dropped.retain(|field| !own.removed.iter().any(|one| ends(one) == ends(field)));
         if !dropped.is_empty() {
             // A field update keeps them, and a client may be newer than its server.
             let kept = find(contents)?.unwrap_or_default();
-            dropped.retain(|field| !kept.contains(field));
+            dropped.retain(|field| !kept.iter().any(|one| ends(one) == ends(field)));
         }
         if dropped.is_empty() {
             Ok(())
@@ -102,4 +102,11 @@ impl CollectionPlanner<'_> {
         }))
         .into()
     }
+}
+
+/// Returns the first and the last name of a path. Between them, a found path has the keys of any one entry of each map, and a
+/// path in `removed` has variants.
+fn ends(path: &str) -> (Option<&str>, Option<&str>) {
+    let mut names = path.split('.');
+    (names.next(), names.next_back())
 }
