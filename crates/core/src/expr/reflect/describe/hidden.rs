@@ -30,7 +30,9 @@ impl Position {
                 }
             }
             (Step::Variant(name), request) => self.variant(name, request),
-            (Step::Position(index), Some(Request::Tuple(_))) => examples.element(self, *index),
+            (Step::Position(index), Some(Request::Tuple(length))) => {
+                self.element_among(&examples.elements(self, length), *index)
+            }
             (Step::Element, Some(Request::Map)) => examples.values(self),
             (Step::Position(_) | Step::Element, _) => self.element(&[]),
             (Step::Key, _) => self.key(),

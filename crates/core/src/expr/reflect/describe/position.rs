@@ -15,8 +15,8 @@ pub(super) type Entries = Vec<(Value, Value)>;
 /// A level around a position.
 #[derive(Clone, Debug)]
 enum Frame {
-    /// With the elements before it.
-    Element(Vec<Value>),
+    /// With the elements before it, and those after it, which only a round trip needs.
+    Element(Vec<Value>, Vec<Value>),
     /// With the other entries, and its key.
     Entry(Entries, Value),
     Key,
@@ -93,7 +93,16 @@ impl Position {
     }
 
     pub(super) fn element(&self, before: &[Value]) -> Self {
-        self.within(Frame::Element(before.to_vec()))
+        self.within(Frame::Element(before.to_vec(), Vec::new()))
+    }
+
+    /// Returns the position of one element of a tuple, of which `all` are examples.
+    pub(super) fn element_among(&self, all: &[Value], index: usize) -> Self {
+        let Some((before, rest)) = all.split_at_checked(index) else {
+            return Self::NOWHERE;
+        };
+        let after = rest.iter().skip(1).cloned().collect();
+        self.within(Frame::Element(before.to_vec(), after))
     }
 
     pub(super) fn key(&self) -> Self {
@@ -207,12 +216,12 @@ impl Position {
     /// Returns what the type writes here after it has read a value. That needs examples of all required parts around it.
     pub fn round_trip(&self, value: Value) -> Option<Value> {
         let root = self.root?;
-        let written = guarded(|| root.write(&*root.convert(&self.whole(value))?))?;
+        let written = guarded(|| root.write(&*root.convert(&self.wrap(value, true))?))?;
         let whole = Value::from_slice(&written.ok()?).ok()?;
         self.frames
             .iter()
             .try_fold(whole, |outer, frame| match (frame, outer) {
-                (Frame::Element(before), Value::List(all)) => all.into_iter().nth(before.len()),
+                (Frame::Element(before, _), Value::List(all)) => all.into_iter().nth(before.len()),
                 (Frame::Entry(_, key), Value::Map(all)) => {
                     Some(all.into_iter().find(|(other, _)| other == key)?.1)
                 }
@@ -223,12 +232,17 @@ impl Position {
 
     /// Returns a value of the whole type, in which only the values of keys follow `value`.
     fn whole(&self, value: Value) -> Value {
+        self.wrap(value, false)
+    }
+
+    fn wrap(&self, value: Value, has_later_elements: bool) -> Value {
         self.frames
             .iter()
             .rev()
             .fold(value, |inner, frame| match frame {
-                Frame::Element(before) => {
-                    Value::List(before.iter().cloned().chain([inner]).collect())
+                Frame::Element(before, after) => {
+                    let after = after.iter().filter(|_| has_later_elements).cloned();
+                    Value::List(before.iter().cloned().chain([inner]).chain(after).collect())
                 }
                 Frame::Entry(others, key) => Value::Map(
                     others
