@@ -195,3 +195,24 @@ fn a_default_that_reads_a_coarse_clock_is_the_same_in_each_run() {
     }
     assert_eq!(run!(0), run!(60));
 }
+
+#[test]
+fn the_default_of_a_well_known_type_counts() {
+    macro_rules! with_default {
+        ($seconds:literal) => {{
+            fn limit() -> Duration {
+                Duration::from_secs($seconds)
+            }
+
+            #[derive(Debug, Serialize, Deserialize, Collection)]
+            #[collection(name = "jobs")]
+            #[index(limit)]
+            struct Job {
+                #[serde(default = "limit")]
+                limit: Duration,
+            }
+            versions::<Job>()
+        }};
+    }
+    assert_ne!(with_default!(10), with_default!(20));
+}

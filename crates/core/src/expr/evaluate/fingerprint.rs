@@ -15,7 +15,7 @@ use crate::expr::reflect::{Levels, Role, Structure};
 use crate::expr::syntax::Segment;
 use crate::value::document::Revision;
 use crate::value::serialization;
-use crate::value::types::{Absent, Field, Struct, Type};
+use crate::value::types::{Absent, Field, Kind, Known, Struct, Type};
 
 impl Evaluator {
     /// Returns the fingerprint of a nested field, given by its Rust names. It is 0 unless the field is reflected.
@@ -127,10 +127,19 @@ fn field_of<'t>(ty: &'t Type, variant: Option<&str>, name: &str) -> Option<&'t F
     }
 }
 
-/// Returns the hash of a default that is the same in each run. That of a well-known type may be a reading of a coarse clock.
+/// Returns the hash of a default that is the same in each run. A description recognizes the present time only as the text of a
+/// date, or in Unix time. So a time in another form may be a reading of a coarse clock.
 fn default_of(field: &Field) -> Option<u64> {
-    match (field.absent, field.ty.required()) {
-        (Absent::Constant(hash), ty) if !matches!(ty, Type::Known(..)) => hash,
+    use Known::{Date, DateTime, Instant, OffsetInstant, Time};
+    let may_be_clock = match field.ty.required() {
+        Type::Known(Time, _) => true,
+        Type::Known(Instant | OffsetInstant | DateTime | Date, stored) => {
+            stored.kind() != Some(Kind::Text)
+        }
+        _ => false,
+    };
+    match field.absent {
+        Absent::Constant(hash) if !may_be_clock => hash,
         _ => None,
     }
 }
