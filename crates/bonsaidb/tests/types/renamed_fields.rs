@@ -201,3 +201,31 @@ fn a_rename_is_followed_into_recursive_types_and_through_a_second_rename() {
     first::Tree::get(&1, &db).unwrap().unwrap();
     refused("`size`", first::Tree::get(&2, &db));
 }
+
+#[test]
+fn a_rename_is_refused_after_its_alias_has_gone_unless_the_field_was_removed() {
+    macro_rules! release {
+        ($name:ident, $field:ident $(, $($option:tt)*)?) => {
+            #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
+            #[collection(name = "contacts" $(, $($option)*)?)]
+            struct $name {
+                $field: Option<u32>,
+            }
+        };
+    }
+    release!(Tel, tel);
+    release!(Phone, phone);
+    release!(Room, room, removed = ["tel"]);
+
+    let server = Served::with::<Phone>();
+    let (old, new) = (server.client::<Tel>(), server.client::<Phone>());
+    Phone { phone: Some(5) }.insert_into(&1, &new).unwrap();
+    refused("`tel`", Tel::get(&1, &old));
+    refused("`tel`", Tel { tel: Some(6) }.push_into(&old));
+
+    let server = Served::with::<Room>();
+    let (old, new) = (server.client::<Tel>(), server.client::<Room>());
+    Room { room: Some(5) }.insert_into(&1, &new).unwrap();
+    assert_eq!(Tel::get(&1, &old).unwrap().unwrap().contents.tel, None);
+    Tel { tel: Some(6) }.push_into(&old).unwrap();
+}

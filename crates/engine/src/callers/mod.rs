@@ -19,7 +19,7 @@ use bonsaidb_core::internal::request::change::Subject;
 use bonsaidb_core::internal::request::page::{Page, Selection};
 use bonsaidb_core::internal::request::query::{GroupLevel, Projection, Query, ViewQuery};
 use bonsaidb_core::internal::request::write::reads::{ClosureRead, Output, Read, ReadResult};
-use bonsaidb_core::internal::request::write::{Command, OperationResult, Write};
+use bonsaidb_core::internal::request::write::{Command, Mutation, OperationResult, Write};
 use bonsaidb_core::internal::request::{Request, Response};
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::serialization;
@@ -49,6 +49,21 @@ impl<'a> TypeCheck<'a> {
             && !context.store.is_replicated()
             && *(context.mismatches.is_harmless).get_or_init(|| is_harmless(context));
         (!is_needless).then_some(Self { context, types })
+    }
+
+    /// Like [`new`](Self::new), for the documents that a write returns. This program has decoded those that it updates, but not
+    /// those that it deletes.
+    #[inline]
+    pub fn for_results(
+        context: &'a Context,
+        types: Option<&'a CallerTypes>,
+        write: &Write,
+    ) -> Option<Self> {
+        let returns_deleted = write.operations.iter().any(|one| {
+            matches!(&one.command, Command::Modify(change)
+                if change.returning && matches!(change.mutation, Mutation::Delete))
+        });
+        Self::new(context, types).or_else(|| returns_deleted.then_some(Self { context, types }))
     }
 
     pub fn caller(self, collection: &CollectionName) -> Result<Caller> {

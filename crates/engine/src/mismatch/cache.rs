@@ -59,11 +59,12 @@ impl Mismatches {
         mismatch
     }
 
-    /// Whether no request of this program would be refused, even if all recorded types were held.
+    /// Whether no request of this program would be refused, even if all recorded types were held. Answers aside.
     pub fn is_harmless(own: &DocumentType, recorded: &RecordedTypes) -> bool {
         recorded
             .all()
             .all(|ty| ty.fingerprint() == own.fingerprint())
-            || Mismatch::new(own, own, recorded, &|_| true).is_none()
+            || Mismatch::new(own, own, recorded, &|_| true)
+                .is_none_or(|one| one.affects_only_answers())
     }
 }

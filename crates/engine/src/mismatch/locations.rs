@@ -60,8 +60,8 @@ pub(super) struct Location {
     pub required: Mark,
     /// The database's program would miss the value of this field.
     pub unread: Mark,
-    /// The later names of the fields of this struct, under which this type misses their values.
-    pub missed: BTreeMap<Name, Arc<Cause>>,
+    /// The later names of the fields of this struct, under which this type misses their values. Each has its field's location.
+    pub missed: BTreeMap<Name, (usize, Arc<Cause>)>,
 }
 
 /// All locations of a type. The first is the whole.

@@ -89,6 +89,16 @@ impl Mismatch {
             }
             is_newer |= writer.fingerprint() == own.fingerprint();
         }
+        if !is_own && own.version == caller.version {
+            let types = || recorded.all().map(|ty| &**ty).chain([own, caller]);
+            let is_removed = |path: &str| {
+                let mut removed = types().flat_map(|ty| &ty.removed);
+                removed.any(|one| one == path)
+            };
+            for difference in compare(&own.contents, &caller.contents) {
+                this.mark_replaced(&difference, &is_removed);
+            }
+        }
         this.locations.propagate();
         this.matters.then_some(this)
     }
@@ -123,17 +133,49 @@ impl Mismatch {
             && let Some((Step::Field(former), parent)) = difference.path.split_last()
             && let Some(index) = self.locations.find(parent)
             && let location = &mut self.locations.0[index]
-            && let Some(cause) = location.missed.get(former).cloned()
+            && let Some(field) = location.missed.get(former).cloned()
             && !location.names.contains_key(name)
         {
-            location.missed.insert(name.clone(), cause);
+            location.missed.insert(name.clone(), field);
+        }
+    }
+
+    /// Marks a field of the caller that this program has under another name, without an alias: each would miss the other's values.
+    ///
+    /// The recorded types tell of the rename. Without them, the rule of opening holds: it is one unless a field is `removed`.
+    fn mark_replaced(&mut self, difference: &Difference, is_removed: &dyn Fn(&str) -> bool) {
+        let (Change::FieldRemoved | Change::FieldReplaced(_), Some((Step::Field(name), parent))) =
+            (&difference.change, difference.path.split_last())
+        else {
+            return;
+        };
+        let missed = |this: &Self| {
+            let location = &this.locations.0[this.locations.find(parent)?];
+            location.missed.get(name).cloned()
+        };
+        if let Change::FieldReplaced(theirs) = &difference.change
+            && missed(self).is_none()
+        {
+            let renamed = Difference {
+                path: [parent, &[Step::Field(theirs.clone())]].concat(),
+                change: Change::FieldRenamedByWriter(name.clone()),
+            };
+            if !is_removed(&renamed.field()) && !is_removed(&difference.field()) {
+                self.mark_missed(&renamed, name);
+            }
+        }
+        if let Some((field, cause)) = missed(self) {
+            self.locations.0[field].unread = Some(cause);
+            self.may_write_unread = true;
         }
     }
 
     fn mark_missed(&mut self, difference: &Difference, name: &str) {
-        if let Some(index) = self.locations.find(parent(difference)) {
+        if let Some(index) = self.locations.find(parent(difference))
+            && let Some(field) = self.locations.find(&difference.path)
+        {
             let missed = &mut self.locations.0[index].missed;
-            missed.insert(name.to_owned().into(), cause(difference, RENAMED));
+            missed.insert(name.to_owned().into(), (field, cause(difference, RENAMED)));
             (self.matters, self.may_miss_fields) = (true, true);
         }
     }
@@ -215,6 +257,12 @@ impl Mismatch {
             mark(&mut self.locations.0[index]).get_or_insert_with(|| Arc::clone(cause));
             self.matters = true;
         }
+    }
+
+    /// Whether only the documents that a write returns can be refused.
+    fn affects_only_answers(&self) -> bool {
+        let whole = &self.locations.0[0];
+        !self.may_miss_fields && whole.changed_below.is_none() && whole.unordered.is_none()
     }
 
     /// Fails if a view whose fields are not known may have missed the values of one.

@@ -15,7 +15,8 @@ impl Mismatch {
     pub fn check_read(&self, contents: &[u8]) -> Verdict {
         self.visit_document(contents, &|index, value| {
             let missed = &self.locations.resolve(index).missed;
-            refuse(fields(value).find_map(|(name, _)| missed.get(name)))
+            let found = fields(value).find_map(|(name, _)| missed.get(name));
+            refuse(found.map(|(_, cause)| cause))
         })
     }
 

@@ -180,7 +180,8 @@ impl PreparedWrite<'_, '_> {
         let write = self.submission.write;
         let results = planner.plan(plan, &mut self.steps, write)?;
         if planner.has_modifications
-            && let Some(check) = TypeCheck::new(&planner.writer.context, self.submission.caller)
+            && let Some(check) =
+                TypeCheck::for_results(&planner.writer.context, self.submission.caller, write)
         {
             check.results(write, &results, plan)?;
         }
