@@ -10,7 +10,8 @@ impl Schematic {
     /// `migrate`. `#[collection(removed = ["tel", "address.floor"])]` calls this.
     ///
     /// A path has the stored names of fields and variants. It has no step for an option, the elements of a list, or the values
-    /// of a map.
+    /// of a map. One that matches nothing erases nothing: after `migrate`, [`unknown_fields`](crate::schema::unknown_fields) lists
+    /// what is left.
     ///
     /// # Errors
     ///

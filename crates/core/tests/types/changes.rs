@@ -26,6 +26,7 @@ serde! {
     enum Catching { X, #[serde(other)] Y }
     enum Holding<T> { X(T), Y }
     struct Tree<T> { value: T, children: Vec<Self> }
+    struct Retagged { value: u8, #[serde(default)] tags: Vec<String> }
     struct Shallow { value: u8, children: Vec<A<u8>> }
     #[serde(tag = "t")] enum Tagged<T> { X(T) }
     #[serde(untagged)] enum Untagged<T> { X(T) }
@@ -114,6 +115,8 @@ rows! {
     content: Two, Holding<u8> => "X KindChanged", "X KindChanged";
     tagging: Holding<A<u8>>, Tagged<A<u8>> => " KindChanged", " KindChanged";
     recursive: Tree<u8>, Tree<u16> => "value Widened", "value Narrowed";
+    uprooted: Tree<u8>, Retagged => "children FieldRemoved, tags FieldAdded(Constant)",
+        "tags FieldRemoved, children FieldAdded(Error)";
     unfolded: Tree<u8>, Shallow =>
         "children.value FieldRemoved, children.children FieldRemoved, children.a FieldAdded(Error)",
         "children.a FieldRemoved, children.value FieldAdded(Error), \

@@ -244,6 +244,39 @@ fn a_table_does_not_count_against_a_deserialize_by_hand() {
 }
 
 #[test]
+fn a_struct_that_lists_no_names_hides_them() {
+    struct Names;
+
+    impl<'de> serde::de::Visitor<'de> for Names {
+        type Value = Unlisted;
+
+        fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+            f.write_str("a struct")
+        }
+
+        fn visit_map<A: serde::de::MapAccess<'de>>(self, mut map: A) -> Result<Unlisted, A::Error> {
+            let entry = map.next_entry::<String, u8>()?;
+            Ok(Unlisted {
+                a: entry.map(|(_, a)| a),
+            })
+        }
+    }
+
+    #[derive(Serialize, Collection)]
+    #[collection(name = "c")]
+    struct Unlisted {
+        a: Option<u8>,
+    }
+
+    impl<'de> Deserialize<'de> for Unlisted {
+        fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+            from.deserialize_struct("Unlisted", &[], Names)
+        }
+    }
+    assert_eq!(text(&described::<Unlisted>()), "{Hidden}");
+}
+
+#[test]
 fn defaults_are_constant_or_computed() {
     fn unordered() -> HashMap<u8, HashSet<u8>> {
         (0..20).map(|key| (key, (0..20).collect())).collect()

@@ -35,6 +35,8 @@ serde! {
 struct Page {
     blocks: Vec<Block>,
     either: Option<Either>,
+    first: Option<Block>,
+    second: Option<Block>,
     by_id: BTreeMap<Uuid, u8>,
     #[serde(default = "Uuid::now_v7")]
     computed: Uuid,
@@ -67,6 +69,15 @@ fn an_unknown_field_is_found_after_many_known_ones() {
             ["blocks[300].tags", "either.zoom"]
         ]
     );
+}
+
+#[test]
+fn a_known_name_does_not_hide_the_same_one_in_another_field() {
+    let block = |tag: &str| json!({ "t": tag, "tags": [] });
+    let page = json!({ "first": block("A"), "second": block("B") });
+    assert_eq!(ignored(&page), [["second.tags"]; 2]);
+    let page = json!({ "first": block("B"), "second": block("A") });
+    assert_eq!(ignored(&page), [["first.tags"]; 2]);
 }
 
 #[test]

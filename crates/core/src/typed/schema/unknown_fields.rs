@@ -35,6 +35,10 @@ impl Schematic {
 /// Returns the paths, such as `address.floor`, of the stored fields that `C` lacks. A newer program has added them, or this one
 /// has removed them. Writes keep them, unless `removed` lists them.
 ///
+/// These paths have the stored keys, and those of `removed` follow the type. So `styles.h1.title` in a map is `styles.title`
+/// there, and `blocks.text` in an enum with `tag` is `blocks.Image.text`. A path that matches nothing erases nothing: call this
+/// function after `migrate`, to see that a field is gone.
+///
 /// It reads the whole collection, skips documents of other [versions], and returns up to 1,000 sorted paths.
 ///
 /// # Errors

@@ -16,11 +16,13 @@ use crate::{Error, Result};
 
 /// The bytes that one search may read again, and the number of tests that it has for input of any size.
 const TESTED_BYTES_MAX: usize = 128 << 20;
-const TESTS_MIN: usize = 64;
+const TESTS_MIN: usize = 1_024;
 /// The most steps in the paths of all suspects.
 const STEPS_MAX: usize = 1 << 20;
 /// A map whose keys are respelt has as many entries as before. So has a struct, by chance, with this many suspects at most.
 const RENAMED_FIELDS_MAX: usize = 16;
+/// The most structs that the names above them tell apart. The entries of a large map are alike.
+const SCOPES_MAX: usize = 256;
 
 /// A change of the input.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -32,8 +34,22 @@ pub(crate) enum Edit {
 /// Returns what the type writes for the input after an edit of some suspects, which are in the order of the input.
 pub(crate) type RoundTrip<'a, T> = &'a dyn Fn(Edit, &[&T]) -> Option<Value>;
 
+/// The names on the way to a value. Fields of the same name in different scopes may belong to different types.
+#[derive(Clone, Copy)]
+pub(crate) struct Scope {
+    names: u64,
+    /// The product of the numbers of entries beside each of the names.
+    count: usize,
+}
+
+impl Scope {
+    pub const ROOT: Self = Self { names: 0, count: 1 };
+}
+
 /// The struct or map around suspects.
 pub(crate) struct Parent {
+    scope: Scope,
+    entries: usize,
     depth: usize,
     /// A hash of the names that it writes, which tells types and variants apart.
     written: u64,
@@ -43,14 +59,28 @@ pub(crate) struct Parent {
 impl Parent {
     /// It has read `read` entries, of which `missing` are not among those that it has written.
     pub fn new<N: Hash>(
+        scope: Scope,
         depth: usize,
         (read, missing): (usize, usize),
         written: impl ExactSizeIterator<Item = N>,
     ) -> Self {
         Self {
+            scope,
+            entries: read,
             depth,
             has_respelt_keys: read == written.len() && missing > RENAMED_FIELDS_MAX,
             written: written.map(hash).fold(0, u64::wrapping_add),
+        }
+    }
+
+    /// Returns the scope of the value under a name.
+    pub fn below(&self, name: &str) -> Scope {
+        match self.scope.count.saturating_mul(self.entries) {
+            count @ ..=SCOPES_MAX => Scope {
+                names: hash((self.scope.names, name)),
+                count,
+            },
+            _ => self.scope,
         }
     }
 }
@@ -85,6 +115,7 @@ impl<T> Suspects<T> {
         // The fields that are skipped when empty come in any combination.
         let siblings = (!is_empty).then_some(parent.written);
         let field = hash((
+            parent.scope.names,
             parent.depth,
             (!parent.has_respelt_keys).then_some((name, siblings)),
         ));

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
 
-use super::{Edit, Parent, Suspects};
+use super::{Edit, Parent, Scope, Suspects};
 use crate::Result;
 use crate::value::serialization::Value;
 
@@ -14,7 +14,7 @@ const NAME_MAX: usize = 100;
 /// The position in each list and map around a field, and in its own struct.
 type Path = Vec<usize>;
 
-/// Returns the names on the way to each field of `input` that a type ignores. Below each outermost name, a field is listed once.
+/// Returns the names on the way to each field of `input` that a type ignores. In a list or a large map, a field is listed once.
 ///
 /// `input` has `size` bytes, and `written` is its result in `round_trip`, which deserializes and serializes a value.
 pub(crate) fn ignored_paths(
@@ -23,7 +23,7 @@ pub(crate) fn ignored_paths(
     round_trip: &dyn Fn(&Value) -> Option<Value>,
 ) -> Result<Vec<Vec<String>>> {
     let mut suspects = Suspects::new();
-    compare(input, written, &mut Vec::new(), &mut suspects)?;
+    compare(input, written, Scope::ROOT, &mut Vec::new(), &mut suspects)?;
     let ignored = suspects.ignored(size, &|edit, paths| {
         let mut edited = input.clone();
         for path in paths.iter().rev() {
@@ -42,6 +42,7 @@ pub(crate) fn ignored_paths(
 fn compare(
     input: &Value,
     written: &Value,
+    scope: Scope,
     path: &mut Path,
     found: &mut Suspects<Path>,
 ) -> Result<()> {
@@ -49,7 +50,7 @@ fn compare(
         (Value::List(input), Value::List(written)) => {
             for (position, (input, written)) in input.iter().zip(written).enumerate() {
                 path.push(position);
-                compare(input, written, path, found)?;
+                compare(input, written, scope, path, found)?;
                 path.pop();
             }
         }
@@ -58,11 +59,16 @@ fn compare(
             let written: HashMap<_, _> = written.collect();
             let names: Vec<_> = input.iter().map(|(key, _)| key.to_string()).collect();
             let missing = names.iter().filter(|name| !written.contains_key(*name));
-            let parent = Parent::new(path.len(), (input.len(), missing.count()), written.keys());
+            let parent = Parent::new(
+                scope,
+                path.len(),
+                (input.len(), missing.count()),
+                written.keys(),
+            );
             for (position, (name, (_, value))) in names.iter().zip(input).enumerate() {
                 path.push(position);
                 match written.get(name) {
-                    Some(written) => compare(value, written, path, found)?,
+                    Some(written) => compare(value, written, parent.below(name), path, found)?,
                     None => found.add(path.clone(), &parent, name, is_empty(value))?,
                 }
                 path.pop();

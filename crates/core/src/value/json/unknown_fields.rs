@@ -12,7 +12,7 @@ use super::rewrite;
 use super::slot::Slot;
 use super::spans::Spans;
 use crate::Result;
-use crate::value::ignored::{Edit, Parent, Suspects};
+use crate::value::ignored::{Edit, Parent, Scope, Suspects};
 
 /// The path of a field, and its value.
 type Suspect<'de> = (Vec<Step<'de>>, Json<'de>);
@@ -36,7 +36,11 @@ impl<'de> Reading<'de> {
             path: Vec::new(),
             found: Suspects::new(),
         };
-        missing.compare(input, written.with(&Spans::new(written.as_str())))?;
+        missing.compare(
+            input,
+            written.with(&Spans::new(written.as_str())),
+            Scope::ROOT,
+        )?;
         let text = input.as_str();
         let dropped = missing.found.ignored(text.len(), &|edit, fields| {
             let edited = edited(text, edit, fields);
@@ -95,7 +99,7 @@ struct Missing<'de> {
 }
 
 impl<'de> Missing<'de> {
-    fn compare(&mut self, input: Json<'de>, output: Json<'_>) -> Result<()> {
+    fn compare(&mut self, input: Json<'de>, output: Json<'_>, scope: Scope) -> Result<()> {
         match (input.node(), output.node()) {
             (Ok(Node::Object(input)), Ok(Node::Object(output))) => {
                 let output = output
@@ -105,11 +109,11 @@ impl<'de> Missing<'de> {
                 let names: Vec<_> = input.iter().map(|(key, _)| identity(*key)).collect();
                 let missing = names.iter().filter(|name| !output.contains_key(&***name));
                 let counts = (input.len(), missing.count());
-                let parent = Parent::new(self.path.len(), counts, output.keys());
+                let parent = Parent::new(scope, self.path.len(), counts, output.keys());
                 for (name, (key, value)) in names.iter().zip(input) {
                     self.path.push(Step::Key(key));
                     if let Some(&written) = output.get(&**name) {
-                        self.compare(value, written)?;
+                        self.compare(value, written, parent.below(name))?;
                     } else if !self.known.contains(&key.as_str().as_ptr().addr()) {
                         let is_empty = matches!(value.as_str(), "null" | "[]" | "{}" | "\"\"");
                         self.found
@@ -121,7 +125,7 @@ impl<'de> Missing<'de> {
             (Ok(Node::Array(input)), Ok(Node::Array(output))) => {
                 for (index, (item, written)) in input.into_iter().zip(output).enumerate() {
                     self.path.push(Step::Index(index));
-                    self.compare(item, written)?;
+                    self.compare(item, written, scope)?;
                     self.path.pop();
                 }
             }

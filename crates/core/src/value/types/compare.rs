@@ -333,5 +333,11 @@ fn may_replace(gone: &Field, new: &Field) -> bool {
     let is_same_type = |found: &Difference| found.change == Change::DefaultChanged;
     new.absent != Absent::Error
         && (*one == Type::Opaque) == (*other == Type::Opaque)
+        && is_recursive(one) == is_recursive(other)
         && compare(one, other).iter().all(is_same_type)
+}
+
+/// Whether a type has a [`Type::Recursive`]. Without the types above it, that would agree with everything.
+fn is_recursive(ty: &Type) -> bool {
+    matches!(ty, Type::Recursive(_)) || ty.children().into_iter().any(is_recursive)
 }

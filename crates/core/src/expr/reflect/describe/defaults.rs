@@ -29,6 +29,19 @@ impl Defaults {
         }
     }
 
+    /// Returns whether the struct reads a name that it does not list, as a `Deserialize` by hand may.
+    pub fn reads_others(&self, at: &Position, listed: &[&str]) -> bool {
+        // Serde's derive takes an empty list for a struct without fields.
+        if listed.is_empty() && !at.accepts(Value::List(Vec::new())) {
+            return true;
+        }
+        let written = self.samples.iter().flat_map(|[one, _]| one);
+        let entries = self.required.entries.iter().chain(written);
+        let mut names = entries.filter_map(|(key, _)| key.as_str());
+        let is_read = |name: &str| !listed.contains(&name) && at.has_field(name) == Some(true);
+        self.required.lacking.is_some_and(is_read) || names.any(is_read)
+    }
+
     /// Returns what the struct does without the field that it reads under one name, and writes under another.
     pub fn absent(&self, read: &str, written: &str) -> Absent {
         let required = &self.required;

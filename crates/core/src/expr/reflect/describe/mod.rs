@@ -46,9 +46,9 @@ impl Levels {
     }
 
     /// Like [`describe`](Self::describe). Where a panic ends the program, it runs none of its code: a `Deserialize` that unwraps
-    /// must not prevent an opening.
+    /// must not prevent an opening. A browser opens nothing, and its writes need the whole description to keep what it lacks.
     pub fn describe_for_opening(self) -> Cow<'static, Type> {
-        if cfg!(panic = "unwind") {
+        if cfg!(any(panic = "unwind", target_family = "wasm")) {
             return Cow::Borrowed(self.describe());
         }
         Cow::Owned(Describer::run(false, |describer| {

@@ -98,6 +98,7 @@ impl Describer {
             });
         }
         let others = match at.fault(Value::Map(vec![("".into(), Value::None)])) {
+            _ if defaults.reads_others(at, names) => Others::Hidden,
             Some(Fault::UnknownField) => Others::Denied,
             _ => Others::Ignored,
         };
