@@ -24,6 +24,7 @@ pub enum AnyServerConnection<B: Backend> {
 
 /// A database of an in-process or remote server. All calls are delegated.
 #[derive(Debug)]
+#[allow(clippy::large_enum_variant)] // as in 0.5
 pub enum AnyDatabase<B: Backend = NoBackend> {
     /// In this process.
     Local(ServerDatabase<B>),
