@@ -151,7 +151,17 @@ impl Generator<'_> {
                 id: chosen,
                 contents,
             },
-            C::Overwrite { .. } => C::Delete { header },
+            C::Overwrite { .. } if self.chance(50) => C::Save {
+                id: header.id,
+                revision: Some(header.revision),
+                contents,
+            },
+            C::Overwrite { .. } => C::Save {
+                id: chosen,
+                revision: None,
+                contents,
+            },
+            C::Save { .. } => C::Delete { header },
             C::Delete { .. } => C::Check {
                 id: header.id,
                 revision: self.maybe(50, |_| header.revision),
