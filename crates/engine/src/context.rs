@@ -105,8 +105,12 @@ impl Context {
             "documents of `{}` may lack the field `{field}`, whose default differs at each read",
             collection.name
         );
-        Err(Error::Core(match fill.failure.get() {
-            Some(failure) => failure.clone(),
+        let failure = lock(&fill.failure).clone();
+        Err(Error::Core(match failure {
+            Some(failure) if self.store.is_replicated() => core::Error::unavailable(format!(
+                "{subject}. The last attempt of this node to store it has failed: {failure}"
+            )),
+            Some(failure) => failure,
             None if self.options.read_only => core::Error::Storage {
                 kind: core::StorageErrorKind::ReadOnly,
                 message: format!(
@@ -168,13 +172,22 @@ impl Context {
         self.options.jobs.check_open()
     }
 
-    /// Logs the failure of background work, unless the storage is closing, or the work waits for a leader.
+    /// Logs the failure of background work, unless the storage is closing, or the work waits for a fill.
     pub fn warn_if_failed(&self, work: &str, outcome: Result<()>) {
         if let (Err(error), Ok(())) = (outcome, self.check_open())
-            && !matches!(&error, Error::Core(error) if error.is_unavailable())
+            && !(matches!(&error, Error::Core(error) if error.is_unavailable())
+                && self.awaits_fill())
         {
             tracing::warn!(db.namespace = %self.name, %error, "{work} failed");
         }
+    }
+
+    #[cold]
+    fn awaits_fill(&self) -> bool {
+        self.collections.values().any(|collection| {
+            let due = |fill: &Fill| fill.due(collection, &self.store);
+            matches!(collection.fill.as_deref().map(due), Some(Ok(Some(_))))
+        })
     }
 
     /// Returns the number of documents written or indexed since opening.

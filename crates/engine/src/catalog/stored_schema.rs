@@ -2,7 +2,6 @@
 //! in a positional format.
 
 use bonsaidb_core::internal::catalog::search::SearchDefinition;
-use bonsaidb_core::internal::value::types::Fingerprint;
 use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::schema::view::ViewUpdatePolicy;
 use bonsaidb_core::schema::{CollectionName, ViewName};
@@ -12,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::description::Description;
 use super::step_records::StepRecords;
 use crate::Result;
-use crate::documents::{RecordedTypes, TypeRows, filled_type};
+use crate::documents::{Filled, RecordedTypes, TypeRows};
 use crate::tables::{META_TABLE, has_rows, replicated_table, stored_collections, table_name};
 use crate::views::stored_views;
 
@@ -40,8 +39,8 @@ pub struct StoredCollection {
     pub has_documents: bool,
     /// Its types.
     pub types: RecordedTypes,
-    /// The type whose computed defaults are stored.
-    pub filled: Option<Fingerprint>,
+    /// The computed defaults that are stored.
+    pub filled: Option<Filled>,
 }
 
 /// What an index was built for. It is rebuilt if that changes.
@@ -74,7 +73,7 @@ impl StoredSchema {
                 newest_version: description.as_ref().map_or(1, Description::newest_version),
                 key: description.map(|description| description.key),
                 has_documents: true,
-                filled: filled_type(snapshot, meta, &name),
+                filled: Filled::read(snapshot, meta, &name),
                 types,
                 name,
             });

@@ -63,18 +63,7 @@ impl Engine {
     /// Runs the fills that are due. A failure closes only its collection, since a program must be able to free a full disk.
     pub(super) fn fill_at_opening(&self) {
         for (collection, fill) in self.fills() {
-            if let Err(error) = self.fill_if_due(collection, fill) {
-                let (name, error) = (&collection.name, core::Error::from(error));
-                tracing::error!(
-                    db.namespace = self.name,
-                    db.collection.name = %name,
-                    %error,
-                    "storing the new defaults failed: the collection is unusable until an opening \
-                     succeeds with it"
-                );
-                let subject = || format!("storing the new defaults of `{name}`");
-                fill.failure.get_or_init(|| error.context(subject));
-            }
+            let _ = self.fill_if_due(collection, fill); // Each use of the collection reports it.
         }
     }
 
@@ -103,14 +92,32 @@ impl Engine {
             let engine = lock(&self.current).clone();
             self.options.jobs.spawn_long(Instant::now(), move || {
                 if let Some(engine) = engine.upgrade() {
-                    engine.warn_if_failed("storing new defaults", engine.fill_as_leader());
+                    let _ = engine.fill_as_leader(); // It is logged.
                 }
             });
         }
     }
 
-    /// Returns whether a fill was due. One that was interrupted begins again, and passes the documents that it has filled.
+    /// Returns whether a fill was due. It logs a failure, and keeps it for the uses of the collection.
     fn fill_if_due(&self, collection: &Collection, fill: &Fill) -> Result<bool> {
+        let name = &collection.name;
+        let filled = self.run_fill(collection, fill).map_err(|error| {
+            core::Error::from(error).context(|| format!("storing the new defaults of `{name}`"))
+        });
+        *lock(&fill.failure) = filled.as_ref().err().cloned();
+        if let (Err(error), Ok(())) = (&filled, self.check_open()) {
+            tracing::error!(
+                db.namespace = self.name,
+                db.collection.name = %name,
+                %error,
+                "storing the new defaults failed: the collection is unusable until that succeeds"
+            );
+        }
+        Ok(filled?)
+    }
+
+    /// A fill that was interrupted begins again, and passes the documents that it has filled.
+    fn run_fill(&self, collection: &Collection, fill: &Fill) -> Result<bool> {
         let mut reporter = self.options.progress.reporter();
         let _flight = self.fill_flight.begin(); // It ends before the reporter does.
         let Some(field) = fill.due(collection, &self.store)? else {
@@ -122,6 +129,20 @@ impl Engine {
             self.check_open()?;
             let batch = self.writer.migrate(step, MigrationKind::Fill)?;
             documents += batch.converted + batch.current + batch.errors.len() as u64;
+            // Such a document is readable, and would show another value at each read.
+            let mut errors = batch.errors.iter().map(|(_, error)| error);
+            if let Some(error) = errors.find(|error| matches!(error, core::Error::NewerDocument(_)))
+            {
+                return Err(error.clone().into());
+            }
+            if let Some((_, error)) = batch.errors.first() {
+                tracing::warn!(
+                    db.namespace = self.name,
+                    count = batch.errors.len(),
+                    %error,
+                    "unreadable documents get no new defaults"
+                );
+            }
             next = batch.next;
             let is_complete = next.is_none();
             tracing::info!(

@@ -1,12 +1,12 @@
 //! The state of a *fill*: the migration that stores computed defaults, such as a new UUID, before anything reads them.
 //!
 //! Invariants:
-//! 1. The row `filled/<collection>` of the meta table has the fingerprint of a type whose computed defaults all readable documents
-//!    of its version have. A program with another type deletes the row before it writes.
+//! 1. The row `filled/<collection>` of the meta table names a type, and those of its computed defaults that all readable
+//!    documents of its version have. A program with another type deletes the row before it writes.
 //! 2. The documents that other programs send to this one are filled as they are stored, so they leave the row true.
 //! 3. A fill is *due* without that row, if a held type lacks such a field. The collection then serves nothing.
 
-use std::sync::OnceLock;
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use bonsaidb_core as core;
@@ -15,6 +15,7 @@ use bonsaidb_core::internal::value::types::{
 };
 use bonsaidb_core::schema::{CollectionName, Qualified};
 use bonsaidb_store::{Database, Plan, Read, Snapshot, TableId};
+use serde::{Deserialize, Serialize};
 
 use super::{Collection, RecordedTypes, TypeRows};
 use crate::Result;
@@ -36,6 +37,8 @@ impl ComputedFields {
             let changed = differences.filter(|one| one.change == Change::DefaultChanged);
             paths.extend(changed.map(|one| one.field()));
         }
+        paths.sort_unstable();
+        paths.dedup();
         Self(paths)
     }
 
@@ -105,14 +108,37 @@ fn row_key(collection: &CollectionName) -> Vec<u8> {
     format!("filled/{}", collection.encoded()).into_bytes()
 }
 
-/// Returns the type whose computed defaults are stored. A damaged row counts as missing.
-pub fn filled_type(
-    reader: &dyn Read,
-    meta: TableId,
-    collection: &CollectionName,
-) -> Option<Fingerprint> {
-    let row = (meta != ABSENT).then(|| reader.get(meta, &row_key(collection)));
-    Some(Fingerprint(row?.ok()??.try_into().ok()?))
+/// The computed defaults that all documents have. A fingerprint alone does not tell them from constant ones.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Filled {
+    writer: Fingerprint,
+    fields: Vec<String>,
+}
+
+impl Filled {
+    fn new(own: &DocumentType, fields: &ComputedFields) -> Self {
+        Self {
+            writer: own.fingerprint(),
+            fields: fields.0.clone(),
+        }
+    }
+
+    /// Reads the row. A damaged one counts as missing.
+    pub(crate) fn read(reader: &dyn Read, meta: TableId, name: &CollectionName) -> Option<Self> {
+        let row = (meta != ABSENT).then(|| reader.get(meta, &row_key(name)));
+        serde_json::from_slice(&row?.ok()??).ok()
+    }
+
+    fn write(&self, plan: &mut Plan<'_>, meta: TableId, name: &CollectionName) -> Result<()> {
+        let row = serde_json::to_vec(self).map_err(core::Error::internal)?;
+        plan.put(meta, row_key(name), row);
+        Ok(())
+    }
+
+    /// Whether the documents have these defaults of a type.
+    pub(crate) fn covers(&self, own: &DocumentType, fields: &ComputedFields) -> bool {
+        self.writer == own.fingerprint() && fields.0.iter().all(|path| self.fields.contains(path))
+    }
 }
 
 /// Updates the row for the program that is about to write. Its type has been recorded.
@@ -122,22 +148,21 @@ pub(super) fn update(
     collection: &CollectionName,
     own: &DocumentType,
 ) -> Result<()> {
-    let filled = filled_type(plan, meta, collection);
-    if filled == Some(own.fingerprint()) {
-        return Ok(());
-    }
-    if has_computed(&own.contents) {
-        let recorded = TypeRows::new(meta, collection).read(plan)?;
+    let (stored, mut wanted) = (Filled::read(plan, meta, collection), None);
+    let rows = TypeRows::new(meta, collection);
+    if has_computed(&own.contents) || !rows.has_only(plan, own) {
+        let recorded = rows.read(plan)?;
         let fields = ComputedFields::of(own, &recorded);
-        if fields.lacked_by_held(&recorded, own).is_none() {
-            plan.use_reserve();
-            plan.put(meta, row_key(collection), own.fingerprint().0.to_vec());
-            return Ok(());
-        }
+        let is_filled = stored.as_ref().is_some_and(|row| row.covers(own, &fields))
+            || fields.lacked_by_held(&recorded, own).is_none();
+        wanted = (is_filled && !fields.0.is_empty()).then(|| Filled::new(own, &fields));
     }
-    if filled.is_some() {
+    if wanted != stored {
         plan.use_reserve();
-        plan.delete(meta, row_key(collection));
+        match wanted {
+            Some(wanted) => wanted.write(plan, meta, collection)?,
+            None => plan.delete(meta, row_key(collection)),
+        }
     }
     Ok(())
 }
@@ -148,8 +173,8 @@ pub struct Fill {
     pub fields: ComputedFields,
     /// The number of writes by other nodes at which no fill was due.
     settled_at: AtomicU64,
-    /// The error that has stopped the fill at the opening.
-    pub failure: OnceLock<core::Error>,
+    /// The error that has stopped the last attempt.
+    pub failure: Mutex<Option<core::Error>>,
 }
 
 impl Fill {
@@ -169,7 +194,7 @@ impl Fill {
             Box::new(Self {
                 fields,
                 settled_at: AtomicU64::new(NEVER),
-                failure: OnceLock::new(),
+                failure: Mutex::default(),
             })
         })
     }
@@ -179,7 +204,8 @@ impl Fill {
         let (own, remote_writes) = (&collection.document_type, store.foreign_writes());
         let snapshot = store.snapshot()?;
         let mut field = None;
-        if filled_type(&snapshot, collection.meta, &collection.name) != Some(own.fingerprint())
+        let row = Filled::read(&snapshot, collection.meta, &collection.name);
+        if !row.is_some_and(|row| row.covers(own, &self.fields))
             && collection.documents != ABSENT
             && has_rows(&snapshot, collection.documents).unwrap_or(true)
         {
@@ -200,8 +226,8 @@ impl Fill {
     }
 
     /// Records that all documents have their defaults.
-    pub fn finish(plan: &mut Plan<'_>, collection: &Collection) {
-        let fingerprint = collection.document_type.fingerprint().0.to_vec();
-        plan.put(collection.meta, row_key(&collection.name), fingerprint);
+    pub fn finish(&self, plan: &mut Plan<'_>, collection: &Collection) -> Result<()> {
+        let row = Filled::new(&collection.document_type, &self.fields);
+        row.write(plan, collection.meta, &collection.name)
     }
 }

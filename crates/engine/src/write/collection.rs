@@ -4,6 +4,7 @@
 //! It reads the latest admitted state, and adds the rows that its results depend on to the read set.
 
 use std::borrow::Cow;
+use std::cell::OnceCell;
 use std::sync::Arc;
 
 use arc_bytes::serde::CowBytes;
@@ -41,6 +42,8 @@ pub(super) struct CollectionPlanner<'a> {
     is_command: bool,
     /// Whether this attempt has held the program's own type, and the writer.
     has_held: [bool; 2],
+    /// Whether the contents of the operations may lack a computed default, once that is known.
+    pub lacks_defaults: OnceCell<bool>,
     /// Set if the result of a typed whole write must be checked to decode. Before its merge, it may lack a required field.
     pub checker: Option<&'a Writer>,
     pub eager: EagerUpdates<'a>,
@@ -71,6 +74,7 @@ impl<'a> CollectionPlanner<'a> {
             is_restore: false,
             is_command: false,
             has_held: [false; 2],
+            lacks_defaults: OnceCell::new(),
             checker: None,
             eager: EagerUpdates::new(eager),
             ids: IdAssigner::default(),

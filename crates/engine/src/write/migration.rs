@@ -81,9 +81,17 @@ impl<'a> Rewriter<'a> {
         let later: Vec<_> = self.recorded.later_than(own).collect();
         let keeper = Keeper::new(own, &round_trip).beside(&others).before(&later);
         let kept = user_code::call("deserialization", || keeper.rewrite(stored))?;
-        if let Some(path) = kept.misread.first().or(kept.lost.first()) {
-            let text = format!("a rewrite would lose its field `{path}`, which this program lacks");
-            return Err(core::Error::serialization(text).into());
+        if !kept.misread.is_empty() || !kept.lost.is_empty() {
+            let fields = kept.misread.into_iter().chain(kept.lost);
+            return Err(core::Error::NewerDocument(Box::new(core::NewerDocument {
+                collection: name.clone(),
+                id: None,
+                stored_version: own.version,
+                known_version: own.version,
+                unknown_fields: fields.take(UNKNOWN_MAX).collect(),
+                reason: None,
+            }))
+            .into());
         }
         if versions::split(&kept.contents).0 != own.version {
             let text = "it has another version, and only `#[derive(Collection)]` lets a database \
@@ -101,7 +109,11 @@ impl<'a> Rewriter<'a> {
     /// Names the document in an error.
     fn blame(&self, id: &DocumentId, error: Error) -> (DocumentId, core::Error) {
         let subject = || display::unreadable(&self.collection.name, id);
-        (id.clone(), core::Error::from(error).context(subject))
+        let mut error = core::Error::from(error).context(subject);
+        if let core::Error::NewerDocument(newer) = &mut error {
+            newer.id = Some(id.clone());
+        }
+        (id.clone(), error)
     }
 }
 
@@ -116,19 +128,19 @@ impl CollectionPlanner<'_> {
     ) -> Result<Option<Vec<u8>>> {
         let own = &self.collection.document_type;
         let may_lack = |writer: &Arc<DocumentType>| {
-            !Arc::ptr_eq(writer, own) && fill.fields.lacked_by(writer, own).is_some()
+            writer.fingerprint() != own.fingerprint()
+                && fill.fields.lacked_by(writer, own).is_some()
         };
-        if !(self.is_restore || self.writer.is_none_or(may_lack))
-            || versions::split(contents).0 != own.version
-        {
+        let decide = || self.is_restore || self.writer.is_none_or(may_lack);
+        if !*self.lacks_defaults.get_or_init(decide) || versions::split(contents).0 != own.version {
             return Ok(None);
         }
-        // A document that does not decode shows no value.
         let rewriter = Rewriter::new(self.context, self.collection, plan)?;
-        let filled = rewriter
-            .rewrite(contents, &mut BTreeSet::new())
-            .ok()
-            .flatten();
+        let filled = match rewriter.rewrite(contents, &mut BTreeSet::new()) {
+            Err(error @ Error::Core(core::Error::NewerDocument(_))) => return Err(error),
+            // A document that does not decode shows no value.
+            filled => filled.unwrap_or_default(),
+        };
         if filled.is_some() {
             self.collection.types.hold(plan, Some(own))?;
         }
@@ -273,8 +285,8 @@ impl Writer {
             .collection(&collection.name)?
             .has_names();
         let finished = self.context.store.transact(|plan| {
-            if kind == MigrationKind::Fill {
-                Fill::finish(plan, collection);
+            if let (MigrationKind::Fill, Some(fill)) = (kind, &collection.fill) {
+                fill.finish(plan, collection)?;
             }
             let Some(release) = release else {
                 return Ok(());

@@ -154,6 +154,41 @@ fn a_default_that_differs_from_the_recorded_one_is_stored() {
     assert_eq!(order.contents.seen_at, 2);
 }
 
+/// Regression: both types have one fingerprint, so the documents counted as filled.
+#[test]
+fn a_constant_default_that_becomes_computed_is_stored() {
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "orders")]
+    struct Constant {
+        #[serde(default = "next_number")]
+        ticket: u64,
+        #[serde(default)]
+        token: u64,
+    }
+    #[derive(Debug, PartialEq, Serialize, Deserialize, Collection)]
+    #[collection(name = "orders")]
+    struct Computed {
+        #[serde(default = "next_number")]
+        ticket: u64,
+        #[serde(default = "next_number")]
+        token: u64,
+    }
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "orders")]
+    struct First {
+        ticket: u64,
+    }
+
+    let folder = tempfile::tempdir().unwrap();
+    First { ticket: 1 }
+        .push_into(&open::<First>(&folder))
+        .unwrap();
+    drop(open::<Constant>(&folder));
+    let db = open::<Computed>(&folder);
+    let read = || Computed::get(&1, &db).unwrap().unwrap().contents;
+    assert_eq!(read(), read());
+}
+
 #[test]
 fn a_restore_fills_the_documents_of_an_older_backup() {
     let [folder, backup, restored] = [(); 3].map(|()| tempfile::tempdir().unwrap());

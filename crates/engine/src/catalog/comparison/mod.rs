@@ -87,13 +87,18 @@ pub fn compare_collection(
 
 fn due_fill(stored: &StoredCollection, definition: &CollectionDefinition) -> Option<SchemaChange> {
     let (own, types) = (definition.document_type(), &stored.types);
-    if stored.filled == Some(own.fingerprint()) || !types.holds_other_than(own) {
+    if !types.holds_other_than(own) {
         return None;
     }
-    let field = ComputedFields::of(own, types).lacked_by_held(types, own)?;
+    let (fields, filled) = (ComputedFields::of(own, types), stored.filled.as_ref());
+    if filled.is_some_and(|filled| filled.covers(own, &fields)) {
+        return None;
+    }
+    let field = fields.lacked_by_held(types, own)?;
     let text = format!(
-        "documents may lack the field `{field}`, whose default may differ at each read: they are \
-         rewritten with it, before the collection is used"
+        "documents may lack the field `{field}`, whose default may differ at each read, so \
+         `migrate` runs before the collection is used. It also converts earlier versions, \
+         replaces aliases and erases `removed` fields, which can prevent a rollback"
     );
     let name = Some(&stored.name);
     Some(SchemaChange::new(name, Kind::FieldAdded, Consequence::Rewrite, text).at(&field))
