@@ -1,6 +1,6 @@
 //! The exchange of a caller's types, for clients and nodes alike.
 //!
-//! A request names its types by their fingerprint. A receiver that knows it, mostly as that of its own types, proceeds. Any other
+//! A request names its types by their fingerprint. A receiver that accepts it, mostly as that of its own types, proceeds. Any other
 //! executes nothing and asks for the description, which the caller then sends with the same request.
 
 use std::collections::VecDeque;
@@ -106,12 +106,12 @@ mod tests {
             fingerprint: Fingerprint([number; 16]),
             ..TypesHeader::new(&own, is_described).unwrap()
         };
-        let knows = |header| known.learn(&header, &own).unwrap().is_some();
-        assert!(knows(TypesHeader::new(&own, false).unwrap()));
-        assert!(!knows(header(0, false)));
-        assert!(knows(header(0, true)) && knows(header(0, false)));
-        assert!((1..=64).all(|number| knows(header(number, true))));
-        assert!(!knows(header(0, false)));
+        let accepts = |header| known.learn(&header, &own).unwrap().is_some();
+        assert!(accepts(TypesHeader::new(&own, false).unwrap()));
+        assert!(!accepts(header(0, false)));
+        assert!(accepts(header(0, true)) && accepts(header(0, false)));
+        assert!((1..=64).all(|number| accepts(header(number, true))));
+        assert!(!accepts(header(0, false)));
     }
 
     #[test]

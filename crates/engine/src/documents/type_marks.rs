@@ -225,7 +225,7 @@ mod tests {
 
     fn held(store: &Database, marks: &TypeMarks) -> Vec<u16> {
         let types = marks.read(&store.snapshot().unwrap()).unwrap();
-        let mut versions = Vec::from_iter(types.held().map(|ty| ty.version));
+        let mut versions: Vec<_> = types.held().map(|ty| ty.version).collect();
         versions.sort_unstable();
         versions
     }

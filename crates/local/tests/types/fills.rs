@@ -29,6 +29,7 @@ struct Before {
 #[collection(name = "orders")]
 #[index(number, unique)]
 #[index(ticket, unique)]
+#[allow(clippy::duplicated_attributes)] // Both indexes are unique.
 struct Order {
     number: u32,
     #[serde(default = "next_number")]

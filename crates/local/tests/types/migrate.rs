@@ -97,7 +97,7 @@ fn an_unknown_field_is_kept_and_listed_and_its_type_stays_held() {
 fn an_unreadable_document_keeps_the_types_held_and_stops_no_other() {
     #[derive(Debug, Serialize, Deserialize, Collection)]
     #[collection(name = "contacts", removed = ["fax"])]
-    #[index(phone, unique)]
+    #[index(each(phone), unique)]
     struct Narrow {
         #[serde(alias = "tel")]
         phone: Option<u8>,

@@ -5,8 +5,6 @@ mod fills;
 mod history;
 mod index_rebuilds;
 mod keep;
-mod keep;
-mod keep;
 mod migrate;
 mod new_expiry;
 mod opening;

@@ -3,6 +3,7 @@
 use bonsaidb_core::find::Findable;
 use bonsaidb_core::key::Key;
 use bonsaidb_core::schema::{Collection, SerializedCollection};
+use bonsaidb_core::uuid::Uuid;
 use bonsaidb_local::Database;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use serde::{Deserialize, Serialize};
@@ -75,12 +76,12 @@ fn an_unrelated_field_keeps_a_token() {
 
 #[test]
 fn other_sort_keys_or_another_version_refuse_it() {
-    let dates = ["2030-01-01", "2030-01-02"].map(|date| Wrapped(date.to_owned()));
+    let uuids = [1, 2].map(|number| Wrapped(Uuid::from_u128(number).to_string()));
     for resumed in [
         resume!([Size::Small, Size::Large], Size => Inserted),
         resume!([Size::Small, Size::Large], Size => Reordered),
         resume!(["a", "b"].map(String::from), String => Option<String>),
-        resume!(dates, Wrapped<String> => Wrapped<jiff::civil::Date>),
+        resume!(uuids, Wrapped<String> => Wrapped<Uuid>),
         resume!([1, 2], u8 => u8, previous = [Before]),
     ] {
         let message = resumed.unwrap_err().to_string();

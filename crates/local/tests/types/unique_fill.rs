@@ -3,7 +3,6 @@
 use std::cell::Cell;
 
 use bonsaidb_core::Error;
-use bonsaidb_core::connection::Connection;
 use bonsaidb_core::find::{Findable, UpdateFields};
 use bonsaidb_core::schema::{Collection, SerializedCollection};
 use bonsaidb_core::transaction::Transact;
