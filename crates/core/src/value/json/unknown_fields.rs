@@ -7,7 +7,7 @@ use std::ops::Range;
 
 use super::node::{Json, Node};
 use super::patch::identity;
-use super::read::{Reading, Step, format_path};
+use super::read::{Mode, Reading, Step, format_path};
 use super::rewrite;
 use super::slot::Slot;
 use super::spans::Spans;
@@ -32,6 +32,7 @@ impl<'de> Reading<'de> {
             Step::Index(_) => None,
         });
         let mut missing = Missing {
+            mode: self.mode,
             known: known.collect(),
             path: Vec::new(),
             found: Suspects::new(),
@@ -92,6 +93,7 @@ fn entry(text: &str, (path, value): &Suspect<'_>) -> Option<Range<usize>> {
 
 /// The search for fields that the input has and the output lacks.
 struct Missing<'de> {
+    mode: Mode,
     /// The addresses of the keys that are known to be ignored.
     known: HashSet<usize>,
     path: Vec<Step<'de>>,
@@ -100,7 +102,12 @@ struct Missing<'de> {
 
 impl<'de> Missing<'de> {
     fn compare(&mut self, input: Json<'de>, output: Json<'_>, scope: Scope) -> Result<()> {
-        match (input.node(), output.node()) {
+        let input = match input.node() {
+            // The type has read the form `$map` as an object with that one field.
+            Ok(Node::Object(_)) if self.mode == Mode::Literal => input.literal(),
+            node => node,
+        };
+        match (input, output.node()) {
             (Ok(Node::Object(input)), Ok(Node::Object(output))) => {
                 let output = output
                     .into_iter()
