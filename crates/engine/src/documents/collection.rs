@@ -54,7 +54,7 @@ pub fn update(plan: &mut Plan<'_>, schematic: &Schematic, scope: Scope) -> Resul
             );
             let documents = plan.table(&table_name(collection), scope)?;
             TypeRows::new(meta, collection).record(plan, documents, definition)?;
-            super::fill::update(plan, meta, collection, definition.document_type())?;
+            super::fill::update(plan, meta, definition)?;
         }
     }
     Ok(())
@@ -190,7 +190,7 @@ impl Collection {
             natural_id: definition.natural_id,
             natural_ids_match: OnceLock::new(),
         };
-        collection.fill = Fill::open(&collection, snapshot);
+        collection.fill = Fill::open(&collection, definition, snapshot);
         Ok(collection)
     }
 

@@ -2,7 +2,7 @@
 //!
 //! Invariants:
 //! 1. The row `filled/<collection>` of the meta table names a type, and those of its computed defaults that all readable
-//!    documents of its version have. A program with another type deletes the row before it writes.
+//!    documents have. A program with another type deletes the row before it writes.
 //! 2. The documents that other programs send to this one are filled as they are stored, so they leave the row true.
 //! 3. A fill is *due* without that row, if a held type lacks such a field. The collection then serves nothing.
 
@@ -10,6 +10,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use bonsaidb_core as core;
+use bonsaidb_core::internal::catalog::CollectionDefinition;
 use bonsaidb_core::internal::value::types::{
     Absent, Change, DocumentType, Fingerprint, Type, compare,
 };
@@ -23,44 +24,77 @@ use crate::tables::{ABSENT, has_rows};
 
 const NEVER: u64 = u64::MAX;
 
-/// The paths of the fields whose default may differ between two reads.
+/// The fields whose default may differ between two reads, in each version that has any. An earlier version is read by its own type,
+/// so its defaults count too.
 #[derive(Debug)]
-pub struct ComputedFields(Vec<String>);
+pub struct ComputedFields(Vec<VersionFields>);
+
+#[derive(Debug)]
+struct VersionFields {
+    version: u16,
+    /// The type that reads this version.
+    reader: Type,
+    paths: Vec<String>,
+}
 
 impl ComputedFields {
-    /// Finds them in a type. A default that differs from a recorded one may be a clock that counts seconds.
-    pub fn of(own: &DocumentType, recorded: &RecordedTypes) -> Self {
-        let mut paths = Vec::new();
-        find_computed(&own.contents, &mut Vec::new(), &mut paths);
-        for other in recorded.all().filter(|other| other.version == own.version) {
-            let differences = compare(&other.contents, &own.contents).into_iter();
-            let changed = differences.filter(|one| one.change == Change::DefaultChanged);
-            paths.extend(changed.map(|one| one.field()));
+    /// Finds them in the types of a collection. A default that differs from a recorded one may be a clock that counts seconds.
+    pub fn of(definition: &CollectionDefinition, recorded: &RecordedTypes) -> Self {
+        let own = definition.document_type();
+        let previous = (1..own.version)
+            .filter_map(|version| Some((version, definition.previous_type(version)?)));
+        let mut found = Vec::new();
+        for (version, reader) in previous.chain([(own.version, own.contents.clone())]) {
+            let mut paths = Vec::new();
+            find_computed(&reader, &mut Vec::new(), &mut paths);
+            for other in recorded.all().filter(|other| other.version == version) {
+                let differences = compare(&other.contents, &reader).into_iter();
+                let changed = differences.filter(|one| one.change == Change::DefaultChanged);
+                paths.extend(changed.map(|one| one.field()));
+            }
+            paths.sort_unstable();
+            paths.dedup();
+            if !paths.is_empty() {
+                found.push(VersionFields {
+                    version,
+                    reader,
+                    paths,
+                });
+            }
         }
-        paths.sort_unstable();
-        paths.dedup();
-        Self(paths)
+        Self(found)
     }
 
-    /// Returns one that the documents of `writer` may lack. A conversion supplies those of an earlier version.
-    pub fn lacked_by(&self, writer: &DocumentType, own: &DocumentType) -> Option<String> {
-        let first = self.0.first()?;
-        if ![0, own.version].contains(&writer.version) {
-            return None;
-        }
-        if writer.contents == Type::Opaque {
-            return Some(first.clone());
-        }
-        let differences = compare(&writer.contents, &own.contents).into_iter();
-        let added = differences.filter(|one| matches!(one.change, Change::FieldAdded(_)));
-        added
-            .map(|one| one.field())
-            .find(|path| self.0.contains(path))
+    /// Whether the type that reads a version has any.
+    pub fn has_version(&self, version: u16) -> bool {
+        self.0.iter().any(|one| one.version == version)
+    }
+
+    /// Returns one that the documents of `writer` may lack.
+    pub fn lacked_by(&self, writer: &DocumentType) -> Option<String> {
+        let versions = self.0.iter();
+        let mut versions = versions.filter(|one| [0, one.version].contains(&writer.version));
+        versions.find_map(|fields| {
+            if writer.contents == Type::Opaque {
+                return fields.paths.first().cloned();
+            }
+            let differences = compare(&writer.contents, &fields.reader).into_iter();
+            let added = differences.filter(|one| matches!(one.change, Change::FieldAdded(_)));
+            added
+                .map(|one| one.field())
+                .find(|path| fields.paths.contains(path))
+        })
     }
 
     /// Returns one that the stored documents may lack.
-    pub fn lacked_by_held(&self, recorded: &RecordedTypes, own: &DocumentType) -> Option<String> {
-        recorded.held().find_map(|held| self.lacked_by(held, own))
+    pub fn lacked_by_held(&self, recorded: &RecordedTypes) -> Option<String> {
+        recorded.held().find_map(|held| self.lacked_by(held))
+    }
+
+    /// Iterates over the version and the path of each.
+    fn paths(&self) -> impl Iterator<Item = (u16, &String)> {
+        let versions = self.0.iter();
+        versions.flat_map(|one| one.paths.iter().map(move |path| (one.version, path)))
     }
 }
 
@@ -112,14 +146,18 @@ fn row_key(collection: &CollectionName) -> Vec<u8> {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Filled {
     writer: Fingerprint,
-    fields: Vec<String>,
+    /// Each with its version.
+    fields: Vec<(u16, String)>,
 }
 
 impl Filled {
     fn new(own: &DocumentType, fields: &ComputedFields) -> Self {
         Self {
             writer: own.fingerprint(),
-            fields: fields.0.clone(),
+            fields: fields
+                .paths()
+                .map(|(version, path)| (version, path.clone()))
+                .collect(),
         }
     }
 
@@ -137,7 +175,12 @@ impl Filled {
 
     /// Whether the documents have these defaults of a type.
     pub(crate) fn covers(&self, own: &DocumentType, fields: &ComputedFields) -> bool {
-        self.writer == own.fingerprint() && fields.0.iter().all(|path| self.fields.contains(path))
+        let has = |(version, path): (u16, &String)| {
+            self.fields
+                .iter()
+                .any(|one| one.0 == version && one.1 == *path)
+        };
+        self.writer == own.fingerprint() && fields.paths().all(has)
     }
 }
 
@@ -145,16 +188,16 @@ impl Filled {
 pub(super) fn update(
     plan: &mut Plan<'_>,
     meta: TableId,
-    collection: &CollectionName,
-    own: &DocumentType,
+    definition: &CollectionDefinition,
 ) -> Result<()> {
+    let (collection, own) = (&definition.name, definition.document_type());
     let (stored, mut wanted) = (Filled::read(plan, meta, collection), None);
     let rows = TypeRows::new(meta, collection);
-    if has_computed(&own.contents) || !rows.has_only(plan, own) {
+    if own.version > 1 || has_computed(&own.contents) || !rows.has_only(plan, own) {
         let recorded = rows.read(plan)?;
-        let fields = ComputedFields::of(own, &recorded);
+        let fields = ComputedFields::of(definition, &recorded);
         let is_filled = stored.as_ref().is_some_and(|row| row.covers(own, &fields))
-            || fields.lacked_by_held(&recorded, own).is_none();
+            || fields.lacked_by_held(&recorded).is_none();
         wanted = (is_filled && !fields.0.is_empty()).then(|| Filled::new(own, &fields));
     }
     if wanted != stored {
@@ -179,17 +222,21 @@ pub struct Fill {
 
 impl Fill {
     /// Returns `None` for a collection without computed defaults.
-    pub(super) fn open(collection: &Collection, snapshot: &Snapshot) -> Option<Box<Self>> {
+    pub(super) fn open(
+        collection: &Collection,
+        definition: &CollectionDefinition,
+        snapshot: &Snapshot,
+    ) -> Option<Box<Self>> {
         let (own, rows) = (
             &collection.document_type,
             TypeRows::new(collection.meta, &collection.name),
         );
         // The usual opening parses no description.
-        if !has_computed(&own.contents) && rows.has_only(snapshot, own) {
+        if own.version <= 1 && !has_computed(&own.contents) && rows.has_only(snapshot, own) {
             return None;
         }
         let recorded = collection.recorded_types(snapshot).unwrap_or_default();
-        let fields = ComputedFields::of(own, &recorded);
+        let fields = ComputedFields::of(definition, &recorded);
         (!fields.0.is_empty()).then(|| {
             Box::new(Self {
                 fields,
@@ -210,7 +257,7 @@ impl Fill {
             && has_rows(&snapshot, collection.documents).unwrap_or(true)
         {
             let recorded = TypeRows::new(collection.meta, &collection.name);
-            field = self.fields.lacked_by_held(&recorded.read(&snapshot)?, own);
+            field = self.fields.lacked_by_held(&recorded.read(&snapshot)?);
         }
         // A follower counts a write before its snapshots have it.
         let is_settled = field.is_none() && (!store.is_replicated() || store.takes_writes());

@@ -118,7 +118,8 @@ impl<'a> Rewriter<'a> {
 }
 
 impl CollectionPlanner<'_> {
-    /// Returns the contents with their computed defaults, if they come from a writer that may lack these.
+    /// Returns the contents with their computed defaults, if they come from a writer that may lack these. That converts an
+    /// earlier version.
     #[inline(never)]
     pub fn fill_foreign(
         &self,
@@ -128,14 +129,21 @@ impl CollectionPlanner<'_> {
     ) -> Result<Option<Vec<u8>>> {
         let own = &self.collection.document_type;
         let may_lack = |writer: &Arc<DocumentType>| {
-            writer.fingerprint() != own.fingerprint()
-                && fill.fields.lacked_by(writer, own).is_some()
+            writer.fingerprint() != own.fingerprint() && fill.fields.lacked_by(writer).is_some()
         };
         let decide = || self.is_restore || self.writer.is_none_or(may_lack);
-        if !*self.lacks_defaults.get_or_init(decide) || versions::split(contents).0 != own.version {
+        let version = versions::split(contents).0;
+        if !*self.lacks_defaults.get_or_init(decide) || !fill.fields.has_version(version) {
             return Ok(None);
         }
         let rewriter = Rewriter::new(self.context, self.collection, plan)?;
+        // The types of a backup are held by now. Its earlier versions stay, unless they need a fill.
+        if self.is_restore
+            && version != own.version
+            && fill.fields.lacked_by_held(&rewriter.recorded).is_none()
+        {
+            return Ok(None);
+        }
         let filled = match rewriter.rewrite(contents, &mut BTreeSet::new()) {
             Err(error @ Error::Core(core::Error::NewerDocument(_))) => return Err(error),
             // A document that does not decode shows no value.

@@ -190,6 +190,28 @@ fn a_constant_default_that_becomes_computed_is_stored() {
     assert_eq!(read(), read());
 }
 
+/// Regression: after a skipped release, the earlier version got another default at each read.
+#[test]
+fn a_computed_default_of_an_earlier_version_is_stored() {
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "orders", previous = [Order])]
+    struct Converted {
+        code: u64,
+    }
+    impl From<Order> for Converted {
+        fn from(order: Order) -> Self {
+            Self { code: order.ticket }
+        }
+    }
+
+    let folder = tempfile::tempdir().unwrap();
+    store(&folder, 0..1);
+    let db = open::<Converted>(&folder);
+    let read = || Converted::get(&1, &db).unwrap().unwrap().contents.code;
+    assert!(is_due(&db));
+    assert_eq!(read(), read());
+}
+
 #[test]
 fn a_restore_fills_the_documents_of_an_older_backup() {
     let [folder, backup, restored] = [(); 3].map(|()| tempfile::tempdir().unwrap());

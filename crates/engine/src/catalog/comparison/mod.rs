@@ -90,11 +90,14 @@ fn due_fill(stored: &StoredCollection, definition: &CollectionDefinition) -> Opt
     if !types.holds_other_than(own) {
         return None;
     }
-    let (fields, filled) = (ComputedFields::of(own, types), stored.filled.as_ref());
+    let (fields, filled) = (
+        ComputedFields::of(definition, types),
+        stored.filled.as_ref(),
+    );
     if filled.is_some_and(|filled| filled.covers(own, &fields)) {
         return None;
     }
-    let field = fields.lacked_by_held(types, own)?;
+    let field = fields.lacked_by_held(types)?;
     let text = format!(
         "documents may lack the field `{field}`, whose default may differ at each read, so \
          `migrate` runs before the collection is used. It also converts earlier versions, \
