@@ -1,6 +1,6 @@
 //! The exchange of a caller's types, for clients and nodes alike.
 //!
-//! A request names its types by their fingerprint. A receiver that accepts it, mostly as that of its own types, proceeds. Any other
+//! A request names its types by their fingerprint. A receiver that knows it, mostly as that of its own types, proceeds. Any other
 //! executes nothing and asks for the description, which the caller then sends with the same request.
 
 use std::collections::VecDeque;

@@ -1,5 +1,7 @@
 //! The calls of the program, and their answers, in terms that all releases share.
 
+use std::collections::BTreeSet;
+
 use serde_json::Value as Json;
 
 /// The statuses of all releases, in their order.
@@ -43,6 +45,8 @@ pub enum Answer {
     Ticket(Option<Json>),
     Number(u64),
     Ids(Vec<u64>),
+    /// The unknown fields that a migration has kept.
+    Migrated(BTreeSet<String>),
     Page(Vec<u64>, Option<String>),
 }
 

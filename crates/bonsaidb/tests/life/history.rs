@@ -150,6 +150,7 @@ impl History<'_> {
         } else {
             started.unwrap()
         });
+        self.model.newest_server = self.model.newest_server.max(release);
         if release >= STEPS && !std::mem::replace(&mut self.model.has_run_steps, true) {
             self.model
                 .tickets
@@ -235,7 +236,7 @@ impl History<'_> {
             Ok(imported) => {
                 let tickets = self.model.tickets.iter();
                 let expected = tickets.map(|(id, (ticket, _))| (*id, ticket.as_seen_by(*release)));
-                assert_eq!(imported, Vec::from_iter(expected));
+                assert_eq!(imported, expected.collect::<Vec<_>>());
                 self.succeeded.insert("export".to_owned());
             }
             Err(error) => assert!(!self.model.are_all_readable(*release), "{error}"),
@@ -259,7 +260,7 @@ impl History<'_> {
             Ok(answer) => {
                 assert!(!next.has_duplicate(), "a code is stored twice");
                 self.model = next;
-                self.compare(answer, &expected);
+                self.compare(answer.clone(), &expected);
                 let by = if caller == server {
                     "the same"
                 } else {
@@ -268,7 +269,7 @@ impl History<'_> {
                 self.succeeded
                     .insert(format!("{} by {by} release", call.name()));
                 self.check(caller);
-                self.check_forms(&call, (caller, server), &before);
+                self.check_forms((&call, &answer), (caller, server), &before);
             }
             Err(error) => {
                 let reason = before.reason_to_refuse(&call, (caller, server), &next);
@@ -295,6 +296,7 @@ impl History<'_> {
                     may_be_refused: false,
                 });
             }
+            (Answer::Migrated(_), Answer::Done) => return,
             // A server without the field cannot store its generated default.
             (Answer::Ticket(Some(found)), Answer::Ticket(Some(expected)))
                 if expected.get("public_id") == Some(&Json::Null) =>
@@ -307,21 +309,35 @@ impl History<'_> {
     }
 
     /// Checks what a successful call has rewritten.
-    fn check_forms(&self, call: &Call, (caller, server): (usize, usize), before: &Model) {
+    fn check_forms(
+        &self,
+        (call, answer): (&Call, &Answer),
+        (caller, server): (usize, usize),
+        before: &Model,
+    ) {
         for (id, (ticket, form)) in &self.model.tickets {
-            match (call, before.tickets.get(id)) {
-                (Call::SetTitle(..) | Call::UpdateInClosure(..), Some((former, former_form)))
-                    if former == ticket && former_form.is_in_cents == (caller >= CENTS) =>
-                {
+            match (call, answer, before.tickets.get(id)) {
+                (
+                    Call::SetTitle(..) | Call::UpdateInClosure(..),
+                    _,
+                    Some((former, former_form)),
+                ) if former == ticket && former_form.is_in_cents == (caller >= CENTS) => {
                     assert_eq!(
                         form, former_form,
                         "ticket {id} was written without a change"
                     );
                 }
-                (Call::Migrate, _) if caller == server && before.is_readable(*id, server) => {
+                (_, Answer::Migrated(kept), _)
+                    if caller == server && before.is_readable(*id, server) =>
+                {
                     assert_eq!(form.is_in_cents, server >= CENTS, "ticket {id}");
                     assert_eq!(form.has_phone, server >= PHONE, "ticket {id}");
-                    assert!(server < EXPIRY || ticket.color.is_none(), "ticket {id}");
+                    // A type with `color` that is recorded after its removal counts as a new use of the name.
+                    let is_listed = kept.contains("color");
+                    assert!(
+                        server < EXPIRY || ticket.color.is_none() || is_listed,
+                        "ticket {id}"
+                    );
                 }
                 _ => {}
             }

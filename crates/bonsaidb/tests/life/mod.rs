@@ -16,7 +16,8 @@ use bonsaidb_testkit::seeds::with_seeds;
 #[test]
 fn no_release_loses_data_or_gives_a_wrong_answer() {
     let mut seen = BTreeSet::new();
-    with_seeds(4, |seed| seen.append(&mut history::run(seed, 150)));
+    with_seeds(8, |seed| seen.append(&mut history::run(seed, 150)));
     // A database that refuses whatever another release sends would pass otherwise.
-    assert!(seen.contains("Update by another release"), "{seen:#?}");
+    let by_others = seen.iter().filter(|call| call.ends_with("another release"));
+    assert!(by_others.count() >= 8, "{seen:#?}");
 }

@@ -53,6 +53,8 @@ pub struct Model {
     /// The tickets that have expired. A release without expiry sees those that were not deleted in time.
     pub expired: BTreeMap<u64, Ticket>,
     pub has_run_steps: bool,
+    /// The last release that has had the database.
+    pub newest_server: usize,
 }
 
 /// The place of a ticket in the order of statuses.
@@ -215,6 +217,9 @@ impl Model {
         next: &Self,
     ) -> Option<&'static str> {
         let differ_in = |change| (caller >= change) != (server >= change);
+        // After a rollback, the stored tickets may have a change that neither program has.
+        let lacks =
+            |change| caller.min(server) < change && caller.max(self.newest_server) >= change;
         let is_whole = matches!(
             call,
             Call::Get(_)
@@ -227,7 +232,13 @@ impl Model {
             Some(id) => self.is_readable(id, caller),
             None => self.are_all_readable(caller),
         };
-        let names_phone = matches!(call, Call::SetPhone(..) | Call::FindByPhone(_));
+        // A field update by id returns the ticket, with the server's names.
+        let names_phone = matches!(call, Call::SetPhone(..) | Call::FindByPhone(_))
+            || (caller < server && matches!(call, Call::SetTitle(..)));
+        // An older server would miss the values of the renamed field.
+        let writes_phone = caller > server
+            && (is_whole || matches!(call, Call::RaiseInClosure(..)))
+            && !matches!(call, Call::Get(_));
         let needs_status_key = matches!(
             call,
             Call::DeleteByKey(_)
@@ -251,13 +262,10 @@ impl Model {
                 "the versions differ",
             ),
             (
-                differ_in(PHONE) && names_phone,
+                lacks(PHONE) && (names_phone || writes_phone),
                 "the field has another name",
             ),
-            (
-                differ_in(WAITING) && needs_status_key,
-                "the variants differ",
-            ),
+            (lacks(WAITING) && needs_status_key, "the variants differ"),
             (
                 differ_in(STEPS) && matches!(call, Call::ReplaceTeam(_)),
                 "the teams are renamed",
@@ -301,8 +309,8 @@ impl Model {
             }
         }
         assert_eq!(
-            Vec::from_iter(stored.keys()),
-            Vec::from_iter(self.tickets.keys())
+            stored.keys().collect::<Vec<_>>(),
+            self.tickets.keys().collect::<Vec<_>>()
         );
         for (id, (found, form)) in &stored {
             let expected = self.ticket(*id);

@@ -224,7 +224,7 @@ macro_rules! program {
                     let ids = page.items.iter().map(|one| one.header.id).collect();
                     Ok(Answer::Page(ids, page.next))
                 }
-                Call::Migrate => Ticket::migrate(db).run().map(|_| Answer::Done),
+                Call::Migrate => Ok(Answer::Migrated(Ticket::migrate(db).run()?.unknown_fields)),
             }
         }
 

@@ -180,7 +180,7 @@ fn a_known_index_may_have_an_unknown_constraint() {
     let mut items = open::<Lax>(&folder).schema_changes().unwrap();
     items.retain(|item| matches!(item.kind, Kind::UnknownUniqueConstraint(_)));
     assert_eq!(
-        Vec::from_iter(items.iter().map(ToString::to_string)),
+        items.iter().map(ToString::to_string).collect::<Vec<_>>(),
         [
             "collection `private.bugs`: the schema lacks the unique constraint of index \
              `by-number`, so it is dropped"

@@ -102,7 +102,7 @@ fn a_new_database_keeps_and_reports_them() {
         let changes = changes.unwrap().into_iter();
         let unknown = changes.filter(|one| one.kind == SchemaChangeKind::UnknownCollection);
         assert_eq!(
-            Vec::from_iter(unknown.map(|one| one.collection)),
+            unknown.map(|one| one.collection).collect::<Vec<_>>(),
             [Some(Pin::collection_name())]
         );
         storage.close().unwrap();

@@ -17,7 +17,10 @@ fn open<S: Schema>(folder: &Path) -> Database {
 
 fn versions<S: Schema>() -> Vec<u64> {
     let schematic = S::schematic().unwrap();
-    schematic.views().map(|view| view.version()).collect()
+    schematic
+        .views()
+        .map(bonsaidb_core::schema::view::Serialized::version)
+        .collect()
 }
 
 /// Declares a release whose collection has the same text as in all others.

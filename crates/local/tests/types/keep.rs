@@ -174,7 +174,7 @@ fn equal_elements_keep_their_fields_and_an_older_release_cannot_change_one() {
     let former = first::<New>(&open::<New>(&folder)).contents.former;
     let floors = former.iter().map(|one| (one.zip, one.floor));
     assert_eq!(
-        Vec::from_iter(floors),
+        floors.collect::<Vec<_>>(),
         [(4, None), (3, Some(3)), (2, Some(2))]
     );
 }

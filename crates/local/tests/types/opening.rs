@@ -121,7 +121,7 @@ pub fn expect(changes: &[SchemaChange], expected: &[(&str, Kind, Consequence)]) 
         let field = one.field.as_deref().unwrap_or_default();
         (field, one.kind.clone(), one.consequence)
     });
-    assert_eq!(Vec::from_iter(found), expected, "{changes:#?}");
+    assert_eq!(found.collect::<Vec<_>>(), expected, "{changes:#?}");
 }
 
 #[test]

@@ -85,7 +85,7 @@ fn fill(db: &Database) -> Vec<CollectionHeader<u64>> {
         .delete(db)
         .unwrap();
     let mut root = Memo::get(&1, db).unwrap().unwrap();
-    root.modify(db, |memo| memo.contents.text = "root".to_owned())
+    root.modify(db, |memo| memo.contents.text = "root".into())
         .unwrap();
     MemoPin {
         target: Ref::new(2),

@@ -58,7 +58,7 @@ fn a_field_update_or_a_closure_without_a_difference_is_no_revision_and_no_event(
 fn a_whole_write_is_a_revision_only_if_a_value_or_a_list_has_changed() {
     let db = open();
     let mut message = Message::get(&1, &db).unwrap().unwrap();
-    let before = message.header.clone();
+    let before = message.header;
     message.update(&db).unwrap();
     assert_eq!(message.header, before);
     message.modify(&db, |m| m.contents.order.reverse()).unwrap();

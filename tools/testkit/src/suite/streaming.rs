@@ -275,7 +275,8 @@ mod behaviours_async {
         assert_eq!(list().query().await.unwrap().len(), 10);
         let mut mappings = db.view::<ByTag>().stream().await.unwrap();
         take_async(&mut mappings, 5).await;
-        let third = db.view::<ByTag>().with_key_prefix("third").limit(200);
+        let range = "third".to_owned().."thirds".to_owned();
+        let third = db.view::<ByTag>().with_key_range(range).limit(200);
         let third = third.after(&mappings.token()).query().await.unwrap();
         assert_eq!(third.len(), 100);
     }
