@@ -184,7 +184,7 @@ fn the_error_reference_matches_the_messages() {
     networks(&mut page);
     rare_errors(&mut page);
     clusters(&mut page);
-    let all = (1..=50).collect::<BTreeSet<_>>();
+    let all = (1..=52).collect::<BTreeSet<_>>();
     assert_eq!(
         page.codes, all,
         "errors that are not on the page, or new ones"

@@ -85,7 +85,8 @@ fn every_write_path_refuses() {
     ] {
         assert_eq!(
             newer.to_string(),
-            "document 1 of `private.notes` has version 2, and this program writes version 1"
+            "document 1 of `private.notes` has version 2, and this program writes version 1: \
+             update the program (in a cluster, on every node) to change it"
         );
     }
     assert!(matches!(

@@ -12,6 +12,8 @@ use super::{Status, Ticket, data_file, open, push, ticket, tickets};
 fn name_offsets(file: &[u8]) -> Vec<usize> {
     (0..file.len())
         .filter(|offset| file[*offset..].starts_with(b"long_description"))
+        // The description of the type has it as a JSON string.
+        .filter(|offset| !file[..*offset].ends_with(b"\""))
         .collect()
 }
 
