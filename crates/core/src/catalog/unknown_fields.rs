@@ -1,4 +1,4 @@
-//! The search for stored fields that a collection's type [ignores](crate::value::ignored).
+//! The search for stored fields that a collection's type ignores.
 
 use std::collections::HashSet;
 

@@ -170,7 +170,7 @@ fn each_kind_of_index_has_the_types_of_its_fields() {
     let changed = fingerprints!({}
         #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Key)]
         enum Size { Small, #[serde(alias = "Huge")] Large }
-        type Until = Option<SystemTime>;
+        type Until = bonsaidb_core::keyvalue::Timestamp;
         fn parent() -> Option<u64> { Some(1) }
     );
     assert_eq!((first.len(), &first), (4, &unrelated));

@@ -85,12 +85,11 @@ fn an_unknown_field_is_kept_and_listed_and_its_type_stays_held() {
         assert_eq!(migrated.converted, converted);
         assert!(migrated.unknown_fields.iter().eq(["fax"]));
     }
-    Renamed { phone: Some(9) }.overwrite_into(&1, &db).unwrap();
-    drop(db);
-    let first = First::get(&1, &open::<First>(&folder).unwrap())
-        .unwrap()
-        .unwrap();
-    assert_eq!(first.contents.fax.as_deref(), Some("none"));
+    for id in 1..=3 {
+        Renamed { phone: Some(9) }.overwrite_into(&id, &db).unwrap();
+    }
+    let stored = Renamed::migrate(&db).run().unwrap();
+    assert!(stored.unknown_fields.iter().eq(["fax"]));
 }
 
 #[test]

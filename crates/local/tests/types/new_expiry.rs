@@ -35,14 +35,7 @@ releases! {
     AtOnce { #[serde(default = "SystemTime::now")] #[expires] last_seen: SystemTime }
     FromNow { #[serde(default = "SystemTime::now")] #[expires(after = YEAR)] last_seen: SystemTime }
     Optional { #[serde(default)] #[expires(after = YEAR)] last_seen: Option<SystemTime> }
-    Unmarked { #[serde(default = "long_ago")] last_seen: SystemTime }
-}
-
-impl Default for Unmarked {
-    fn default() -> Self {
-        let last_seen = SystemTime::now();
-        Self { last_seen }
-    }
+    #[derive(Default)] Unmarked { #[serde(default)] last_seen: Timestamp }
 }
 
 fn expiry<S: Schema>(folder: &TempDir) -> Option<Consequence> {
@@ -67,7 +60,7 @@ fn a_default_that_has_expired_is_refused() {
 fn it_is_refused_for_a_field_that_an_earlier_release_has_added() {
     let folder = written_by::<Before>();
     write::<Unmarked>(&folder);
-    assert_eq!(expiry::<ByFunction>(&folder), Some(Refused));
+    assert_eq!(expiry::<ByDefault>(&folder), Some(Refused));
 }
 
 #[test]

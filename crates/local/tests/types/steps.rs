@@ -415,7 +415,10 @@ fn each_runs_in_each_shard_and_reaches_no_other() {
         steps.once("seed", |_| Ok(()));
     }
     fn peek(steps: &mut Steps) {
-        steps.each::<Note>("peek", |_, tx| Ok(tx.get::<Note>(&1).map(drop)?));
+        steps.each::<Note>("peek", |_, tx| {
+            let of_all_shards: Vec<_> = (1..=30).collect();
+            Ok(tx.get_multiple::<Note>(&of_all_shards).map(drop)?)
+        });
     }
     fn open<S: Schema>(folder: &TempDir) -> Result<Database, Error> {
         let storage = Storage::open(StorageConfiguration::new(folder).with_schema::<S>()?)?;
@@ -425,11 +428,11 @@ fn each_runs_in_each_shard_and_reaches_no_other() {
     sharded!(Once, seed);
     sharded!(Peek, peek);
     let folder = tempfile::tempdir().unwrap();
-    Note::push_all(
-        vec![Note::default(); 1_200],
-        &open::<Note>(&folder).unwrap(),
-    )
-    .unwrap();
+    let db = open::<Note>(&folder).unwrap();
+    for _ in 0..12 {
+        Note::push_all(vec![Note::default(); 100], &db).unwrap(); // Each call chooses a shard.
+    }
+    drop(db);
     assert!(
         matches!(open::<Once>(&folder), Err(Error::Unsupported(text)) if text.contains("seed"))
     );

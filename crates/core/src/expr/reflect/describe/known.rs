@@ -184,11 +184,13 @@ pub(super) fn is_time(id: TypeId) -> bool {
 /// Returns a value of a primitive type, without asking it.
 pub(super) fn example(id: TypeId) -> Option<Value> {
     let row = find(id).filter(|row| row.ids[0] == id)?;
-    match row.meaning {
-        Meaning::Primitive(Primitive::Unit) => Some(Value::Unit),
-        Meaning::Primitive(Primitive::Bool) => Some(true.into()),
-        Meaning::Primitive(Primitive::Char | Primitive::Text) => Some("a".into()),
-        Meaning::Primitive(_) => Some(1_u8.into()),
-        _ => None,
-    }
+    let Meaning::Primitive(primitive) = row.meaning else {
+        return None;
+    };
+    Some(match primitive {
+        Primitive::Unit => Value::Unit,
+        Primitive::Bool => true.into(),
+        Primitive::Char | Primitive::Text => "a".into(),
+        _ => 1_u8.into(),
+    })
 }
