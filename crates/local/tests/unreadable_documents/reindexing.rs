@@ -178,8 +178,9 @@ fn a_newly_readable_duplicate_violates_a_unique_view() {
     fourth.contents.0 = 4;
     // The second note is still unreadable, and may have any key.
     assert!(matches!(fourth.update(&db), Err(Error::IncompleteView(_))));
-    fourth.delete(&db).unwrap();
-    assert_eq!(later_numbers::<{ UNCOUNTED + UNIQUE }>(&db), [1, 3]);
+    write(&db, 2, &text(2)).unwrap();
+    fourth.update(&db).unwrap();
+    assert_eq!(later_numbers::<{ UNCOUNTED + UNIQUE }>(&db), [1, 2, 3, 4]);
 }
 
 /// Cuts the power while a later program reindexes the skipped documents.
