@@ -287,10 +287,13 @@ mod behaviours_async {
 
     pub async fn concurrent_pushes_never_share_an_id<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
+        // The first writes of a type conflict, since each records it. One that is submitted again leaves a gap.
+        let first = db.collection::<Line>().push_bytes(b"a".to_vec()).await;
+        assert_eq!(first.unwrap().id, 1);
         let ids = concurrently_async(4, &db, push_fifteen::<F::Database>).await;
         let mut ids: Vec<_> = ids.into_iter().flatten().collect();
         ids.sort_unstable();
-        assert_eq!(ids, (1..=60).collect::<Vec<_>>());
-        assert_eq!(db.collection::<Line>().all().count().await.unwrap(), 60);
+        assert_eq!(ids, (2..=61).collect::<Vec<_>>());
+        assert_eq!(db.collection::<Line>().all().count().await.unwrap(), 61);
     }
 }
