@@ -114,6 +114,10 @@ impl<'de> Missing<'de> {
                     .map(|(key, value)| (identity(key), value));
                 let output = output.collect::<HashMap<_, _>>();
                 let names: Vec<_> = input.iter().map(|(key, _)| identity(*key)).collect();
+                // Escaped names nest deeper. Beyond the limit, their form is not read as an object.
+                if output.contains_key("$map") && !names.iter().any(|name| name == "$map") {
+                    return Ok(());
+                }
                 let missing = names.iter().filter(|name| !output.contains_key(&***name));
                 let counts = (input.len(), missing.count());
                 let parent = Parent::new(scope, self.path.len(), counts, output.keys());
