@@ -7,7 +7,7 @@ use std::ops::Bound::Unbounded;
 use anyhow::{Context, Result, bail, ensure};
 use bonsaidb::local::Storage;
 use bonsaidb::local::config::{Builder, StorageConfiguration};
-use bonsaidb_local::internal::StorageFiles;
+use bonsaidb::local::internal::StorageFiles;
 use bonsaidb_store::{Direction, Read, Scope, Snapshot, TableId};
 
 use crate::cluster::Server;
