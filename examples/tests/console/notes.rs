@@ -250,6 +250,8 @@ async fn check_accessibility(browser: &mut Browser, tab: &Tab) -> anyhow::Result
         browser.audit(tab).await?;
     }
     browser.go(tab, "#/operations").await?;
+    // The tasks arrive last, and move the databases down.
+    browser.see(tab, "Nothing is running.").await?;
     browser.click(tab, "Schema of notes").await?;
     browser.see(tab, "The schema has no steps.").await?;
     browser.audit(tab).await?;
