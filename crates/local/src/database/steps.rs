@@ -1,4 +1,4 @@
-//! The steps of a database and its shards: running them before a caller gets a handle, waiting for them, and listing them.
+//! The steps of a database and its shards: running them before a caller gets a handle, and waiting for them.
 //!
 //! Backups, verification and the cluster open a database without its steps, so they work while one fails.
 
@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bonsaidb_core as core;
 use bonsaidb_core::connection::HasSession;
-use bonsaidb_engine::catalog::step_records::{StepRecords, StepStatus};
+use bonsaidb_engine::catalog::step_records::StepRecords;
 
 use crate::registry::OpenDatabase;
 use crate::shards::Part;
@@ -130,17 +130,5 @@ impl Storage {
         Part::all(self.catalog().shard_count(name)?)
             .map(read)
             .collect()
-    }
-
-    /// Lists the steps of a database by its records, without running any. It checks no permission.
-    pub(crate) fn list_steps(&self, name: &str) -> Result<Vec<StepStatus>> {
-        let schema = self.catalog().schema_name(name)?;
-        let (schematic, mut listed) = (self.registry().schema_of(name, &schema)?, Vec::new());
-        for records in self.step_records(name)? {
-            for status in records.list(name, &schematic) {
-                status.merge_into(&mut listed);
-            }
-        }
-        Ok(listed)
     }
 }

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use bonsaidb_core::schema::{SchemaName, Schematic};
-use bonsaidb_engine::catalog::step_records::StepStatus;
 
 use crate::catalog::CatalogEntry;
 use crate::{Database, Result, Storage};
@@ -31,11 +30,6 @@ impl Databases<'_> {
     /// Opens a database or shard, without waiting for the lease.
     pub fn open_local(self, name: &str) -> Result<Database> {
         self.0.open_local(name)
-    }
-
-    /// Lists the steps of a database and its shards by their records. It runs none, and works while one fails.
-    pub fn steps(self, name: &str) -> Result<Vec<StepStatus>> {
-        self.0.list_steps(name)
     }
 
     /// Whether this storage lets the leader of a cluster run a step. It has no say in a schema that it lacks.
