@@ -64,7 +64,7 @@ fn cursors_copy_a_file() {
 }
 
 #[test]
-fn a_tree_is_removed() {
+fn entries_have_their_kinds() {
     on_each_folder(|folder| {
         write_tree(folder);
         let kinds = ["a", "a/one", "a/one/x"].map(|path| folder.kind(path).unwrap());
@@ -72,9 +72,6 @@ fn a_tree_is_removed() {
             kinds,
             [Some(EntryKind::Folder), Some(EntryKind::File), None]
         );
-        folder.remove_tree("a").unwrap();
-        folder.remove_tree("missing").unwrap();
-        assert!(folder.list("").unwrap().is_empty());
     });
 }
 
@@ -97,18 +94,6 @@ fn a_path_cannot_leave_its_folder() {
         drop(folder.open(path, Create));
         assert!(!outside.exists(), "{path}");
     }
-}
-
-/// Windows needs a privilege for symbolic links.
-#[cfg(unix)]
-#[test]
-fn removing_a_tree_follows_no_link() {
-    let root = tempfile::tempdir().unwrap();
-    let folder: &dyn Folder = &DiskFolder::new(root.path());
-    write_tree(folder);
-    std::os::unix::fs::symlink(folder.locate("a"), folder.locate("a/b/link")).unwrap();
-    folder.remove_tree("a/b").unwrap();
-    assert_eq!(folder.list("a").unwrap(), ["one"]);
 }
 
 #[test]

@@ -3,10 +3,7 @@
 use std::io::{self, Write};
 use std::sync::Arc;
 
-use super::{
-    Backing, DATA_FILE, EntryKind, FileCursor, Folder, NEXT_FILE, OpenMode, join, parent,
-    retry_while_busy,
-};
+use super::{Backing, DATA_FILE, EntryKind, FileCursor, Folder, NEXT_FILE, OpenMode, join, parent};
 use crate::error::{Error, Result, SYNC};
 use crate::platform;
 
@@ -64,28 +61,6 @@ impl dyn Folder {
         drop(file);
         self.rename(&new, path)?;
         Ok(self.sync(parent(path))?)
-    }
-
-    /// Removes a file, or a folder with its contents, if it exists. It follows no symbolic link, and does not sync.
-    ///
-    /// # Errors
-    ///
-    /// Any I/O error. Some entries may have been removed then.
-    #[inline] // The default build does not use it.
-    pub fn remove_tree(&self, path: &str) -> io::Result<()> {
-        walk(self, path, &mut |path, kind| match kind {
-            EntryKind::Folder => retry_while_busy(|| match self.remove_folder(path) {
-                // The deletes of its files may be delayed.
-                Err(error) if error.kind() == io::ErrorKind::DirectoryNotEmpty => {
-                    Err(io::Error::new(io::ErrorKind::ResourceBusy, error))
-                }
-                removed => removed,
-            }),
-            _ => match self.remove(path) {
-                Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-                removed => removed,
-            },
-        })
     }
 
     /// Opens a file for writing, and creates it if it is missing.
