@@ -118,6 +118,8 @@ pub struct ReplicaStatus {
     pub is_initialized: bool,
     /// Whether the node cannot write it, for example because the disk is full.
     pub has_failed: bool,
+    /// Whether it refuses the types of the node's program.
+    pub(crate) is_refused: bool,
     /// Whether the group is quiesced: idle, and without heartbeats.
     pub is_quiesced: bool,
     /// Its size in bytes.
@@ -223,6 +225,12 @@ impl Status {
             .filter(|(id, node)| node.is_up && !has_failed(**id))
             .map(|(id, _)| *id)
             .collect()
+    }
+
+    /// The live nodes whose types a database refuses.
+    fn refused_by(&self, database: &str) -> impl Iterator<Item = NodeId> {
+        let replicas = self.replicas_of(database);
+        replicas.filter_map(|(node, replica)| replica.is_refused.then_some(node))
     }
 
     /// A database that a node cannot open or write, if there is one.
@@ -359,6 +367,7 @@ impl Status {
             voters: on_leader.voters.clone(),
             ready: &nodes & &up,
             empty: Nodes::new(),
+            refused: self.refused_by(database).collect(),
             is_changing,
             nodes,
             up,
@@ -447,11 +456,20 @@ impl Status {
                 ))
             })
         };
+        let refused = || {
+            self.databases().find_map(|name| {
+                let id = self.refused_by(name).next()?;
+                Some(format!(
+                    "database `{name}` refuses the types of node {id:016x}: see its log"
+                ))
+            })
+        };
         self.steps()
             .into_iter()
             .next()
             .or_else(unmet)
             .or_else(stuck)
             .or_else(failed)
+            .or_else(refused)
     }
 }

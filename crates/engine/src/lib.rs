@@ -65,7 +65,7 @@ pub use catalog::{described, stored_schema};
 pub use compression::Compression;
 pub use context::Context;
 #[cfg(feature = "replication")]
-pub use database::follower::apply_remote_entry;
+pub use database::follower::{apply_remote_entry, changes_types};
 pub use database::{Engine, recovery_marker};
 pub use documents::IdShare;
 use error::Result;

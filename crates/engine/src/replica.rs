@@ -17,6 +17,8 @@ pub struct ReplicaState {
     /// The number of remote writes at the last schema migration, and at the last count.
     migrated_at: AtomicU64,
     counted_at: AtomicU64,
+    /// The version of the recorded types that has last accepted the schema.
+    accepted_at: AtomicU64,
 }
 
 /// The number of replicated tables, and the greatest id. Ids are never reused, so every change shows.
@@ -40,6 +42,7 @@ impl ReplicaState {
             compared_at: AtomicU64::new(NEVER),
             migrated_at: AtomicU64::new(NEVER),
             counted_at: AtomicU64::new(0),
+            accepted_at: AtomicU64::new(0),
         }
     }
 
@@ -71,6 +74,17 @@ impl ReplicaState {
     /// that is new.
     pub fn set_migrated(&self, remote_writes: u64) -> bool {
         self.migrated_at.swap(remote_writes, Ordering::AcqRel) != remote_writes
+    }
+
+    /// Whether this version of the recorded types is known to accept the schema.
+    pub fn is_accepted(&self, version: u64) -> bool {
+        self.accepted_at.load(Ordering::Acquire) == version
+    }
+
+    /// Records the version that has accepted the schema, or `None` after a refusal.
+    pub fn set_accepted(&self, version: Option<u64>) {
+        self.accepted_at
+            .store(version.unwrap_or(NEVER), Ordering::Release);
     }
 
     /// Returns the number of writes by other nodes since the last call.

@@ -228,6 +228,7 @@ impl Gossip {
                 last.is_quiesced
                     && last.is_initialized
                     && !last.has_failed
+                    && last.is_refused == running.is_refused()
                     && last.snapshot_progress.is_none()
                     && last.lag.values().all(|lag| *lag == 0)
                     && last.applied == group.progress().0.index.as_u64()
@@ -267,6 +268,7 @@ impl Gossip {
             is_quiesced,
             is_initialized: running.is_initialized() && !running.is_catching_up(),
             has_failed: group.is_terminated() || lock(&running.snapshot_error).is_some(),
+            is_refused: running.is_refused(),
             bytes: group.replica().bytes(),
             snapshot_progress: group.snapshot_progress(),
             term: last.term,

@@ -345,6 +345,11 @@ impl Peers for Forwarder {
         id.map_or(0, |id| self.groups.routes.get(id).replica_switches())
     }
 
+    fn types_version(&self, database: &str) -> Option<u64> {
+        let running = self.groups.named(database);
+        running.map_or(Some(0), |running| running.group.types_version())
+    }
+
     fn publish(&self, message: PubSubMessage) {
         self.pubsub.broadcast(message);
     }

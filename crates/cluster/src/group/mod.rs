@@ -15,7 +15,7 @@ mod ticker;
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use bonsaidb_core::internal::boxed;
@@ -52,6 +52,8 @@ pub(crate) struct Group {
     stopped: Notify,
     reads: ReadState,
     snapshots: Arc<SnapshotTransfer>,
+    /// The index of the last entry of another leader that changes the recorded types. It is set before snapshots have that entry.
+    types_changed_at: Arc<AtomicU64>,
 }
 
 /// The resources that all groups of a node share.
@@ -96,6 +98,17 @@ fn config() -> io::Result<Arc<Config>> {
     config.validate().map(Arc::new).map_err(io::Error::other)
 }
 
+/// Adds to `effects` that they record the index of each entry that changes the recorded types.
+fn watching_types(effects: &LocalEffects, changed_at: &Arc<AtomicU64>) -> LocalEffects {
+    let (effects, changed_at) = (Arc::clone(effects), Arc::clone(changed_at));
+    Arc::new(move |plan, entry| {
+        if bonsaidb_engine::changes_types(plan, entry) {
+            changed_at.store(entry.id.index.as_u64(), Ordering::SeqCst);
+        }
+        effects(plan, entry)
+    })
+}
+
 impl Group {
     /// Starts the group of a replicated database. `floor` is an entry that every leader must have: this node neither
     /// campaigns without it nor votes for a candidate that lacks it.
@@ -120,9 +133,10 @@ impl Group {
         });
         let handle = handle.await?;
         let interrupted = Arc::new(Notify::new());
+        let types_changed_at = Arc::default();
         let machine = StateMachine {
             handle: handle.clone(),
-            local_effects: Arc::clone(&context.local_effects),
+            local_effects: watching_types(&context.local_effects, &types_changed_at),
             interrupted: Arc::clone(&interrupted),
         };
         let reads = ReadState::new(&handle, floor);
@@ -187,6 +201,7 @@ impl Group {
             stopped: Notify::new(),
             reads,
             snapshots,
+            types_changed_at,
         })
     }
 
@@ -235,6 +250,13 @@ impl Group {
     /// usually too high.
     pub fn snapshot_progress(&self) -> Option<(u64, u64)> {
         self.snapshots.snapshot_progress()
+    }
+
+    /// A number that changes whenever another leader changes the recorded types or the state of a fill. It is `None` while such
+    /// an entry is being applied.
+    pub fn types_version(&self) -> Option<u64> {
+        let index = self.types_changed_at.load(Ordering::SeqCst);
+        (index == 0 || self.applied().is_ok_and(|applied| applied >= index)).then_some(index)
     }
 
     pub fn node(&self) -> NodeId {

@@ -3,9 +3,11 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
+use bonsaidb_local::Error as LocalError;
 use bonsaidb_local::internal::Replication;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, sleep_until, timeout};
@@ -119,10 +121,35 @@ impl Services {
             .iter()
             .filter(|one| one.is_initialized())
         {
-            result =
-                result.and(Replication(&self.node.storage).maintain_replica(&running.database));
+            result = result.and(self.maintain_replica(running));
         }
         Ok(result?)
+    }
+
+    /// Also notes whether the database refuses this node's types, so that another voter leads it.
+    fn maintain_replica(&self, running: &RunningGroup) -> Result<(), LocalError> {
+        let Some(version) = running.group.types_version() else {
+            return Ok(());
+        };
+        let outcome = Replication(&self.node.storage).maintain_replica(&running.database, version);
+        let is_refused = match &outcome {
+            Ok(()) => false,
+            Err(
+                LocalError::IncompatibleType { .. }
+                | LocalError::ChangedPrimaryKey { .. }
+                | LocalError::Core(bonsaidb_core::Error::CollectionRenamed(..)),
+            ) => true,
+            Err(_) => return outcome,
+        };
+        let was_refused = running.refuses_types.swap(is_refused, Ordering::Relaxed);
+        if let (Err(error), false) = (&outcome, was_refused) {
+            tracing::error!(
+                db.namespace = running.database,
+                %error,
+                "the database refuses the types of this node"
+            );
+        }
+        outcome
     }
 
     /// Drives the detection of silent peers, and of a stuck log.

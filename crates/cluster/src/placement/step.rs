@@ -21,6 +21,8 @@ pub(crate) struct GroupState {
     pub ready: Nodes,
     /// Those without a useful replica: they have none yet, or are down and being removed.
     pub empty: Nodes,
+    /// Those whose types the database refuses. They lead only if no other voter can.
+    pub refused: Nodes,
     /// Whether a membership change is incomplete.
     pub is_changing: bool,
 }
@@ -60,8 +62,10 @@ impl GroupState {
             let is_safe = has_quorum && (&voters - &self.voters).is_subset(&self.ready);
             return is_safe.then_some(Step::SetVoters(voters));
         }
-        let mut leaders = goal.leader.iter().chain([&self.leader]).chain(&goal.voters);
-        let next = *leaders.find(|node| goal.voters.contains(node) && self.ready.contains(node))?;
+        let leaders = goal.leader.iter().chain([&self.leader]).chain(&goal.voters);
+        let next = *leaders
+            .filter(|node| goal.voters.contains(node) && self.ready.contains(node))
+            .min_by_key(|node| self.refused.contains(node))?;
         (next != self.leader).then_some(Step::TransferLeadership(next))
     }
 }
@@ -90,6 +94,32 @@ mod tests {
         Some((next, whole))
     }
 
+    #[test]
+    fn a_node_whose_types_are_refused_leads_only_if_no_other_can() {
+        let nodes = Nodes::from([1, 2, 3]);
+        let goal = Goal {
+            nodes: nodes.clone(),
+            voters: nodes.clone(),
+            leader: Some(1),
+        };
+        let step = |leader, refused: &[NodeId]| {
+            let state = GroupState {
+                leader,
+                nodes: nodes.clone(),
+                voters: nodes.clone(),
+                up: nodes.clone(),
+                ready: nodes.clone(),
+                empty: Nodes::new(),
+                refused: refused.iter().copied().collect(),
+                is_changing: false,
+            };
+            state.step(&goal)
+        };
+        assert_eq!(step(1, &[1, 2]), Some(Step::TransferLeadership(3)));
+        assert_eq!(step(3, &[1]), None);
+        assert_eq!(step(1, &[1, 2, 3]), None);
+    }
+
     /// Explores every order of steps, snapshots, crashes, elections and changed goals, for three replicas on six nodes.
     #[test]
     fn no_history_loses_a_complete_replica_and_each_can_converge() {
@@ -114,6 +144,7 @@ mod tests {
             up: all.clone(),
             ready: Nodes::new(),
             empty: Nodes::new(),
+            refused: Nodes::new(),
             is_changing: true,
         };
         let (mut open, mut seen) = (vec![(first, nodes)], BTreeSet::new());

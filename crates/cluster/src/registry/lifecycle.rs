@@ -326,6 +326,7 @@ impl GroupRegistry {
             barrier,
             forwarded_reads: tokio::sync::Semaphore::new(FORWARDED_READS_MAX),
             snapshot_error,
+            refuses_types: false.into(),
         })
     }
 

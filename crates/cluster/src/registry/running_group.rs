@@ -3,6 +3,7 @@
 
 use std::io;
 use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bonsaidb_core::connection::ReadLevel;
@@ -33,6 +34,8 @@ pub(crate) struct RunningGroup {
     pub forwarded_reads: tokio::sync::Semaphore,
     /// The reason that the last snapshot could not be written.
     pub snapshot_error: Mutex<Option<String>>,
+    /// Whether the database refuses the types of this node's program.
+    pub refuses_types: AtomicBool,
 }
 
 impl RunningGroup {
@@ -81,6 +84,11 @@ impl RunningGroup {
     /// Whether a new replica still lacks the writes since its snapshot.
     pub fn is_catching_up(&self) -> bool {
         self.is_new && self.barrier.confirmed_at().is_none()
+    }
+
+    /// Whether this node could plan no write as the leader.
+    pub fn is_refused(&self) -> bool {
+        self.refuses_types.load(Ordering::Relaxed)
     }
 
     /// The default read level.

@@ -228,6 +228,10 @@ async fn read_head(
     if result.as_ref().is_err_and(|error| !error.is_unavailable()) {
         confirm_leadership(peers, replica, foreign_writes).await?;
     }
+    // Another leader may have recorded a type since the read was checked.
+    if replica.access().engine.store.foreign_writes() != foreign_writes {
+        return Err(core::Error::unavailable("the leader has changed"));
+    }
     result.map(Response::ClosureRead)
 }
 

@@ -75,6 +75,9 @@ pub(crate) trait Peers: Send + Sync {
     /// Returns how often this node's reads have gone to another replica than before.
     fn replica_switches(&self, database: &str) -> u64;
 
+    /// Returns a number that changes with the recorded types of this node's replica, or `None` while they are changing.
+    fn types_version(&self, database: &str) -> Option<u64>;
+
     /// Delivers a message to the subscribers on all nodes, once for each token.
     fn publish(&self, message: PubSubMessage);
 

@@ -113,7 +113,7 @@ impl<'a> Reader<'a> {
             let output = if engine.transaction_log.table == ABSENT {
                 Err(no_replica(name))
             } else {
-                self.execute(&replica, read.clone()).await
+                self.execute_checked(&replica, read).await
             };
             match output {
                 Err(_) if engine.is_outdated() && Instant::now() < until => {}
@@ -134,6 +134,33 @@ impl<'a> Reader<'a> {
                 }
                 output => return Ok(Some((replica, output?))),
             }
+        }
+    }
+
+    /// Executes a read while the recorded types stay the same. The engine checks a request against them before it takes the snapshot
+    /// that it reads, and the leader's entries keep arriving.
+    async fn execute_checked(
+        &self,
+        replica: &LocalService,
+        read: &ReplicaRead,
+    ) -> Result<ReadOutput> {
+        let (name, mut until, mut backoff) = (self.local.name(), None, Backoff::new());
+        loop {
+            if let Some(version) = self.peers.types_version(name) {
+                if !replica.access().engine.are_types_checked(version) {
+                    let check = move |one: &Database| one.access().engine.check_types(version);
+                    Box::pin(replica.run(check)).await?;
+                }
+                let output = self.execute(replica, read.clone()).await;
+                if self.peers.types_version(name) == Some(version) {
+                    return output;
+                }
+            }
+            if Instant::now() >= *until.get_or_insert_with(|| self.peers.deadline()) {
+                let text = format!("the types of database `{name}` keep changing");
+                return Err(Error::unavailable(text));
+            }
+            self.peers.sleep(backoff.advance()).await?;
         }
     }
 

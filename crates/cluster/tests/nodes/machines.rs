@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use bonsaidb_cluster::{Error, Mode, Node, Status};
 use bonsaidb_core::connection::{ReadLevel, StorageConnection};
-use bonsaidb_core::schema::{Collection, SerializedCollection};
+use bonsaidb_core::schema::{Collection, Schema, SerializedCollection};
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_local::{Database, Storage};
 use serde::{Deserialize, Serialize};
@@ -128,6 +128,24 @@ impl Machine {
         self.storage = Storage::open(configuration)?;
         self.node = run(Node::open(&self.storage))?;
         Ok(())
+    }
+
+    /// Restarts the node with another program, and returns its handle of a database.
+    pub fn deploy<S: Schema>(&mut self, name: &str) -> Database {
+        self.kill();
+        let program = configuration(self.path()).with_schema::<S>().unwrap();
+        self.start_with(program).unwrap();
+        self.database::<S>(name)
+    }
+
+    /// Waits for a database, and returns a handle whose reads are current.
+    pub fn database<S: Schema>(&self, name: &str) -> Database {
+        wait(|| self.storage.database::<S>(name)).with_read_level(ReadLevel::Current)
+    }
+
+    /// Makes this node the leader.
+    pub fn lead(&self) {
+        wait(|| run(self.node().promote(self.node().id())));
     }
 
     pub fn notes(&self) -> Database {

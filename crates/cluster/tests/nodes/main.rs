@@ -3,6 +3,7 @@
 #[path = "../../../local/tests/backup_manifest.rs"]
 mod backup_manifest;
 mod backups;
+mod changed_types;
 mod databases;
 mod expiry;
 mod failover;
@@ -15,6 +16,7 @@ mod machines;
 mod modes;
 mod placement;
 mod point_reads;
+mod refused_types;
 mod restores;
 mod rolling_updates;
 mod routing;

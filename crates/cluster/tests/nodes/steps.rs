@@ -1,15 +1,17 @@
 //! Tests of steps in a cluster: it keeps serving, and its leader runs a step once all nodes declare it.
 
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
+
 use bonsaidb_cluster::Mode;
 use bonsaidb_core::Error;
-use bonsaidb_core::connection::{ReadLevel, StorageConnection};
+use bonsaidb_core::connection::StorageConnection;
 use bonsaidb_core::find::Findable;
 use bonsaidb_core::schema::{Collection, Schema, SerializedCollection};
 use bonsaidb_core::transaction::Steps;
-use bonsaidb_local::Database;
 use bonsaidb_local::config::Builder;
 use serde::{Deserialize, Serialize};
 
+use crate::changed_types::next_number;
 use crate::machines::{Machine, configuration, run, until, wait};
 
 #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
@@ -69,18 +71,10 @@ fn pair() -> [Machine; 2] {
     [leader, follower]
 }
 
-fn deploy<S: Schema>(machine: &mut Machine) -> Database {
-    machine.kill();
-    let program = configuration(machine.path()).with_schema::<S>().unwrap();
-    machine.start_with(program).unwrap();
-    let db = wait(|| machine.storage.database::<S>("office"));
-    db.with_read_level(ReadLevel::Current)
-}
-
 #[test]
 fn a_step_waits_for_the_last_node() {
     let [mut leader, mut follower] = pair();
-    let first = deploy::<Counting>(&mut leader);
+    let first = leader.deploy::<Counting>("office");
     wait(|| Memo { visits: 0 }.overwrite_into(&301, &first));
     // The leader's own run asks the follower too.
     assert!(wait(|| {
@@ -89,7 +83,7 @@ fn a_step_waits_for_the_last_node() {
             outcome => Ok(outcome.is_err()),
         }
     }));
-    let second = deploy::<Counting>(&mut follower);
+    let second = follower.deploy::<Counting>("office");
     for db in [&second, &first] {
         db.wait_for_steps().unwrap();
         let counted = Memo::find(db).filter(|memo| memo.visits.eq(1_u64)).count();
@@ -100,8 +94,8 @@ fn a_step_waits_for_the_last_node() {
 #[test]
 fn a_failure_reaches_a_follower_and_the_database_serves() {
     let [mut leader, mut follower] = pair();
-    deploy::<Failing>(&mut leader);
-    let db = deploy::<Failing>(&mut follower);
+    leader.deploy::<Failing>("office");
+    let db = follower.deploy::<Failing>("office");
     let failed = Error::from(db.wait_for_steps().unwrap_err());
     assert!(matches!(failed, Error::StepFailed(one) if one.cause == "it is broken"));
     Memo { visits: 0 }.push_into(&db).unwrap();
@@ -110,10 +104,10 @@ fn a_failure_reaches_a_follower_and_the_database_serves() {
 #[test]
 fn a_rename_reaches_the_indexes_of_all_nodes_and_refuses_a_rollback() {
     let [mut leader, mut follower] = pair();
-    let first = deploy::<Renaming>(&mut leader);
+    let first = leader.deploy::<Renaming>("office");
     let waiting = first.access().engine.collection(&Page::collection_name());
     assert!(waiting.unwrap_err().to_string().contains("waits for step"));
-    let second = deploy::<Renaming>(&mut follower);
+    let second = follower.deploy::<Renaming>("office");
     for db in [&second, &first] {
         db.wait_for_steps().unwrap();
         let counted = Page::find(db).filter(|page| page.visits.eq(1_u64)).count();
@@ -130,4 +124,62 @@ fn a_rename_reaches_the_indexes_of_all_nodes_and_refuses_a_rollback() {
     follower.start_with(program.unwrap()).unwrap();
     let open = || follower.storage.database::<Memo>("office");
     until(|| matches!(open(), Err(Error::CollectionRenamed(..))));
+}
+
+#[test]
+fn two_leaders_that_race_commit_a_step_once() {
+    static CALLS: AtomicU64 = AtomicU64::new(0);
+    static MAY_RETURN: AtomicBool = AtomicBool::new(false);
+    #[derive(Schema)]
+    #[schema(name = "memos", collections = [Memo], steps = seed)]
+    struct Seeding;
+    fn seed(steps: &mut Steps) {
+        steps.once("seed", |tx| {
+            // Each call has its own id, so only the record of the step can make two conflict.
+            let call = CALLS.fetch_add(1, SeqCst);
+            tx.insert(&(1_000 + call), Memo { visits: 0 })?;
+            until(|| call > 0 || MAY_RETURN.load(SeqCst));
+            Ok(())
+        });
+    }
+
+    let [mut leader, mut follower] = pair();
+    let first = leader.deploy::<Seeding>("office");
+    let second = follower.deploy::<Seeding>("office");
+    until(|| CALLS.load(SeqCst) > 0);
+    follower.lead();
+    second.wait_for_steps().unwrap();
+    leader.lead();
+    MAY_RETURN.store(true, SeqCst);
+    until(|| !first.access().engine.is_running_steps());
+    assert_eq!(Memo::all(&first).count().unwrap(), 301);
+}
+
+#[test]
+fn a_step_after_a_rename_sees_the_defaults_that_the_fill_has_stored() {
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "pages")]
+    struct Numbered {
+        visits: u64,
+        #[serde(default = "next_number")]
+        number: u64,
+    }
+    #[derive(Schema)]
+    #[schema(name = "memos", collections = [Numbered], steps = copy)]
+    struct Copying;
+    fn copy(steps: &mut Steps) {
+        steps.rename_collection("pages", "memos", Numbered::collection_name());
+        steps.each::<Numbered>("copy", |page, _| {
+            page.contents.visits = page.contents.number;
+            Ok(())
+        });
+    }
+
+    let [mut leader, mut follower] = pair();
+    leader.deploy::<Copying>("office");
+    let db = follower.deploy::<Copying>("office");
+    db.wait_for_steps().unwrap();
+    let pages = Numbered::all(&db).query().unwrap();
+    let copied = (pages.iter()).filter(|page| page.contents.visits == page.contents.number);
+    assert_eq!(copied.count(), 300);
 }

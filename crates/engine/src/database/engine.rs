@@ -338,17 +338,38 @@ impl Engine {
             return Err(store::Error::NotLeading { database }.into());
         }
         let remote_writes = self.store.foreign_writes();
-        // Other leaders may have recorded types since this node opened the database.
-        let snapshot = self.store.snapshot()?;
-        let steps = StepRecords::read_for(&snapshot, &self.schematic)?;
-        let _changes = comparison::at_opening(&self.name, &snapshot, &self.schematic, &steps)?;
-        drop(snapshot);
+        self.compare_schema()?;
         self.key_value.disable_cache()?;
         let pending = self.store.submit(|plan| {
             plan_replicated_tables(plan, &self.schematic)?;
             history::update(plan, self.options.keeps_history)
         })?;
         Ok(PendingWrite::Submitted(pending).map(|_| remote_writes))
+    }
+
+    /// Whether [`check_types`](Self::check_types) would return at once.
+    pub fn are_types_checked(&self, version: u64) -> bool {
+        self.replica.is_accepted(version)
+    }
+
+    /// Fails if an opening would now refuse the schema. `version` changes when another leader changes the recorded types, and is
+    /// zero until then.
+    pub fn check_types(&self, version: u64) -> Result<()> {
+        if !self.are_types_checked(version) {
+            self.compare_schema()?;
+            self.replica.set_accepted(Some(version));
+        }
+        Ok(())
+    }
+
+    /// Repeats the comparison of the opening: other leaders may have recorded types since.
+    fn compare_schema(&self) -> Result<()> {
+        let snapshot = self.store.snapshot()?;
+        let steps = StepRecords::read_for(&snapshot, &self.schematic)?;
+        let changes = comparison::at_opening(&self.name, &snapshot, &self.schematic, &steps);
+        changes
+            .map(drop)
+            .inspect_err(|_| self.replica.set_accepted(None))
     }
 
     /// Records a committed migration, and starts the background work of a leader.

@@ -12,8 +12,18 @@ use bonsaidb_store::{self as store, Entry, Plan, Read, Scope, TableId};
 
 use crate::catalog::index_kinds::KINDS;
 use crate::documents::change_log::{Before, ChangeList, LoggedChange};
-use crate::documents::replaced;
-use crate::tables::{ABSENT, change_log_table, collection_of};
+use crate::documents::{fill, replaced, type_rows};
+use crate::tables::{ABSENT, META_TABLE, change_log_table, collection_of};
+
+/// Whether an entry changes the recorded types of a collection, or the state of its fill.
+pub fn changes_types(plan: &Plan<'_>, entry: &Entry) -> bool {
+    let (prefixes, mut is_found) = ([type_rows::KEY_PREFIX, fill::KEY_PREFIX], false);
+    entry.visit(|table, key, _| {
+        is_found |= prefixes.iter().any(|one| key.starts_with(one.as_bytes()))
+            && plan.find_table(META_TABLE, Scope::Replicated) == Some(table);
+    });
+    is_found
+}
 
 /// Adds the node-local rows to an entry from another leader.
 pub fn apply_remote_entry(plan: &mut Plan<'_>, entry: &Entry) -> Result<(), store::Error> {

@@ -22,6 +22,8 @@ use super::{Collection, RecordedTypes, TypeRows};
 use crate::Result;
 use crate::tables::{ABSENT, has_rows};
 
+/// The start of the keys of all collections.
+pub(crate) const KEY_PREFIX: &str = "filled/";
 const NEVER: u64 = u64::MAX;
 
 /// The fields whose default may differ between two reads, in each version that has any. An earlier version is read by its own type,
@@ -139,7 +141,7 @@ fn has_computed(ty: &Type) -> bool {
 }
 
 fn row_key(collection: &CollectionName) -> Vec<u8> {
-    format!("filled/{}", collection.encoded()).into_bytes()
+    format!("{KEY_PREFIX}{}", collection.encoded()).into_bytes()
 }
 
 /// The computed defaults that all documents have. A fingerprint alone does not tell them from constant ones.

@@ -5,7 +5,7 @@ mod collection;
 pub(crate) mod expiry_default;
 mod expiry_index;
 mod field_names;
-mod fill;
+pub(crate) mod fill;
 mod free_ids;
 mod id_allocator;
 mod id_share;
@@ -19,7 +19,7 @@ mod recorded_types;
 mod rename;
 pub mod replaced;
 mod type_marks;
-mod type_rows;
+pub(crate) mod type_rows;
 
 pub(crate) use collection::fields_read_by;
 pub use collection::{Collection, update};

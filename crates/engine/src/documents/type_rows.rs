@@ -16,6 +16,8 @@ use super::{RecordedTypes, expiry_default};
 use crate::Result;
 use crate::tables::{ABSENT, has_row, has_rows};
 
+/// The start of the keys of all collections.
+pub(crate) const KEY_PREFIX: &str = "types/";
 /// The length of a fingerprint with its mark.
 const ENTRY_BYTES: usize = 24;
 
@@ -29,7 +31,7 @@ pub struct TypeRows {
 impl TypeRows {
     /// Returns the rows of a collection. `meta` may be [`ABSENT`].
     pub fn new(meta: TableId, collection: &CollectionName) -> Self {
-        let key = format!("types/{}", collection.encoded()).into_bytes();
+        let key = format!("{KEY_PREFIX}{}", collection.encoded()).into_bytes();
         Self { meta, key }
     }
 

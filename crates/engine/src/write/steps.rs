@@ -27,6 +27,8 @@ struct PreparedWrite<'a, 't> {
     submission: Submission<'a>,
     steps: Vec<Step<'a>>,
     idempotent: Option<&'a mut IdempotentWrite<'t>>,
+    /// The number of writes by other leaders before the check of its types.
+    foreign_writes: u64,
 }
 
 /// The output of an attempt that commits.
@@ -52,6 +54,7 @@ impl Writer {
                         no operations";
             return Err(core::Error::invalid_request(text).into());
         }
+        let foreign_writes = self.context.store.foreign_writes();
         if submission.restored.is_none()
             && let Some(check) = TypeCheck::new(&self.context, submission.caller)
         {
@@ -69,6 +72,7 @@ impl Writer {
                 submission,
                 steps: planner.prepare(write)?,
                 idempotent: idempotent.as_deref_mut(),
+                foreign_writes,
             };
             let may_restart =
                 planner.has_modifications && write.reads.is_empty() && restarts < RESTARTS_MAX;
@@ -98,6 +102,12 @@ impl Writer {
         }
         #[cfg(feature = "replication")]
         self.check_fences(&prepared.submission, plan)?;
+        // Another leader may have stored documents for which a filter means something else.
+        if planner.has_modifications
+            && prepared.foreign_writes != self.context.store.foreign_writes()
+        {
+            return Err(core::Error::unavailable("the leader has changed").into());
+        }
         if let Some(conflict) = prepared.validate_reads(planner, plan)? {
             return Ok(Planned::Conflict(conflict));
         }

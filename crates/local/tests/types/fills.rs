@@ -6,8 +6,10 @@ use std::sync::{Arc, Mutex};
 use bonsaidb_core::connection::Connection;
 use bonsaidb_core::find::Findable;
 use bonsaidb_core::schema::{Collection, Schema, SerializedCollection};
+use bonsaidb_core::transaction::Steps;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_local::{Consequence, Database};
+use bonsaidb_testkit::process;
 use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
 
@@ -231,4 +233,69 @@ fn a_restore_fills_the_documents_of_an_older_backup() {
         (first.len(), tickets(&open::<Order>(&restored))),
         (3, first)
     );
+}
+
+#[test]
+fn a_killed_fill_keeps_its_batches_and_is_due_until_it_has_ended() {
+    #[derive(Debug, PartialEq, Serialize, Deserialize, Collection)]
+    #[collection(name = "orders", previous = [Order])]
+    struct Dying {
+        ticket: u64,
+        is_of_child: bool,
+    }
+    impl From<Order> for Dying {
+        fn from(Order { number, ticket }: Order) -> Self {
+            let is_of_child = process::is_child();
+            if is_of_child && number == 1_050 {
+                std::process::exit(9);
+            }
+            Self {
+                ticket,
+                is_of_child,
+            }
+        }
+    }
+
+    if process::is_child() {
+        let folder = std::env::var_os("FILLS_FOLDER").unwrap();
+        drop(Database::open::<Dying>(StorageConfiguration::new(folder)));
+        return;
+    }
+    let folder = tempfile::tempdir().unwrap();
+    store(&folder, 0..1_100);
+    process::run(process::this_test().env("FILLS_FOLDER", folder.path())).unwrap_err();
+    let read_only = Database::open::<Dying>(StorageConfiguration::new(&folder).read_only());
+    Dying::get(&1, &read_only.unwrap()).unwrap_err();
+    let db = open::<Dying>(&folder);
+    let orders = Dying::all(&db).query().unwrap();
+    let kept = orders.iter().filter(|order| order.contents.is_of_child);
+    assert_eq!((kept.count(), orders.len()), (1_024, 1_100));
+    assert_eq!(Dying::all(&db).query().unwrap(), orders);
+}
+
+#[test]
+fn a_step_after_a_rename_sees_the_defaults_that_the_fill_has_stored() {
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "sales")]
+    struct Sale {
+        #[serde(default = "next_number")]
+        ticket: u64,
+        copy: Option<u64>,
+    }
+    #[derive(Schema)]
+    #[schema(name = "orders", collections = [Sale], steps = steps)]
+    struct Shop;
+    fn steps(steps: &mut Steps) {
+        steps.rename_collection("sales", "orders", Sale::collection_name());
+        steps.each::<Sale>("copy", |sale, _| {
+            sale.contents.copy = Some(sale.contents.ticket);
+            Ok(())
+        });
+    }
+
+    let folder = tempfile::tempdir().unwrap();
+    store(&folder, 0..100);
+    let sales = Sale::all(&open::<Shop>(&folder)).query().unwrap();
+    let copied = (sales.iter()).filter(|sale| sale.contents.copy == Some(sale.contents.ticket));
+    assert_eq!(copied.count(), 100);
 }

@@ -13,6 +13,7 @@ mod renamed_collections;
 mod restored_steps;
 #[cfg(feature = "full")]
 mod restored_types;
+mod salvage;
 mod steps;
 mod unchanged;
 mod unique_fill;

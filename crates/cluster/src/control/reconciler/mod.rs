@@ -192,7 +192,10 @@ impl Reconciler {
                 view.eligible.contains(node) && replicated[node] == 0 && !with_data.contains(node);
             is_abandoned || has_nothing || !view.admin.nodes.contains(node)
         };
+        let mut refused = self.peers.with_replica(name, |replica| replica.is_refused);
+        refused.extend(running.is_refused().then_some(self.node.id));
         GroupState {
+            refused,
             leader: self.node.id,
             voters: running.group.voters(),
             ready: &(ready & &up) & &nodes,

@@ -39,14 +39,15 @@ impl Replication<'_> {
     }
 
     /// Runs the periodic work of a replica: trimming after remote writes and, on the leader, steps and key expiry. A node calls
-    /// it a few times a second.
+    /// it a few times a second, with the version of the recorded types.
     ///
     /// # Errors
     ///
-    /// Those of opening the database, and of writing.
-    pub fn maintain_replica(self, database: &str) -> Result<()> {
+    /// Those of opening the database, also if only the present types refuse that, and of writing.
+    pub fn maintain_replica(self, database: &str, types_version: u64) -> Result<()> {
         let open = self.0.open_local(database)?.state;
         open.count_remote_writes();
+        open.check_types(types_version)?;
         if open.store.takes_writes() {
             if !open.is_migrated() {
                 open.set_migrated(open.submit_migration()?.wait()?);
