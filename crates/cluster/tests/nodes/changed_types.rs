@@ -13,7 +13,7 @@ use bonsaidb_local::config::Builder;
 use bonsaidb_local::{Database, SchemaChangeKind};
 use serde::{Deserialize, Serialize};
 
-use crate::machines::{Machine, run, wait};
+use crate::machines::{Machine, run, until, wait};
 
 pub fn next_number() -> u64 {
     static NEXT: AtomicU64 = AtomicU64::new(1);
@@ -84,7 +84,6 @@ macro_rules! rows {
                 OLD.insert_into(&0, db).unwrap();
             }
 
-            #[allow(clippy::needless_update)] // in the rows without a new field
             pub fn probe(old: &Database, new: &Database, id: u64) -> String {
                 let get = |id| New::get(&id, new).map(|one| one.map(|one| one.contents));
                 let inserted = [OLD.insert_into(&id, old).map(drop).map_err(Error::from),
@@ -105,8 +104,9 @@ macro_rules! rows {
                     None => letters.push_str("--"),
                 }
                 if let Ok(Some(before)) = before {
-                    let after = get(id + 1).unwrap().unwrap();
-                    assert_eq!([before, New { n: 0, ..after }], [NEW; 2], "{}", $name);
+                    let mut after = get(id + 1).unwrap().unwrap();
+                    after.n = 0;
+                    assert_eq!([before, after], [NEW; 2], "{}", $name);
                 }
                 letters.push(' ');
                 match Old::find(old).filter(|$fields| $filter).count() {
@@ -141,33 +141,34 @@ macro_rules! rows {
 // `.` works, `N` is `NewerDocument`, `E` does not fit the type, `U` is unavailable, and `-` has no document.
 rows! {
     optional "optional": {} => { x: Option<u8> = Some(1) },
-        |one| one.n.eq(0), ["", "", "", ""];
+        |one| one.n.eq(0), ["", "... .. 2", "... .. 3", "... .. 4"];
     computed "computed": {} => { #[serde(default = "next_number")] x: u64 = 0 },
-        |one| one.n.eq(0), ["", "", "", ""];
+        |one| one.n.eq(0), ["Rewrite", "..U .. 2", "... .. 3", "..U .. 4"];
     required "required": {} => { x: u8 = 1 },
-        |one| one.n.eq(0), ["", "", "", ""];
+        |one| one.n.eq(0), ["Unreadable", "..E .. 2", "E.E .. 2", "..E .. 3"];
     expiring "expiring": {} => { #[expires] x: Option<Timestamp> = Some(LATE) },
-        |one| one.n.eq(0), ["", "", "", ""];
+        |one| one.n.eq(0), ["Warning IndexBuilt", "... .. 2", "... .. 3", "... .. 4"];
     removed "removed": { x: Option<u8> = Some(1) } => {},
-        |one| one.x.is_some(), ["", "", "", ""];
+        |one| one.x.is_some(), ["Information", "... .. 2", "... .. 3", "... .. 4"];
     removed_required "removed-required": { x: u8 = 1 } => {},
-        |one| one.x.eq(1), ["", "", "", ""];
-    renamed "renamed": { x: Option<u8> = Some(1) } => { #[serde(alias = "x")] y: Option<u8> = Some(1) },
-        |one| one.x.is_some(), ["", "", "", ""];
+        |one| one.x.eq(1), ["Information", ".E. -- 2", "... EN E", ".E. -- E"];
+    renamed "renamed": { x: Option<u8> = Some(1) } =>
+        { #[serde(alias = "x")] y: Option<u8> = Some(1) },
+        |one| one.x.is_some(), ["", ".N. -- 2", "... NN N", ".N. -- N"];
     widened "widened": { x: u8 = 1 } => { x: u16 = 300 },
-        |one| one.x.eq(1), ["", "", "", ""];
+        |one| one.x.eq(1), ["", ".E. -- 2", "... EN E", ".E. -- E"];
     narrowed "narrowed": { x: u16 = 300 } => { x: u8 = 1 },
-        |one| one.x.eq(300), ["", "", "", ""];
+        |one| one.x.eq(300), ["Unreadable", "..E .. 2", "E.E .. 2", "..E .. 3"];
     variant "variant": { x: Two = Two::Done } => { x: Three = Three::Waiting },
-        |one| one.x.eq(Two::Done), ["", "", "", ""];
+        |one| one.x.eq(Two::Done), ["", ".E. -- 2", "... EN E", ".E. -- E"];
     ordered "ordered": { x: Two = Two::Open } => { x: Three = Three::Done },
-        |one| one.x.lt(Two::Done), ["", "", "", ""];
+        |one| one.x.lt(Two::Done), ["", "... .. 2", "... .. N", "... .. N"];
     caught "caught": { x: Catching = Catching::Open } => { x: Two = Two::Done },
-        |one| one.x.eq(Catching::Open), ["", "", "", ""];
+        |one| one.x.eq(Catching::Open), ["Unreadable", "... N. 2", "... N. 3", "... N. 4"];
     merged "merged": { x: Two = Two::Open } => { x: Merged = Merged::Done },
-        |one| one.x.eq(Two::Open), ["", "", "", ""];
+        |one| one.x.eq(Two::Open), ["", "... .. 2", "... .. N", "... .. N"];
     version "version": { x: u8 = 1 } => [previous = [Old]] { x: u8 = 100 },
-        |one| one.x.eq(1), ["", "", "", ""];
+        |one| one.x.eq(1), ["", ".E. -- 2", "... EN E", ".E. -- E"];
 }
 
 impl From<version::Old> for version::New {
@@ -201,7 +202,10 @@ fn each_change_works_or_is_refused_whichever_node_leads() {
     wait(|| version::Old::get(&0, &second.database::<Before>("rows")));
 
     let new = second.deploy::<After>("rows");
-    let mut table = Vec::from_iter(ROWS.iter().map(|row| vec![reported(&new, row.name)]));
+    let mut table: Vec<_> = ROWS
+        .iter()
+        .map(|row| vec![reported(&new, row.name)])
+        .collect();
     for (leader, id) in [(&first, 10), (&second, 20), (&first, 30)] {
         leader.lead();
         // This waits for the fill of a leader that has one.
@@ -212,8 +216,8 @@ fn each_change_works_or_is_refused_whichever_node_leads() {
     }
     let wrong = ROWS.iter().zip(table);
     let wrong = wrong.filter(|(row, found)| *found != row.expected);
-    let wrong = Vec::from_iter(wrong.map(|(row, found)| format!("{}: {found:?}", row.name)));
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    let wrong: Vec<_> = wrong.map(|(row, found)| (row.name, found)).collect();
+    assert!(wrong.is_empty(), "{wrong:?}");
 
     let x = Some(Timestamp::default());
     expiring::New { n: 0, x }.insert_into(&1, &new).unwrap();
@@ -226,7 +230,7 @@ fn each_change_works_or_is_refused_whichever_node_leads() {
         computed::New::get(&30, &last).unwrap().unwrap().contents,
         filled
     );
-    assert!(wait(|| expiring::New::get(&1, &last)).is_none());
+    until(|| matches!(expiring::New::get(&1, &last), Ok(None)));
     widened::New { n: 0, x: 300 }.push_into(&new).unwrap();
     let converted = version::New::find(&new).filter(|one| one.x.eq(100));
     assert_eq!(converted.count().unwrap(), 5);

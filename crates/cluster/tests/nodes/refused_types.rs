@@ -26,25 +26,30 @@ macro_rules! releases {
 releases! {
     Tel [name = "people"] { tel: Option<u8> }
     Phone [name = "people"] { phone: Option<u8> }
-    Plain [name = "times"] { time: u64 }
-    Doubled [name = "times"] { #[serde(with = "doubled")] time: u64 }
+    Plain [name = "times"] { #[serde(with = "plain")] time: u64 }
+    Scaled [name = "times"] { #[serde(with = "scaled")] time: u64 }
     Lasting [name = "logins"] { user: u8 }
     Expiring [name = "logins"] { user: u8, #[serde(default)] #[expires] until: Timestamp }
     Old [name = "people", previous = [Tel]] { tel: Option<u8> }
     New [name = "people", previous = [Tel]] { #[serde(alias = "tel")] phone: Option<u8> }
 }
 
-mod doubled {
+mod plain {
     use serde::{Deserialize, Deserializer, Serializer};
 
     #[allow(clippy::trivially_copy_pass_by_ref)] // serde's signature
     pub fn serialize<S: Serializer>(value: &u64, to: S) -> Result<S::Ok, S::Error> {
-        to.serialize_u64(value * 2)
+        to.serialize_u64(*value)
     }
 
     pub fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<u64, D::Error> {
-        u64::deserialize(from).map(|value| value / 2)
+        u64::deserialize(from)
     }
+}
+
+/// Another `with`, which could have another unit.
+mod scaled {
+    pub use super::plain::{deserialize, serialize};
 }
 
 /// Regression: the node misread what the leader wrote after its opening, and as a leader it took no writes.
@@ -57,7 +62,7 @@ fn a_refused_node_serves_no_reads_and_leaves_the_leadership_to_others() {
     };
     let new = |program: StorageConfiguration| {
         let program = program.with_schema::<Phone>().unwrap();
-        let program = program.with_schema::<Doubled>().unwrap();
+        let program = program.with_schema::<Scaled>().unwrap();
         program.with_schema::<Expiring>().unwrap()
     };
     // These types precede the log, so only a snapshot has them.
@@ -77,13 +82,13 @@ fn a_refused_node_serves_no_reads_and_leaves_the_leadership_to_others() {
     until(|| people().is_err_and(is_refused));
 
     // An empty collection refuses no type.
-    let doubled = third.database::<Doubled>("times");
+    let scaled = third.database::<Scaled>("times");
     let expiring = third.database::<Expiring>("logins");
-    assert!(Doubled::get(&1, &doubled).unwrap().is_none());
+    assert!(Scaled::get(&1, &scaled).unwrap().is_none());
     assert!(Expiring::get(&1, &expiring).unwrap().is_none());
     Plain { time: 2 }.insert_into(&1, &times).unwrap();
     Lasting::default().insert_into(&1, &logins).unwrap();
-    assert!(is_refused(Doubled::get(&1, &doubled).unwrap_err()));
+    assert!(is_refused(Scaled::get(&1, &scaled).unwrap_err()));
     assert!(is_refused(Expiring::get(&1, &expiring).unwrap_err()));
 
     third.lead();
