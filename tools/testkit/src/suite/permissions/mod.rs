@@ -1,20 +1,23 @@
 //! Conformance tests of permissions: each action needs its statement, and no other.
 
+mod statements;
+
 use bonsaidb_core::Error;
 use bonsaidb_core::admin::{PermissionGroup, Role, User};
 use bonsaidb_core::connection::{HasSession, IdentityReference};
-use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::permissions::bonsai::{
     BonsaiAction, DatabaseAction, DocumentAction, ServerAction, TransactionAction, ViewAction,
-    bonsaidb_resource_name, collection_resource_name, database_resource_name,
-    document_resource_name, kv_resource_name, role_resource_name, user_resource_name,
-    view_resource_name,
+    bonsaidb_resource_name, database_resource_name, kv_resource_name, role_resource_name,
+    user_resource_name,
 };
-use bonsaidb_core::permissions::{Action, Permissions, ResourceName, Statement};
-use bonsaidb_core::schema::{Collection, CollectionName, Schema, SerializedCollection, View};
+use bonsaidb_core::permissions::{Action, Permissions, Statement};
+use bonsaidb_core::schema::{Schema, SerializedCollection};
 use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_macros::twin;
 
+use self::statements::{
+    DATABASE, all_but, allow, document, the_collection, the_document, the_view, view,
+};
 use super::schema::{Basic, ByRating, ByTag, Note};
 
 behaviours! { $ permissions:
@@ -34,74 +37,6 @@ behaviours! { $ permissions:
     the_administration_database_is_restricted_too,
     the_storage_of_a_restricted_database_is_restricted,
 }
-
-const DATABASE: &str = "basic";
-
-fn notes() -> CollectionName {
-    Note::collection_name()
-}
-
-fn the_collection() -> ResourceName<'static> {
-    collection_resource_name(DATABASE, &notes()).to_owned()
-}
-
-fn the_document(id: u64) -> ResourceName<'static> {
-    let id = DocumentId::from_u64(id);
-    document_resource_name(DATABASE, &notes(), &id).to_owned()
-}
-
-fn the_view<V: View>(view: &V) -> ResourceName<'static> {
-    let name = view.view_name();
-    view_resource_name(DATABASE, &name).to_owned()
-}
-
-fn document(action: DocumentAction) -> BonsaiAction {
-    BonsaiAction::Database(DatabaseAction::Document(action))
-}
-
-fn view(action: ViewAction) -> BonsaiAction {
-    BonsaiAction::Database(DatabaseAction::View(action))
-}
-
-fn allow(resource: ResourceName<'static>, action: BonsaiAction) -> Statement {
-    Statement::for_resource(resource).allowing(&action)
-}
-
-/// Every action but those whose name begins with that of `action`, on everything.
-fn all_but(action: BonsaiAction) -> Statement {
-    let wanted = action.name().to_string();
-    let others = ALL_ACTIONS
-        .into_iter()
-        .filter(|other| !other.name().to_string().starts_with(&wanted));
-    others.fold(Statement::for_any(), |statement, other| {
-        statement.allowing(&other)
-    })
-}
-
-const ALL_ACTIONS: [BonsaiAction; 22] = [
-    BonsaiAction::Server(ServerAction::ListAvailableSchemas),
-    BonsaiAction::Server(ServerAction::ListDatabases),
-    BonsaiAction::Server(ServerAction::CreateDatabase),
-    BonsaiAction::Server(ServerAction::DeleteDatabase),
-    BonsaiAction::Server(ServerAction::CreateUser),
-    BonsaiAction::Server(ServerAction::DeleteUser),
-    BonsaiAction::Server(ServerAction::AssumeIdentity),
-    BonsaiAction::Server(ServerAction::ModifyUserPermissionGroups),
-    BonsaiAction::Server(ServerAction::ModifyUserRoles),
-    BonsaiAction::Database(DatabaseAction::Compact),
-    BonsaiAction::Database(DatabaseAction::Document(DocumentAction::Get)),
-    BonsaiAction::Database(DatabaseAction::Document(DocumentAction::List)),
-    BonsaiAction::Database(DatabaseAction::Document(DocumentAction::ListHeaders)),
-    BonsaiAction::Database(DatabaseAction::Document(DocumentAction::Count)),
-    BonsaiAction::Database(DatabaseAction::Document(DocumentAction::Insert)),
-    BonsaiAction::Database(DatabaseAction::Document(DocumentAction::Update)),
-    BonsaiAction::Database(DatabaseAction::Document(DocumentAction::Overwrite)),
-    BonsaiAction::Database(DatabaseAction::Document(DocumentAction::Delete)),
-    BonsaiAction::Database(DatabaseAction::View(ViewAction::Query)),
-    BonsaiAction::Database(DatabaseAction::View(ViewAction::Reduce)),
-    BonsaiAction::Database(DatabaseAction::View(ViewAction::DeleteDocs)),
-    BonsaiAction::Database(DatabaseAction::Transaction(TransactionAction::ListExecuted)),
-];
 
 #[track_caller]
 fn assert_refused<T>(result: Result<T, Error>, action: BonsaiAction) {

@@ -1,24 +1,23 @@
-//! Tests of the `bonsaidb` binary, and of a `CommandLine` with custom commands.
+//! Tests of the `bonsaidb` binary.
+
+#[cfg(feature = "cluster")]
+mod cluster;
+mod custom_commands;
 
 use std::io::Write;
 use std::net::TcpListener;
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
-use std::sync::{Arc, Mutex};
 
-use bonsaidb::AnyServerConnection;
-use bonsaidb::cli::CommandLine;
 use bonsaidb::core::admin::AuthenticationToken;
 use bonsaidb::core::api::Api;
 use bonsaidb::core::async_trait::async_trait;
-use bonsaidb::core::connection::{
-    AsyncStorageConnection, Connection, HasSession, StorageConnection,
-};
+use bonsaidb::core::connection::{AsyncStorageConnection, Connection, StorageConnection};
 use bonsaidb::core::permissions::Permissions;
 use bonsaidb::http::HttpExt;
 use bonsaidb::local::config::Builder;
 use bonsaidb::server::api::{Handler, HandlerResult, HandlerSession};
-use bonsaidb::server::{CustomServer, NoBackend, Server, ServerConfiguration};
+use bonsaidb::server::{NoBackend, Server, ServerConfiguration};
 use serde::{Deserialize, Serialize};
 
 use crate::any_server::listen;
@@ -248,95 +247,6 @@ fn usage_errors_have_a_distinct_exit_code() {
     assert_eq!(run(folder.path(), &["bakcup"], "").status.code(), Some(2));
 }
 
-#[derive(Debug, clap::Subcommand)]
-enum Commands {
-    /// Create a user, and tell who does it
-    CreateUser { name: String },
-}
-
-/// A program that records the kind of server and the user of its command.
-#[derive(Clone, Debug)]
-struct Program {
-    configuration: ServerConfiguration,
-    seen: Arc<Mutex<Vec<(bool, bool)>>>,
-}
-
-#[async_trait]
-impl CommandLine for Program {
-    type Backend = NoBackend;
-    type Subcommand = Commands;
-
-    async fn configuration(&mut self) -> anyhow::Result<ServerConfiguration> {
-        Ok(self.configuration.clone())
-    }
-
-    async fn execute(
-        &mut self,
-        Commands::CreateUser { name }: Commands,
-        connection: AnyServerConnection<NoBackend>,
-    ) -> anyhow::Result<()> {
-        connection.create_user(&name).await?;
-        let is_here = matches!(connection, AnyServerConnection::Local(_));
-        let has_login = connection
-            .session()
-            .is_some_and(|session| session.id.is_some());
-        self.seen.lock().unwrap().push((is_here, has_login));
-        Ok(())
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn custom_commands_work_locally_and_remotely() {
-    let folder = tempfile::tempdir().unwrap();
-    let configuration = ServerConfiguration::new(folder.path())
-        .server_name("localhost")
-        .default_permissions(Permissions::allow_all());
-    let seen = Arc::new(Mutex::new(Vec::new()));
-    let program = Program {
-        configuration: configuration.clone(),
-        seen: Arc::clone(&seen),
-    };
-    let create = ["program", "create-user", "ada"];
-    program.clone().run_from(create).await.unwrap();
-
-    let server = CustomServer::open(configuration).await.unwrap();
-    server.install_self_signed_certificate(false).await.unwrap();
-    let port = std::net::UdpSocket::bind("[::]:0")
-        .unwrap()
-        .local_addr()
-        .unwrap()
-        .port();
-    let listening = server.clone();
-    let listening = tokio::spawn(async move { listening.listen_on(port).await });
-    let certificate = server.pinned_certificate_path();
-    let url = format!("bonsaidb://localhost:{port}");
-    let certificate = certificate.to_str().unwrap();
-    let create = [
-        "program",
-        "--url",
-        &url,
-        "-c",
-        certificate,
-        "create-user",
-        "ben",
-    ];
-    program.clone().run_from(create).await.unwrap();
-    assert_eq!(*seen.lock().unwrap(), [(true, false), (false, false)]);
-    // The first user exists, so both commands reached the same storage.
-    let create = [
-        "program",
-        "--url",
-        &url,
-        "-c",
-        certificate,
-        "create-user",
-        "ada",
-    ];
-    assert!(program.run_from(create).await.is_err());
-    server.shutdown(None).await.unwrap();
-    listening.await.unwrap().unwrap();
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn commands_and_clients_create_and_use_sharded_databases() {
     use bonsaidb::core::connection::AsyncConnection;
@@ -416,92 +326,6 @@ async fn commands_and_clients_create_and_use_sharded_databases() {
             .concat()
             .contains(r#""shards":3"#)
     );
-}
-
-#[cfg(feature = "cluster")]
-mod cluster {
-    use super::*;
-
-    /// Leaves a stopped cluster of one node.
-    async fn create_node(configuration: ServerConfiguration) {
-        let server = Server::open(configuration).await.unwrap();
-        let address = bonsaidb_testkit::ports::free_address().to_string();
-        server.init_cluster(&address).await.unwrap();
-        server.close().await.unwrap();
-    }
-
-    #[test]
-    fn a_forced_failover_without_a_terminal_needs_yes() {
-        let folder = tempfile::tempdir().unwrap();
-        let mut promote = vec!["cluster", "promote", "810f90f8caab533f", "--leader-is-off"];
-        assert!(error(folder.path(), &promote, "y\n").contains("pass `--yes`"));
-        promote.push("--yes");
-        assert!(error(folder.path(), &promote, "").contains("no server runs"));
-    }
-
-    #[tokio::test(flavor = "multi_thread")]
-    async fn automatic_failover_is_set_and_shown() {
-        let folder = tempfile::tempdir().unwrap();
-        let folder = folder.path();
-        let configuration = || ServerConfiguration::new(folder.join("db.bonsaidb"));
-        create_node(configuration()).await;
-        let server = Server::open(configuration()).await.unwrap();
-        while !folder.join("db.bonsaidb/_control").exists() {
-            tokio::task::yield_now().await;
-        }
-        for (time, is_on) in [("30s", true), ("never", false)] {
-            let set = lines(folder, &["cluster", "set", "--failover-after", time], "").concat();
-            assert_eq!(set.contains("loses the writes"), is_on, "{set}");
-            let status = lines(folder, &["cluster", "status"], "").concat();
-            assert_eq!(
-                status.contains("automatically after 30s"),
-                is_on,
-                "{status}"
-            );
-        }
-        server.close().await.unwrap();
-    }
-
-    #[tokio::test(flavor = "multi_thread")]
-    async fn a_stopped_node_installs_a_certificate() {
-        let folder = tempfile::tempdir().unwrap();
-        let folder = folder.path();
-        create_node(ServerConfiguration::new(folder.join("db.bonsaidb"))).await;
-        let install = ["certificate", "install-self-signed"];
-        lines(folder, &install, "");
-        let again = String::from_utf8(run(folder, &install, "").stderr).unwrap();
-        assert!(again.contains("there is a certificate"), "{again}");
-        assert!(error(folder, &["backup", "list", "copies"], "").contains("an empty folder"));
-    }
-
-    #[cfg(feature = "encryption")]
-    #[tokio::test(flavor = "multi_thread")]
-    async fn the_control_socket_refuses_invitations_with_an_external_vault_key() {
-        use bonsaidb::local::vault::LocalVaultKeyStorage;
-
-        let folder = tempfile::tempdir().unwrap();
-        let folder = folder.path();
-        let configuration = || {
-            let keys = LocalVaultKeyStorage::new(folder.join("keys")).unwrap();
-            ServerConfiguration::new(folder.join("db.bonsaidb")).vault_key_storage(keys)
-        };
-        create_node(configuration()).await;
-        let server = Server::open(configuration()).await.unwrap();
-        while !folder.join("db.bonsaidb/_control").exists() {
-            tokio::task::yield_now().await;
-        }
-        for command in ["init", "add"] {
-            assert!(error(folder, &["cluster", command], "").contains("--allow-invitations"));
-        }
-        // The socket serves cluster administration, and no data.
-        assert!(lines(folder, &["cluster", "status"], "")[0].starts_with("Mode"));
-        let refused = run(folder, &["admin", "user", "create", "eve"], "");
-        assert_eq!(refused.status.code(), Some(6));
-        assert!(String::from_utf8_lossy(&refused.stderr).contains("pass `--url`"));
-        let socket = format!("bonsaidb+unix://{}/db.bonsaidb/_control", folder.display());
-        assert!(!run(folder, &[&socket, "info"], "").status.success());
-        server.close().await.unwrap();
-    }
 }
 
 #[test]
