@@ -42,7 +42,7 @@ pub enum SchemaChangeKind {
     PrimaryKey,
     /// Documents may lack a field.
     FieldAdded,
-    /// Documents may have a field that the type lacks.
+    /// Documents may have a field that the type lacks, or a path in `removed` seems misspelt.
     FieldRemoved,
     /// Documents may have a field under another name than the type reads.
     FieldRenamed,

@@ -4,6 +4,7 @@ mod deployment;
 mod expired_default;
 mod keep;
 mod migrations;
+mod opaque_parts;
 mod other_callers;
 mod programs;
 mod renamed_collections;

@@ -139,13 +139,29 @@ pub struct ExpiryDefinition {
     pub field: &'static str,
     after: Duration,
     default: fn() -> Option<i128>,
+    read: fn(&[u8]) -> Result<Option<i128>>,
 }
 
 impl ExpiryDefinition {
     /// Returns whether a document that lacks the field has expired. It calls the program's default.
     pub fn has_expired_default(&self) -> bool {
-        let time = (self.default)().map(|time| time.saturating_add(nanos(self.after)));
-        time.is_some_and(|time| time <= nanos(Timestamp::now().into()))
+        (self.default)().is_some_and(|time| self.has_passed(time))
+    }
+
+    /// Returns whether contents have the time of a document that lacks the field, and have expired by it.
+    pub fn expires_by_default(&self, contents: &[u8]) -> bool {
+        let (Ok(Some(time)), Some(default)) = ((self.read)(contents), (self.default)()) else {
+            return false;
+        };
+        // A default that reads a clock was another one when the contents were made.
+        let near = Duration::from_secs(60).as_nanos();
+        let is_clock = default.abs_diff(nanos(Timestamp::now().into())) <= near
+            || (self.default)() != Some(default);
+        (time == default || is_clock && time.abs_diff(default) <= near) && self.has_passed(time)
+    }
+
+    fn has_passed(&self, time: i128) -> bool {
+        time.saturating_add(nanos(self.after)) <= nanos(Timestamp::now().into())
     }
 }
 
@@ -168,6 +184,7 @@ impl Schematic {
                 field: "",
                 after,
                 default: || None,
+                read,
             });
         }
         let version = version ^ self.field_fingerprint(&collection, field)?;

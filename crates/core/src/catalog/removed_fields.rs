@@ -10,12 +10,13 @@ impl Schematic {
     /// `migrate`. `#[collection(removed = ["tel", "address.floor"])]` calls this.
     ///
     /// A path has the stored names of fields and variants. It has no step for an option, the elements of a list, or the values
-    /// of a map. One that matches nothing erases nothing: after `migrate`, [`unknown_fields`](crate::schema::unknown_fields) lists
+    /// of a map. One that matches nothing erases nothing. Opening warns of it while a former field is left, and `migrate` lists
     /// what is left.
     ///
     /// # Errors
     ///
     /// [`Error::CollectionNotFound`] unless `C` is defined, and [`Error::InvalidRequest`] if the type still reads one of them.
+    /// [`Error::Unsupported`] without `#[derive(Collection)]` or the default format, where `migrate` cannot see names.
     pub fn define_removed_fields<C: Collection>(
         &mut self,
         paths: &'static [&'static str],
@@ -25,6 +26,12 @@ impl Schematic {
 
     fn set_removed(&mut self, name: &CollectionName, paths: &'static [&'static str]) -> Result<()> {
         let collection = self.collection_mut(name)?;
+        if !collection.has_names() && !paths.is_empty() {
+            return Err(Error::unsupported(format_args!(
+                "`removed` cannot erase fields of the collection `{name}`, whose stored names are \
+                 not known: declare a new version with `previous`, and run `migrate`"
+            )));
+        }
         collection.set_removed(paths);
         let root = Node::root(&collection.document_type().contents);
         for path in paths {

@@ -117,6 +117,10 @@ pub struct Collection {
     pub(crate) protected_fields: Option<FindUnknownFields>,
     /// Whether the type may write equal values in several orders.
     pub(crate) may_reorder: bool,
+    /// Whether the type has opaque parts, in which another type with the same description may have more fields.
+    pub(crate) has_hidden_names: bool,
+    /// Whether a document that lacks its field with `#[expires]` has expired.
+    pub(crate) has_expired_default: bool,
     /// Whether new ids are independent of earlier ones, and so need no reservation or high-water mark.
     pub(crate) generates_ids: bool,
     /// Finds the natural id in contents, if the collection has one.
@@ -186,6 +190,10 @@ impl Collection {
             protected_fields: definition.protected_fields,
             may_reorder: definition.format == Some("pot")
                 && keep::may_reorder(&definition.document_type().contents),
+            has_hidden_names: definition.has_names()
+                && keep::has_hidden_names(&definition.document_type().contents),
+            has_expired_default: (definition.expiry.as_ref())
+                .is_some_and(super::expiry_default::has_expired),
             generates_ids: definition.generates_ids,
             natural_id: definition.natural_id,
             natural_ids_match: OnceLock::new(),

@@ -46,20 +46,28 @@ pub fn lacks(writer: &DocumentType, own: &DocumentType, name: &str) -> Option<bo
     (written.others != Others::Hidden).then_some(true)
 }
 
-/// Fails if a new document of another program would expire at once, because its type lacks the field.
-#[cold]
-pub fn check_insert(definition: &CollectionDefinition, writer: &DocumentType) -> Result<()> {
-    let own = definition.document_type();
-    let Some(expiry) = &definition.expiry else {
+/// Fails if contents would expire at once, by the default of the field. JSON that omits the field has got that default by now.
+#[inline(never)]
+pub fn check(
+    definition: &CollectionDefinition,
+    writer: Option<&DocumentType>,
+    contents: &[u8],
+) -> Result<()> {
+    let call = |expiry: &ExpiryDefinition| {
+        let call = || Ok::<_, core::Error>(expiry.expires_by_default(contents));
+        user_code::call("deserialization", call).unwrap_or(false)
+    };
+    let Some(expiry) = definition.expiry.as_ref().filter(|expiry| call(expiry)) else {
         return Ok(());
     };
-    if writer.fingerprint() == own.fingerprint()
-        || lacks(writer, own, expiry.field) != Some(true)
-        || !has_expired(expiry)
-    {
-        return Ok(());
-    }
-    let (collection, field) = (&definition.name, expiry.field);
+    let (own, collection, field) = (definition.document_type(), &definition.name, expiry.field);
+    let Some(writer) = writer.filter(|writer| lacks(writer, own, field) == Some(true)) else {
+        let reason = format!(
+            "it would expire at once, by the default of the field `{field}`: give that field a time"
+        );
+        let collection = collection.clone();
+        return Err(core::Error::InvalidDocument { collection, reason }.into());
+    };
     let reason = format!(
         "a new document of `{collection}` would expire at once, because this program lacks the \
          field `{field}`: update the program"

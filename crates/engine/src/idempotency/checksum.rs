@@ -49,6 +49,7 @@ fn add_operation(hasher: &mut Hasher, operation: &Operation) {
             id,
             revision,
             contents,
+            ..
         } => (16, Some(id), revision.as_ref(), Some(contents)),
         Command::Modify(_) => (12, None, None, None),
     };

@@ -26,7 +26,7 @@ use crate::changeset::{Changeset, key_of};
 use crate::context::Context;
 use crate::documents::IdAssigner;
 use crate::documents::change_log::{ChangeList, LoggedChange};
-use crate::documents::{Collection, overflow, packed};
+use crate::documents::{Collection, expiry_default, overflow, packed};
 use crate::views::{DocumentWrite, EagerUpdates, ViewIndex};
 use crate::{Error, Result};
 
@@ -156,17 +156,22 @@ impl<'a> CollectionPlanner<'a> {
             Command::Update { header, contents } => {
                 let stored = self.read_existing(plan, &header.id)?;
                 self.check_revision(plan, &header.id, &stored, &header.revision)?;
+                self.check_expiry(contents)?;
                 self.replace(plan, header.id.clone(), &stored, first()?, contents)
             }
             Command::Overwrite { id, contents } => match self.read_row(plan, id)? {
-                Some(stored) => self.replace(plan, id.clone(), &stored, first()?, contents),
+                Some(stored) => {
+                    self.check_expiry(contents)?;
+                    self.replace(plan, id.clone(), &stored, first()?, contents)
+                }
                 None => self.insert(plan, id.clone(), first()?, contents),
             },
             Command::Save {
                 id,
                 revision,
                 contents,
-            } => self.save(plan, id, revision.as_ref(), first()?, contents),
+                is_relayed,
+            } => self.save(plan, id, revision.as_ref(), first()?, contents, *is_relayed),
             Command::Delete { header } => {
                 let stored = self.read_existing(plan, &header.id)?;
                 self.check_revision(plan, &header.id, &stored, &header.revision)?;
@@ -319,6 +324,7 @@ impl<'a> CollectionPlanner<'a> {
         expected: Option<&Revision>,
         first: Revision,
         contents: &[u8],
+        is_relayed: bool,
     ) -> Result<OperationResult> {
         let stored = match expected {
             Some(expected) => {
@@ -329,6 +335,9 @@ impl<'a> CollectionPlanner<'a> {
             None => self.read_row(plan, id)?,
         };
         let contents = self.keep_whole(plan, id, stored.as_deref(), contents)?;
+        if let Some(row) = stored.as_ref().filter(|_| is_relayed) {
+            self.check_relayed(plan, id, row, &contents)?;
+        }
         let first = match &contents {
             Cow::Borrowed(_) => first,
             Cow::Owned(merged) => Revision::new(merged),
@@ -347,16 +356,20 @@ impl<'a> CollectionPlanner<'a> {
         first: Revision,
         contents: &[u8],
     ) -> Result<OperationResult> {
-        if self.deferred.is_some()
-            && let Some(writer) = self.writer
-            && !Arc::ptr_eq(writer, &self.collection.document_type)
-        {
-            let definition = self.context.schematic.collection(&self.collection.name)?;
-            crate::documents::expiry_default::check_insert(definition, writer)?;
-        }
+        self.check_expiry(contents)?;
         self.ids.record_insert(plan, self.collection, &id)?;
         self.record_before_image(plan, &id, None)?;
         self.store(plan, id, first, contents, None)
+    }
+
+    /// Fails if new contents would expire at once, by the default of their field.
+    #[inline]
+    fn check_expiry(&self, contents: &[u8]) -> Result<()> {
+        if !self.collection.has_expired_default || self.is_restore {
+            return Ok(());
+        }
+        let definition = self.context.schematic.collection(&self.collection.name)?;
+        expiry_default::check(definition, self.writer.map(Arc::as_ref), contents)
     }
 
     /// Replaces a document, unless its contents are identical and intact.

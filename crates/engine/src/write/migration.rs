@@ -11,7 +11,7 @@ use std::sync::Arc;
 use bonsaidb_core as core;
 use bonsaidb_core::connection::{Bound, Range, Sort};
 use bonsaidb_core::document::{DocumentId, Header, OwnedDocument, Revision};
-use bonsaidb_core::internal::catalog::keep::Keeper;
+use bonsaidb_core::internal::catalog::keep::{Keeper, nearest};
 use bonsaidb_core::internal::catalog::versions;
 use bonsaidb_core::internal::error::display;
 use bonsaidb_core::internal::request::migration::{MigratedBatch, MigrationStep};
@@ -94,9 +94,9 @@ impl<'a> Rewriter<'a> {
             .into());
         }
         if versions::split(&kept.contents).0 != own.version {
-            let text = "it has another version, and only `#[derive(Collection)]` lets a database \
-                        convert it: read it, and update it";
-            return Err(core::Error::serialization(text).into());
+            // The caller then converts it.
+            let text = "a database converts versions only with `#[derive(Collection)]`";
+            return Err(core::Error::unsupported(text).into());
         }
         for field in kept.unknown {
             if unknown.len() < UNKNOWN_MAX {
@@ -280,6 +280,15 @@ impl Writer {
         kind: MigrationKind,
     ) -> Result<()> {
         let (own, unknown) = (&collection.document_type, &step.position.unknown_fields);
+        // Opening cannot check a path into an opaque part.
+        for path in &own.removed {
+            if let Some((near, true)) = nearest(path, unknown) {
+                tracing::warn!(
+                    db.collection.name = %collection.name,
+                    "`migrate` has kept the field `{near:.200}`, although `removed` lists `{path}`"
+                );
+            }
+        }
         let release = step
             .position
             .release

@@ -3,7 +3,7 @@
 use std::num::ParseIntError;
 
 use bonsaidb_core::find::Findable;
-use bonsaidb_core::schema::{Collection, SerializedCollection};
+use bonsaidb_core::schema::{Collection, CollectionName, Schematic, SerializedCollection};
 use bonsaidb_local::Database;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use serde::{Deserialize, Serialize};
@@ -73,4 +73,48 @@ fn a_failed_conversion_names_its_document_and_the_cause() {
     assert!(index.contains(causes[0]), "{index}");
     let readable = Part::find(&db).skip_unreadable().documents().unwrap();
     assert_eq!(readable.len(), 1);
+}
+
+/// Regression: the database has no functions of such a type, and listed each document as unreadable.
+#[test]
+fn migrate_converts_a_collection_without_the_derive() {
+    struct Parts;
+    impl Collection for Parts {
+        type PrimaryKey = u64;
+
+        fn collection_name() -> CollectionName {
+            Part::collection_name()
+        }
+
+        fn define_views(_: &mut Schematic) -> Result<(), bonsaidb_core::Error> {
+            Ok(())
+        }
+
+        fn version() -> u16 {
+            Part::version()
+        }
+    }
+    impl SerializedCollection for Parts {
+        type Contents = Part;
+        type Format = <Part as SerializedCollection>::Format;
+
+        fn format() -> Self::Format {
+            Part::format()
+        }
+    }
+
+    let folder = tempfile::tempdir().unwrap();
+    let db = Database::open::<PartV1>(StorageConfiguration::new(&folder)).unwrap();
+    let parts = ["4", "many", "5"].map(|count| PartV1 {
+        count: count.to_owned(),
+    });
+    PartV1::push_all(parts, &db).unwrap();
+    drop(db);
+    let db = Database::open::<Parts>(StorageConfiguration::new(&folder)).unwrap();
+    for counts in [(2, 0, 1), (0, 2, 1)] {
+        let found = Parts::migrate(&db).run().unwrap();
+        assert_eq!((found.converted, found.current, found.unreadable), counts);
+        assert!(found.errors[0].1.to_string().contains("invalid digit"));
+    }
+    assert_eq!(Parts::get(&3, &db).unwrap().unwrap().contents.share, 20);
 }

@@ -52,12 +52,12 @@ release!(New {
     tel: Option<u32>,
 });
 
-fn open<S: Schema>(folder: &TempDir) -> Database {
+pub fn open<S: Schema>(folder: &TempDir) -> Database {
     Database::open::<S>(StorageConfiguration::new(folder)).unwrap()
 }
 
 /// Returns the folder of a program that has opened as `Earlier`, and then stored document 1.
-fn folder_with<Earlier: Schema, C>(contents: C) -> TempDir
+pub fn folder_with<Earlier: Schema, C>(contents: C) -> TempDir
 where
     C: SerializedCollection<Contents = C, PrimaryKey = u64> + std::fmt::Debug + 'static,
 {
@@ -67,7 +67,7 @@ where
     folder
 }
 
-fn first<C: SerializedCollection<PrimaryKey = u64>>(db: &Database) -> CollectionDocument<C> {
+pub fn first<C: SerializedCollection<PrimaryKey = u64>>(db: &Database) -> CollectionDocument<C> {
     C::get(&1, db).unwrap().unwrap()
 }
 
@@ -86,7 +86,7 @@ fn contact() -> New {
 }
 
 #[track_caller]
-fn refused<T, E: Into<Error>>(field: &str, result: Result<T, E>) {
+pub fn refused<T, E: Into<Error>>(field: &str, result: Result<T, E>) {
     match result.map(drop).map_err(Into::into) {
         Err(Error::NewerDocument(newer)) => assert_eq!(newer.unknown_fields, [field]),
         other => panic!("{other:?}"),

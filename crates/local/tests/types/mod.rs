@@ -7,13 +7,16 @@ mod index_rebuilds;
 mod keep;
 mod migrate;
 mod new_expiry;
+mod opaque_parts;
 mod opening;
 mod page_tokens;
+mod removed_paths;
 mod renamed_collections;
 mod restored_steps;
 #[cfg(feature = "full")]
 mod restored_types;
 mod salvage;
+mod serialized_transactions;
 mod steps;
 mod unchanged;
 mod unique_fill;

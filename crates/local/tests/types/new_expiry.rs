@@ -83,3 +83,41 @@ fn any_other_is_reported_once() {
     check::<Optional>(&written_by::<Before>());
     check::<ByFunction>(&written_by::<Unmarked>());
 }
+
+/// Regression: these writes succeeded, and the document was gone.
+#[test]
+#[cfg(feature = "full")]
+fn raw_bytes_and_json_that_omit_the_field_are_refused() {
+    use bonsaidb_core::Error;
+    use bonsaidb_core::transaction::Transaction;
+
+    fn check<S: Schema>(is_accepted: bool) {
+        let folder = tempfile::tempdir().unwrap();
+        let (db, name) = (open::<S>(&folder).unwrap(), Before::collection_name());
+        let live = FromNow {
+            last_seen: SystemTime::now() + YEAR,
+        };
+        let live = live.push_into(&db).unwrap().to_document().unwrap().header;
+        let json = S::schematic().unwrap().collection(&name).unwrap().json;
+        let from_json = json.unwrap().read(b"{}").unwrap().contents;
+        for contents in [Before::serialize(&Before {}).unwrap(), from_json] {
+            let writes = [
+                Transaction::insert(name.clone(), None, contents.clone()),
+                Transaction::overwrite(name.clone(), live.id.clone(), contents),
+            ];
+            for write in writes {
+                match write.apply(&db) {
+                    Err(Error::InvalidDocument { reason, .. }) if !is_accepted => {
+                        assert!(reason.contains("`last_seen`"), "{reason}");
+                    }
+                    other => assert!(is_accepted && other.is_ok(), "{other:?}"),
+                }
+            }
+        }
+        let last_seen = long_ago() + YEAR;
+        FromNow { last_seen }.push_into(&db).unwrap();
+    }
+    check::<ByFunction>(false);
+    check::<AtOnce>(false);
+    check::<FromNow>(true);
+}

@@ -18,7 +18,7 @@ impl<'a> Merge<'_, 'a> {
     pub fn lists(&mut self, location: &Location<'a>, lists: [&[Tree<'a>]; 3]) -> Vec<Tree<'a>> {
         let [stored, before, after] = lists;
         // A projection also has the variants that the writer captures.
-        if stored == before && self.inputs.has_read {
+        if stored == before && self.inputs.reader.is_some() {
             return after.to_vec();
         }
         let is_tuple = matches!(location.ty(), Type::Tuple(all)
@@ -64,8 +64,10 @@ impl<'a> Merge<'_, 'a> {
     ) {
         let outer = take(&mut self.found);
         for (location, stored, read) in left {
-            let read = read.map_or_else(|| projection::at(&location, stored), Tree::clone);
-            self.unchanged(&location, stored, &read);
+            match read {
+                Some(read) => self.unchanged(&location, stored, read),
+                None => self.unchanged(&location, stored, &projection::at(&location, stored)),
+            }
         }
         let inner = replace(&mut self.found, outer);
         self.found.lost.extend(inner.lost);

@@ -6,6 +6,7 @@ use std::collections::{BTreeSet, HashMap};
 use bonsaidb_pot::Tree;
 
 use super::digest::{Digest, hash, of_key};
+use super::hidden_variants::Reader;
 use super::location::Location;
 use super::paths::{absent_at, describes};
 use super::{Keeper, Unknown};
@@ -14,7 +15,7 @@ use crate::value::types::{Absent, Change, DocumentType, Name, Others, Step, Type
 
 /// The stored value, and that of the writer before and after its change.
 pub(super) type Values<'t, 'a> = [&'t Tree<'a>; 3];
-type Entry<'a> = (Tree<'a>, Tree<'a>);
+pub(super) type Entry<'a> = (Tree<'a>, Tree<'a>);
 
 /// What a merge leaves as it is stored, beside unknown names.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -57,23 +58,27 @@ impl Style {
 /// What all passes over one document share.
 pub(super) struct Inputs<'t, 'a> {
     writer: &'a DocumentType,
-    others: &'a [&'a Type],
+    pub others: &'a [&'a Type],
     later: &'a [&'a Type],
     pub values: Values<'t, 'a>,
-    /// Whether the writer's type has read the stored value. Otherwise its description has.
-    pub has_read: bool,
+    /// The writer's type, if it has read the stored value. Otherwise its description has.
+    pub reader: Option<Reader<'a>>,
     /// The writer's names of the fields that other types have renamed, each with the new name.
     renames: OnceCell<Vec<(Name, Name)>>,
 }
 
 impl<'t, 'a> Inputs<'t, 'a> {
-    pub const fn new(keeper: &Keeper<'a>, values: Values<'t, 'a>, has_read: bool) -> Self {
+    pub const fn new(
+        keeper: &Keeper<'a>,
+        values: Values<'t, 'a>,
+        reader: Option<Reader<'a>>,
+    ) -> Self {
         Self {
             writer: keeper.ty,
             others: keeper.others,
             later: keeper.later,
             values,
-            has_read,
+            reader,
             renames: OnceCell::new(),
         }
     }
@@ -135,9 +140,15 @@ impl<'a> Merge<'_, 'a> {
         if let Some(settled) = self.variants(location, values) {
             return settled.clone();
         }
+        if let Some(name) = self.captured_name(location, values) {
+            let path = location.path_of(name);
+            return self.captured(path, values, before != after).clone();
+        }
         match values {
             [Tree::Map(one), Tree::Map(two), Tree::Map(three)] => {
-                Tree::Map(self.maps(&location.entries_of(after), after, [one, two, three]))
+                let (location, first) = (location.entries_of(after), self.found.unknown.len());
+                let merged = self.maps(&location, after, [one, two, three]);
+                self.within_variant(&location, values, merged, first)
             }
             [Tree::List(one), Tree::List(two), Tree::List(three)] => {
                 Tree::List(self.lists(location, [one, two, three]))
@@ -182,7 +193,7 @@ impl<'a> Merge<'_, 'a> {
         // An untagged variant writes the name that it has read.
         let is_captured = known.has_other
             && known.variant(name).is_none()
-            && if self.inputs.has_read {
+            && if self.inputs.reader.is_some() {
                 name != read && name != written
             } else {
                 name != written || !self.style.is_whole
@@ -190,12 +201,22 @@ impl<'a> Merge<'_, 'a> {
         if !is_captured {
             return (own(read) != own(written)).then_some(after);
         }
-        let path = location.path_of(name);
+        let is_replaced = self.style.is_whole || before != after;
+        Some(self.captured(location.path_of(name), values, is_replaced))
+    }
+
+    /// Returns the result for a stored variant that the writer has read as its `other`.
+    fn captured<'t>(
+        &mut self,
+        path: String,
+        [stored, _, after]: Values<'t, 'a>,
+        is_replaced: bool,
+    ) -> &'t Tree<'a> {
         if self.is_removed(&path) {
-            Some(after)
-        } else if self.style.is_whole || before != after {
+            after
+        } else if is_replaced {
             self.found.misread.insert(path);
-            Some(after)
+            after
         } else {
             let digest = Digest::default().of(stored);
             self.found.unknown.push(Unknown {
@@ -203,7 +224,7 @@ impl<'a> Merge<'_, 'a> {
                 digest,
                 is_none: false,
             });
-            Some(stored)
+            stored
         }
     }
 

@@ -9,6 +9,8 @@
 //! 4. Contents of another version or format are replaced.
 
 mod digest;
+mod hidden_names;
+mod hidden_variants;
 mod lists;
 mod location;
 mod merge;
@@ -19,9 +21,10 @@ mod projection;
 
 use bonsaidb_pot::Tree;
 
+use self::hidden_variants::Reader;
 use self::merge::{Inputs, Style};
 pub use self::order::{is_same, may_reorder};
-pub use self::paths::describes;
+pub use self::paths::{describes, has_hidden_names, hides, nearest};
 use crate::Result;
 use crate::catalog::versions;
 use crate::expr::evaluate::{Before, Edited};
@@ -51,7 +54,7 @@ pub struct Merged {
     /// The paths of the unknown fields that could not be kept, such as those of a changed element.
     pub lost: Vec<String>,
     /// The paths of the values that the write replaces, although the writer has misread them: a variant that its `other` has
-    /// captured, or a field that another type has renamed.
+    /// captured, a field that another type has renamed, or one that may belong to a flattened variant.
     pub misread: Vec<String>,
 }
 
@@ -140,7 +143,7 @@ impl<'a> Keeper<'a> {
     }
 
     /// Like [`replace`](Self::replace), for a writer of which only the description is at hand. The round trip is that of any type
-    /// that reads the result. Nothing is kept in the opaque parts of the description.
+    /// that reads the result. Nothing is kept in the opaque parts of the description: see [`dropped_names`](Self::dropped_names).
     pub fn replace_by_description(&self, stored: &[u8], after: Vec<u8>) -> Merged {
         let kept = self.merge(stored, None, after, Style::REPLACE);
         self.or_stored(stored, kept)
@@ -184,7 +187,8 @@ impl<'a> Keeper<'a> {
         let round_trip = before.is_some().then_some(self.round_trip);
         let before = before.unwrap_or_else(|| projection::project(&self.ty.contents, &stored_tree));
         let values = [&stored_tree, &before, &after_tree];
-        let inputs = Inputs::new(self, values, round_trip.is_some());
+        let reader = round_trip.map(|round_trip| Reader::new(marker(&after), round_trip));
+        let inputs = Inputs::new(self, values, reader);
         let style = Style {
             // The crate `pot` has written some types in a form that a marked value does not have.
             keeps_values: style.keeps_values && bonsaidb_pot::is_marked(versions::split(stored).1),

@@ -1,6 +1,7 @@
 //! The lookup of a path, as `removed` spells it, in a description.
 
-use crate::value::types::{Absent, Name, Type};
+use crate::expr::evaluate::edit_distance;
+use crate::value::types::{Absent, Name, Others, Tagging, Type};
 
 /// Whether a type lists the field or variant at `path`. An opaque part lists none.
 pub fn describes(ty: &Type, path: &str) -> bool {
@@ -36,4 +37,46 @@ pub(super) fn absent_at(ty: &Type, path: &str) -> Option<Absent> {
         }
         _ => None,
     }
+}
+
+/// Whether `path` leads into a part of a type whose names are not listed.
+pub fn hides(ty: &Type, path: &str) -> bool {
+    let (name, rest) = path.split_once('.').unwrap_or((path, ""));
+    let named = match ty {
+        Type::Struct(one) => one.field(name).map(|field| &field.ty),
+        Type::Enum(one) => one.variant(name).map(|variant| &variant.ty),
+        Type::Tuple(all) => name.parse().ok().and_then(|index: usize| all.get(index)),
+        _ => return hides_names(ty) || ty.children().pop().is_some_and(|ty| hides(ty, path)),
+    };
+    hides_names(ty) && named.is_none()
+        || named.is_some_and(|ty| !rest.is_empty() && hides(ty, rest))
+}
+
+/// Whether any part of a type has names that it does not list, so that it can change without another description.
+pub fn has_hidden_names(ty: &Type) -> bool {
+    hides_names(ty)
+        || !matches!(ty, Type::Known(..)) && ty.children().into_iter().any(has_hidden_names)
+}
+
+/// Whether a type may read names of its own that it does not list.
+pub(super) fn hides_names(ty: &Type) -> bool {
+    match ty {
+        Type::Opaque => true,
+        Type::Struct(one) => one.others == Others::Hidden,
+        Type::Enum(one) => one.tagging == Tagging::Untagged,
+        _ => false,
+    }
+}
+
+/// Returns the one of `paths` that is most like `path`, and whether it differs only by a letter or in the way to its field.
+pub fn nearest<'p>(
+    path: &str,
+    paths: impl IntoIterator<Item = &'p String>,
+) -> Option<(&'p str, bool)> {
+    let ranked = paths.into_iter().map(|other| {
+        let distance = edit_distance(path, other);
+        let is_near = distance <= 2 || path.rsplit('.').next() == other.rsplit('.').next();
+        (!is_near, distance, other.as_str())
+    });
+    ranked.min().map(|(is_far, _, other)| (other, !is_far))
 }

@@ -11,7 +11,7 @@ use super::merge::{Findings, Inputs, Omits, Style};
 use super::{Merged, RoundTrip, marker, parse};
 
 /// The most round trips that search one document for aliases. Names that are undecided then are lost.
-const PROBES_MAX: usize = 128;
+pub(super) const PROBES_MAX: usize = 128;
 
 /// Returns the merge in `style`, or the nearest one that decodes to `after`.
 pub(super) fn merge(
@@ -88,12 +88,29 @@ impl<'p> Probe<'p> {
     }
 }
 
-fn decoded(contents: &[u8], round_trip: RoundTrip<'_>) -> Option<u64> {
+pub(super) fn decoded(contents: &[u8], round_trip: RoundTrip<'_>) -> Option<u64> {
     Some(Digest::default().of(&parse(&round_trip(contents).ok()?)?))
 }
 
-fn contents(after: &[u8], tree: &Tree<'_>) -> Vec<u8> {
+pub(super) fn contents(after: &[u8], tree: &Tree<'_>) -> Vec<u8> {
     [marker(after), &tree.to_vec()].concat()
+}
+
+/// Copies a value. `edit` gets each of its parts with the copy of that part.
+pub(super) fn edited<'a>(tree: &Tree<'a>, edit: &dyn Fn(&Tree<'a>, &mut Tree<'a>)) -> Tree<'a> {
+    let mut copy = match tree {
+        Tree::List(all) => Tree::List(all.iter().map(|one| edited(one, edit)).collect()),
+        Tree::Map(all) => {
+            let entries = all
+                .iter()
+                .map(|(key, one)| (key.clone(), edited(one, edit)));
+            Tree::Map(entries.collect())
+        }
+        Tree::Variant(name, content) => Tree::Variant(name, Box::new(edited(content, edit))),
+        Tree::Scalar(_) | Tree::Text(_) | Tree::Name(_) => tree.clone(),
+    };
+    edit(tree, &mut copy);
+    copy
 }
 
 fn kept(contents: Vec<u8>, found: Findings) -> Merged {

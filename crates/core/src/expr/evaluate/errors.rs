@@ -53,7 +53,7 @@ fn truncated(message: &str) -> String {
 }
 
 /// Returns the number of bytes to insert and delete, ignoring case. Two swapped letters then count as much as one wrong letter.
-fn edit_distance(one: &str, other: &str) -> usize {
+pub(crate) fn edit_distance(one: &str, other: &str) -> usize {
     let mut row: Vec<usize> = (0..=other.len()).collect();
     for byte in one.bytes() {
         let mut diagonal = row[0];

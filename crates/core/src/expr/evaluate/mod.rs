@@ -39,6 +39,7 @@ mod updater;
 
 pub use self::column::Column;
 pub use self::edited::{Before, Edited};
+pub(crate) use self::errors::edit_distance;
 pub use self::evaluator::Evaluator;
 pub(crate) use self::evaluator::Source;
 pub use self::field_sets::{ChangedFields, FieldBits, ReadFields};

@@ -4,12 +4,12 @@
 use std::mem::take;
 
 use arc_bytes::serde::Bytes;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::{Modification, Modified};
 use crate::Result;
 use crate::catalog::Collection;
-use crate::value::document::{DocumentId, HasHeader, Header, Revision};
+use crate::value::document::{DocumentId, HasHeader, Header, Origin, Revision};
 use crate::value::names::CollectionName;
 
 /// One operation on one collection.
@@ -19,6 +19,7 @@ pub struct Operation {
     /// The collection of the document.
     pub collection: CollectionName,
     /// The command.
+    #[serde(serialize_with = "write_command", deserialize_with = "read_command")]
     pub command: Command,
 }
 
@@ -71,6 +72,8 @@ pub enum Command {
         revision: Option<Revision>,
         /// The serialized contents.
         contents: Bytes,
+        /// Whether a program has serialized the operation. Another type than the writer's may then have made the contents.
+        is_relayed: bool,
     },
 }
 
@@ -122,7 +125,7 @@ impl Operation {
         mut header: Header,
         contents: impl Into<Bytes>,
     ) -> Self {
-        header.id.set_typed(false);
+        header.id.set_origin(Origin::Raw);
         let contents = contents.into();
         Self::new(collection, Command::Update { header, contents })
     }
@@ -133,7 +136,7 @@ impl Operation {
         mut id: DocumentId,
         contents: impl Into<Bytes>,
     ) -> Self {
-        id.set_typed(false);
+        id.set_origin(Origin::Raw);
         let contents = contents.into();
         Self::new(collection, Command::Overwrite { id, contents })
     }
@@ -154,6 +157,7 @@ impl Operation {
                 id,
                 revision,
                 contents,
+                is_relayed: false,
             },
         )
     }
@@ -161,39 +165,20 @@ impl Operation {
     /// Returns the `Update` or, without a revision, the `Overwrite` that becomes a [`save`](Self::save) when it is applied.
     pub(crate) fn typed(
         collection: CollectionName,
-        mut id: DocumentId,
+        id: DocumentId,
         revision: Option<Revision>,
         contents: Vec<u8>,
     ) -> Self {
-        id.set_typed(true);
-        let contents = contents.into();
-        let command = match revision {
-            Some(revision) => Command::Update {
-                header: Header { id, revision },
-                contents,
-            },
-            None => Command::Overwrite { id, contents },
-        };
+        let command = Command::marked(Origin::Typed, id, revision, contents.into());
         Self::new(collection, command)
     }
 
     /// Turns a [typed](Self::typed) operation into its `Save`, whose id has no mark.
     #[inline]
     pub(crate) fn resolve_typed(&mut self) {
-        let (id, revision, contents) = match &mut self.command {
-            Command::Update { header, contents } => {
-                (&mut header.id, Some(&header.revision), contents)
-            }
-            Command::Overwrite { id, contents } => (id, None, contents),
-            _ => return,
-        };
-        if id.is_typed() {
-            id.set_typed(false);
-            self.command = Command::Save {
-                id: take(id),
-                revision: revision.copied(),
-                contents: take(contents),
-            };
+        match self.command.origin() {
+            Origin::Raw => {}
+            origin => self.command.resolve(origin == Origin::Relayed),
         }
     }
 
@@ -232,4 +217,70 @@ impl Operation {
         let check = Command::Check { id, revision };
         Ok(Self::new(C::collection_name(), check))
     }
+}
+
+impl Command {
+    fn marked(
+        origin: Origin,
+        mut id: DocumentId,
+        revision: Option<Revision>,
+        contents: Bytes,
+    ) -> Self {
+        id.set_origin(origin);
+        match revision {
+            Some(revision) => Self::Update {
+                header: Header { id, revision },
+                contents,
+            },
+            None => Self::Overwrite { id, contents },
+        }
+    }
+
+    #[inline]
+    const fn origin(&self) -> Origin {
+        match self {
+            Self::Update { header, .. } => header.id.origin(),
+            Self::Overwrite { id, .. } => id.origin(),
+            _ => Origin::Raw,
+        }
+    }
+
+    /// Turns an `Update` or `Overwrite` into a `Save`.
+    #[inline]
+    fn resolve(&mut self, is_relayed: bool) {
+        let (id, revision, contents) = match self {
+            Self::Update { header, contents } => (&mut header.id, Some(header.revision), contents),
+            Self::Overwrite { id, contents } => (id, None, contents),
+            _ => return,
+        };
+        id.set_origin(Origin::Raw);
+        *self = Self::Save {
+            id: take(id),
+            revision,
+            contents: take(contents),
+            is_relayed,
+        };
+    }
+}
+
+/// Writes a typed command as a `Save`, since the mark of its id is not serialized.
+fn write_command<S: Serializer>(command: &Command, serializer: S) -> Result<S::Ok, S::Error> {
+    let mut save = (command.origin() != Origin::Raw).then(|| command.clone());
+    if let Some(save) = &mut save {
+        save.resolve(true);
+    }
+    save.as_ref().unwrap_or(command).serialize(serializer)
+}
+
+/// Reads a typed command in its public form, which a program may match.
+fn read_command<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Command, D::Error> {
+    Ok(match Command::deserialize(deserializer)? {
+        Command::Save {
+            id,
+            revision,
+            contents,
+            is_relayed: true,
+        } => Command::marked(Origin::Relayed, id, revision, contents),
+        command => command,
+    })
 }

@@ -1,6 +1,6 @@
 //! [`Write`]: the one request that changes documents and key-value entries, and [`Applied`], its result.
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 
 use super::reads::ReadSets;
 use super::{Command, Modified, Operation, OperationResult, Target, Transaction};
@@ -16,6 +16,7 @@ use crate::{Error, Result};
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Write {
     /// The operations on documents, in order.
+    #[serde(deserialize_with = "read_resolved")]
     pub operations: Vec<Operation>,
     /// The conditions and operations on key-value entries.
     pub keys: Option<KeyWrite>,
@@ -210,6 +211,13 @@ impl From<Transaction> for Write {
             ..Self::default()
         }
     }
+}
+
+/// Reads the operations of a write, which have no marks.
+fn read_resolved<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Operation>, D::Error> {
+    let mut operations = Vec::<Operation>::deserialize(deserializer)?;
+    operations.iter_mut().for_each(Operation::resolve_typed);
+    Ok(operations)
 }
 
 impl From<Operation> for Write {

@@ -7,12 +7,16 @@ use std::marker::PhantomData;
 
 use bonsaidb_macros::twin;
 
+use crate::catalog::versions;
+use crate::error::display;
 use crate::request::Request;
 use crate::request::migration::{MigratedBatch, MigrationStep};
+use crate::request::write::{Operation, Transaction};
 #[cfg(feature = "async")]
 use crate::typed::connection::AsyncConnection;
 use crate::typed::connection::Connection;
 use crate::typed::schema::SerializedCollection;
+use crate::value::document::Header;
 use crate::{Error, Result};
 
 /// The maximum number of errors reported.
@@ -62,7 +66,7 @@ impl<PrimaryKey> Default for Migrated<PrimaryKey> {
 /// older program has written since.
 ///
 /// The database converts the documents by its own type, and runs no validator. Without `#[derive(Collection)]` or the default
-/// format it cannot see names, and converts only versions.
+/// format it cannot see names, and only versions are converted. Without the derive, the caller does that by ordinary updates.
 ///
 /// [`run`](Self::run) converts everything. With [`step`](Self::step), a program can report progress and stop early.
 #[must_use = "nothing happens before `run` or `step`"]
@@ -114,7 +118,12 @@ impl<'a, Cn: AsyncConnection, Cl: SerializedCollection> AsyncMigration<'a, Cn, C
         let response = self
             .connection
             .execute_request(Request::Migrate(Box::new(step)));
-        let batch = *Box::<MigratedBatch>::try_from(response.await?)?;
+        let mut batch = *Box::<MigratedBatch>::try_from(response.await?)?;
+        match self.convert_rest(&mut batch).await {
+            // The next step repeats the batch.
+            Err(Error::DocumentConflict(..) | Error::DocumentNotFound(..)) => return Ok(true),
+            converted => converted?,
+        }
         let migrated = &mut self.migrated;
         migrated.converted += batch.converted;
         migrated.current += batch.current;
@@ -130,5 +139,35 @@ impl<'a, Cn: AsyncConnection, Cl: SerializedCollection> AsyncMigration<'a, Cn, C
             migrated.unknown_fields.extend(unknown);
         }
         Ok(self.next.is_some())
+    }
+
+    /// Converts the documents that the database has left, because it has no functions of a type without the derive.
+    async fn convert_rest(&self, batch: &mut MigratedBatch) -> Result<()> {
+        let left = (batch.errors).extract_if(.., |one| matches!(one.1, Error::Unsupported(_)));
+        let ids: Vec<_> = left.map(|(id, _)| id).collect();
+        if ids.is_empty() {
+            return Ok(());
+        }
+        let (name, mut transaction) = (Cl::collection_name(), Transaction::new());
+        let documents = self.connection.get_multiple_from_collection(&ids, &name);
+        for document in documents.await? {
+            if versions::split(&document.contents).0 == Cl::version() {
+                batch.current += 1;
+                continue;
+            }
+            let Header { id, revision } = document.header;
+            match Cl::deserialize(&document.contents).and_then(|read| Cl::serialize(&read)) {
+                Ok(new) => transaction.push(Operation::save(name.clone(), id, Some(revision), new)),
+                Err(error) => {
+                    let error = error.context(|| display::unreadable(&name, &id));
+                    batch.errors.push((id, error));
+                }
+            }
+        }
+        if !transaction.operations.is_empty() {
+            batch.converted += transaction.operations.len() as u64;
+            self.connection.apply_transaction(transaction).await?;
+        }
+        Ok(())
     }
 }

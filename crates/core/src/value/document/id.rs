@@ -24,13 +24,23 @@ use crate::{Error, Result};
 pub struct DocumentId(Bytes);
 
 const INLINE: usize = 30;
-/// The bit of an inline id's length that is its [mark](DocumentId::set_typed).
-const TYPED: u8 = 1 << 7;
+/// The bits of an inline id's length that are its [mark](DocumentId::set_origin).
+const ORIGIN: u8 = Origin::Typed as u8 | Origin::Relayed as u8;
+
+/// The source of the contents in an `Update` or `Overwrite`.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Origin {
+    Raw = 0,
+    /// A type of this program has serialized them.
+    Typed = 1 << 6,
+    /// A type has serialized them, and the operation was deserialized. So that type may be another program's.
+    Relayed = 1 << 7,
+}
 
 #[derive(Clone)]
 enum Bytes {
     Inline { length: u8, bytes: [u8; INLINE] },
-    Shared { is_typed: bool, bytes: Arc<[u8]> },
+    Shared { origin: Origin, bytes: Arc<[u8]> },
 }
 
 /// A text that is not hexadecimal.
@@ -95,24 +105,25 @@ impl DocumentId {
         Ok(key)
     }
 
-    /// Marks the id in an `Update` or `Overwrite` whose contents a type has serialized, or clears the mark.
+    /// Marks the id in an `Update` or `Overwrite` with the source of its contents.
     ///
     /// Typed writes keep unknown fields and raw ones do not, but BonsaiDb 0.5 gives both the same public commands, which have no
-    /// room for the difference. Comparisons, hashes and serde ignore the mark, and it ends when the operation joins a `Write`.
+    /// room for the difference. Comparisons, hashes and serialization of the id ignore the mark, and it ends when the operation joins a `Write`.
     #[inline]
-    pub(crate) const fn set_typed(&mut self, is_set: bool) {
+    pub(crate) const fn set_origin(&mut self, new: Origin) {
         match &mut self.0 {
-            Bytes::Inline { length, .. } if is_set => *length |= TYPED,
-            Bytes::Inline { length, .. } => *length &= !TYPED,
-            Bytes::Shared { is_typed, .. } => *is_typed = is_set,
+            Bytes::Inline { length, .. } => *length = (*length & !ORIGIN) | new as u8,
+            Bytes::Shared { origin, .. } => *origin = new,
         }
     }
 
     #[inline]
-    pub(crate) const fn is_typed(&self) -> bool {
+    pub(crate) const fn origin(&self) -> Origin {
         match &self.0 {
-            Bytes::Inline { length, .. } => *length & TYPED != 0,
-            Bytes::Shared { is_typed, .. } => *is_typed,
+            Bytes::Inline { length, .. } if *length & ORIGIN == 0 => Origin::Raw,
+            Bytes::Inline { length, .. } if *length & Origin::Typed as u8 != 0 => Origin::Typed,
+            Bytes::Inline { .. } => Origin::Relayed,
+            Bytes::Shared { origin, .. } => *origin,
         }
     }
 
@@ -131,7 +142,7 @@ impl Deref for DocumentId {
     #[inline]
     fn deref(&self) -> &[u8] {
         match &self.0 {
-            Bytes::Inline { length, bytes } => &bytes[..usize::from(*length & !TYPED)],
+            Bytes::Inline { length, bytes } => &bytes[..usize::from(*length & !ORIGIN)],
             Bytes::Shared { bytes, .. } => bytes,
         }
     }
@@ -187,7 +198,7 @@ impl TryFrom<&[u8]> for DocumentId {
             Ok(Self::inline(bytes))
         } else if bytes.len() <= Self::MAX_LENGTH {
             Ok(Self(Bytes::Shared {
-                is_typed: false,
+                origin: Origin::Raw,
                 bytes: bytes.into(),
             }))
         } else {

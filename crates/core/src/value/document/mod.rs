@@ -10,6 +10,7 @@ mod revision;
 mod serialized;
 
 pub use header::{AnyHeader, CollectionHeader, HasHeader, Header};
+pub(crate) use id::Origin;
 pub use id::{DocumentId, InvalidHexadecimal};
 pub use key_id::KeyId;
 pub use named_reference::{Nameable, NamedReference};

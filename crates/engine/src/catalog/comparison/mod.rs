@@ -10,6 +10,7 @@ mod expiry;
 mod fields;
 mod indexes;
 mod opening;
+mod removed;
 mod steps;
 
 use bonsaidb_core::internal::catalog::CollectionDefinition;
@@ -81,6 +82,7 @@ pub fn compare_collection(
         changes.push(SchemaChange::new(name, kind, Consequence::Refused, text));
     }
     fields::compare(&stored.types, definition, changes);
+    removed::compare(&stored.types, definition, changes);
     changes.extend(expiry::compare(&stored.types, definition));
     changes.extend(due_fill(stored, definition));
 }

@@ -145,6 +145,7 @@ pub(super) fn admit<'c>(
             id,
             revision,
             contents,
+            is_relayed,
         } => match (checks.read_visible(plan, name, id)?, revision) {
             (None, Some(_)) => return Err(missing(id)),
             (None, None) => {
@@ -157,6 +158,9 @@ pub(super) fn admit<'c>(
             (Some(old), _) => {
                 let row = writes.read_existing(plan, id)?;
                 let merged = writes.keep_whole(plan, id, Some(&row), contents)?;
+                if *is_relayed {
+                    writes.check_relayed(plan, id, &row, &merged)?;
+                }
                 let contents = rewrite(checks, writes, plan, (id, &merged), Some(&old))?;
                 let header = old.header;
                 return Ok(Cow::Owned(Command::Update { header, contents }));

@@ -41,7 +41,8 @@ impl CollectionPlanner<'_> {
             match self.collection.protected_fields {
                 Some(find) if stored == written => {
                     let stored = packed::document(plan, packing, row, id.clone())?;
-                    self.check_fields(find, id, &stored.contents, contents)
+                    self.check_fields(find, id, &stored.contents, contents)?;
+                    self.check_protected(id, [&stored.contents, contents])
                 }
                 _ => self.check_version(id, stored, written),
             }

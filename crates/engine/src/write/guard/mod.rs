@@ -4,6 +4,7 @@
 //! keep. Raw bytes are stored as they are, and pass only the checks of [`downgrade`].
 
 mod downgrade;
+mod opaque;
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -24,11 +25,12 @@ use crate::{Error, Result, user_code};
 const PATHS_MAX: usize = 100;
 
 impl CollectionPlanner<'_> {
-    /// Whether only this program's type has written the stored documents.
+    /// Whether only this program's type has written the stored documents. In opaque parts, its description does not tell.
     #[inline]
     pub fn is_only_writer(&self, plan: &Plan<'_>) -> Result<bool> {
         let recorded = self.collection.recorded_types(plan)?;
-        Ok(!recorded.holds_other_than(&self.collection.document_type))
+        let has_others = recorded.holds_other_than(&self.collection.document_type);
+        Ok(!has_others && !self.collection.has_hidden_names)
     }
 
     /// Returns the contents to store after this program's type has edited a document. They are `stored` if no value has changed.
@@ -107,8 +109,11 @@ impl CollectionPlanner<'_> {
             } else {
                 keeper.replace_by_description(&stored, contents.to_vec())
             }
-        });
-        merged.map(Some)
+        })?;
+        if !is_own {
+            self.check_foreign(plan, id, writer, [&stored, &merged])?;
+        }
+        Ok(Some(merged))
     }
 
     /// Runs a merge with this program's type as the writer.

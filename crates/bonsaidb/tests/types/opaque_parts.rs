@@ -1,0 +1,89 @@
+//! An old client lacks a field in a part that serde hides.
+//!
+//! Regression: its whole writes erased that field, also with `protect_unknown_fields`.
+
+use std::collections::BTreeMap;
+
+use bonsaidb::core::find::UpdateFields;
+use bonsaidb::core::schema::{Collection, SerializedCollection};
+use serde::{Deserialize, Serialize};
+
+use super::programs::{Served, refused};
+
+macro_rules! release {
+    ($name:ident $([$option:ident])? { $($field:tt)* } hidden { $($hidden:tt)* }) => {
+        mod $name {
+            use super::*;
+
+            #[derive(Clone, Debug, Default, Serialize, Deserialize)]
+            pub struct Style { $($hidden)* }
+
+            #[derive(Clone, Debug, Default, Serialize, Deserialize)]
+            pub struct Block {
+                pub size: u32,
+                pub labels: BTreeMap<String, u32>,
+                #[serde(flatten)]
+                pub style: Style,
+            }
+
+            #[derive(Clone, Debug, Default, Serialize, Deserialize, Collection)]
+            #[collection(name = "notes" $(, $option)?)]
+            pub struct Note { pub views: u32, pub blocks: Vec<Block>, $($field)* }
+        }
+    };
+}
+release!(old {} hidden {});
+release!(protected [protect_unknown_fields] {} hidden { pub color: Option<u32> });
+release!(new { pub tag: Option<u32> } hidden {
+    pub color: Option<u32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub font: Option<u32>,
+});
+
+fn note(color: Option<u32>, font: Option<u32>) -> new::Note {
+    let block = new::Block {
+        size: 1,
+        labels: BTreeMap::from([("a".to_owned(), 1)]),
+        style: new::Style { color, font },
+    };
+    new::Note {
+        blocks: vec![block],
+        ..new::Note::default()
+    }
+}
+
+#[test]
+fn a_whole_write_is_refused_if_it_would_drop_a_value() {
+    let server = Served::with::<new::Note>();
+    let (old, new) = (server.client::<old::Note>(), server.client::<new::Note>());
+    let write_after = |stored: new::Note| {
+        stored.overwrite_into(&1, &new).unwrap();
+        let mut note = old::Note::get(&1, &old).unwrap().unwrap();
+        note.contents.blocks[0].labels.clear();
+        note.update(&old)
+    };
+    write_after(note(None, None)).unwrap();
+    refused("`blocks.font`", write_after(note(None, Some(3))));
+    refused("`blocks.color`", write_after(note(Some(3), None)));
+    old::Note::update_fields(&1, &old, |n| n.views.increment(1)).unwrap();
+    let stored = new::Note::get(&1, &new).unwrap().unwrap().contents;
+    assert_eq!(stored.blocks[0].style.color, Some(3));
+}
+
+#[test]
+fn protection_stops_a_client_with_the_same_description() {
+    let server = Served::with::<protected::Note>();
+    let (old, new) = (
+        server.client::<old::Note>(),
+        server.client::<protected::Note>(),
+    );
+    let mut colored = protected::Note::default();
+    colored.blocks.push(protected::Block::default());
+    colored.blocks[0].style.color = Some(3);
+    let mut colored = colored.insert_into(&1, &new).unwrap();
+    let mut note = old::Note::get(&1, &old).unwrap().unwrap();
+    refused("`blocks.color`", note.update(&old));
+    colored.contents.blocks[0].style.color = None;
+    colored.update(&new).unwrap();
+    note.contents.overwrite_into(&1, &old).unwrap();
+}
