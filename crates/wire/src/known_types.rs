@@ -39,7 +39,7 @@ impl TypesHeader {
 /// The types that a receiver has learned. It forgets the oldest, since it can ask again.
 #[derive(Debug)]
 pub struct KnownTypes {
-    /// Each with the length of its description.
+    /// Each with the size of its description.
     entries: Mutex<VecDeque<(Fingerprint, Arc<CallerTypes>, usize)>>,
     bytes_max: usize,
 }
@@ -77,7 +77,7 @@ impl KnownTypes {
         }
         let (types, bytes) = match &header.description {
             _ if header.fingerprint == own.fingerprint() => (Arc::clone(own), 0),
-            Some(bytes) => (Arc::new(CallerTypes::decode(bytes)?), bytes.len()),
+            Some(bytes) => CallerTypes::decode(bytes).map(|(types, size)| (types.into(), size))?,
             None => return Ok(None),
         };
         let mut entries = self.lock();
@@ -97,6 +97,9 @@ impl KnownTypes {
 
 #[cfg(test)]
 mod tests {
+    use bonsaidb_core::internal::value::types::{DocumentType, Field, Struct, Type};
+    use bonsaidb_core::schema::{CollectionName, Qualified};
+
     use super::*;
 
     #[test]
@@ -112,6 +115,52 @@ mod tests {
         assert!(accepts(header(0, true)) && accepts(header(0, false)));
         assert!((1..=64).all(|number| accepts(header(number, true))));
         assert!(!accepts(header(0, false)));
+    }
+
+    fn one_collection(name: &'static str, contents: Type) -> CallerTypes {
+        let (mut types, ty) = (
+            CallerTypes::default(),
+            DocumentType::new(1, contents, Vec::new()),
+        );
+        (types.collections).insert(CollectionName::private(name), Arc::new(ty));
+        types
+    }
+
+    /// A client could otherwise plant its types under the fingerprint of another, in the cache of a leader.
+    #[test]
+    fn the_fingerprint_covers_the_names() {
+        let [one, other] = ["a", "b"].map(|name| one_collection(name, Type::Any).fingerprint());
+        assert_ne!(one, other);
+    }
+
+    #[test]
+    fn a_description_that_takes_too_much_memory_is_refused() {
+        let accepts = |types: &CallerTypes| {
+            let header = TypesHeader::new(types, true).unwrap();
+            KnownTypes::new(1).learn(&header, &Arc::default()).is_ok()
+        };
+        let mut wide = one_collection("a", Type::Tuple(vec![Type::Opaque; 4_000]));
+        assert!(accepts(&wide));
+        let ty = wide.collections.values().next().cloned().unwrap();
+        let more = (0..20).map(|number| (CollectionName::private(number.to_string()), ty.clone()));
+        wide.collections.extend(more);
+        assert!(!accepts(&wide));
+
+        let nested = |levels| {
+            (0..levels).fold(Type::Opaque, |ty, _| {
+                let name = "a".repeat(1_000).into();
+                Type::Struct(Struct {
+                    fields: vec![Field {
+                        name,
+                        ty,
+                        ..Field::default()
+                    }],
+                    ..Struct::default()
+                })
+            })
+        };
+        assert!(accepts(&one_collection("a", nested(4))));
+        assert!(!accepts(&one_collection("a", nested(5))));
     }
 
     #[test]

@@ -297,12 +297,6 @@ impl History<'_> {
                 });
             }
             (Answer::Migrated(_), Answer::Done) => return,
-            // A server without the field cannot store its generated default.
-            (Answer::Ticket(Some(found)), Answer::Ticket(Some(expected)))
-                if expected.get("public_id") == Some(&Json::Null) =>
-            {
-                found["public_id"] = Json::Null;
-            }
             _ => {}
         }
         assert_eq!(answer, *expected);

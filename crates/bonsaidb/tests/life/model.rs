@@ -247,7 +247,17 @@ impl Model {
                 | Call::RaiseInClosure("Waiting", _)
         );
         let fits = |(ticket, _): &(Ticket, Form)| ticket.fits(server);
+        let unfilled = self.ids(|ticket| ticket.public_id.is_none());
+        let reads_unfilled = match call {
+            Call::Insert(..) | Call::Overwrite(..) => false,
+            Call::RaiseInClosure(..) | Call::Search(_) | Call::Page(_) => !unfilled.is_empty(),
+            _ => call.id().is_some_and(|id| unfilled.contains(&id)),
+        };
         let reasons = [
+            (
+                caller >= PUBLIC_ID && reads_unfilled,
+                "the server cannot store a generated default",
+            ),
             (!is_readable, "the caller cannot read a ticket"),
             (
                 !self.are_all_readable(server),

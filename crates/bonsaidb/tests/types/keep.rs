@@ -51,6 +51,20 @@ fn an_old_client_updates_a_document_with_a_new_required_field() {
 }
 
 #[test]
+fn shards_keep_the_fields_that_a_client_or_the_server_lacks() {
+    for server in [Served::with_shards::<New>(3), Served::with_shards::<Old>(3)] {
+        let (old, new) = (server.client::<Old>(), server.client::<New>());
+        for id in 1..=6 {
+            NOTE.insert_into(&id, &new).unwrap();
+            Old { views: 1 }.overwrite_into(&id, &old).unwrap();
+            Old::update_fields(&id, &old, |n| n.views.increment(1)).unwrap();
+            let stored = New::get(&id, &new).unwrap().unwrap().contents;
+            assert_eq!(stored, New { views: 2, ..NOTE });
+        }
+    }
+}
+
+#[test]
 fn an_old_server_keeps_the_fields_of_a_new_client() {
     let server = Served::with::<Old>();
     old_writes_keep_the_color(&server.client::<Old>(), &server.client::<New>());

@@ -2,7 +2,9 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use bonsaidb::core::find::{Findable, UpdateFields};
 use bonsaidb::core::schema::{Collection, SerializedCollection};
+use bonsaidb::core::transaction::Transact;
 use serde::{Deserialize, Serialize};
 
 use super::programs::{Nodes, Served, refused};
@@ -63,6 +65,57 @@ fn the_writes_of_an_older_client_are_filled_at_once() {
         (updated.number, updated.ticket),
         (3, first[0].contents.ticket)
     );
+}
+
+/// Regression: each read gave another value.
+#[test]
+fn a_newer_client_reads_no_default_that_its_server_cannot_store() {
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "orders", previous = [Ticketed])]
+    struct Converted(u64);
+
+    impl From<Ticketed> for Converted {
+        fn from(order: Ticketed) -> Self {
+            Self(order.ticket)
+        }
+    }
+
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "orders")]
+    struct Constant {
+        number: u32,
+        #[serde(default)]
+        ticket: u64,
+    }
+
+    for server in [Served::with::<Before>(), Served::with::<Constant>()] {
+        let (db, text) = (&server.client::<Ticketed>(), "differs at each read");
+        (Before { number: 1 }.push_into(&server.client::<Before>())).unwrap();
+        let stored = Ticketed {
+            number: 2,
+            ticket: 7,
+        }
+        .push_into(db)
+        .unwrap();
+        assert_eq!(Ticketed::get(&2, db).unwrap().unwrap(), stored);
+        refused(text, Ticketed::get(&1, db));
+        refused(text, Ticketed::find(db).documents());
+        refused(text, db.transact(|tx| tx.get::<Ticketed>(&1)));
+        assert_eq!(Ticketed::find(db).sum(|o| o.number).unwrap(), 3);
+
+        let db = &server.client::<Converted>();
+        refused(text, Converted::get(&1, db));
+        assert_eq!(Converted::get(&2, db).unwrap().unwrap().contents.0, 7);
+    }
+
+    let server = Served::with_shards::<Before>(2);
+    (Before { number: 1 }.insert_into(&1, &server.client::<Before>())).unwrap();
+    let db = &server.client::<Ticketed>();
+    refused(
+        "`ticket`",
+        Ticketed::update_fields(&1, db, |o| o.number.set(2)),
+    );
+    assert_eq!(Ticketed::find(db).sum(|o| o.number).unwrap(), 1);
 }
 
 #[test]

@@ -1,11 +1,14 @@
 //! Types that change between the releases of a program.
 
+mod access_rules;
 mod deployment;
 mod expired_default;
 mod keep;
 mod migrations;
 mod opaque_parts;
 mod other_callers;
+mod other_structs;
 mod programs;
 mod renamed_collections;
 mod renamed_fields;
+mod renamed_parts;

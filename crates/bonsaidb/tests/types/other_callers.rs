@@ -2,11 +2,14 @@
 //!
 //! Regression: "over 100 euros" deleted a product of 500 cents, and deleting by the key `Spam` deleted `Done`.
 
+use std::time::Duration;
+
 use bonsaidb::core::Error;
 use bonsaidb::core::connection::Connection;
 use bonsaidb::core::find::{Findable, UpdateFields};
 use bonsaidb::core::key::Key;
 use bonsaidb::core::schema::{Collection, SerializedCollection};
+use bonsaidb::core::transaction::Transact;
 use serde::{Deserialize, Serialize};
 
 use super::programs::{Nodes, Served, open, refused};
@@ -138,6 +141,27 @@ fn a_new_variant_refuses_keys_and_orders_but_not_names() {
         Ticket::update_fields(&id, db, |t| t.votes.set(0)),
     );
     assert_eq!(find().sum(|t| t.votes).unwrap(), 21);
+}
+
+#[test]
+fn closures_live_queries_and_shards_refuse_an_order_of_variants() {
+    for shards in [1, 3] {
+        let server = Served::with_shards::<with_variant::Ticket>(shards);
+        let db = &server.client::<Ticket>();
+        fill(db);
+        let early = || Ticket::find(db).filter(|t| t.status.lt(Done));
+        refused("`status`", early().count());
+        refused(
+            "`status`",
+            early().watch().next_timeout(Duration::from_secs(60)),
+        );
+        refused("keys", Ticket::by_status(db).with_key(&Spam).delete_docs());
+        if shards == 1 {
+            let deleted = db.transact(|tx| Ticket::find(tx).filter(|t| t.status.lt(Done)).delete());
+            refused("`status`", deleted);
+        }
+        assert_eq!(Ticket::find(db).count().unwrap(), 3);
+    }
 }
 
 #[test]

@@ -5,8 +5,11 @@ use std::time::{Duration, Instant};
 
 use bonsaidb::client::{BlockingClient, BlockingRemoteDatabase};
 use bonsaidb::core::Error;
-use bonsaidb::core::connection::{AsyncStorageConnection, ReadLevel, StorageConnection};
-use bonsaidb::core::permissions::Permissions;
+use bonsaidb::core::connection::{
+    AsyncStorageConnection, IdentityReference, ReadLevel, StorageConnection,
+};
+use bonsaidb::core::permissions::bonsai::{BonsaiAction, ServerAction};
+use bonsaidb::core::permissions::{ActionName, Permissions, Statement};
 use bonsaidb::core::schema::Schema;
 use bonsaidb::local::config::{Builder, StorageConfiguration};
 use bonsaidb::local::{Database, Storage};
@@ -29,9 +32,24 @@ impl Served {
     }
 
     pub fn with_shards<S: Schema>(shards: u16) -> Self {
+        Self::start::<S>(shards, Permissions::allow_all())
+    }
+
+    /// Returns a server whose clients do not bypass access rules.
+    pub fn with_rules<S: Schema>(shards: u16) -> Self {
+        let statement = Statement::for_any()
+            .allowing(&ActionName(vec!["Database".into()]))
+            .allowing(&BonsaiAction::Server(ServerAction::Connect))
+            .allowing(&BonsaiAction::Server(ServerAction::CreateUser))
+            .allowing(&BonsaiAction::Server(ServerAction::AssumeIdentity));
+        Self::start::<S>(shards, vec![statement].into())
+    }
+
+    fn start<S: Schema>(shards: u16, permissions: Permissions) -> Self {
         let (runtime, folder) = (Runtime::new().unwrap(), tempfile::tempdir().unwrap());
         let configuration = ServerConfiguration::new(folder.path())
-            .default_permissions(Permissions::allow_all())
+            .default_permissions(permissions.clone())
+            .authenticated_permissions(permissions)
             .with_schema::<S>();
         let server = runtime.block_on(async {
             let server = Server::open(configuration.unwrap()).await.unwrap();
@@ -51,6 +69,14 @@ impl Served {
 
     pub fn connect(&self) -> BlockingClient {
         BlockingClient::new(self.url.parse().unwrap()).unwrap()
+    }
+
+    /// Creates a user, and returns its id and its connection.
+    pub fn user(&self, name: &str) -> (u64, BlockingClient) {
+        let client = self.connect();
+        let id = client.create_user(name).unwrap();
+        let user = client.assume_identity(IdentityReference::user(id).unwrap());
+        (id, user.unwrap())
     }
 
     /// Returns a new connection of a program that has the types `S`.

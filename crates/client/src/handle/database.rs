@@ -81,8 +81,9 @@ impl AsyncRemoteDatabase {
     /// Encodes a request, with the types that it was written for.
     pub(super) fn prepare_request(&self, request: &Request) -> Result<PreparedCall<'_>> {
         let has_types = request.has_types() && self.schematic.collections().next().is_some();
+        let own = || has_types.then(|| Arc::clone(self.schematic.caller_types()));
         Ok(PreparedCall {
-            types: has_types.then(|| &**self.schematic.caller_types()),
+            types: request.other_types(&self.schematic)?.or_else(own),
             ..self.prepare(Some(&self.name), request, request.effect())?
         })
     }

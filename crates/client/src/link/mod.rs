@@ -71,7 +71,7 @@ pub(crate) struct PreparedCall<'a> {
     pub database: Option<&'a str>,
     pub operation: Vec<u8>,
     /// The types that the operation was written for, if they matter.
-    pub types: Option<&'a CallerTypes>,
+    pub types: Option<Arc<CallerTypes>>,
     pub effect: Effect,
     /// Whether the response to an attempt still counts after a retry was sent.
     pub may_hedge: bool,

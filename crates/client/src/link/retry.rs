@@ -296,7 +296,8 @@ impl Retry<'_> {
             bookmark: self.link.bookmarks.of(prepared.database),
             first_server,
         });
-        let types = (prepared.types).map(|types| TypesHeader::new(types, self.describes_types));
+        let types = prepared.types.as_deref();
+        let types = types.map(|types| TypesHeader::new(types, self.describes_types));
         let envelope = Envelope {
             types: (types.transpose()).map_err(|error| Failure::Final(error.into()))?,
             session,

@@ -161,6 +161,12 @@ pub trait Collection: Send + Sync {
     where
         Self: 'static,
     {
+        Self::concrete_reflection()
+    }
+
+    /// The same for a type without generics. The methods of BonsaiDb 0.5 do not require `'static`.
+    #[doc(hidden)]
+    fn concrete_reflection() -> Option<&'static crate::expr::reflect::Reflection> {
         None
     }
 

@@ -7,7 +7,7 @@ use crate::catalog::ids::{next_id_of, reencode_id};
 use crate::catalog::keep::Keeper;
 use crate::catalog::search::SearchDefinition;
 use crate::catalog::unknown_fields::{self, FindUnknownFields};
-use crate::catalog::{Collection, Decode, JsonDocuments, versions};
+use crate::catalog::{Collection, Decode, JsonDocuments, Schematic, versions};
 use crate::expr::evaluate::{Edited, Evaluator, Source};
 use crate::expr::reflect::{Level, Levels, Reflection};
 use crate::value::document::{DocumentId, KeyId};
@@ -78,13 +78,14 @@ pub(super) struct CollectionFunctions {
     decode: fn() -> Option<Decode>,
     reencode_id: fn(&DocumentId) -> Result<DocumentId>,
     has_natural_id: fn() -> bool,
+    pub define_views: fn(&mut Schematic) -> Result<()>,
 }
 
 impl CollectionFunctions {
-    pub const fn of<C: Collection + 'static>() -> Self {
+    pub const fn of<C: Collection>(reflection: fn() -> Option<&'static Reflection>) -> Self {
         Self {
             name: C::collection_name,
-            key: KeyDescription::for_key::<C::PrimaryKey>,
+            key: KeyDescription::of::<C::PrimaryKey>,
             layout: C::PrimaryKey::layout,
             format: C::format_name,
             version: C::version,
@@ -93,10 +94,11 @@ impl CollectionFunctions {
             json: C::json_documents,
             #[cfg(feature = "schemars")]
             json_schema: C::contents_schema,
-            reflection: C::reflection,
+            reflection,
             decode: C::decoder,
             reencode_id: reencode_id::<C::PrimaryKey>,
             has_natural_id: C::has_natural_id,
+            define_views: C::define_views,
         }
     }
 }

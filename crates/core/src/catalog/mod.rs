@@ -16,6 +16,7 @@ pub mod index;
 mod json_codec;
 pub mod keep;
 mod mapped_documents;
+pub(crate) mod other_types;
 pub mod reductions;
 mod reference;
 #[doc(hidden)]

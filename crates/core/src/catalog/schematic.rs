@@ -1,12 +1,13 @@
 //! `Schematic`: the registry of a schema's collections, views and constraints, by name and by type.
 
 use std::any::TypeId;
-use std::collections::{BTreeMap, HashSet};
+use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
 use crate::catalog::attachments::AttachmentDefinition;
 use crate::catalog::definition::{CollectionDefinition, CollectionFunctions, DescribedCollection};
 use crate::catalog::foreign_key::{self, ForeignKey};
+use crate::catalog::other_types::OtherTypes;
 use crate::catalog::search::SearchDefinition;
 use crate::catalog::steps::{self, Rename, Step};
 use crate::catalog::upgrade::BeginUpgrade;
@@ -21,7 +22,7 @@ use crate::{Error, Result};
 pub struct Schematic {
     /// The name of the schema.
     pub name: SchemaName,
-    collection_types: HashSet<TypeId>,
+    pub(super) collection_types: Vec<TypeId>,
     collections: BTreeMap<CollectionName, CollectionDefinition>,
     has_encryption_keys: bool,
     view_types: BTreeMap<TypeId, ViewName>,
@@ -35,6 +36,7 @@ pub struct Schematic {
     pub(crate) steps: Vec<Step>,
     renames: Vec<Rename>,
     caller_types: OnceLock<Arc<CallerTypes>>,
+    pub(super) other_types: OtherTypes,
     #[cfg(feature = "access")]
     pub(crate) policies: BTreeMap<CollectionName, super::rules::Policy>,
 }
@@ -181,26 +183,24 @@ impl Schematic {
     pub fn define_collection<C: Collection + 'static>(&mut self) -> Result<()> {
         self.add_collection(
             TypeId::of::<C>(),
-            &const { CollectionFunctions::of::<C>() },
+            &const { CollectionFunctions::of::<C>(C::reflection) },
             C::id_generator().is_some(),
-            C::define_views,
         )
     }
 
-    fn add_collection(
+    pub(super) fn add_collection(
         &mut self,
         type_id: TypeId,
         functions: &CollectionFunctions,
         generates_ids: bool,
-        define_views: fn(&mut Self) -> Result<()>,
     ) -> Result<()> {
         let definition = CollectionDefinition::typed(functions, generates_ids);
         if self.collections.contains_key(&definition.name) {
             return Err(Error::CollectionAlreadyDefined);
         }
         self.insert_collection(definition);
-        self.collection_types.insert(type_id);
-        define_views(self)
+        self.collection_types.push(type_id);
+        (functions.define_views)(self)
     }
 
     fn insert_collection(&mut self, definition: CollectionDefinition) {
@@ -264,10 +264,10 @@ impl Schematic {
         self.views.insert(name, view);
     }
 
-    fn empty(name: SchemaName) -> Self {
+    pub(super) fn empty(name: SchemaName) -> Self {
         Self {
             name,
-            collection_types: HashSet::new(),
+            collection_types: Vec::new(),
             collections: BTreeMap::new(),
             has_encryption_keys: false,
             view_types: BTreeMap::new(),
@@ -279,6 +279,7 @@ impl Schematic {
             steps: Vec::new(),
             renames: Vec::new(),
             caller_types: OnceLock::new(),
+            other_types: OtherTypes::default(),
             #[cfg(feature = "access")]
             policies: BTreeMap::new(),
         }

@@ -14,6 +14,7 @@ pub mod keyvalue;
 pub mod limits;
 pub mod migration;
 pub(crate) mod needs;
+mod other_types;
 pub mod page;
 pub mod query;
 mod read_level;

@@ -5,6 +5,7 @@
 //! *encoded* form is used: ASCII letters, digits and `-` stand for themselves, every other byte is
 //! `_` and two lower-case hexadecimal digits.
 
+use std::any::{Any, TypeId};
 use std::borrow::Cow;
 use std::fmt::{self, Debug, Display, Write};
 use std::ops::Deref;
@@ -268,15 +269,21 @@ impl FromStr for QualifiedName {
 }
 
 macro_rules! qualified {
-    ($(#[$doc:meta])* $name:ident) => {
+    ($(#[$doc:meta])* $name:ident $(, $extra:ident)?) => {
         $(#[$doc])*
-        #[derive(Hash, PartialEq, Eq, PartialOrd, Ord, Debug, Clone, Serialize, Deserialize)]
+        #[derive(Hash, PartialEq, Eq, PartialOrd, Ord, Clone, Serialize, Deserialize)]
         #[serde(transparent)]
-        pub struct $name(QualifiedName);
+        pub struct $name(QualifiedName $(, #[serde(skip)] $extra)?);
+
+        impl Debug for $name {
+            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                f.debug_tuple(stringify!($name)).field(&self.0).finish()
+            }
+        }
 
         impl Qualified for $name {
             fn new<A: Into<Authority>, N: Into<Name>>(authority: A, name: N) -> Self {
-                Self(QualifiedName::new(authority, name))
+                Self(QualifiedName::new(authority, name) $(, $extra::default())?)
             }
         }
 
@@ -310,11 +317,37 @@ qualified! {
 }
 qualified! {
     /// The name of a [`Collection`](crate::schema::Collection).
-    CollectionName
+    CollectionName, Origin
 }
 qualified! {
     /// The name of a server API.
     ApiName
+}
+
+/// The Rust type of a typed call. Only `catalog` knows what its definition is.
+pub(crate) struct RustType {
+    pub id: fn() -> TypeId,
+    pub definition: fn() -> &'static dyn Any,
+}
+
+/// The type through which a request names a collection. It is not serialized, and two names are equal without it.
+#[derive(Clone, Copy, Default)]
+struct Origin(Option<&'static RustType>);
+
+#[derive(PartialEq, Eq, PartialOrd, Ord, Hash)]
+struct Equal;
+
+crate::support::by_key::ord_by!([] Origin, |_this| Equal);
+
+impl CollectionName {
+    pub(crate) const fn with_type(mut self, ty: Option<&'static RustType>) -> Self {
+        self.1 = Origin(ty);
+        self
+    }
+
+    pub(crate) const fn rust_type(&self) -> Option<&'static RustType> {
+        self.1.0
+    }
 }
 
 impl From<CollectionName> for SchemaName {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
-use bonsaidb_core::internal::catalog::{CallerTypes, Schematic, versions};
+use bonsaidb_core::internal::catalog::{CallerTypes, Schematic, Serialized, versions};
 use bonsaidb_core::internal::expr::syntax::{Filter, Segment, Test};
 use bonsaidb_core::internal::request::query::{
     Aggregate, Aggregation, Projection, Query, ViewQuery,
@@ -14,6 +14,7 @@ use bonsaidb_core::{self as core, NewerDocument};
 use bonsaidb_store::Read;
 
 use crate::context::Context;
+use crate::documents::Collection;
 use crate::mismatch::{Cause, Mismatch, Use, Verdict};
 use crate::{Error, Result};
 
@@ -29,6 +30,8 @@ pub(crate) struct Caller {
     pub is_foreign: bool,
     /// The differences to the caller's type.
     theirs: Option<Arc<Mismatch>>,
+    /// The same for the types with which it reads earlier versions.
+    previous: Vec<Arc<Mismatch>>,
     /// The differences to this program's type, which evaluates the requests of all callers.
     own: Option<Arc<Mismatch>>,
 }
@@ -41,22 +44,37 @@ impl Caller {
         name: &CollectionName,
         reader: &dyn Read,
     ) -> Result<Self> {
-        let collection = context.collection(name)?;
+        Self::of(context, types, context.collection(name)?, reader)
+    }
+
+    pub fn of(
+        context: &Context,
+        types: Option<&CallerTypes>,
+        collection: &Collection,
+        reader: &dyn Read,
+    ) -> Result<Self> {
+        let name = &collection.name;
         let (ty, recorded) = (
             &collection.document_type,
             collection.recorded_types(reader)?,
         );
         let own = context.mismatches.get(ty, ty, &recorded);
         let known = types.map_or(Some(ty), |types| types.collections.get(name));
-        let foreign = known.filter(|known| known.fingerprint() != ty.fingerprint());
+        let previous = types.and_then(|types| types.previous.get(name));
+        let previous = previous
+            .into_iter()
+            .flat_map(|all| all.range(..=ty.version));
         let this = Self {
             collection: name.clone(),
             versions: [known.unwrap_or(ty).version, ty.version],
-            is_foreign: foreign.is_some(),
-            theirs: match foreign {
-                Some(foreign) => context.mismatches.get(foreign, ty, &recorded),
-                None => known.and_then(|_| own.clone()),
+            is_foreign: known.is_some_and(|known| known.fingerprint() != ty.fingerprint()),
+            theirs: match known {
+                Some(known) if Arc::ptr_eq(known, ty) => own.clone(),
+                _ => known.and_then(|known| context.mismatches.get(known, ty, &recorded)),
             },
+            previous: previous
+                .filter_map(|(_, previous)| context.mismatches.get(previous, ty, &recorded))
+                .collect(),
             own,
         };
         let layout = &context.schematic.collection(name)?.layout;
@@ -141,6 +159,11 @@ impl Caller {
                 view.key_layout()
             )));
         }
+        self.check_index(view)
+    }
+
+    /// Checks the fields that a view reads.
+    pub fn check_index(&self, view: &dyn Serialized) -> Result<()> {
         let Some(index) = view.index_definition() else {
             return self.check(&Mismatch::check_custom_view);
         };
@@ -173,7 +196,12 @@ impl Caller {
 
     /// Whether the documents that the caller reads must be checked.
     pub fn may_miss_fields(&self) -> bool {
-        (self.theirs.as_ref()).is_some_and(|mismatch| mismatch.may_miss_fields)
+        self.readers().next().is_some()
+    }
+
+    fn readers(&self) -> impl Iterator<Item = &Arc<Mismatch>> {
+        let all = self.theirs.iter().chain(&self.previous);
+        all.filter(|mismatch| mismatch.may_miss_fields)
     }
 
     /// Fails if the caller would miss a value in a document. The error names no document: the session may not be allowed to get it.
@@ -181,19 +209,24 @@ impl Caller {
         &self,
         documents: impl IntoIterator<Item = &'a OwnedDocument>,
     ) -> Result<()> {
-        let Some(mismatch) = self.theirs.as_ref().filter(|one| one.may_miss_fields) else {
+        if !self.may_miss_fields() {
             return Ok(());
-        };
-        let mut documents = documents.into_iter();
-        let checked = documents.try_for_each(|document| mismatch.check_read(&document.contents));
+        }
+        let checked = documents.into_iter().try_for_each(|document| {
+            (self.readers()).try_for_each(|one| one.check_read(&document.contents))
+        });
         checked.map_err(|cause| self.refusal_for(&cause, None))
     }
 
     /// Fails if the caller could not read a document that its write returns.
     pub fn check_answer(&self, document: &OwnedDocument) -> Result<()> {
-        let (Some(mismatch), id) = (&self.theirs, &document.header.id) else {
+        let (id, mut all) = (
+            &document.header.id,
+            self.theirs.iter().chain(&self.previous),
+        );
+        if self.theirs.is_none() && self.previous.is_empty() {
             return Ok(());
-        };
+        }
         let stored_version = versions::split(&document.contents).0;
         if stored_version > self.versions[0] {
             return Err(newer(NewerDocument {
@@ -202,7 +235,7 @@ impl Caller {
                 ..self.details()
             }));
         }
-        let checked = mismatch.check_answer(&document.contents);
+        let checked = all.try_for_each(|one| one.check_answer(&document.contents));
         checked.map_err(|cause| self.refusal_for(&cause, Some(id)))
     }
 

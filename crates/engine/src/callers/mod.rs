@@ -15,6 +15,7 @@ mod caller;
 
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::internal::catalog::CallerTypes;
+use bonsaidb_core::internal::catalog::reference_field::ForeignKey;
 use bonsaidb_core::internal::request::change::Subject;
 use bonsaidb_core::internal::request::page::{Page, Selection};
 use bonsaidb_core::internal::request::query::{GroupLevel, Projection, Query, ViewQuery};
@@ -177,18 +178,21 @@ impl<'a> TypeCheck<'a> {
                 continue;
             }
             let caller = self.caller(&run[0].collection)?;
+            // A second struct may write what only the next release reads, as in BonsaiDb 0.5.
+            let is_trusted = self.types.is_some_and(|types| types.is_this_program);
             for operation in run {
                 let (id, contents) = match &operation.command {
+                    Command::Modify(modification) => {
+                        caller.check_modification(modification, &self.context.schematic)?;
+                        continue;
+                    }
+                    _ if is_trusted => continue,
                     Command::Insert { id, contents } => (id.as_ref(), contents),
                     Command::Update { header, contents } => (Some(&header.id), contents),
                     Command::Overwrite { id, contents } => (Some(id), contents),
                     // The planner decodes it, after its merge with the stored document.
                     Command::Save { contents, .. } => {
                         caller.check_written(contents)?;
-                        continue;
-                    }
-                    Command::Modify(modification) => {
-                        caller.check_modification(modification, &self.context.schematic)?;
                         continue;
                     }
                     Command::Delete { .. } | Command::Check { .. } => continue,
@@ -219,6 +223,15 @@ impl<'a> TypeCheck<'a> {
             }
         }
         Ok(())
+    }
+
+    /// Fails if the index of a foreign key may lack references, because this program misses their field.
+    pub fn references(self, key: &ForeignKey, plan: &Plan<'_>) -> Result<()> {
+        let Some(source) = self.context.collections.get(&key.index.collection) else {
+            return Ok(());
+        };
+        let index = self.context.schematic.view_by_name(&key.index)?;
+        Caller::of(self.context, None, source, plan)?.check_index(index)
     }
 
     fn query(self, query: &Query) -> Result<Caller> {

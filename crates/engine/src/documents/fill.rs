@@ -135,11 +135,6 @@ fn find_computed(ty: &Type, path: &mut Vec<String>, found: &mut Vec<String>) {
     }
 }
 
-fn has_computed(ty: &Type) -> bool {
-    matches!(ty, Type::Struct(one) if one.fields.iter().any(|one| one.absent == Absent::Computed))
-        || ty.children().into_iter().any(has_computed)
-}
-
 fn row_key(collection: &CollectionName) -> Vec<u8> {
     format!("{KEY_PREFIX}{}", collection.encoded()).into_bytes()
 }
@@ -195,7 +190,7 @@ pub(super) fn update(
     let (collection, own) = (&definition.name, definition.document_type());
     let (stored, mut wanted) = (Filled::read(plan, meta, collection), None);
     let rows = TypeRows::new(meta, collection);
-    if own.version > 1 || has_computed(&own.contents) || !rows.has_only(plan, own) {
+    if own.version > 1 || own.contents.has_computed() || !rows.has_only(plan, own) {
         let recorded = rows.read(plan)?;
         let fields = ComputedFields::of(definition, &recorded);
         let is_filled = stored.as_ref().is_some_and(|row| row.covers(own, &fields))
@@ -234,7 +229,7 @@ impl Fill {
             TypeRows::new(collection.meta, &collection.name),
         );
         // The usual opening parses no description.
-        if own.version <= 1 && !has_computed(&own.contents) && rows.has_only(snapshot, own) {
+        if own.version <= 1 && !own.contents.has_computed() && rows.has_only(snapshot, own) {
             return None;
         }
         let recorded = collection.recorded_types(snapshot).unwrap_or_default();

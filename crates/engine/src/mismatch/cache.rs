@@ -9,8 +9,9 @@ use super::Mismatch;
 use crate::documents::RecordedTypes;
 use crate::sync::lock;
 
-/// The most locations in all cached comparisons, each of some 200 bytes. Clients choose their types.
-const LOCATIONS_MAX: usize = 32_768;
+/// The most memory of all cached comparisons. Clients choose their types.
+const BYTES_MAX: usize = 8 << 20;
+const ENTRY_BYTES: usize = 256;
 
 /// The caller's type, this program's, and a hash of the recorded ones with their marks.
 type Key = (Fingerprint, Fingerprint, u128);
@@ -18,7 +19,7 @@ type Known = BTreeMap<Key, Option<Arc<Mismatch>>>;
 
 #[derive(Debug, Default)]
 pub(crate) struct Mismatches {
-    /// With the number of their locations.
+    /// With their approximate memory.
     known: Mutex<(Known, usize)>,
     /// Whether this program's own requests need no check, whichever recorded types come to be held.
     pub is_harmless: OnceLock<bool>,
@@ -32,8 +33,13 @@ impl Mismatches {
         own: &DocumentType,
         recorded: &RecordedTypes,
     ) -> Option<Arc<Mismatch>> {
-        let mut all = recorded.all().map(|ty| &**ty).chain([caller]);
-        if all.all(|ty| ty.fingerprint() == own.fingerprint()) {
+        let is_own =
+            std::ptr::eq(caller, own) || caller.reader_fingerprint() == own.reader_fingerprint();
+        if is_own
+            && recorded
+                .all()
+                .all(|ty| ty.fingerprint() == own.fingerprint())
+        {
             return None;
         }
         let types = recorded.all().chain(recorded.held());
@@ -41,7 +47,7 @@ impl Mismatches {
             let fingerprint = u128::from_le_bytes(ty.fingerprint().0);
             hash.rotate_left(7).wrapping_add(fingerprint)
         });
-        let key = (caller.fingerprint(), own.fingerprint(), history);
+        let key = (caller.reader_fingerprint(), own.fingerprint(), history);
         if let Some(known) = lock(&self.known).0.get(&key) {
             return known.clone();
         }
@@ -50,11 +56,11 @@ impl Mismatches {
             held.any(|one| one.fingerprint() == ty.fingerprint())
         };
         let mismatch = Mismatch::new(caller, own, recorded, &is_held).map(Arc::new);
-        let (known, locations) = &mut *lock(&self.known);
-        if *locations > LOCATIONS_MAX {
-            (*known, *locations) = Default::default();
+        let (known, bytes) = &mut *lock(&self.known);
+        if *bytes > BYTES_MAX {
+            (*known, *bytes) = Default::default();
         }
-        *locations += mismatch.as_ref().map_or(1, |one| one.locations.0.len());
+        *bytes += ENTRY_BYTES + mismatch.as_ref().map_or(0, |one| one.locations.bytes());
         known.insert(key, mismatch.clone());
         mismatch
     }

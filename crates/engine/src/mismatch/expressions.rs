@@ -104,20 +104,23 @@ impl Mismatch {
 
     /// Checks the names in a constant. One that `is_whole` replaces a stored value, or is compared with it.
     fn check_literal(&self, location: Option<usize>, literal: &Literal, is_whole: bool) -> Verdict {
-        let value = match literal {
-            Literal::Text(text) => Value::Text(text.clone()),
+        let (value, bytes) = match literal {
+            Literal::Text(text) => (Value::Text(text.clone()), text.len()),
             // The binder refuses a constant that is malformed.
-            Literal::Value(bytes) => Value::from_slice(bytes).unwrap_or(Value::None),
+            Literal::Value(bytes) => (Value::from_slice(bytes).unwrap_or(Value::None), bytes.len()),
             // Key bytes have the numbers of variants.
             Literal::Key(_) => return self.check_use(location, Use::Order),
             _ => return Ok(()),
         };
         let check = |index, value: &Value| {
             let is_struct = is_whole && matches!(value, Value::Map(_));
-            check_name(&self.locations.0[index])?;
-            refuse((self.locations.resolve(index).partial.as_ref()).filter(|_| is_struct))
+            let (at, location) = (&self.locations.0[index], self.locations.resolve(index));
+            check_name(at)?;
+            refuse((at.partial.as_ref().or(location.partial.as_ref())).filter(|_| is_struct))
         };
-        location.map_or(Ok(()), |location| self.visit(location, &value, &check))
+        location.map_or(Ok(()), |location| {
+            self.visit(location, &value, bytes, &check)
+        })
     }
 
     fn element(&self, location: Option<usize>) -> Option<usize> {

@@ -5,7 +5,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use bonsaidb_core::internal::value::types::{Kind, Name, Others, Primitive, Step, Tagging, Type};
+use bonsaidb_core::internal::value::types::{
+    Absent, Kind, Name, Others, Primitive, Step, Tagging, Type,
+};
 
 /// The reason for a refusal.
 #[derive(Debug)]
@@ -14,6 +16,11 @@ pub(crate) struct Cause {
     pub field: String,
     /// The end of a sentence about it.
     pub text: &'static str,
+}
+
+impl Cause {
+    /// The most of a path that is kept. A client chooses its names.
+    pub const FIELD_BYTES_MAX: usize = 256;
 }
 
 pub(super) type Mark = Option<Arc<Cause>>;
@@ -40,6 +47,10 @@ pub(super) struct Location {
     pub form: Form,
     pub kind: Option<Kind>,
     pub is_optional: bool,
+    /// Whether this field must be stored.
+    pub is_needed: bool,
+    /// The number of such fields in this struct.
+    pub needed: usize,
     /// The locations one level below. A map has its keys first.
     pub parts: Vec<usize>,
     /// The location of each name and alias of a field or variant.
@@ -56,8 +67,10 @@ pub(super) struct Location {
     pub unordered: Mark,
     /// The other type writes values here that this one may be unable to read.
     pub narrower: Mark,
-    /// This type requires the field, and the other does not write it.
-    pub required: Mark,
+    /// The fields of this struct that this type requires, and the other does not write.
+    pub required: BTreeMap<usize, Arc<Cause>>,
+    /// The fields of this struct whose default differs at each read, and which the database's program does not fill.
+    pub computed: BTreeMap<usize, Arc<Cause>>,
     /// The database's program would miss the value of this field.
     pub unread: Mark,
     /// The later names of the fields of this struct, under which this type misses their values. Each has its field's location.
@@ -104,7 +117,11 @@ impl Locations {
         } else {
             for (position, child) in ty.children().into_iter().enumerate() {
                 let part = self.add(child, above);
+                let is_needed =
+                    matches!(ty, Type::Struct(one) if one.fields[position].absent == Absent::Error);
+                self.0[part].is_needed = is_needed;
                 let location = &mut self.0[index];
+                location.needed += usize::from(is_needed);
                 location.parts.push(part);
                 location
                     .names
@@ -116,10 +133,36 @@ impl Locations {
 
     /// Returns the location that describes the values at `index`.
     pub fn resolve(&self, index: usize) -> &Location {
+        &self.0[self.target(index)]
+    }
+
+    fn target(&self, index: usize) -> usize {
         match self.0[index].form {
-            Form::Recursive(target) => &self.0[target],
-            _ => &self.0[index],
+            Form::Recursive(target) => target,
+            _ => index,
         }
+    }
+
+    /// Returns the location that describes the values at the end of a path.
+    pub fn find_struct(&self, path: &[Step]) -> Option<usize> {
+        self.find(path).map(|index| self.target(index))
+    }
+
+    /// Returns about the memory that they take, if each has a cause.
+    pub fn bytes(&self) -> usize {
+        let of_location = |one: &Location| {
+            let names = one
+                .names
+                .keys()
+                .map(|name| 2 * size_of::<Name>() + name.len());
+            let tags = match &one.form {
+                Form::Enum(Tagging::Internal(tag), _) => tag.len(),
+                Form::Enum(Tagging::Adjacent(tag, content), _) => tag.len() + content.len(),
+                _ => 0,
+            };
+            size_of::<Location>() + Cause::FIELD_BYTES_MAX + tags + names.sum::<usize>()
+        };
+        self.0.iter().map(of_location).sum()
     }
 
     /// Returns the location at the end of a difference's path, if this type has it.

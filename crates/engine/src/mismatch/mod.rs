@@ -11,7 +11,7 @@ mod values;
 use std::sync::Arc;
 
 use bonsaidb_core::internal::value::types::{
-    Absent, Change, Difference, DocumentType, Others, Step, compare,
+    Absent, Change, Difference, DocumentType, Others, Step, Type, compare,
 };
 
 pub(crate) use self::cache::Mismatches;
@@ -31,6 +31,8 @@ const UNKNOWN: &str = "is unknown to the program that has the database";
 const UNKNOWN_HERE: &str = "is unknown to this program";
 const RETYPED: &str = "has another type in the program that has the database";
 const VARIANTS: &str = "is an enum whose variants differ between the two programs";
+const COMPUTED: &str = "has a default that differs at each read, and the program that has the \
+                        database does not store it";
 const UNREADABLE: &str = "has a value that this program cannot read";
 
 /// The marked locations of a caller's type.
@@ -41,7 +43,7 @@ pub(crate) struct Mismatch {
     version: u16,
     /// Whether anything differs that a request could meet.
     matters: bool,
-    /// Whether a document may have a field under a name that the caller misses.
+    /// Whether a document may have a field under a name that the caller misses, or lack one for which it computes a default.
     pub may_miss_fields: bool,
     /// Whether the caller may write a field under a name that this program misses.
     may_write_unread: bool,
@@ -74,17 +76,17 @@ impl Mismatch {
             if writer.version != caller.version {
                 continue;
             }
+            if let Some(previous) = previous.replace(writer) {
+                for difference in compare(&writer.contents, &previous.contents) {
+                    this.mark_renamed_again(&difference);
+                }
+            }
             for difference in compare(&writer.contents, &caller.contents) {
                 this.mark_written(&difference);
                 if std::ptr::eq(writer, own) && !is_own {
                     this.mark_evaluated(&difference);
                 } else if is_own && is_held(writer) {
                     this.mark_held(&difference, is_newer);
-                }
-            }
-            if let Some(previous) = previous.replace(writer) {
-                for difference in compare(&writer.contents, &previous.contents) {
-                    this.mark_renamed_again(&difference);
                 }
             }
             is_newer |= writer.fingerprint() == own.fingerprint();
@@ -99,6 +101,9 @@ impl Mismatch {
                 this.mark_replaced(&difference, &is_removed);
             }
         }
+        if !std::ptr::eq(caller, own) {
+            this.mark_computed(caller, own);
+        }
         this.locations.propagate();
         this.matters.then_some(this)
     }
@@ -109,16 +114,19 @@ impl Mismatch {
         let cause = cause(difference, UNREADABLE);
         match &difference.change {
             Change::FieldRenamedByWriter(name) => self.mark_missed(difference, name),
-            Change::FieldAdded(Absent::Error) => self.mark(path, |at| &mut at.required, &cause),
+            Change::FieldAdded(Absent::Error) => {
+                if let Some((location, field)) = self.find_field(path) {
+                    location.required.entry(field).or_insert(cause);
+                    self.matters = true;
+                }
+            }
             Change::Narrowed | Change::KindChanged => {
                 self.mark(path, |at| &mut at.narrower, &cause);
             }
             Change::VariantRemoved => self.mark(parent, |at| &mut at.narrower, &cause),
             Change::FieldRemoved | Change::FieldReplaced(_) => {
-                let form = self
-                    .locations
-                    .find(parent)
-                    .map(|at| &self.locations.0[at].form);
+                let form =
+                    (self.locations.find_struct(parent)).map(|at| &self.locations.0[at].form);
                 if matches!(form, Some(Form::Struct(Others::Denied))) {
                     self.mark(parent, |at| &mut at.narrower, &cause);
                 }
@@ -127,11 +135,50 @@ impl Mismatch {
         }
     }
 
+    /// Marks the computed defaults of the caller. This program stores only its own.
+    fn mark_computed(&mut self, caller: &DocumentType, own: &DocumentType) {
+        let mut filled = Vec::<usize>::new();
+        if own.version == caller.version {
+            let mut add = |path: &[Step]| filled.extend(self.locations.find(path));
+            each_computed(&own.contents, &mut Vec::new(), &mut add);
+        }
+        each_computed(&caller.contents, &mut Vec::new(), &mut |path| {
+            if let Some((location, field)) = self.find_field(path)
+                && !filled.contains(&field)
+            {
+                let difference = Difference {
+                    path: path.to_vec(),
+                    change: Change::FieldAdded(Absent::Computed),
+                };
+                location
+                    .computed
+                    .insert(field, cause(&difference, COMPUTED));
+                (self.matters, self.may_miss_fields) = (true, true);
+            }
+        });
+    }
+
+    /// Returns the struct that has the field at the end of a path, and the location of that field.
+    fn find_field(&mut self, path: &[Step]) -> Option<(&mut Location, usize)> {
+        let parent = self.locations.find_struct(path.split_last()?.1)?;
+        let field = self.locations.find(path)?;
+        Some((&mut self.locations.0[parent], field))
+    }
+
+    /// Returns the field of the caller whose later name is at the end of a path.
+    fn find_missed(&self, path: &[Step]) -> Option<(usize, Arc<Cause>)> {
+        let (Step::Field(name), parent) = path.split_last()? else {
+            return None;
+        };
+        let location = self.locations.resolve(self.locations.find(parent)?);
+        location.missed.get(name).cloned()
+    }
+
     /// Follows a field through several renames, of which the last may no longer have the caller's name as an alias.
     fn mark_renamed_again(&mut self, difference: &Difference) {
         if let Change::FieldRenamedByWriter(name) = &difference.change
             && let Some((Step::Field(former), parent)) = difference.path.split_last()
-            && let Some(index) = self.locations.find(parent)
+            && let Some(index) = self.locations.find_struct(parent)
             && let location = &mut self.locations.0[index]
             && let Some(field) = location.missed.get(former).cloned()
             && !location.names.contains_key(name)
@@ -149,12 +196,8 @@ impl Mismatch {
         else {
             return;
         };
-        let missed = |this: &Self| {
-            let location = &this.locations.0[this.locations.find(parent)?];
-            location.missed.get(name).cloned()
-        };
         if let Change::FieldReplaced(theirs) = &difference.change
-            && missed(self).is_none()
+            && self.find_missed(&difference.path).is_none()
         {
             let renamed = Difference {
                 path: [parent, &[Step::Field(theirs.clone())]].concat(),
@@ -164,17 +207,14 @@ impl Mismatch {
                 self.mark_missed(&renamed, name);
             }
         }
-        if let Some((field, cause)) = missed(self) {
+        if let Some((field, cause)) = self.find_missed(&difference.path) {
             self.locations.0[field].unread = Some(cause);
             self.may_write_unread = true;
         }
     }
 
     fn mark_missed(&mut self, difference: &Difference, name: &str) {
-        if let Some(index) = self.locations.find(parent(difference))
-            && let Some(field) = self.locations.find(&difference.path)
-        {
-            let missed = &mut self.locations.0[index].missed;
+        if let Some((Location { missed, .. }, field)) = self.find_field(&difference.path) {
             missed.insert(name.to_owned().into(), (field, cause(difference, RENAMED)));
             (self.matters, self.may_miss_fields) = (true, true);
         }
@@ -218,6 +258,14 @@ impl Mismatch {
             Change::FieldRenamedByWriter(_) => {
                 self.mark_field(difference, RENAMED);
                 self.missed_by_views = Some(cause(difference, RENAMED));
+            }
+            // The type that had the alias need not be held.
+            Change::FieldRemoved | Change::FieldReplaced(_) => {
+                if let Some((field, cause)) = self.find_missed(&difference.path) {
+                    self.locations.0[field].changed = Some(Arc::clone(&cause));
+                    self.mark(parent(difference), |at| &mut at.partial, &cause);
+                    self.missed_by_views = Some(cause);
+                }
             }
             Change::VariantRenamedByWriter(other) if is_newer => {
                 self.mark_merged(difference, other);
@@ -271,13 +319,36 @@ impl Mismatch {
     }
 }
 
+/// Calls `visit` with the path of each field that has a computed default.
+fn each_computed(ty: &Type, path: &mut Vec<Step>, visit: &mut dyn FnMut(&[Step])) {
+    for (position, child) in ty.children().into_iter().enumerate() {
+        let length = path.len();
+        path.extend(match ty {
+            Type::Struct(one) => Some(Step::Field(one.fields[position].name.clone())),
+            Type::Enum(one) => Some(Step::Variant(one.variants[position].name.clone())),
+            Type::Tuple(_) => Some(Step::Position(position)),
+            Type::Map(_) if position == 0 => Some(Step::Key),
+            Type::Map(_) | Type::List(_) | Type::Set(_) => Some(Step::Element),
+            _ => None,
+        });
+        if matches!(ty, Type::Struct(one) if one.fields[position].absent == Absent::Computed) {
+            visit(path);
+        }
+        each_computed(child, path, visit);
+        path.truncate(length);
+    }
+}
+
 fn parent(difference: &Difference) -> &[Step] {
     let path = &difference.path;
     &path[..path.len().saturating_sub(1)]
 }
 
 fn cause(difference: &Difference, text: &'static str) -> Arc<Cause> {
-    let field = difference.field();
+    let mut field = difference.field();
+    if field.len() > Cause::FIELD_BYTES_MAX {
+        field = String::from_utf8_lossy(&field.as_bytes()[..Cause::FIELD_BYTES_MAX]).into_owned();
+    }
     Arc::new(Cause { field, text })
 }
 

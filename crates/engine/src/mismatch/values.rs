@@ -1,22 +1,32 @@
 //! The check of documents against a [`Mismatch`]. It looks only at the locations where two types differ, since a description does
 //! not validate a document.
 
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
 use bonsaidb_core::internal::catalog::versions;
 use bonsaidb_core::internal::value::types::{Kind, Others, Primitive, Tagging};
 use bonsaidb_core::serialization::Value;
 
-use super::locations::{Form, Location};
-use super::{Mismatch, Verdict, refuse};
+use super::locations::{Form, Location, Locations};
+use super::{Cause, Mismatch, Verdict, refuse};
+
+/// The most steps of a walk for each byte of its value. Several variants of an `untagged` enum may read one value, at each level.
+const STEPS_PER_BYTE: usize = 64;
+const AMBIGUOUS: &str = "has too many values that several `untagged` variants may read";
 
 type Visitor<'a> = &'a dyn Fn(usize, &Value) -> Verdict;
 
 impl Mismatch {
-    /// Fails if the caller would miss a value of a document, because its field has a later name.
+    /// Fails if the caller would miss a value of a document, because its field has a later name, or would make one up.
     pub fn check_read(&self, contents: &[u8]) -> Verdict {
         self.visit_document(contents, &|index, value| {
-            let missed = &self.locations.resolve(index).missed;
-            let found = fields(value).find_map(|(name, _)| missed.get(name));
-            refuse(found.map(|(_, cause)| cause))
+            let (location, Value::Map(_)) = (self.locations.resolve(index), value) else {
+                return Ok(());
+            };
+            let found = fields(value).find_map(|(name, _)| location.missed.get(name));
+            refuse(found.map(|(_, cause)| cause))?;
+            check_present(location, &location.computed, value)
         })
     }
 
@@ -32,10 +42,7 @@ impl Mismatch {
             }
             let narrower = at.narrower.as_ref().or(location.narrower.as_ref());
             refuse(narrower.filter(|_| !fits(location, value)))?;
-            let has = |part| fields(value).any(|(name, _)| location.names.get(name) == Some(part));
-            let required = |part: &usize| self.locations.0[*part].required.as_ref();
-            let mut parts = location.parts.iter();
-            refuse(parts.find_map(|part| required(part).filter(|_| !has(part))))
+            check_present(location, &location.required, value)
         })
     }
 
@@ -52,17 +59,53 @@ impl Mismatch {
     /// A document of another version or format has other locations.
     fn visit_document(&self, contents: &[u8], visitor: Visitor<'_>) -> Verdict {
         let (version, data) = versions::split(contents);
-        match Value::from_slice(data) {
-            Ok(value) if version == self.version => self.visit(0, &value, visitor),
+        match (version == self.version).then(|| Value::from_slice(data)) {
+            Some(Ok(value)) => self.visit(0, &value, data.len(), visitor),
             _ => Ok(()),
         }
     }
 
-    /// Calls `visitor` with a value and with each described part of it.
-    pub(super) fn visit(&self, index: usize, value: &Value, visitor: Visitor<'_>) -> Verdict {
-        visitor(index, value)?;
-        let location = self.locations.resolve(index);
-        let visit = |(part, value): (&usize, &Value)| self.visit(*part, value, visitor);
+    /// Calls `visitor` with a value and with each described part of it. It was decoded from so many `bytes`.
+    pub(super) fn visit(
+        &self,
+        index: usize,
+        value: &Value,
+        bytes: usize,
+        visitor: Visitor<'_>,
+    ) -> Verdict {
+        let mut walk = Walk {
+            locations: &self.locations,
+            visitor,
+            steps: (bytes + 16).saturating_mul(STEPS_PER_BYTE),
+        };
+        walk.visit(index, value)
+    }
+}
+
+struct Walk<'a> {
+    locations: &'a Locations,
+    visitor: Visitor<'a>,
+    /// The work that is left.
+    steps: usize,
+}
+
+impl Walk<'_> {
+    fn visit(&mut self, index: usize, value: &Value) -> Verdict {
+        self.spend(value)?;
+        (self.visitor)(index, value)?;
+        let locations = self.locations;
+        let location = locations.resolve(index);
+        // The stored value does not tell its variant.
+        if let Form::Enum(Tagging::Untagged, _) = location.form {
+            for variant in &location.parts {
+                self.spend(value)?;
+                if may_read(locations, locations.resolve(*variant), value) {
+                    self.visit(*variant, value)?;
+                }
+            }
+            return Ok(());
+        }
+        let visit = |(part, value): (&usize, &Value)| self.visit(*part, value);
         match (&location.form, value) {
             (Form::List, Value::List(all)) => {
                 location.parts.iter().cycle().zip(all).try_for_each(visit)
@@ -81,6 +124,43 @@ impl Mismatch {
             _ => Ok(()),
         }
     }
+
+    fn spend(&mut self, value: &Value) -> Verdict {
+        let entries = match value {
+            Value::Map(entries) => entries.len(),
+            _ => 0,
+        };
+        let left = self.steps.checked_sub(1 + entries);
+        self.steps = left.ok_or_else(|| Cause {
+            field: String::new(),
+            text: AMBIGUOUS,
+        })?;
+        Ok(())
+    }
+}
+
+/// Whether a variant has the kind of a value, and finds the fields that it needs, under any of their names.
+fn may_read(locations: &Locations, variant: &Location, value: &Value) -> bool {
+    let field =
+        |name: &str| (variant.names.get(name)).or_else(|| Some(&variant.missed.get(name)?.0));
+    let found = fields(value).filter_map(|(name, _)| field(name));
+    let needed = found.filter(|field| locations.0[**field].is_needed);
+    has_kind(variant, value) && needed.collect::<BTreeSet<_>>().len() == variant.needed
+}
+
+/// Fails if a value lacks one of the `wanted` fields of a struct.
+fn check_present(
+    location: &Location,
+    wanted: &BTreeMap<usize, Arc<Cause>>,
+    value: &Value,
+) -> Verdict {
+    if wanted.is_empty() {
+        return Ok(());
+    }
+    let present = fields(value).filter_map(|(name, _)| location.names.get(name));
+    let present: BTreeSet<_> = present.collect();
+    let absent = wanted.iter().find(|(field, _)| !present.contains(field));
+    refuse(absent.map(|(_, cause)| cause))
 }
 
 /// Iterates over the named fields of a value.

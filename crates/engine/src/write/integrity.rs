@@ -16,6 +16,7 @@ use bonsaidb_store::Plan;
 
 use super::constraints::{Link, NewReference};
 use super::transaction::TransactionPlanner;
+use crate::callers::TypeCheck;
 use crate::documents::{Documents, packed};
 use crate::tables::has_row;
 use crate::views::Expired;
@@ -148,6 +149,9 @@ impl<'a> TransactionPlanner<'a> {
         }) {
             for link in links {
                 self.writer.context.check_renamed(link.source())?;
+                if let Some(check) = TypeCheck::new(&self.writer.context, None) {
+                    check.references(&link.key, plan)?;
+                }
             }
             for target in deleted {
                 if has_row(plan, documents, &target)? {

@@ -188,7 +188,8 @@ impl<'a> TransactionPlanner<'a> {
             );
             planner.is_restore = self.restored.is_some();
             // A node that forwards a write may have left the check to its leader.
-            let is_foreign = self.caller.is_some() || self.writer.context.store.is_replicated();
+            let is_foreign = self.caller.is_some_and(|caller| !caller.is_this_program)
+                || self.writer.context.store.is_replicated();
             planner.checker = is_foreign.then_some(self.writer);
             self.collections.push(planner);
             self.collections.len() - 1

@@ -114,6 +114,12 @@ const fn is_single_step(request: &Request) -> bool {
 #[async_trait]
 impl AsyncService for AsyncDatabase {
     async fn call(&self, request: Request) -> Result<Response> {
+        if self.database.caller.is_none()
+            && let Some(types) = request.other_types(self.database.schematic())?
+        {
+            let database = Box::new(self.clone().with_caller(types));
+            return database.call(request).await;
+        }
         match self.database.try_inline(request) {
             Inline::Executed(result, None) => result,
             Inline::Executed(result, Some(commit)) => commit.await.map(|()| result)?,
@@ -128,6 +134,12 @@ impl AsyncService for AsyncDatabase {
     }
 
     async fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn AsyncPages>> {
+        if self.database.caller.is_none()
+            && let Some(types) = selection.other_types(self.database.schematic())?
+        {
+            let database = Box::new(self.clone().with_caller(types));
+            return database.scan(selection, page_bytes).await;
+        }
         let pages = async {
             Stack(&self.service().into_latest().await?)
                 .scan(selection, page_bytes)

@@ -95,6 +95,11 @@ impl Database {
 
 impl Service for Database {
     fn call(&self, request: Request) -> Result<Response> {
+        if self.caller.is_none()
+            && let Some(types) = request.other_types(self.schematic())?
+        {
+            return self.clone().with_caller(types).call(request);
+        }
         let result = if self.state.is_superseded() || request.is_long_poll() {
             self.call_latest(request)
         } else {
@@ -104,6 +109,11 @@ impl Service for Database {
     }
 
     fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn Pages>> {
+        if self.caller.is_none()
+            && let Some(types) = selection.other_types(self.schematic())?
+        {
+            return self.clone().with_caller(types).scan(selection, page_bytes);
+        }
         let pages = self
             .latest()
             .and_then(|latest| latest.open_pages(selection, page_bytes));

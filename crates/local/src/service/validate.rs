@@ -12,11 +12,12 @@ pub(super) fn validate(
         command,
     }: &Operation,
 ) -> Result<()> {
+    let is_foreign = access.caller.is_some_and(|caller| !caller.is_this_program);
     let (id, contents) = match command {
         Command::Insert { id, contents } => (id.as_ref(), contents),
         Command::Update { header, contents } => (Some(&header.id), contents),
         // The engine checks it after its merge with the stored document.
-        Command::Save { .. } if access.caller.is_some() || access.engine.store.is_replicated() => {
+        Command::Save { .. } if is_foreign || access.engine.store.is_replicated() => {
             return Ok(());
         }
         Command::Overwrite { id, contents } | Command::Save { id, contents, .. } => {

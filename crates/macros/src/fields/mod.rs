@@ -232,7 +232,7 @@ fn accessor(members: &[Member<'_>], is_mut: bool) -> TokenStream {
     })
 }
 
-/// Returns `fn reflection()`, for `Collection`.
+/// Returns `fn reflection()` or `fn concrete_reflection()`, for `Collection`.
 pub fn reflection(
     input: &DeriveInput,
     core: &Path,
@@ -272,11 +272,13 @@ pub fn reflection(
         ty => quote!(__::Level(__::None, __::Probe::<#ty>::CODEC, __::Probe::<#ty>::SHAPE)),
     });
     let support = quote!(#core::internal::derive_support::fields);
+    let (name, bound) = if input.generics.params.is_empty() {
+        (quote!(concrete_reflection), None)
+    } else {
+        (quote!(reflection), Some(quote!(where Self: 'static)))
+    };
     Some(quote! {
-        fn reflection() -> ::core::option::Option<&'static #support::Reflection>
-        where
-            Self: 'static,
-        {
+        fn #name() -> ::core::option::Option<&'static #support::Reflection> #bound {
             use #support::{self as __, Fallback as _};
             __::Some(const {
                 &__::Reflection {

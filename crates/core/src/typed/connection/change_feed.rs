@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bonsaidb_macros::twin;
 
+use crate::catalog::other_types::typed_name;
 use crate::request::change::{Change, ChangeRequest, ChangesError, Executed};
 #[cfg(feature = "async")]
 use crate::typed::connection::AsyncConnection;
@@ -72,7 +73,7 @@ impl<'a, Cn: AsyncConnection> AsyncChangeFeed<'a, Cn> {
 
     /// Keeps only the transactions that changed the collection `C`.
     pub fn of<C: Collection>(mut self) -> Self {
-        self.collection = Some(C::collection_name());
+        self.collection = Some(typed_name::<C>());
         self
     }
 

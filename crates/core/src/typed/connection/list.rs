@@ -6,6 +6,7 @@ use std::marker::PhantomData;
 use bonsaidb_macros::twin;
 
 use crate::Result;
+use crate::catalog::other_types::typed_name;
 use crate::request::Request;
 use crate::request::page::NextItem;
 use crate::request::query::{Aggregate, Projection, Query};
@@ -101,7 +102,7 @@ where
         }
         let count = self
             .connection
-            .count_from_collection(self.ids?, &Cl::collection_name())
+            .count_from_collection(self.ids?, &typed_name::<Cl>())
             .await?;
         Ok(self.limit.map_or(count, |limit| count.min(limit.into())))
     }
@@ -118,7 +119,7 @@ where
             return Ok(page.into_headers());
         }
         self.connection
-            .list_headers_from_collection(self.ids?, self.sort, self.limit, &Cl::collection_name())
+            .list_headers_from_collection(self.ids?, self.sort, self.limit, &typed_name::<Cl>())
             .await
     }
 
@@ -135,7 +136,7 @@ where
             return page.into_documents();
         }
         self.connection
-            .list_from_collection(self.ids?, self.sort, self.limit, &Cl::collection_name())
+            .list_from_collection(self.ids?, self.sort, self.limit, &typed_name::<Cl>())
             .await
     }
 
@@ -156,7 +157,7 @@ where
     /// Returns the query, for the reads that the `_from_collection` methods of a connection cannot express.
     fn to_query(&self) -> Result<Query> {
         let ids = self.ids.as_ref().map_err(Clone::clone)?;
-        let mut query = Query::list(&Cl::collection_name(), ids, self.sort, self.limit);
+        let mut query = Query::list(&typed_name::<Cl>(), ids, self.sort, self.limit);
         if self.is_prefix
             && let Bound::Included(prefix) = &ids.start
         {

@@ -8,6 +8,7 @@ use arc_bytes::serde::Bytes;
 use async_trait::async_trait;
 use bonsaidb_macros::twin;
 
+use crate::catalog::other_types::typed_name;
 #[cfg(feature = "async")]
 use crate::request::page::AsyncPages;
 use crate::request::page::{Pages, Selection};
@@ -273,7 +274,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
         let id = id
             .map(DocumentId::new::<C::PrimaryKey, PrimaryKey>)
             .transpose()?;
-        let insert = Transaction::insert(C::collection_name(), id, contents);
+        let insert = Transaction::insert(typed_name::<C>(), id, contents);
         updated_header(self.apply_transaction(insert).await?)?.try_into()
     }
 
@@ -287,11 +288,8 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
         &self,
         doc: &mut D,
     ) -> Result<()> {
-        let update = Transaction::update(
-            C::collection_name(),
-            doc.header().into_header()?,
-            doc.bytes()?,
-        );
+        let update =
+            Transaction::update(typed_name::<C>(), doc.header().into_header()?, doc.bytes()?);
         doc.set_header(updated_header(self.apply_transaction(update).await?)?)
     }
 
@@ -310,7 +308,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
         PrimaryKey: KeyEncoding<C::PrimaryKey> + ?Sized,
     {
         let overwrite = Transaction::overwrite(
-            C::collection_name(),
+            typed_name::<C>(),
             DocumentId::new::<C::PrimaryKey, PrimaryKey>(id)?,
             contents,
         );
@@ -328,7 +326,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
         PrimaryKey: KeyEncoding<C::PrimaryKey> + ?Sized,
     {
         let id = DocumentId::new::<C::PrimaryKey, PrimaryKey>(id)?;
-        self.get_from_collection(id, &C::collection_name()).await
+        self.get_from_collection(id, &typed_name::<C>()).await
     }
 
     /// Returns the documents of `C` stored under `ids` in the order of their ids; absent ones are
@@ -351,7 +349,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
             .into_iter()
             .map(DocumentId::new::<C::PrimaryKey, PrimaryKey>)
             .collect::<Result<Vec<_>, _>>()?;
-        self.get_multiple_from_collection(&ids, &C::collection_name())
+        self.get_multiple_from_collection(&ids, &typed_name::<C>())
             .await
     }
 
@@ -373,7 +371,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
         C::PrimaryKey: Borrow<PrimaryKey> + PartialEq<PrimaryKey>,
     {
         let ids = ids.into().map_result(DocumentId::new)?;
-        self.list_from_collection(ids, order, limit, &C::collection_name())
+        self.list_from_collection(ids, order, limit, &typed_name::<C>())
             .await
     }
 
@@ -395,7 +393,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
         C::PrimaryKey: Borrow<PrimaryKey> + PartialEq<PrimaryKey>,
     {
         let ids = ids.into().map_result(DocumentId::new)?;
-        self.list_headers_from_collection(ids, order, limit, &C::collection_name())
+        self.list_headers_from_collection(ids, order, limit, &typed_name::<C>())
             .await
     }
 
@@ -412,7 +410,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
         C::PrimaryKey: Borrow<PrimaryKey> + PartialEq<PrimaryKey>,
     {
         let ids = ids.into().map_result(DocumentId::new)?;
-        self.count_from_collection(ids, &C::collection_name()).await
+        self.count_from_collection(ids, &typed_name::<C>()).await
     }
 
     /// Deletes the document, if it still has the revision of `doc`.
@@ -424,7 +422,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
         &self,
         doc: &H,
     ) -> Result<()> {
-        let delete = Transaction::delete(C::collection_name(), doc.header()?);
+        let delete = Transaction::delete(typed_name::<C>(), doc.header()?);
         match self.apply_transaction(delete).await?.as_slice() {
             [OperationResult::DocumentDeleted { .. }] => Ok(()),
             _ => Err(unexpected_results()),

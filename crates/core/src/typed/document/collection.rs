@@ -5,6 +5,7 @@ use std::fmt::{self, Debug};
 use bonsaidb_macros::twin;
 use serde::{Deserialize, Serialize};
 
+use crate::catalog::other_types::typed_name;
 use crate::request::write::{Operation, Transaction};
 #[cfg(feature = "async")]
 use crate::typed::connection::AsyncConnection;
@@ -87,7 +88,7 @@ impl<C: SerializedCollection> CollectionDocument<C> {
     ///
     /// [`Error::Other`] of origin `key serialization`.
     pub fn delete_in_transaction(&self, transaction: &mut Transaction) -> Result<()> {
-        transaction.push(Operation::delete(C::collection_name(), self.header()?));
+        transaction.push(Operation::delete(typed_name::<C>(), self.header()?));
         Ok(())
     }
 
@@ -117,7 +118,7 @@ impl<C: SerializedCollection> CollectionDocument<C> {
     pub async fn update_async<Cn: AsyncConnection>(&mut self, connection: &Cn) -> Result<()> {
         let Header { id, revision } = self.header()?;
         let contents = serialize_for::<C>(&id, &self.contents)?;
-        let save = Operation::typed(C::collection_name(), id, Some(revision), contents);
+        let save = Operation::typed(typed_name::<C>(), id, Some(revision), contents);
         let header = updated_header(connection.apply_transaction(save.into()).await?)?;
         self.header = CollectionHeader::try_from(header)?;
         #[cfg(feature = "access")]

@@ -8,6 +8,7 @@ use bonsaidb_macros::twin;
 use super::AsyncSelect;
 use super::{Explanation, PageToken, ResultPage, Select};
 use crate::Result;
+use crate::catalog::other_types::typed_name;
 use crate::expr::syntax::{Filter, Order};
 use crate::request::Request;
 use crate::request::page::Page;
@@ -26,7 +27,7 @@ pub trait Findable: Collection + Sized + 'static {
     fn find_async<Cn: AsyncLowLevelConnection>(connection: &Cn) -> AsyncFind<'_, Cn, Self> {
         AsyncFind {
             connection,
-            query: Ok(Query::new(Self::collection_name())),
+            query: Ok(Query::new(typed_name::<Self>())),
             collection: PhantomData,
         }
     }

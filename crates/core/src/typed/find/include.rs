@@ -10,6 +10,7 @@ use super::functions::mismatch;
 use super::select::{Pager, only_first};
 use super::{Find, PageToken, ResultPage};
 use crate::Result;
+use crate::catalog::other_types::typed_name;
 use crate::expr::syntax::Segment;
 use crate::request::Request;
 use crate::request::query::Query;
@@ -19,7 +20,7 @@ use crate::typed::connection::AsyncLowLevelConnection;
 use crate::typed::connection::LowLevelConnection;
 use crate::typed::document::CollectionDocument;
 use crate::typed::field::{Field, Root, root};
-use crate::typed::schema::{Collection, Reference, SerializedCollection};
+use crate::typed::schema::{Reference, SerializedCollection};
 
 /// A [`Reference`] field of a document `C`, or a tuple of up to eight.
 #[diagnostic::on_unimplemented(
@@ -45,7 +46,7 @@ impl<C, R: Reference<Target: SerializedCollection>, P: AsRef<[Segment]>> Include
     fn push_to(&self, includes: &mut Vec<Include>) {
         includes.push(Include {
             path: self.path(),
-            target: R::Target::collection_name(),
+            target: typed_name::<R::Target>(),
         });
     }
 

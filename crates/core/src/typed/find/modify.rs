@@ -5,6 +5,7 @@ use bonsaidb_macros::twin;
 #[cfg(feature = "async")]
 use super::AsyncFind;
 use super::Find;
+use crate::catalog::other_types::typed_name;
 use crate::request::Request;
 use crate::request::write::{
     Modification, Modified, Mutation, Operation, OperationResult, Target, Write,
@@ -66,7 +67,7 @@ impl<Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncFind<'
         let mut modification = Modification::new(Target::Query(self.query?), mutation);
         modification.returning = returning;
         modification
-            .apply_async(C::collection_name(), self.connection)
+            .apply_async(typed_name::<C>(), self.connection)
             .await
     }
 }
@@ -91,7 +92,7 @@ pub trait UpdateFields: SerializedCollection + Sized + 'static {
             Modification::new(Target::Id(DocumentId::new(id)?), mutation(changes));
         modification.returning = true;
         let modified = modification
-            .apply_async(Self::collection_name(), connection)
+            .apply_async(typed_name::<Self>(), connection)
             .await?;
         modified
             .documents
@@ -114,7 +115,7 @@ impl Operation {
         changes: impl FnOnce(&Root<C>) -> FieldUpdate<C>,
     ) -> Result<Self> {
         let modification = Modification::new(Target::Id(DocumentId::new(id)?), mutation(changes));
-        Ok(Self::modify(C::collection_name(), modification))
+        Ok(Self::modify(typed_name::<C>(), modification))
     }
 }
 

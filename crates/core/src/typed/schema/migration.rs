@@ -9,6 +9,7 @@ use bonsaidb_macros::twin;
 
 use crate::catalog::versions;
 use crate::error::display;
+use crate::catalog::other_types::typed_name;
 use crate::request::Request;
 use crate::request::migration::{MigratedBatch, MigrationStep};
 use crate::request::write::{Operation, Transaction};
@@ -84,7 +85,7 @@ impl<'a, Cn: AsyncConnection, Cl: SerializedCollection> AsyncMigration<'a, Cn, C
     pub(crate) fn new(connection: &'a Cn) -> Self {
         Self {
             connection,
-            next: Some(MigrationStep::first(Cl::collection_name(), Cl::version())),
+            next: Some(MigrationStep::first(typed_name::<Cl>(), Cl::version())),
             migrated: Migrated::default(),
             collection: PhantomData,
         }

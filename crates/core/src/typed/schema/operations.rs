@@ -4,6 +4,7 @@
 use bonsaidb_macros::twin;
 
 use crate::Result;
+use crate::catalog::other_types::typed_name;
 use crate::request::Request;
 use crate::request::write::{Operation, OperationResult, Transaction, Write};
 #[cfg(feature = "async")]
@@ -31,7 +32,7 @@ impl Operation {
             Some(id) => serialize_for::<C>(id, contents)?,
             None => C::serialize(contents)?,
         };
-        Ok(Self::insert(C::collection_name(), id, contents))
+        Ok(Self::insert(typed_name::<C>(), id, contents))
     }
 
     /// Inserts a document of `C` under its natural id, or the next free one.
@@ -55,7 +56,7 @@ impl Operation {
         let header = Header::try_from(header)?;
         let contents = serialize_for::<C>(&header.id, contents)?;
         Ok(Self::typed(
-            C::collection_name(),
+            typed_name::<C>(),
             header.id,
             Some(header.revision),
             contents,
@@ -76,7 +77,7 @@ impl Operation {
     {
         let id = DocumentId::new::<C::PrimaryKey, Key>(id)?;
         let contents = serialize_for::<C>(&id, contents)?;
-        Ok(Self::typed(C::collection_name(), id, None, contents))
+        Ok(Self::typed(typed_name::<C>(), id, None, contents))
     }
 }
 

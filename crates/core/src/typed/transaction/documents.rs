@@ -10,6 +10,7 @@ use super::AsyncTx;
 use super::Tx;
 use super::lent::{Lent, Read};
 use super::workspace::CollectionWorkspace;
+use crate::catalog::other_types::typed_name;
 use crate::typed::connection::HasSchema;
 use crate::typed::document::{CollectionDocument, DocumentId};
 use crate::typed::schema::natural_id::{natural_id, serialize_for};
@@ -30,7 +31,7 @@ impl AsyncTx<'_> {
         id: &(impl KeyEncoding<C::PrimaryKey> + ?Sized),
     ) -> Result<Option<CollectionDocument<C>>> {
         let id = DocumentId::new(id)?;
-        let part = self.loaded(&C::collection_name(), &id).await?;
+        let part = self.loaded(&typed_name::<C>(), &id).await?;
         part.visible(&id)
             .map(CollectionDocument::try_from)
             .transpose()
@@ -49,7 +50,7 @@ impl AsyncTx<'_> {
             .iter()
             .map(DocumentId::new::<C::PrimaryKey, _>)
             .collect::<Result<Vec<_>>>()?;
-        let collection = C::collection_name();
+        let collection = typed_name::<C>();
         self.load(&collection, &ids).await?;
         let part = self.workspace_mut().collection(&collection);
         ids.iter()
@@ -68,7 +69,7 @@ impl AsyncTx<'_> {
         &mut self,
         id: &(impl KeyEncoding<C::PrimaryKey> + ?Sized),
     ) -> Result<&mut C::Contents> {
-        let (collection, id) = (C::collection_name(), DocumentId::new(id)?);
+        let (collection, id) = (typed_name::<C>(), DocumentId::new(id)?);
         let Some(document) = self.loaded(&collection, &id).await?.visible(&id) else {
             return Err(Error::DocumentNotFound(collection, Box::new(id)));
         };
@@ -104,7 +105,7 @@ impl AsyncTx<'_> {
         contents: C,
     ) -> Result<C::PrimaryKey> {
         let (id, bytes) = (natural_id::<C>(&contents)?, C::serialize(&contents)?);
-        self.insert_bytes(C::collection_name(), id, bytes)
+        self.insert_bytes(typed_name::<C>(), id, bytes)
             .await?
             .deserialize()
     }
@@ -121,7 +122,7 @@ impl AsyncTx<'_> {
     ) -> Result<()> {
         let id = DocumentId::new(id)?;
         let bytes = serialize_for::<C>(&id, &contents)?;
-        self.insert_bytes(C::collection_name(), Some(id), bytes)
+        self.insert_bytes(typed_name::<C>(), Some(id), bytes)
             .await
             .map(drop)
     }
@@ -138,9 +139,9 @@ impl AsyncTx<'_> {
     ) -> Result<()> {
         let id = DocumentId::new(id)?;
         let bytes = serialize_for::<C>(&id, &contents)?;
-        self.loaded(&C::collection_name(), &id)
-            .await?
-            .put(id, bytes);
+        let collection = typed_name::<C>();
+        self.schematic().check_own_type(&collection)?;
+        self.loaded(&collection, &id).await?.put(id, bytes);
         Ok(())
     }
 
@@ -154,7 +155,7 @@ impl AsyncTx<'_> {
         id: &(impl KeyEncoding<C::PrimaryKey> + ?Sized),
     ) -> Result<bool> {
         let id = DocumentId::new(id)?;
-        let part = self.loaded(&C::collection_name(), &id).await?;
+        let part = self.loaded(&typed_name::<C>(), &id).await?;
         let existed = part.visible(&id).is_some();
         part.delete(&id);
         Ok(existed)

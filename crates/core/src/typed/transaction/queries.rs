@@ -85,6 +85,7 @@ impl AsyncTx<'_> {
         output: Output,
     ) -> Result<(Vec<u8>, MutexGuard<'_, Workspace>)> {
         let collection = query.collection.clone();
+        self.schematic().check_own_type(&collection)?;
         let read = QueryRead {
             query,
             output,

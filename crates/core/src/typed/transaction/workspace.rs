@@ -13,6 +13,7 @@ use crate::request::write::reads::{ClosureRead, QueryRead, Read, ReadResult, Rea
 use crate::request::write::{Operation, Write};
 use crate::typed::document::{DocumentId, Header, OwnedDocument, Revision};
 use crate::typed::schema::{CollectionName, Schematic};
+use crate::value::names::RustType;
 use crate::{Error, Result};
 
 #[derive(Default)]
@@ -33,6 +34,8 @@ pub(super) struct CollectionWorkspace {
     documents: BTreeMap<DocumentId, Cached>,
     /// The documents written since the last query.
     unsent: BTreeSet<DocumentId>,
+    /// The type of the call that is using the collection.
+    user: Option<&'static RustType>,
 }
 
 #[derive(Default)]
@@ -45,11 +48,15 @@ struct Cached {
     has_expired: bool,
     /// Whether it was deleted. A new document under its id inherits nothing.
     was_deleted: bool,
+    /// The type that has written `current`.
+    writer: Option<&'static RustType>,
 }
 
 impl Workspace {
     pub fn collection(&mut self, name: &CollectionName) -> &mut CollectionWorkspace {
-        self.collections.entry(name.clone()).or_default()
+        let part = self.collections.entry(name.clone()).or_default();
+        part.user = name.rust_type();
+        part
     }
 
     /// Buffers the write of the lent document, and fails if the attempt has failed.
@@ -139,11 +146,12 @@ impl Workspace {
                     stored,
                     current,
                     was_deleted,
+                    writer,
                     ..
                 },
             ) in part.documents
             {
-                let collection = collection.clone();
+                let collection = collection.clone().with_type(writer);
                 write.operations.push(match (stored, current) {
                     (None, Some(new)) => Operation::insert(collection, Some(id), new.contents),
                     (Some(revision), None) => {
@@ -215,7 +223,7 @@ impl CollectionWorkspace {
     pub fn put(&mut self, id: DocumentId, contents: Vec<u8>) -> &OwnedDocument {
         self.unsent.insert(id.clone());
         let cached = self.documents.entry(id.clone()).or_default();
-        cached.has_expired = false;
+        (cached.has_expired, cached.writer) = (false, self.user);
         let mut revision = Revision::new(&contents);
         if let Some(stored) = cached.stored {
             revision.id = stored

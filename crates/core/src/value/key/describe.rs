@@ -202,7 +202,12 @@ impl KeyDescription {
     ///
     /// Panics if `K` reports more or fewer fields than it announced.
     pub fn for_key<K: for<'k> Key<'k> + 'static>() -> Self {
-        Self::for_encoding::<K, K>()
+        Self::of::<K>()
+    }
+
+    /// The same without the bound `'static`.
+    pub(crate) fn of<K: for<'k> Key<'k>>() -> Self {
+        Describer::run(<K as KeyEncoding<K>>::describe, type_name::<K>())
     }
 }
 

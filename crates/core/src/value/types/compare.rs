@@ -284,7 +284,15 @@ impl Comparison {
                     }
                     this.children((above_writer, &written.ty), (above_reader, &read.ty));
                 }),
-                None if !has_names => {}
+                // The name of an untagged variant is not stored, so it may have changed with that of a field.
+                None if !has_names => {
+                    let mut alike =
+                        (reader.variants.iter()).filter(|read| shares_alias(&written.ty, &read.ty));
+                    if let Some(read) = alike.find(|read| writer.variant(&read.name).is_none()) {
+                        let step = Step::Variant(read.name.clone());
+                        self.below(step, (above_writer, &written.ty), (above_reader, &read.ty));
+                    }
+                }
                 None if reader.has_other => {
                     self.at(Step::Variant(name), |this| {
                         this.add(Change::VariantCaptured);
@@ -325,6 +333,17 @@ const fn pair(writer: Node<'_>, reader: Node<'_>) -> [*const Type; 2] {
 
 fn is_untagged(ty: &Type) -> bool {
     matches!(ty, Type::Enum(one) if one.tagging == Tagging::Untagged)
+}
+
+/// Whether a field of one struct has the name of a field of the other as an alias.
+fn shares_alias(one: &Type, other: &Type) -> bool {
+    let (Type::Struct(one), Type::Struct(other)) = (one, other) else {
+        return false;
+    };
+    [(one, other), (other, one)].iter().any(|(one, other)| {
+        let mut aliases = one.fields.iter().flat_map(|field| &field.aliases);
+        aliases.any(|alias| other.fields.iter().any(|field| field.name == *alias))
+    })
 }
 
 /// Whether a new field has the type of one that is gone, and hides that a document lacks it.

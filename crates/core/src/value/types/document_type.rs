@@ -19,6 +19,8 @@ pub struct DocumentType {
     pub removed: Vec<Name>,
     #[serde(skip)]
     fingerprint: OnceLock<Fingerprint>,
+    #[serde(skip)]
+    reader_fingerprint: OnceLock<Fingerprint>,
 }
 
 /// The identity of a [`DocumentType`]: the first 128 bits of a SHA-256.
@@ -33,6 +35,7 @@ impl DocumentType {
             contents,
             removed,
             fingerprint: OnceLock::new(),
+            reader_fingerprint: OnceLock::new(),
         }
     }
 
@@ -43,22 +46,31 @@ impl DocumentType {
 
     /// Returns its identity, which is computed once. The order of fields and the values of defaults do not count.
     pub fn fingerprint(&self) -> Fingerprint {
-        *self.fingerprint.get_or_init(|| {
-            let mut normal = self.clone();
-            normalize(&mut normal.contents);
-            normal.removed.sort();
-            let hash = Sha256::digest(serialization::to_vec(&normal).unwrap_or_default());
-            Fingerprint(std::array::from_fn(|index| hash[index]))
-        })
+        *self.fingerprint.get_or_init(|| self.hash(false))
+    }
+
+    /// Like [`fingerprint`](Self::fingerprint), but a computed default differs from a constant one.
+    pub fn reader_fingerprint(&self) -> Fingerprint {
+        *self.reader_fingerprint.get_or_init(|| self.hash(true))
+    }
+
+    fn hash(&self, tells_computed: bool) -> Fingerprint {
+        let mut normal = self.clone();
+        normalize(&mut normal.contents, tells_computed);
+        normal.removed.sort();
+        let hash = Sha256::digest(serialization::to_vec(&normal).unwrap_or_default());
+        Fingerprint(std::array::from_fn(|index| hash[index]))
     }
 }
 
-fn normalize(ty: &mut Type) {
+fn normalize(ty: &mut Type, tells_computed: bool) {
     if let Type::Struct(one) = ty {
         one.fields.sort_by(|one, other| one.name.cmp(&other.name));
         for field in &mut one.fields {
             field.aliases.sort();
-            if let Absent::Constant(_) | Absent::Computed = field.absent {
+            if matches!(field.absent, Absent::Constant(_))
+                || (field.absent == Absent::Computed && !tells_computed)
+            {
                 field.absent = Absent::Constant(None);
             }
         }
@@ -68,5 +80,7 @@ fn normalize(ty: &mut Type) {
             variant.aliases.sort();
         }
     }
-    ty.children_mut().into_iter().for_each(normalize);
+    for child in ty.children_mut() {
+        normalize(child, tells_computed);
+    }
 }

@@ -224,6 +224,13 @@ impl Type {
         })
     }
 
+    /// Whether a field at any depth has a computed default.
+    pub fn has_computed(&self) -> bool {
+        let is_computed = |field: &Field| field.absent == Absent::Computed;
+        matches!(self, Self::Struct(one) if one.fields.iter().any(is_computed))
+            || self.children().into_iter().any(Self::has_computed)
+    }
+
     /// Returns the types one level below.
     pub fn children(&self) -> Vec<&Self> {
         match self {

@@ -1,0 +1,121 @@
+//! The collections that a request names, from which a handle learns the Rust types that it was written for.
+
+// A new request must be classified here.
+#![deny(clippy::wildcard_enum_match_arm)]
+
+use std::sync::Arc;
+
+use super::Request;
+use super::change::Subject;
+use super::page::Selection;
+use super::query::Query;
+use super::write::Command;
+use super::write::reads::Read;
+use crate::Result;
+use crate::catalog::other_types::Depends;
+use crate::catalog::{CallerTypes, Schematic};
+use crate::value::names::CollectionName;
+
+impl Request {
+    /// Returns the types that it was written for, unless they are those of the schema.
+    ///
+    /// # Errors
+    ///
+    /// Fails if it depends on two types of one collection, or on fields that have no description.
+    #[inline]
+    pub fn other_types(&self, schematic: &Schematic) -> Result<Option<Arc<CallerTypes>>> {
+        let mut has_others = false;
+        self.for_each_use(|name, _| has_others |= schematic.lacks_type_of(name));
+        if has_others {
+            return self.find_types(schematic);
+        }
+        Ok(None)
+    }
+
+    #[cold]
+    fn find_types(&self, schematic: &Schematic) -> Result<Option<Arc<CallerTypes>>> {
+        let mut uses = Vec::new();
+        self.for_each_use(|name, depends| uses.push((name, depends)));
+        schematic.types_of(&uses)
+    }
+
+    /// A view is always that of the schema, since a handle finds it by its type.
+    #[inline]
+    fn for_each_use<'a>(&'a self, mut visit: impl FnMut(&'a CollectionName, Depends)) {
+        match self {
+            Self::Get(name, _) | Self::GetMultiple(name, _) => visit(name, Depends::Documents),
+            Self::Write(write) => {
+                for operation in &write.operations {
+                    let depends = match operation.command {
+                        Command::Modify(_) => Depends::Fields,
+                        Command::Save { .. } => Depends::Documents,
+                        Command::Insert { .. }
+                        | Command::Update { .. }
+                        | Command::Overwrite { .. }
+                        | Command::Delete { .. }
+                        | Command::Check { .. } => Depends::Little,
+                    };
+                    visit(&operation.collection, depends);
+                }
+            }
+            Self::ClosureRead(read) => match read.read {
+                Read::Query(_) => visit(&read.collection, Depends::Fields),
+                Read::Documents(_) | Read::NewIds(_) => visit(&read.collection, Depends::Documents),
+            },
+            Self::Select(Selection::Find { query, .. })
+            | Self::Aggregate(query, _)
+            | Self::Explain(query, _)
+            | Self::PinSearch(query, _) => visit(&query.collection, depends(query)),
+            Self::Include(query, includes) => {
+                visit(&query.collection, Depends::Fields);
+                for include in includes {
+                    visit(&include.target, Depends::Documents);
+                }
+            }
+            Self::Change(request) => match &request.subject {
+                Subject::Documents(matching) => visit(&matching.collection, Depends::Fields),
+                Subject::Transactions { collection, .. } => {
+                    if let Some(name) = collection {
+                        visit(name, Depends::Little);
+                    }
+                }
+                Subject::Database | Subject::Keys => {}
+            },
+            Self::Migrate(step) => visit(&step.collection, Depends::Documents),
+            Self::Select(Selection::Mappings { .. })
+            | Self::Reduce(..)
+            | Self::IdCounter(_)
+            | Self::Publish(..)
+            | Self::GetKey(..)
+            | Self::KeyExpiration(..)
+            | Self::ListKeys(_)
+            | Self::CountShards
+            | Self::Compact(_) => {}
+        }
+    }
+}
+
+impl Selection {
+    /// Like [`Request::other_types`].
+    ///
+    /// # Errors
+    ///
+    /// Those of that method.
+    #[inline]
+    pub fn other_types(&self, schematic: &Schematic) -> Result<Option<Arc<CallerTypes>>> {
+        match self {
+            Self::Find { query, .. } if schematic.lacks_type_of(&query.collection) => {
+                schematic.types_of(&[(&query.collection, depends(query))])
+            }
+            Self::Find { .. } | Self::Mappings { .. } => Ok(None),
+        }
+    }
+}
+
+const fn depends(query: &Query) -> Depends {
+    if query.is_list {
+        Depends::Documents
+    } else {
+        Depends::Fields
+    }
+}
