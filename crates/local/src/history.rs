@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use bonsaidb_core::internal::value::types::DocumentType;
 use bonsaidb_core::key::KeyLayout;
-use bonsaidb_core::schema::{CollectionName, Qualified, Schema, Schematic};
+use bonsaidb_core::schema::{CollectionName, Qualified, Schema, SchemaName, Schematic};
 use bonsaidb_engine::catalog::comparison::{compare, refuse};
 use bonsaidb_engine::catalog::stored_schema::{StoredCollection, StoredSchema};
 use bonsaidb_engine::documents::RecordedTypes;
@@ -34,6 +34,7 @@ use crate::Result;
 /// # Errors
 ///
 /// [`Error::IncompatibleType`](crate::Error::IncompatibleType) with all refusals, and the file stays as it is.
+/// [`SchemaMismatch`](bonsaidb_core::Error::SchemaMismatch) if the schema had another name.
 /// [`Error::Io`](crate::Error::Io) if the file cannot be read or written, or if it is in a Git checkout and lacks a type while the
 /// environment variable `CI` is set.
 pub fn check_history<S: Schema>(path: impl AsRef<Path>) -> Result<Vec<SchemaChange>> {
@@ -43,6 +44,7 @@ pub fn check_history<S: Schema>(path: impl AsRef<Path>) -> Result<Vec<SchemaChan
 /// One type of one collection.
 #[derive(Serialize, Deserialize)]
 struct Entry {
+    schema: String,
     collection: String,
     id: KeyLayout,
     #[serde(rename = "type")]
@@ -62,16 +64,35 @@ fn check(schematic: &Schematic, path: &Path) -> Result<Vec<SchemaChange>> {
     };
     let mut new: Vec<_> = schematic.definitions().collect();
     let mut changes = Vec::new();
-    for entry in &entries {
+    for (position, entry) in entries.iter().enumerate() {
+        let stored_schema = SchemaName::parse_encoded(&entry.schema);
+        let stored_schema = stored_schema.map_err(|error| invalid(&error))?;
+        if stored_schema != schematic.name {
+            return Err(crate::Error::Core(bonsaidb_core::Error::SchemaMismatch {
+                database_name: path.display().to_string(),
+                schema: schematic.name.clone(),
+                stored_schema,
+            }));
+        }
         let name = entry.collection.parse::<CollectionName>();
         let name = name.map_err(|error| invalid(&error))?;
-        if schematic.collection(&name).is_ok_and(|own| {
-            own.layout == entry.id && own.document_type().fingerprint() == entry.ty.fingerprint()
-        }) {
+        let is_own = |entry: &Entry| {
+            schematic.collection(&name).is_ok_and(|own| {
+                own.layout == entry.id
+                    && own.document_type().fingerprint() == entry.ty.fingerprint()
+            })
+        };
+        if is_own(entry) {
             new.retain(|own| own.name != name);
             continue;
         }
-        for change in changes_since(entry, name, schematic) {
+        // Only the release before shows that an alias has gone, or that a name is used again.
+        let later = entries[position + 1..]
+            .iter()
+            .filter(|one| one.collection == entry.collection && one.ty.version == entry.ty.version);
+        let before = later.take_while(|one| !is_own(one)).last();
+        let found = [None, before].map(|before| changes_since(entry, before, &name, schematic));
+        for change in found.into_iter().flatten() {
             if !changes.contains(&change) {
                 changes.push(change);
             }
@@ -88,6 +109,7 @@ fn check(schematic: &Schematic, path: &Path) -> Result<Vec<SchemaChange>> {
             return Err(invalid(&text).into());
         }
         entries.extend(new.iter().map(|own| Entry {
+            schema: schematic.name.encoded(),
             collection: own.name.encoded(),
             id: own.layout.clone(),
             ty: DocumentType::clone(own.document_type()),
@@ -95,22 +117,33 @@ fn check(schematic: &Schematic, path: &Path) -> Result<Vec<SchemaChange>> {
         let mut text = String::new();
         let json = serde_json::to_value(&entries).map_err(|error| invalid(&error))?;
         print(&json, 0, &mut text);
-        std::fs::write(path, text + "\n").map_err(|error| fail(error.kind(), &error))?;
+        let created = path.parent().map_or(Ok(()), std::fs::create_dir_all);
+        let written = created.and_then(|()| std::fs::write(path, text + "\n"));
+        written.map_err(|error| fail(error.kind(), &error))?;
     }
     Ok(changes)
 }
 
-/// Compares the schema with a database that only the type of `entry` has opened.
+/// Compares the schema with a database that the type of `entry` has written, and only that of `later` has opened since.
 #[inline]
-fn changes_since(entry: &Entry, name: CollectionName, schematic: &Schematic) -> Vec<SchemaChange> {
+fn changes_since(
+    entry: &Entry,
+    later: Option<&Entry>,
+    name: &CollectionName,
+    schematic: &Schematic,
+) -> Vec<SchemaChange> {
+    let mut types = RecordedTypes::holding(Arc::new(entry.ty.clone()));
+    if let Some(later) = later {
+        types.push(Arc::new(later.ty.clone()));
+    }
     let mut stored = StoredSchema::default();
     stored.collections.push(StoredCollection {
         filled: None,
-        name,
+        name: name.clone(),
         key: Some(entry.id.clone()),
         newest_version: entry.ty.version,
         has_documents: true,
-        types: RecordedTypes::holding(Arc::new(entry.ty.clone())),
+        types,
     });
     let mut changes = compare(&stored, schematic);
     // The file lists neither indexes nor `#[expires]`, so all seem new.

@@ -46,8 +46,8 @@ pub struct StoredCollection {
 /// What an index was built for. It is rebuilt if that changes.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum IndexIdentity {
-    /// A view, with its version.
-    View(u64, ViewUpdatePolicy, Option<Description>),
+    /// A view, with its version, and whether it [derives](crate::documents::replaced::derives_keys) the former keys of a document.
+    View(u64, ViewUpdatePolicy, bool, Option<Description>),
     /// A full-text index.
     Search(SearchDefinition),
 }
@@ -84,7 +84,8 @@ impl StoredSchema {
     pub(super) fn read_indexes(&mut self, snapshot: &Snapshot) -> Result<()> {
         for view in stored_views(snapshot)? {
             let (version, policy) = (view.state.version, view.state.policy);
-            let identity = IndexIdentity::View(version, policy, view.description);
+            let derives_keys = view.state.derives_keys;
+            let identity = IndexIdentity::View(version, policy, derives_keys, view.description);
             self.indexes.push((view.name, identity));
         }
         #[cfg(feature = "search")]

@@ -53,6 +53,13 @@ impl RecordedTypes {
         types
     }
 
+    /// Records a type as the latest, unless it is recorded already.
+    pub fn push(&mut self, ty: Arc<DocumentType>) {
+        if self.position(&ty).is_none() {
+            self.insert(self.entries.len(), ty, Mark::Free);
+        }
+    }
+
     /// Iterates over all of them.
     pub fn all(&self) -> impl DoubleEndedIterator<Item = &Arc<DocumentType>> {
         self.entries.iter().map(|entry| &entry.ty)
@@ -220,9 +227,7 @@ impl From<Portable> for RecordedTypes {
         let mut recorded = Self { entries, expiry };
         for (ty, is_held) in types {
             let ty = Arc::new(ty);
-            if recorded.position(&ty).is_none() {
-                recorded.insert(recorded.entries.len(), Arc::clone(&ty), Mark::Free);
-            }
+            recorded.push(Arc::clone(&ty));
             if is_held {
                 recorded.hold(&ty);
             }

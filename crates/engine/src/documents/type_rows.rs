@@ -157,8 +157,8 @@ impl TypeRows {
                     entry.mark = Mark::Free;
                 }
             }
-            if own.contents != Type::Opaque && types.position(own).is_none() {
-                types.insert(types.entries.len(), Arc::clone(own), Mark::Free);
+            if own.contents != Type::Opaque {
+                types.push(Arc::clone(own));
             }
             types.trim(own);
         })?;

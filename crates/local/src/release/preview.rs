@@ -1,6 +1,5 @@
 //! [`Preview`]: what opening a database with a schema would do, in the form that the JSON API and `schema check` print.
 
-use bonsaidb_core as core;
 use bonsaidb_core::schema::Schematic;
 use bonsaidb_engine::catalog::comparison;
 use bonsaidb_engine::catalog::step_records::{StepState, StepStatus};
@@ -57,10 +56,17 @@ impl RecordedDatabase {
     #[must_use]
     pub fn preview(&self, schematic: Option<&Schematic>) -> Preview {
         let (mut changes, mut steps) = (Vec::new(), Vec::new());
-        let supported = schematic
-            .ok_or_else(|| core::Error::SchemaNotRegistered(self.schema.clone()))
-            .and_then(|schematic| unsupported::check_schema(&self.name, schematic, self.shards));
-        changes.extend(supported.err().map(Finding::from));
+        let refusal = match schematic {
+            Some(schematic) => unsupported::check_schema(&self.name, schematic, self.shards)
+                .err()
+                .map(|error| error.to_string()),
+            None => Some(format!(
+                "this program lacks the schema `{}`. If you renamed it, give it the former name, \
+                 `#[schema(name = \"{}\", ..)]`. Else pass it to `with_schema`",
+                self.schema, self.schema.name
+            )),
+        };
+        changes.extend(refusal.map(Finding::refusal));
         let parts = self.parts.iter();
         for (part, schematic) in parts.filter_map(|(_, part)| Some((part, schematic?))) {
             let found = comparison::compare(part, schematic).into_iter();
@@ -86,13 +92,25 @@ impl RecordedDatabase {
     }
 }
 
-/// Steps are listed apart, where those of all shards are merged.
+/// Steps are listed apart, where those of all shards are merged. That list does not warn of an unknown step that has not ended.
 const fn is_step(change: &SchemaChange) -> bool {
     use SchemaChangeKind::{PendingStep, UnknownStep};
-    matches!(change.kind, PendingStep(_) | UnknownStep(_))
+    matches!(
+        (&change.kind, change.consequence),
+        (PendingStep(_), _) | (UnknownStep(_), Consequence::Information)
+    )
 }
 
 impl Finding {
+    const fn refusal(message: String) -> Self {
+        Self {
+            consequence: Consequence::Refused,
+            collection: None,
+            field: None,
+            message,
+        }
+    }
+
     /// Returns the word for its consequence.
     #[must_use]
     pub const fn label(&self) -> &'static str {
@@ -127,17 +145,6 @@ impl From<SchemaChange> for Finding {
             consequence: change.consequence,
             collection: change.collection.as_ref().map(ToString::to_string),
             field: change.field,
-        }
-    }
-}
-
-impl From<core::Error> for Finding {
-    fn from(refusal: core::Error) -> Self {
-        Self {
-            consequence: Consequence::Refused,
-            collection: None,
-            field: None,
-            message: refusal.to_string(),
         }
     }
 }

@@ -2,11 +2,13 @@
 
 use std::fs;
 
-use bonsaidb_local::Consequence::{Refused, Unreadable};
+use bonsaidb_local::Consequence::{Refused, Unreadable, Warning};
 use bonsaidb_local::{Error, SchemaChangeKind as Kind, check_history};
 
 use super::new_expiry::{Before, ByFunction};
-use super::opening::{AliasedPhone, Phone, Tel, TelAndAge, expect};
+use super::opening::{
+    AliasedPhone, Nothing, Phone, PhoneAndTel, Tel, TelAndAge, TelAndMail, expect,
+};
 
 #[test]
 fn a_user_who_skips_a_release_is_not_refused() {
@@ -46,6 +48,32 @@ fn unreadable_documents_are_returned_and_an_expired_default_is_refused() {
     check_history::<Before>(&accounts).unwrap();
     let checked = check_history::<ByFunction>(&accounts);
     assert!(matches!(checked, Err(Error::IncompatibleType { .. })));
+}
+
+#[test]
+fn a_name_that_is_used_again_is_found() {
+    let folder = tempfile::tempdir().unwrap();
+    let [removed, renamed] = ["new/removed", "new/renamed"].map(|name| folder.path().join(name));
+    check_history::<Tel>(&removed).unwrap();
+    check_history::<Nothing>(&removed).unwrap();
+    for _run in 0..2 {
+        let changes = check_history::<TelAndMail>(&removed).unwrap();
+        expect(&changes, &[("tel", Kind::FieldReused, Warning)]);
+    }
+
+    check_history::<Tel>(&renamed).unwrap();
+    check_history::<AliasedPhone>(&renamed).unwrap();
+    let checked = check_history::<PhoneAndTel>(&renamed);
+    assert!(matches!(checked, Err(Error::IncompatibleType { .. })));
+}
+
+#[test]
+fn another_name_of_the_schema_is_refused() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("types.json");
+    check_history::<Tel>(&path).unwrap();
+    let error = check_history::<Before>(&path).unwrap_err().to_string();
+    assert!(error.contains("#[schema(name = \"people\""), "{error}");
 }
 
 #[test]

@@ -121,3 +121,17 @@ fn raw_bytes_and_json_that_omit_the_field_are_refused() {
     check::<AtOnce>(false);
     check::<FromNow>(true);
 }
+
+#[test]
+fn the_other_indexes_that_it_rebuilds_are_listed() {
+    releases! {
+        #[derive(Default)] #[index(number)] Lasting { number: u8 }
+        #[index(number)] Expiring { number: u8, #[expires] until: Option<SystemTime> }
+    }
+    let changes = changes::<Expiring>(&written_by::<Lasting>());
+    let texts: Vec<_> = changes.iter().map(ToString::to_string).collect();
+    assert!(
+        texts.concat().contains("`by-number` has changed"),
+        "{texts:?}"
+    );
+}

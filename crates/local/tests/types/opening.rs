@@ -61,11 +61,19 @@ macro_rules! unit {
 unit!(millis, 1_000);
 unit!(micros, 1_000_000);
 
+#[derive(Debug, Default, Serialize, Deserialize)]
+struct Road {
+    floor: Option<u8>,
+    door: Option<u8>,
+}
+
 releases! {
     Tel { tel: Option<String> }
     #[index(tel)] IndexedTel { tel: Option<String> }
     Phone { phone: Option<String> }
     AliasedPhone { #[serde(alias = "tel")] phone: Option<String> }
+    PhoneAndTel { phone: Option<String>, tel: Option<String> }
+    AtHome { tel: Option<String>, home: Option<Road> }
     Nothing {}
     #[serde(deny_unknown_fields)] Strict {}
     TelAndAge { tel: Option<String>, age: u8 }
@@ -166,6 +174,35 @@ fn an_alias_stays_while_documents_may_have_the_former_name() {
     write::<AliasedPhone>(&folder);
     let refused = [("tel", Kind::FieldRenamed, Refused)];
     expect(&changes::<Phone>(&folder), &refused);
+}
+
+/// Regression: the former values of `phone` appeared in the new `tel`.
+#[test]
+fn an_alias_does_not_give_way_to_a_new_field_before_migrate() {
+    let folder = written_by::<Tel>();
+    write::<AliasedPhone>(&folder);
+    let refused = [("tel", Kind::FieldRenamed, Refused)];
+    expect(&changes::<PhoneAndTel>(&folder), &refused);
+    let db = open::<AliasedPhone>(&folder).unwrap();
+    AliasedPhone::migrate(&db).run().unwrap();
+    drop(db);
+    expect(&changes::<PhoneAndTel>(&folder), &[]);
+}
+
+#[test]
+fn a_rename_is_refused_although_its_struct_has_grown() {
+    let refused = [("address", Kind::FieldRenamed, Refused)];
+    expect(&changes::<AtHome>(&written_by::<AtStreet>()), &refused);
+}
+
+#[test]
+fn an_alias_that_is_stored_beside_its_field_is_reported() {
+    let folder = written_by::<PhoneAndTel>();
+    let both = [("phone", Kind::FieldRenamed, Unreadable)];
+    expect(&changes::<AliasedPhone>(&folder), &both);
+    AliasedPhone::get(&1, &open::<AliasedPhone>(&folder).unwrap()).unwrap_err();
+    let removed = [("tel", Kind::FieldRemoved, Information)];
+    expect(&changes::<Phone>(&folder), &removed);
 }
 
 #[test]

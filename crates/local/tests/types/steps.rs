@@ -206,6 +206,18 @@ fn a_stopped_step_is_reported_and_resumes_only_in_its_collection() {
         .iter()
         .any(|one| one.to_string().contains("stopped"));
     assert!(is_reported, "{changes:?}");
+
+    #[cfg(feature = "full")]
+    {
+        let storage = open::<Note>(&folder).unwrap().storage();
+        let recorded =
+            bonsaidb_local::internal::release::RecordedDatabase::read(&storage, "default");
+        let preview = recorded.unwrap().preview(Some(&Note::schematic().unwrap()));
+        assert!(
+            preview.changes[0].message.contains("stopped"),
+            "{preview:?}"
+        );
+    }
 }
 
 #[test]

@@ -346,10 +346,19 @@ fn shares_alias(one: &Type, other: &Type) -> bool {
     })
 }
 
-/// Whether a new field has the type of one that is gone, and hides that a document lacks it.
+/// Whether a new field has the type of one that is gone, and hides that a document lacks it. A struct or enum may have grown.
 fn may_replace(gone: &Field, new: &Field) -> bool {
     let (one, other) = (gone.ty.required(), new.ty.required());
-    let is_same_type = |found: &Difference| found.change == Change::DefaultChanged;
+    let is_same_type = |found: &Difference| match found.change {
+        Change::DefaultChanged
+        | Change::FieldAdded(_)
+        | Change::FieldRenamed(_)
+        | Change::VariantAdded
+        | Change::VariantRenamed(_)
+        | Change::VariantsReordered => true,
+        Change::Widened => found.path.iter().any(|step| matches!(step, Step::Field(_))),
+        _ => false,
+    };
     new.absent != Absent::Error
         && (*one == Type::Opaque) == (*other == Type::Opaque)
         && is_recursive(one) == is_recursive(other)

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bonsaidb_core::internal::catalog::CollectionDefinition;
 use bonsaidb_core::internal::value::types::{
-    self, Absent, Change, Difference, DocumentType, Others, Step, Type,
+    self, Absent, Change, Difference, DocumentType, Others, Step, Struct, Type,
 };
 
 use crate::documents::RecordedTypes;
@@ -46,7 +46,13 @@ pub(super) fn compare(
         let differences = types::compare(&held.contents, &reader.contents);
         let reported = differences.iter().filter_map(|one| pair.report(one));
         reported.for_each(&mut add);
-        pair.reused_names(&differences).for_each(&mut add);
+        for earlier in pair.earlier_differences() {
+            let change = match &earlier.change {
+                Change::FieldRenamed(old) => pair.dropped_alias(&earlier, old, &differences),
+                _ => pair.reused_name(&earlier, &differences),
+            };
+            change.into_iter().for_each(&mut add);
+        }
     }
 }
 
@@ -105,10 +111,23 @@ impl Pair<'_> {
         removed.any(|path| path == field)
     }
 
+    /// Whether the held type writes the field of a difference under the name in its path.
+    fn has_written(&self, difference: &Difference) -> bool {
+        struct_at(self.held, difference)
+            .is_some_and(|(parent, name)| parent.fields.iter().any(|one| one.name == name))
+    }
+
     fn report(&self, difference: &Difference) -> Option<SchemaChange> {
         let field = difference.field();
         let (kind, consequence, text) = match &difference.change {
             Change::FieldRemoved | Change::FieldReplaced(_) => self.removal(difference, &field)?,
+            Change::FieldRenamed(old) if self.has_written(difference) => {
+                let text = format!(
+                    "documents may have both `{old}` and `{field}`, and those cannot be read: \
+                     delete `#[serde(alias = \"{old}\")]`, and move the values in a step"
+                );
+                (Kind::FieldRenamed, Unreadable, text)
+            }
             _ => other_change(difference, &field)?,
         };
         Some(self.change(kind, consequence, text).at(&field))
@@ -116,10 +135,9 @@ impl Pair<'_> {
 
     fn removal(&self, difference: &Difference, field: &str) -> Option<(Kind, Consequence, String)> {
         let erase = format!("`#[collection(removed = [\"{field}\"])]`");
-        let (last, parent) = difference.path.split_last()?;
-        let parent = follow(&self.reader.contents, parent);
-        let is_denied = matches!(parent, Some(Type::Struct(one)) if one.others == Others::Denied);
-        Some(match (&difference.change, last) {
+        let parent = struct_at(self.reader, difference);
+        let is_denied = parent.is_some_and(|(one, _)| one.others == Others::Denied);
+        Some(match (&difference.change, difference.path.last()?) {
             _ if is_denied => {
                 let text = format!(
                     "the field `{field}` is gone, so documents that have it cannot be read: \
@@ -147,31 +165,62 @@ impl Pair<'_> {
         })
     }
 
-    /// Returns the fields of the held type that the release before the program's lacked, and the program has again.
-    fn reused_names(&self, differences: &[Difference]) -> impl Iterator<Item = SchemaChange> {
+    /// Returns the differences between the held type and the release before the program's, if that is a later one.
+    fn earlier_differences(&self) -> Vec<Difference> {
         let end = self.types.position(self.reader).unwrap_or(usize::MAX);
         let start = self.types.position(self.held).map_or(end, |held| held + 1);
         let between = self.types.all().take(end).skip(start);
-        let before = between
-            .filter(|one| one.version == self.held.version)
-            .last();
-        let gone = before.map(|before| types::compare(&self.held.contents, &before.contents));
+        let before = between.filter(|one| one.version == self.held.version);
+        before.last().map_or_else(Vec::new, |before| {
+            types::compare(&self.held.contents, &before.contents)
+        })
+    }
+
+    /// Reports a field that the release before has removed, and the program has again.
+    fn reused_name(&self, gone: &Difference, differences: &[Difference]) -> Option<SchemaChange> {
         let is_removal = |one: &Difference| {
             matches!(one.change, Change::FieldRemoved | Change::FieldReplaced(_))
         };
-        let is_back = move |gone: &Difference| {
-            let is_still_gone =
-                |one: &Difference| is_removal(one) && gone.path.starts_with(&one.path);
-            is_removal(gone) && !differences.iter().any(is_still_gone)
+        let is_still_gone = |one: &Difference| is_removal(one) && gone.path.starts_with(&one.path);
+        if !is_removal(gone) || differences.iter().any(is_still_gone) {
+            return None;
+        }
+        let field = gone.field();
+        let text = format!(
+            "the field `{field}` was removed, and its former values return. To erase them first, \
+             run `migrate` in a release with `#[collection(removed = [\"{field}\"])]`"
+        );
+        Some(self.change(Kind::FieldReused, Warning, text).at(&field))
+    }
+
+    /// Refuses a field that the release before read from its `old` name, and the program does not. The two types alone do not show
+    /// that if the field has another type by now, or if a new field has that name.
+    fn dropped_alias(
+        &self,
+        renamed: &Difference,
+        old: &str,
+        differences: &[Difference],
+    ) -> Option<SchemaChange> {
+        let (parent, name) = struct_at(self.reader, renamed)?;
+        let (own, field) = (parent.field(name)?, renamed.field());
+        let former = format!("{}{old}", field.strip_suffix(name)?);
+        let is_reported = |one: &Difference| {
+            matches!(one.change, Change::FieldReplaced(_)) && one.field() == former
         };
-        gone.into_iter().flatten().filter(is_back).map(|gone| {
-            let field = gone.field();
-            let text = format!(
-                "the field `{field}` was removed, and its former values return. To erase them \
-                 first, run `migrate` in a release with `#[collection(removed = [\"{field}\"])]`"
-            );
-            self.change(Kind::FieldReused, Warning, text).at(&field)
-        })
+        if parent.field(old).is_some_and(|one| one.name == own.name)
+            || own.absent == Absent::Error
+            || self.has_written(renamed)
+            || self.is_erased(&former)
+            || differences.iter().any(is_reported)
+        {
+            return None;
+        }
+        let text = format!(
+            "documents may have the field `{field}` under its former name, so stored values would \
+             be hidden. Keep `#[serde(alias = \"{old}\")]` on it until `migrate` has run. If it is \
+             another field now, give it another name"
+        );
+        Some(self.change(Kind::FieldRenamed, Refused, text).at(&former))
     }
 }
 
@@ -221,10 +270,22 @@ fn other_change(difference: &Difference, field: &str) -> Option<(Kind, Consequen
         }
         Change::VariantCaptured => {
             let text = format!("the variant {subject} is unknown, and is read as serde's `other`");
-            (Kind::VariantRemoved, Information, text)
+            (Kind::VariantRemoved, Warning, text)
         }
         _ => return None,
     })
+}
+
+/// Returns the struct in which a difference names a field, and that name.
+fn struct_at<'a>(
+    ty: &'a DocumentType,
+    difference: &'a Difference,
+) -> Option<(&'a Struct, &'a str)> {
+    let (last, parent) = difference.path.split_last()?;
+    match (follow(&ty.contents, parent)?, last) {
+        (Type::Struct(parent), Step::Field(name)) => Some((parent, &**name)),
+        _ => None,
+    }
 }
 
 /// Returns the part of a type at a path.

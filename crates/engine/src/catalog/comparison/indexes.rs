@@ -6,6 +6,7 @@ use bonsaidb_core::schema::{Schematic, ViewName};
 
 use crate::catalog::description::Description;
 use crate::catalog::stored_schema::{IndexIdentity, StoredSchema};
+use crate::documents::replaced;
 use crate::schema_change::Consequence::{IndexBuilt, IndexDropped};
 use crate::schema_change::{SchemaChange, SchemaChangeKind as Kind};
 
@@ -16,7 +17,7 @@ pub(super) fn compare(
 ) {
     for (name, identity) in &stored.indexes {
         let (kind, what) = match (identity, schematic.view_by_name(name)) {
-            (IndexIdentity::View(_, Unique, _), Ok(view)) if view.update_policy() != Unique => (
+            (IndexIdentity::View(_, Unique, ..), Ok(view)) if view.update_policy() != Unique => (
                 Kind::UnknownUniqueConstraint(name.clone()),
                 "the unique constraint of ",
             ),
@@ -37,8 +38,9 @@ pub(super) fn compare(
     }
     for view in schematic.views() {
         let is_same = |identity: &IndexIdentity| match identity {
-            IndexIdentity::View(version, policy, description) => {
+            IndexIdentity::View(version, policy, derives_keys, description) => {
                 (*version, *policy) == (view.version(), view.update_policy())
+                    && *derives_keys == replaced::derives_keys(view, schematic)
                     && Description::of_view(view, schematic).matches(description.clone())
             }
             IndexIdentity::Search(_) => false,
