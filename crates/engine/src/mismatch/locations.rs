@@ -71,6 +71,8 @@ pub(super) struct Location {
     pub required: BTreeMap<usize, Arc<Cause>>,
     /// The fields of this struct whose default differs at each read, and which the database's program does not fill.
     pub computed: BTreeMap<usize, Arc<Cause>>,
+    /// This type would misread the stored value of this field.
+    pub misread: Mark,
     /// The database's program would miss the value of this field.
     pub unread: Mark,
     /// The later names of the fields of this struct, under which this type misses their values. Each has its field's location.

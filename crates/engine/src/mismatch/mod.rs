@@ -30,6 +30,8 @@ const MERGED: &str =
 const UNKNOWN: &str = "is unknown to the program that has the database";
 const UNKNOWN_HERE: &str = "is unknown to this program";
 const RETYPED: &str = "has another type in the program that has the database";
+const RECODED: &str = "is stored by another `with` in another program (if that is the same code, \
+                       add `#[fields(was_with = \"its path there\")]`)";
 const VARIANTS: &str = "is an enum whose variants differ between the two programs";
 const COMPUTED: &str = "has a default that differs at each read, and the program that has the \
                         database does not store it";
@@ -43,7 +45,7 @@ pub(crate) struct Mismatch {
     version: u16,
     /// Whether anything differs that a request could meet.
     matters: bool,
-    /// Whether a document may have a field under a name that the caller misses, or lack one for which it computes a default.
+    /// Whether a document may have a field that the caller would miss or misread, or lack one for which it computes a default.
     pub may_miss_fields: bool,
     /// Whether the caller may write a field under a name that this program misses.
     may_write_unread: bool,
@@ -236,7 +238,8 @@ impl Mismatch {
                 self.mark(parent, |at| &mut at.partial, &cause);
                 self.mark(parent, |at| &mut at.unordered, &cause);
             }
-            Change::KindChanged | Change::WithChanged(_) => {
+            Change::WithChanged(_) => self.mark_recoded(difference),
+            Change::KindChanged => {
                 self.mark(path, |at| &mut at.changed, &cause(difference, RETYPED));
             }
             Change::VariantAdded => {
@@ -267,6 +270,10 @@ impl Mismatch {
                     self.missed_by_views = Some(cause);
                 }
             }
+            Change::WithChanged(_) => {
+                self.mark_recoded(difference);
+                self.missed_by_views = Some(cause(difference, RECODED));
+            }
             Change::VariantRenamedByWriter(other) if is_newer => {
                 self.mark_merged(difference, other);
             }
@@ -281,6 +288,15 @@ impl Mismatch {
         let cause = cause(difference, text);
         self.mark(&difference.path, |at| &mut at.changed, &cause);
         self.mark(parent(difference), |at| &mut at.partial, &cause);
+    }
+
+    /// With another `with`, each of the two types would misread the values of the other.
+    fn mark_recoded(&mut self, difference: &Difference) {
+        let (path, cause) = (&*difference.path, cause(difference, RECODED));
+        self.mark_field(difference, RECODED);
+        self.mark(path, |at| &mut at.unread, &cause);
+        self.mark(path, |at| &mut at.misread, &cause);
+        (self.may_miss_fields, self.may_write_unread) = (true, true);
     }
 
     /// Either name of a merged variant would match both.

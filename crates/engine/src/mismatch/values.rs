@@ -18,9 +18,10 @@ const AMBIGUOUS: &str = "has too many values that several `untagged` variants ma
 type Visitor<'a> = &'a dyn Fn(usize, &Value) -> Verdict;
 
 impl Mismatch {
-    /// Fails if the caller would miss a value of a document, because its field has a later name, or would make one up.
+    /// Fails if the caller would miss a value of a document, because its field has a later name, or would get a wrong one.
     pub fn check_read(&self, contents: &[u8]) -> Verdict {
         self.visit_document(contents, &|index, value| {
+            refuse(self.locations.0[index].misread.as_ref())?;
             let (location, Value::Map(_)) = (self.locations.resolve(index), value) else {
                 return Ok(());
             };
