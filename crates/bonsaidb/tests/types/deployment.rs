@@ -208,7 +208,11 @@ fn check_all_releases(home: &Home) {
     home.expect("failing schema check big --table", 0, &effects);
     let text = home.expect("moved schema check notes --table", 0, &["`move` will run"]);
     assert!(!text.contains("warning"), "{text}");
-    home.expect("other schema check notes", 8, &["private.notes"]);
+    home.expect(
+        "other schema check notes",
+        8,
+        &["`#[schema(name = \\\"notes"],
+    );
     home.expect("first schema check nothing", 3, &["nothing"]);
 }
 

@@ -12,3 +12,4 @@ mod programs;
 mod renamed_collections;
 mod renamed_fields;
 mod renamed_parts;
+mod rows;
