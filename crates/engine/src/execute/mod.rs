@@ -15,6 +15,7 @@ use bonsaidb_core::internal::request::page::{Page, Selection};
 use bonsaidb_core::internal::request::query::{Aggregation, Group, GroupLevel, Query, ViewQuery};
 use bonsaidb_core::internal::request::write::WriteToken;
 use bonsaidb_core::internal::request::{CompactionTarget, PAGE_BYTES, Request, Response};
+use bonsaidb_core::keyvalue::Value;
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::schema::view::map::MappedSerializedValue;
 use bonsaidb_store::Snapshot;
@@ -127,9 +128,7 @@ impl<'a> Access<'a> {
         Ok(match request {
             Request::Write(mut write) => self.write(&mut write)?.into(),
             Request::ClosureRead(read) => self.submit_read(&read)?.wait()?.into(),
-            Request::GetKey(namespace, key) => {
-                kv.get(namespace.as_deref(), &key, self.wait)?.into()
-            }
+            Request::GetKey(namespace, key) => self.get_key(namespace.as_deref(), &key)?.into(),
             Request::KeyExpiration(namespace, key) => {
                 self.expiration(namespace.as_deref(), &key)?.into()
             }
@@ -176,6 +175,12 @@ impl<'a> Access<'a> {
                 return Err(core::Error::internal(text).into());
             }
         })
+    }
+
+    /// Reads the value of a key-value entry.
+    #[inline]
+    pub fn get_key(&self, namespace: Option<&str>, key: &str) -> Result<Option<Value>> {
+        self.engine.key_value.get(namespace, key, self.wait)
     }
 
     /// Reads a document by id.

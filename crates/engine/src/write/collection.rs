@@ -157,7 +157,8 @@ impl<'a> CollectionPlanner<'a> {
                 let stored = self.read_existing(plan, &header.id)?;
                 self.check_revision(plan, &header.id, &stored, &header.revision)?;
                 self.check_expiry(contents)?;
-                self.replace(plan, header.id.clone(), &stored, first()?, contents)
+                let (id, found) = (header.id.clone(), header.revision);
+                self.replace_revision(plan, id, &stored, found, first()?, contents)
             }
             Command::Overwrite { id, contents } => match self.read_row(plan, id)? {
                 Some(stored) => {
@@ -342,9 +343,13 @@ impl<'a> CollectionPlanner<'a> {
             Cow::Borrowed(_) => first,
             Cow::Owned(merged) => Revision::new(merged),
         };
-        match stored {
-            Some(stored) => self.replace(plan, id.clone(), &stored, first, &contents),
-            None => self.insert(plan, id.clone(), first, &contents),
+        let id = id.clone();
+        match (stored, expected) {
+            (Some(row), Some(found)) => {
+                self.replace_revision(plan, id, &row, *found, first, &contents)
+            }
+            (Some(row), None) => self.replace(plan, id, &row, first, &contents),
+            (None, _) => self.insert(plan, id, first, &contents),
         }
     }
 
@@ -381,8 +386,21 @@ impl<'a> CollectionPlanner<'a> {
         first: Revision,
         contents: &[u8],
     ) -> Result<OperationResult> {
-        let before = packed::overflow_length(stored, &id)?;
         let found = packed::revision(plan, &self.collection.packing, stored, &id)?;
+        self.replace_revision(plan, id, stored, found, first, contents)
+    }
+
+    /// Like [`replace`](Self::replace), given the stored revision, which costs a hash of the document.
+    fn replace_revision(
+        &mut self,
+        plan: &mut Plan<'_>,
+        id: DocumentId,
+        stored: &[u8],
+        found: Revision,
+        first: Revision,
+        contents: &[u8],
+    ) -> Result<OperationResult> {
+        let before = packed::overflow_length(stored, &id)?;
         if found.sha256 == first.sha256
             && overflow::is_intact(plan, self.collection.packing.overflow, &id, before)?
         {

@@ -36,6 +36,9 @@ impl Service for Direct<'_> {
             Request::Get(ref collection, ref id) => {
                 Ok(database.access().get(collection, id)?.into())
             }
+            Request::GetKey(ref namespace, ref key) => {
+                Ok(database.access().get_key(namespace.as_deref(), key)?.into())
+            }
             Request::Select(selection) => Ok(database.access().select(selection)?.into()),
             Request::Publish(topics, payload) => {
                 let relay = &database.state.relay;

@@ -96,6 +96,7 @@ impl Connection {
     pub(super) async fn decode(
         &self,
         body: &[u8],
+        decoded: Option<Request>,
         is_large: bool,
     ) -> Result<Option<Incoming>, Error> {
         if self.quota.is_privileged() {
@@ -106,7 +107,8 @@ impl Connection {
         let (effect, operation) = if let Some(name) = envelope.database {
             limits::check_length(name)?;
             limits::authorize(&storage, name, envelope.operation)?;
-            let request = decode::<Request>(envelope.operation).or_else(|error| {
+            let request = decoded.map_or_else(|| decode(envelope.operation), Ok);
+            let request = request.or_else(|error| {
                 Needs::Anything
                     .check(storage.session(), name)
                     .and(Err(error))

@@ -19,6 +19,7 @@ use std::task::{Context, Waker};
 use std::time::Duration;
 
 use bonsaidb_core::internal::boxed;
+use bonsaidb_core::internal::request::Request;
 use bonsaidb_engine::sync::lock;
 use bonsaidb_local::Subscriber;
 use bonsaidb_local::internal::Limiter;
@@ -206,10 +207,10 @@ impl Connection {
         }
     }
 
-    /// Starts a request as a future.
-    fn begin(self: &Arc<Self>, id: u32, body: Vec<u8>) {
+    /// Starts a request as a future. Its operation may be `decoded` already.
+    fn begin(self: &Arc<Self>, id: u32, body: Vec<u8>, decoded: Option<Request>) {
         let connection = Arc::clone(self);
-        self.run(id, async move { connection.serve(id, body).await });
+        self.run(id, async move { connection.serve(id, body, decoded).await });
     }
 
     /// Polls `work` once, and spawns a task only if it is pending. This saves two wake-ups for short requests.
@@ -268,7 +269,7 @@ impl Connection {
                 return;
             };
             drop(state);
-            self.begin(id, body);
+            self.begin(id, body, None);
         }
     }
 

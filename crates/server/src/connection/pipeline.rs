@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use bonsaidb_core::Error;
+use bonsaidb_core::internal::request::Request;
 use bonsaidb_local::internal::{Commit, Databases, Inline};
 use bonsaidb_wire::{Envelope, Fault, decode, encode};
 
@@ -35,11 +36,11 @@ impl Connection {
         let may_run = body.len() <= limits::SMALL_BYTES
             && self.quota.is_privileged()
             && self.quota.current().is_available();
-        let meter = self.quota.meter();
+        let (meter, mut decoded) = (self.quota.meter(), None);
         let Some(Some((timer, reply, commit))) =
-            may_run.then(|| meter.measure(|| self.execute_inline(&body)))
+            may_run.then(|| meter.measure(|| self.execute_inline(&body, &mut decoded)))
         else {
-            return self.begin(id, body);
+            return self.begin(id, body, decoded);
         };
         meter.begin().end(reply.is_ok());
         let executed = Executed {
@@ -54,18 +55,19 @@ impl Connection {
         }
     }
 
-    /// Returns `None` if the request has not run. The general path then runs it, or reports why it is invalid.
+    /// Returns `None` if the request has not run. The general path then runs it, or reports why it is invalid. It need not decode
+    /// a request again that is left in `decoded`.
     fn execute_inline(
         &self,
         body: &[u8],
+        decoded: &mut Option<Request>,
     ) -> Option<(RequestTimer, Result<Reply, Fault>, Option<Commit>)> {
         let envelope = decode::<Envelope<'_>>(body).ok()?;
         let name = envelope
             .database
             .filter(|name| limits::check_name(name).is_ok())?;
-        let request = decode(envelope.operation)
-            .ok()
-            .filter(Inline::is_possible)?;
+        *decoded = decode(envelope.operation).ok();
+        let request = decoded.take_if(|request| Inline::is_possible(request))?;
         let context = self.context_of(&envelope, request.effect()).ok()?;
         let database = Databases(self.client.storage_for(envelope.session).as_blocking())
             .if_open(name)?
@@ -74,7 +76,10 @@ impl Connection {
         let (operation, since) = (request.name(), std::time::Instant::now());
         let (reply, commit) = match catch_unwind(AssertUnwindSafe(|| database.try_inline(request)))
         {
-            Ok(Inline::Declined(_)) => return None,
+            Ok(Inline::Declined(request)) => {
+                *decoded = Some(request);
+                return None;
+            }
             Ok(Inline::Executed(result, commit)) => (
                 result
                     .and_then(|response| encode(&response))
@@ -119,7 +124,10 @@ impl Connection {
     ) {
         let connection = Arc::clone(self);
         self.run(id, async move {
-            let reply = connection.finish(&body, timer, false, reply).await;
+            let reply = match decode(&body) {
+                Ok(envelope) => connection.finish(&envelope, timer, false, reply).await,
+                Err(error) => Err(error.into()),
+            };
             connection.channel.respond(id, reply).await;
         });
     }

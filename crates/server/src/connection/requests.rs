@@ -37,18 +37,28 @@ enum Begun {
 
 impl Connection {
     /// Executes a request and sends its response. A panic fails this request alone.
-    pub(super) async fn serve(self: &Arc<Self>, id: u32, body: Vec<u8>) {
-        let reply = AssertUnwindSafe(self.reply(id, body)).catch_unwind().await;
+    pub(super) async fn serve(self: &Arc<Self>, id: u32, body: Vec<u8>, decoded: Option<Request>) {
+        let reply = AssertUnwindSafe(self.reply(id, body, decoded))
+            .catch_unwind()
+            .await;
         let reply = reply.unwrap_or_else(|_| Err(crate::detached::panicked()));
         self.channel.respond(id, reply).await;
     }
 
     /// Decodes and executes a request, unless it is the retry of a write whose result the server has.
-    async fn reply(self: &Arc<Self>, id: u32, body: Vec<u8>) -> Result<Reply, Fault> {
+    async fn reply(
+        self: &Arc<Self>,
+        id: u32,
+        body: Vec<u8>,
+        decoded: Option<Request>,
+    ) -> Result<Reply, Fault> {
         let body = ArcBytes::from(body);
         let memory = lock(&self.channel.buffers).large.remove(&id);
         let (state, meter) = (&self.server.state, self.quota.meter());
-        let incoming = match meter.run(pin!(self.decode(&body, memory.is_some()))).await {
+        let incoming = match meter
+            .run(pin!(self.decode(&body, decoded, memory.is_some())))
+            .await
+        {
             Ok(Some(incoming)) => incoming,
             Ok(None) => return Err(Fault::unknown_types()),
             Err(error) => {
@@ -132,19 +142,18 @@ impl Connection {
             }
         };
         running.end(reply.is_ok() && gets_free_time);
-        self.finish(body, timer, may_wait, reply).await
+        self.finish(&envelope, timer, may_wait, reply).await
     }
 
     /// Records the metrics of a request, and adds the bookmark to the response of a write.
     pub(super) async fn finish(
         &self,
-        body: &[u8],
+        envelope: &Envelope<'_>,
         timer: RequestTimer,
         may_wait: bool,
         reply: Result<Reply, Fault>,
     ) -> Result<Reply, Fault> {
-        let (state, envelope) = (&self.server.state, decode::<Envelope<'_>>(body)?);
-        let operation = timer.operation;
+        let (state, operation) = (&self.server.state, timer.operation);
         state
             .write_alarm
             .observe(&state.storage, (&reply).into())

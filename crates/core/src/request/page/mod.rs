@@ -11,6 +11,7 @@ mod pages;
 #[cfg(feature = "async")]
 mod polling;
 mod position;
+mod rows;
 mod snapshot_id;
 mod token;
 

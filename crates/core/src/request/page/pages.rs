@@ -104,6 +104,7 @@ pub struct Page {
     /// The mappings, if a view was queried.
     pub mappings: Vec<Serialized>,
     /// The documents in the requested order; for a view, those of the mappings, each once, by ascending id.
+    #[serde(with = "super::rows")]
     pub documents: Vec<OwnedDocument>,
     /// The damaged documents, in the same order. A planned query lists up to 1,000 that it has skipped, in no order.
     pub damaged: Vec<DamagedDocument>,

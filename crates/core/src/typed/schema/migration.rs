@@ -7,9 +7,9 @@ use std::marker::PhantomData;
 
 use bonsaidb_macros::twin;
 
+use crate::catalog::other_types::typed_name;
 use crate::catalog::versions;
 use crate::error::display;
-use crate::catalog::other_types::typed_name;
 use crate::request::Request;
 use crate::request::migration::{MigratedBatch, MigrationStep};
 use crate::request::write::{Operation, Transaction};
