@@ -3,6 +3,7 @@
 use crate::Result;
 use crate::catalog::index::{Entries, IndexColumn, IndexDefinition, IndexReduction, ReductionKind};
 use crate::expr::evaluate::{Contents, Evaluator, Predicate};
+use crate::expr::reflect::OPENING_MAY_TRACE;
 use crate::expr::syntax::Filter;
 use crate::value::document::{BorrowedDocument, Revision};
 use crate::value::key::KeyLayout;
@@ -79,7 +80,7 @@ impl Declaration {
         let filter = self.condition.map(|condition| condition());
         let predicate = filter
             .as_ref()
-            .map(|filter| evaluator.predicate(filter))
+            .map(|filter| evaluator.bind_filter(filter, OPENING_MAY_TRACE))
             .transpose()?;
         let keys = match layout {
             KeyLayout::Composite(fields) if self.columns.len() > 1 => fields

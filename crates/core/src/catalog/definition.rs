@@ -207,7 +207,7 @@ impl CollectionDefinition {
         Some(match self.format {
             Some("pot") => Levels(std::slice::from_ref(level))
                 .describe_for_opening()
-                .into_owned(),
+                .clone(),
             _ => Type::Opaque,
         })
     }

@@ -14,6 +14,46 @@ pub(crate) fn of_shape(value: &Value) -> u64 {
     hash(value, false)
 }
 
+/// Returns a hash of the order of each list that has the same order in all samples, or 0 if there is none.
+///
+/// The samples must be equal apart from their order.
+pub(crate) fn of_order(samples: &[&Value]) -> u64 {
+    let mut rows: Vec<_> = samples.iter().map(|sample| children(sample)).collect();
+    let hashes = |row: &[(u64, &Value)]| row.iter().map(|child| child.0).collect::<Vec<_>>();
+    let first = rows.first().map(|row| hashes(row)).unwrap_or_default();
+    let is_ordered = matches!(samples.first(), Some(Value::List(all)) if all.len() > 1)
+        && rows.iter().all(|row| hashes(row) == first);
+    let mut order = 0;
+    if is_ordered {
+        order = fnv(first.iter().flat_map(|hash| hash.to_le_bytes()));
+    } else {
+        for row in &mut rows {
+            row.sort_by_key(|child| child.0);
+        }
+    }
+    for index in 0..first.len() {
+        let column = rows.iter().filter_map(|row| Some(row.get(index)?.1));
+        let below = of_order(&column.collect::<Vec<_>>());
+        if below != 0 {
+            let parts = [order, index as u64, below];
+            order = fnv(parts.into_iter().flat_map(u64::to_le_bytes));
+        }
+    }
+    order
+}
+
+/// Returns the elements, or the keys and the values. Each has a hash, by which it is found in another sample.
+fn children(value: &Value) -> Vec<(u64, &Value)> {
+    match value {
+        Value::List(all) => all.iter().map(|one| (of_value(one), one)).collect(),
+        Value::Map(all) => all
+            .iter()
+            .flat_map(|(key, value)| [key, value].map(|part| (of_value(key), part)))
+            .collect(),
+        _ => Vec::new(),
+    }
+}
+
 fn hash(value: &Value, has_scalars: bool) -> u64 {
     let joined = |kind: u8, parts: [u64; 2]| {
         fnv([kind]

@@ -6,6 +6,8 @@ use bonsaidb_core::field::{Fields, root};
 use bonsaidb_core::internal::expr::syntax::Segment;
 use bonsaidb_core::schema::{Collection, SerializedCollection};
 use bonsaidb_core::serialization::to_vec;
+use serde::de::value::MapAccessDeserializer;
+use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 
 use super::{Table, assert_matches, assert_refused};
@@ -224,6 +226,43 @@ fn conversions_of_the_whole_document_apply() {
     doubling!(Converted, #[derive(Deserialize)] #[serde(from = "Old")]);
     doubling!(Versioned, #[derive(Deserialize)] #[collection(previous = [Old])]);
     doubling!(ByHand,);
+}
+
+/// No probe with a few values tells this visitor from a derived one.
+#[test]
+fn a_visitor_by_hand_that_changes_only_rare_values_applies() {
+    #[derive(Serialize, Collection)]
+    #[collection(name = "new")]
+    struct Capped {
+        number: u32,
+    }
+
+    struct ByHand;
+
+    impl<'de> Visitor<'de> for ByHand {
+        type Value = Capped;
+
+        fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+            f.write_str("struct Capped")
+        }
+
+        fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<Capped, A::Error> {
+            let old = Old::deserialize(MapAccessDeserializer::new(map))?;
+            let number = old.number.min(1_000);
+            Ok(Capped { number })
+        }
+    }
+
+    impl<'de> Deserialize<'de> for Capped {
+        fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+            from.deserialize_struct("Capped", &["number"], ByHand)
+        }
+    }
+    let stored = [1, 5_000].map(|number| to_vec(&Old { number, former: 0 }).unwrap());
+    assert_matches::<Capped>(
+        &Table::new(stored.into()),
+        vec![(root::<Capped>().number.eq(1_000), &[1])],
+    );
 }
 
 #[test]

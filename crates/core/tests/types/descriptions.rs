@@ -326,6 +326,45 @@ fn defaults_are_constant_or_computed() {
 }
 
 #[test]
+fn the_defaults_of_standard_types_are_those_that_a_trace_finds() {
+    #[derive(Serialize, Deserialize, Collection)]
+    #[collection(name = "c")]
+    struct Standard {
+        #[serde(default)]
+        a: (),
+        #[serde(default)]
+        b: bool,
+        #[serde(default)]
+        c: char,
+        #[serde(default)]
+        d: String,
+        #[serde(default)]
+        e: f32,
+        #[serde(default)]
+        f: i64,
+        #[serde(default)]
+        g: Option<Audit>,
+        #[serde(default)]
+        h: Vec<u8>,
+        #[serde(default)]
+        i: HashSet<u8>,
+        #[serde(default)]
+        j: BTreeMap<u8, u8>,
+        #[serde(default)]
+        k: [u8; 2],
+    }
+    #[derive(Serialize, Deserialize, Collection)]
+    #[collection(name = "c")]
+    struct Traced(Below<Standard>);
+
+    let (direct, traced) = (described::<Standard>(), described::<Traced>());
+    for name in "a b c d e f g h i j k".split(' ') {
+        let absent = [&direct, &field(&traced, "a").ty].map(|ty| field(ty, name).absent);
+        assert_eq!(absent[0], absent[1], "{name}");
+    }
+}
+
+#[test]
 fn a_generated_id_is_computed_beside_a_field_without_an_example() {
     #[derive(Serialize, Deserialize, Collection)]
     #[collection(name = "c")]

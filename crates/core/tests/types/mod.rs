@@ -6,6 +6,8 @@ mod bounds;
 mod changes;
 mod descriptions;
 mod ignored;
+mod rounded;
+mod untraced;
 
 use bonsaidb_core::internal::catalog::CollectionDefinition;
 use bonsaidb_core::internal::value::types::{Absent, Field, Name, Others, Tagging, Type};

@@ -4,7 +4,7 @@
 use bonsaidb_core::internal::catalog::search::SearchDefinition;
 use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::schema::view::ViewUpdatePolicy;
-use bonsaidb_core::schema::{CollectionName, ViewName};
+use bonsaidb_core::schema::{CollectionName, Schematic, ViewName};
 use bonsaidb_store::Snapshot;
 use serde::{Deserialize, Serialize};
 
@@ -55,19 +55,26 @@ pub enum IndexIdentity {
 impl StoredSchema {
     /// Reads it from a database. Of the documents, it reads only the first id of each collection.
     pub fn read(snapshot: &Snapshot) -> Result<Self> {
-        let mut stored = Self::read_collections(snapshot)?;
+        let mut stored = Self::read_collections(snapshot, None)?;
         stored.read_indexes(snapshot)?;
         stored.find_empty(snapshot);
         stored.steps = StepRecords::read(snapshot)?;
         Ok(stored)
     }
 
-    /// Reads the collections, as if all had documents.
-    pub(super) fn read_collections(snapshot: &Snapshot) -> Result<Self> {
+    /// Reads the collections, as if all had documents. A `schematic` spares the parsing of its own types.
+    pub(super) fn read_collections(
+        snapshot: &Snapshot,
+        schematic: Option<&Schematic>,
+    ) -> Result<Self> {
         let (meta, mut stored) = (replicated_table(snapshot, META_TABLE), Self::default());
         for (name, _) in stored_collections(snapshot) {
             let description = Description::of_collection(snapshot, &name)?;
-            let mut types = TypeRows::new(meta, &name).read(snapshot)?;
+            let rows = TypeRows::new(meta, &name);
+            let mut types = match schematic.and_then(|all| all.collection(&name).ok()) {
+                Some(definition) => rows.read_for(snapshot, definition.document_type())?,
+                None => rows.read(snapshot)?,
+            };
             types.hold_some();
             stored.collections.push(StoredCollection {
                 newest_version: description.as_ref().map_or(1, Description::newest_version),

@@ -6,8 +6,8 @@
 //! 2. The documents that other programs send to this one are filled as they are stored, so they leave the row true.
 //! 3. A fill is *due* without that row, if a held type lacks such a field. The collection then serves nothing.
 
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
 
 use bonsaidb_core as core;
 use bonsaidb_core::internal::catalog::CollectionDefinition;
@@ -49,7 +49,8 @@ impl ComputedFields {
         for (version, reader) in previous.chain([(own.version, own.contents.clone())]) {
             let mut paths = Vec::new();
             find_computed(&reader, &mut Vec::new(), &mut paths);
-            for other in recorded.all().filter(|other| other.version == version) {
+            let others = recorded.all().filter(|other| !Arc::ptr_eq(other, own));
+            for other in others.filter(|other| other.version == version) {
                 let differences = compare(&other.contents, &reader).into_iter();
                 let changed = differences.filter(|one| one.change == Change::DefaultChanged);
                 paths.extend(changed.map(|one| one.field()));
@@ -191,7 +192,7 @@ pub(super) fn update(
     let (stored, mut wanted) = (Filled::read(plan, meta, collection), None);
     let rows = TypeRows::new(meta, collection);
     if own.version > 1 || own.contents.has_computed() || !rows.has_only(plan, own) {
-        let recorded = rows.read(plan)?;
+        let recorded = rows.read_for(plan, own)?;
         let fields = ComputedFields::of(definition, &recorded);
         let is_filled = stored.as_ref().is_some_and(|row| row.covers(own, &fields))
             || fields.lacked_by_held(&recorded).is_none();
@@ -232,7 +233,7 @@ impl Fill {
         if own.version <= 1 && !own.contents.has_computed() && rows.has_only(snapshot, own) {
             return None;
         }
-        let recorded = collection.recorded_types(snapshot).unwrap_or_default();
+        let recorded = rows.read_for(snapshot, own).unwrap_or_default();
         let fields = ComputedFields::of(definition, &recorded);
         (!fields.0.is_empty()).then(|| {
             Box::new(Self {

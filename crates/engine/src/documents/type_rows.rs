@@ -66,6 +66,24 @@ impl TypeRows {
         }
     }
 
+    /// Like [`read`](Self::read), but parses nothing if only `own` is recorded. The defaults are then those of the program.
+    pub(crate) fn read_for(
+        &self,
+        reader: &dyn Read,
+        own: &Arc<DocumentType>,
+    ) -> Result<RecordedTypes> {
+        if let Some((expiry, marks)) = self.marks(reader).ok().and_then(|row| decode(&row))
+            && let [(fingerprint, mark)] = marks[..]
+            && fingerprint == own.fingerprint()
+        {
+            let mut types = RecordedTypes::default();
+            types.insert(0, Arc::clone(own), mark);
+            types.expiry = expiry;
+            return Ok(types);
+        }
+        self.read(reader)
+    }
+
     pub(super) fn read_intact(&self, reader: &dyn Read) -> Result<RecordedTypes> {
         let Some((expiry, marks)) = decode(&self.marks(reader)?) else {
             return Ok(RecordedTypes::unknown());

@@ -1,11 +1,13 @@
 //! An index is rebuilt when a type below its fields or its condition has changed, and only then.
 
+use std::collections::HashSet;
 use std::path::Path;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use bonsaidb_core::field::Fields;
 use bonsaidb_core::find::Findable;
 use bonsaidb_core::key::Key;
+use bonsaidb_core::key::time::TimestampAsSeconds;
 use bonsaidb_core::schema::{Collection, Schema, SerializedCollection};
 use bonsaidb_local::Database;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
@@ -218,4 +220,87 @@ fn the_default_of_a_well_known_type_counts() {
         }};
     }
     assert_ne!(with_default!(10), with_default!(20));
+}
+
+/// Returns the version of an index whose condition compares a struct without `Fields`, which has a default.
+macro_rules! nested_default {
+    ($ty:ty, $default:expr) => {{
+        #[allow(clippy::unnecessary_wraps)]
+        fn value() -> Option<$ty> {
+            Some($default)
+        }
+
+        #[derive(Debug, Serialize, Deserialize)]
+        struct Plan {
+            #[serde(default = "value")]
+            value: Option<$ty>,
+        }
+
+        #[derive(Debug, Serialize, Deserialize, Collection)]
+        #[collection(name = "jobs")]
+        #[index(number, where = |job| job.plan.eq(Plan { value: None }))]
+        struct Job {
+            number: u8,
+            plan: Plan,
+        }
+        versions::<Job>()
+    }};
+}
+
+#[test]
+fn a_default_time_counts_unless_it_reads_the_clock() {
+    assert_ne!(
+        nested_default!(SystemTime, UNIX_EPOCH),
+        nested_default!(SystemTime, UNIX_EPOCH + Duration::from_secs(1))
+    );
+    assert_ne!(
+        nested_default!(TimestampAsSeconds, "1".parse().unwrap()),
+        nested_default!(TimestampAsSeconds, "2".parse().unwrap())
+    );
+    assert_eq!(
+        nested_default!(TimestampAsSeconds, TimestampAsSeconds::now()),
+        nested_default!(TimestampAsSeconds, in_a_minute())
+    );
+}
+
+fn in_a_minute() -> TimestampAsSeconds {
+    let later = SystemTime::now() + Duration::from_secs(60);
+    later.try_into().unwrap()
+}
+
+#[test]
+fn the_order_of_a_default_counts_unless_it_is_random() {
+    type Both = (HashSet<(u8, u8)>, Vec<u8>);
+    fn both(pair: (u8, u8), list: [u8; 2]) -> Both {
+        ([pair, (7, 8)].into(), list.into())
+    }
+    let first = nested_default!(Both, both((1, 2), [3, 4]));
+    assert_eq!(first, nested_default!(Both, both((1, 2), [3, 4])));
+    assert_ne!(first, nested_default!(Both, both((1, 2), [4, 3])));
+    assert_ne!(first, nested_default!(Both, both((2, 1), [3, 4])));
+}
+
+/// No fill stores such a default, so the documents change with it.
+#[test]
+fn a_default_that_is_never_written_counts() {
+    macro_rules! skipping {
+        ($seconds:literal) => {{
+            fn start() -> SystemTime {
+                UNIX_EPOCH + Duration::from_secs($seconds)
+            }
+            fn is_start(time: &SystemTime) -> bool {
+                *time == start()
+            }
+
+            #[derive(Debug, Serialize, Deserialize, Collection)]
+            #[collection(name = "jobs")]
+            #[index(at)]
+            struct Job {
+                #[serde(default = "start", skip_serializing_if = "is_start")]
+                at: SystemTime,
+            }
+            versions::<Job>()
+        }};
+    }
+    assert_ne!(skipping!(10), skipping!(20));
 }

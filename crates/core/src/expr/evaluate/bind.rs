@@ -55,7 +55,7 @@ impl<'a> Binder<'a> {
 
     /// Returns the location of the document.
     pub fn root(&self) -> Location {
-        Location::new(self.source.contents())
+        Location::new(self.source.contents(), true)
     }
 
     /// Resolves a path that begins at `scope`, or at the id.
@@ -83,7 +83,7 @@ impl<'a> Binder<'a> {
                 return Err(refused(&scope.path, &"is an element, and has no id"));
             }
             [Segment::Id, rest @ ..] => {
-                let mut id = Location::new(self.source.id());
+                let mut id = Location::new(self.source.id(), scope.may_trace);
                 id.path.push(Segment::Id);
                 (id, rest)
             }
@@ -224,11 +224,11 @@ impl<'a> Binder<'a> {
             });
         }
         let element = column.leaf.element();
-        let mut scope = Location::new(Some(element));
+        let mut scope = Location::new(Some(element), column.location.may_trace);
         if !column.is_container() || (element.codec().is_none() && element.key().is_none()) {
             column.location.make_dynamic(&self.fuel)?;
             *column = Column::at(column.location.clone(), column.field_steps);
-            scope = Location::new(None);
+            scope = Location::new(None, column.location.may_trace);
             scope.slots = column.location.slots.elements();
         }
         // The path appears in messages. It must not begin with the id, since the element is given.

@@ -67,11 +67,7 @@ impl Column {
     ) -> Result<()> {
         let is_order = !matches!(comparison, Comparison::Equal | Comparison::NotEqual);
         if is_order {
-            // Of a field in serde's buffer, only the stored number or time can be meant.
-            self.require_order_unless(match literal {
-                Literal::Number(_) => |slot| slot.is_buffered() && slot.is_number(),
-                _ => |slot| slot.is_buffered() && slot.is_time(),
-            })?;
+            self.require_order()?;
         }
         if matches!(literal, Literal::Value(bytes) if bytes.len() > VALUE_BYTES_MAX) {
             return Err(Error::limit_exceeded(

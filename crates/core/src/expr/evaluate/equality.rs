@@ -45,7 +45,7 @@ impl Equality {
         };
         let doubtful = slots.iter().filter(|one| has_part(one.ty(), &is_doubtful));
         let doubts = doubtful.map(|slot| Doubt {
-            has_true_lists: has_true_lists(slot.root, false, &mut Vec::new()),
+            has_true_lists: has_true_lists(slot, slot.root, false, &mut Vec::new()),
             slot: slot.clone(),
         });
         let doubts = doubts.collect();
@@ -194,11 +194,12 @@ fn may_be_respelt(text: &str, slot: Option<&Slot>) -> bool {
     text.contains(':') && parse_instant(text).is_some() && free().is_none_or(has_variants)
 }
 
-/// Returns whether the derive has seen each list in a type. It `is_custom` if other code serializes it.
-fn has_true_lists(ty: Levels, is_custom: bool, seen: &mut Vec<TypeId>) -> bool {
+/// Returns whether the derive has seen each list in a type below `slot`. It `is_custom` if other code serializes it.
+fn has_true_lists(slot: &Slot, ty: Levels, is_custom: bool, seen: &mut Vec<TypeId>) -> bool {
     match ty.shape() {
         Shape::Leaf => {
-            ty.codec().is_some() && !has_part(ty.describe(), &|one| matches!(one, Type::List(_)))
+            let is_list = |one: &Type| matches!(one, Type::List(_));
+            ty.codec().is_some() && !has_part(ty.describe(slot.may_trace), &is_list)
         }
         Shape::Set(_) if is_custom => false,
         Shape::Structure(structure) => {
@@ -215,12 +216,13 @@ fn has_true_lists(ty: Levels, is_custom: bool, seen: &mut Vec<TypeId>) -> bool {
                     member.is_variant()
                         || member.role() == Role::Skipped
                         || has_true_lists(
+                            slot,
                             structure.type_of(number),
                             member.role() == Role::Custom,
                             seen,
                         )
                 })
         }
-        _ => has_true_lists(ty.element(), is_custom, seen),
+        _ => has_true_lists(slot, ty.element(), is_custom, seen),
     }
 }

@@ -163,9 +163,21 @@ impl Evaluator {
     /// [`Error::Unsupported`] for the equality of a value that may hide a decimal, a time or a `HashSet`, and for a
     /// field that serde hides, as in an untagged enum without [`Fields`](crate::field::Fields).
     pub fn predicate(&self, filter: &Filter) -> Result<Predicate> {
+        self.bind_filter(filter, true)
+    }
+
+    /// Like [`predicate`](Self::predicate). Unless it `may_trace`, a `Deserialize` gets only the constants of the filter, and a
+    /// type without [`Fields`](crate::field::Fields) is opaque.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`predicate`](Self::predicate).
+    pub fn bind_filter(&self, filter: &Filter, may_trace: bool) -> Result<Predicate> {
         filter.check()?;
         let binder = Binder::new(&self.source);
-        binder.predicate(&binder.root(), filter)
+        let mut root = binder.root();
+        root.may_trace = may_trace;
+        binder.predicate(&root, filter)
     }
 
     /// Binds the path of a value to select or to group by.

@@ -15,7 +15,7 @@ use crate::expr::reflect::{Levels, Role, Structure};
 use crate::expr::syntax::Segment;
 use crate::value::document::Revision;
 use crate::value::serialization;
-use crate::value::types::{Absent, Field, Kind, Known, Struct, Type};
+use crate::value::types::{Absent, Field, Struct, Type};
 
 impl Evaluator {
     /// Returns the fingerprint of a nested field, given by its Rust names. It is 0 unless the field is reflected.
@@ -36,7 +36,7 @@ impl Column {
     pub(crate) fn append_fingerprint(&self, bytes: &mut Vec<u8>) -> Result<()> {
         self.append_path(bytes)?;
         if self.location.tail.is_none() {
-            append_type(self.location.ty.describe_for_opening().into_owned(), bytes)?;
+            append_type(self.location.ty.describe_for_opening().clone(), bytes)?;
         }
         if self.path().last() == Some(&Segment::Lower) {
             bytes.extend(<[u8; 3]>::from(char::UNICODE_VERSION));
@@ -53,9 +53,9 @@ impl Column {
         };
         let whole = self.location.ty.describe_for_opening();
         let name = tail.first().and_then(|key| key.as_str());
-        match name.and_then(|name| field_of(&whole, None, name)) {
+        match name.and_then(|name| field_of(whole, None, name)) {
             Some(field) => append_field(field.clone(), bytes),
-            None => append_type(whole.into_owned(), bytes),
+            None => append_type(whole.clone(), bytes),
         }
     }
 
@@ -79,8 +79,7 @@ fn append_steps(mut ty: Levels, steps: &[Step], bytes: &mut Vec<u8>) -> Result<(
                 bytes.extend(structure.fingerprints[*number].to_le_bytes());
                 let (member, variant) = (&structure.members[*number], variant.take());
                 if matches!(member.role(), Role::Defaulted | Role::Custom)
-                    && let Some(field) =
-                        field_of(&ty.describe_for_opening(), variant, member.name())
+                    && let Some(field) = field_of(ty.describe_for_opening(), variant, member.name())
                 {
                     bytes.extend(default_of(field).unwrap_or_default().to_le_bytes());
                 }
@@ -91,7 +90,7 @@ fn append_steps(mut ty: Levels, steps: &[Step], bytes: &mut Vec<u8>) -> Result<(
                 variant = Some(structure.members[*number].name());
             }
             Step::Entry(..) => {
-                if let Type::Map(types) = &*ty.describe_for_opening() {
+                if let Type::Map(types) = ty.describe_for_opening() {
                     append_type(types[0].clone(), bytes)?;
                 }
                 ty = ty.element();
@@ -127,19 +126,10 @@ fn field_of<'t>(ty: &'t Type, variant: Option<&str>, name: &str) -> Option<&'t F
     }
 }
 
-/// Returns the hash of a default that is the same in each run. A description recognizes the present time only as the text of a
-/// date, or in Unix time. So a time in another form may be a reading of a coarse clock.
-fn default_of(field: &Field) -> Option<u64> {
-    use Known::{Date, DateTime, Instant, OffsetInstant, Time};
-    let may_be_clock = match field.ty.required() {
-        Type::Known(Time, _) => true,
-        Type::Known(Instant | OffsetInstant | DateTime | Date, stored) => {
-            stored.kind() != Some(Kind::Text)
-        }
-        _ => false,
-    };
+/// Returns the hash of a default that is the same in each run.
+const fn default_of(field: &Field) -> Option<u64> {
     match field.absent {
-        Absent::Constant(hash) if !may_be_clock => hash,
+        Absent::Constant(hash) => hash,
         _ => None,
     }
 }

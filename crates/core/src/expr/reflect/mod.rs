@@ -13,8 +13,7 @@ use std::any::{Any, TypeId};
 
 pub use self::attributes::{Attribute, Attributes};
 pub use self::containers::{Container, Nested, Wrapper};
-pub(crate) use self::describe::Position;
-pub(crate) use self::describe::absent_option;
+pub(crate) use self::describe::{OPENING_MAY_TRACE, Position, absent_option};
 pub use self::structure::{Member, Role, Structure, has_derived_deserialize};
 pub use self::vtables::{Codec, KeyCodec};
 use crate::value::serialization::Value;

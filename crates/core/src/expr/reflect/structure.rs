@@ -138,7 +138,8 @@ impl Structure {
 }
 
 /// Returns whether `T` is a struct with the `Deserialize` that serde derives. A derive macro cannot see other derives, but
-/// the visitor's type tells. A change of serde's names would cost speed, and change no answer.
+/// the name of the visitor's type tells. Its behaviour does not: one by hand may change only rare values. A change of serde's
+/// names would cost speed, and change no answer.
 pub fn has_derived_deserialize<T: DeserializeOwned>() -> bool {
     let mut is_derived = false;
     let _ = T::deserialize(Inspector(type_name::<T>(), &mut is_derived));

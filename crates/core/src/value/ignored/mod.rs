@@ -149,7 +149,7 @@ impl<T> Suspects<T> {
                 || (of_shape(&written) == shape
                     && unedited().is_some_and(|again| of_value(&again) != value))
         };
-        let mut tests_left = (TESTED_BYTES_MAX / size.max(1)).max(TESTS_MIN);
+        let mut tests_left = tests_max(size);
         let mut is_ignored = vec![false; firsts.len()];
         let mut groups = Vec::from_iter(Some(0..firsts.len()));
         while let Some(group) = groups.pop() {
@@ -166,6 +166,11 @@ impl<T> Suspects<T> {
         let all = self.all.into_iter();
         Ok(all.filter(|(_, field)| is_ignored[*field]).collect())
     }
+}
+
+/// Returns how often one search may read an input of `size` bytes again.
+pub(crate) fn tests_max(size: usize) -> usize {
+    (TESTED_BYTES_MAX / size.max(1)).max(TESTS_MIN)
 }
 
 fn too_many() -> Error {

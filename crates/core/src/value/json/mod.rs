@@ -15,6 +15,7 @@
 mod node;
 mod patch;
 mod read;
+mod rounded;
 mod slot;
 mod spans;
 mod unknown_fields;

@@ -53,6 +53,8 @@ pub(super) struct Reading<'de> {
     /// Whether an object was read as a map, or a long number as any value. Serde buffers tagged and flattened values as maps,
     /// and drops their unknown fields silently. An unknown type may round the number.
     pub may_lose: Cell<bool>,
+    /// These numbers, in the order of the input.
+    pub long_numbers: RefCell<Vec<Json<'de>>>,
     pub has_forms: Cell<bool>,
     pub value_forms: Cell<usize>,
     /// The parsed outermost level, if the caller has it. A struct takes it.
@@ -170,6 +172,7 @@ impl<'r, 'de> Reader<'r, 'de> {
                     return Ok(Node::Text(digits));
                 }
                 self.reading.may_lose.set(true);
+                self.reading.long_numbers.borrow_mut().push(self.json);
                 Ok(Node::Number(digits))
             }
             node => {

@@ -1,13 +1,11 @@
 //! The search for JSON fields that serde [ignores](crate::value::ignored) silently: those within `flatten`, `tag` and `untagged`.
-//!
-//! The same round trip shows a decimal that serde has rounded there.
 
 use std::collections::{HashMap, HashSet};
 use std::ops::Range;
 
 use super::node::{Json, Node};
 use super::patch::identity;
-use super::read::{Mode, Reading, Step, format_path};
+use super::read::{Mode, Reading, Step};
 use super::rewrite;
 use super::slot::Slot;
 use super::spans::Spans;
@@ -23,6 +21,7 @@ impl<'de> Reading<'de> {
         let Some(output) = self.may_lose.get().then(|| rewrite(value)).flatten() else {
             return Ok(());
         };
+        self.check_rounding(input, &output.json, value)?;
         let Ok(written) = Json::parse(&output.json) else {
             return Ok(());
         };
@@ -44,14 +43,19 @@ impl<'de> Reading<'de> {
         )?;
         let text = input.as_str();
         let dropped = missing.found.ignored(text.len(), &|edit, fields| {
-            let edited = edited(text, edit, fields);
-            let (mut scratch, spans) = (value.scratch(), Spans::new(&edited));
-            let edited = Json::parse(edited.as_bytes()).ok()?.with(&spans);
-            scratch.read(&Reading::new(self.mode), edited).ok()?;
-            Json::parse(&rewrite(&*scratch)?.json).ok()?.to_value().ok()
+            let written = self.round_trip(&edited(text, edit, fields), value)?;
+            Json::parse(&written).ok()?.to_value().ok()
         })?;
         ignored.extend(dropped.into_iter().map(|((path, _), _)| path));
         Ok(())
+    }
+
+    /// Returns the JSON that the type of `value` writes after it has read another text.
+    pub fn round_trip(&self, text: &str, value: &dyn Slot) -> Option<Vec<u8>> {
+        let (mut scratch, spans) = (value.scratch(), Spans::new(text));
+        let json = Json::parse(text.as_bytes()).ok()?.with(&spans);
+        scratch.read(&Reading::new(self.mode), json).ok()?;
+        Some(rewrite(&*scratch)?.json)
     }
 }
 
@@ -140,26 +144,8 @@ impl<'de> Missing<'de> {
                     self.path.pop();
                 }
             }
-            (Ok(Node::Number(number)), Ok(Node::Text(text))) if is_rounded(&number, &text) => {
-                let problem =
-                    format!("the number would be rounded to {text}: write it as a string");
-                return Err(super::invalid_field(format_path(&self.path), problem));
-            }
             _ => {}
         }
         Ok(())
     }
-}
-
-/// Returns whether `text` is `number` after a conversion to `f64` that has changed its digits.
-fn is_rounded(number: &str, text: &str) -> bool {
-    let digits = |number: &str| {
-        let mantissa = number.split(['e', 'E']).next().unwrap_or(number);
-        mantissa
-            .replace(['-', '.'], "")
-            .trim_matches('0')
-            .to_owned()
-    };
-    let float = |number: &str| number.parse().ok().map(f64::to_bits);
-    float(number) == float(text) && digits(number) != digits(text)
 }

@@ -13,8 +13,10 @@ mod opening;
 mod removed;
 mod steps;
 
+use std::sync::Arc;
+
 use bonsaidb_core::internal::catalog::CollectionDefinition;
-use bonsaidb_core::internal::value::types::Type;
+use bonsaidb_core::internal::value::types::{DocumentType, Type};
 use bonsaidb_core::schema::Schematic;
 
 pub(crate) use self::opening::{at_opening, log};
@@ -81,7 +83,12 @@ pub fn compare_collection(
         let kind = Kind::PrimaryKey;
         changes.push(SchemaChange::new(name, kind, Consequence::Refused, text));
     }
-    fields::compare(&stored.types, definition, changes);
+    let own = definition.document_type();
+    // An opaque type of version 0 agrees with every type.
+    let is_other = |one: &Arc<DocumentType>| one.version > 0 && !Arc::ptr_eq(one, own);
+    if stored.types.all().any(is_other) {
+        fields::compare(&stored.types, definition, changes);
+    }
     removed::compare(&stored.types, definition, changes);
     changes.extend(expiry::compare(&stored.types, definition));
     changes.extend(due_fill(stored, definition));

@@ -19,7 +19,7 @@ pub(crate) fn at_opening(
     steps: &StepRecords,
 ) -> Result<core::Result<Vec<SchemaChange>>> {
     steps.check_names(schematic)?;
-    let mut stored = StoredSchema::read_collections(snapshot)?;
+    let mut stored = StoredSchema::read_collections(snapshot, Some(schematic))?;
     stored.steps.clone_from(steps);
     let listed = stored.read_indexes(snapshot);
     let mut changes = compare(&stored, schematic);

@@ -29,13 +29,15 @@ pub(super) struct Location {
     pub tail: Option<Vec<Value>>,
     /// The knowledge of a dynamic value.
     pub slots: Slots,
+    /// Whether the types on the way may be [traced](Levels::describe).
+    pub may_trace: bool,
     /// The last type on the way that has a serde value, with the numbers of steps and segments up to it.
     serializable: Option<(Levels, usize, usize)>,
 }
 
 impl Location {
     /// Returns the location of a whole value, which is dynamic if it has no type.
-    pub fn new(ty: Option<Levels>) -> Self {
+    pub fn new(ty: Option<Levels>, may_trace: bool) -> Self {
         Self {
             path: Vec::new(),
             root: ty.unwrap_or(Levels::UNKNOWN),
@@ -43,6 +45,7 @@ impl Location {
             ty: ty.unwrap_or(Levels::UNKNOWN),
             tail: ty.is_none().then(Vec::new),
             slots: Slots::default(),
+            may_trace,
             serializable: None,
         }
     }
@@ -132,7 +135,8 @@ impl Location {
             )
         })?;
         self.steps.truncate(steps);
-        (self.ty, self.tail, self.slots) = (ty, Some(Vec::new()), Slots::of(ty));
+        (self.ty, self.tail) = (ty, Some(Vec::new()));
+        self.slots = Slots::of(ty, self.may_trace);
         let tail = self.path.split_off(segments);
         tail.iter()
             .filter(|segment| !matches!(segment, Segment::Member(_)))
@@ -207,7 +211,7 @@ impl Location {
 
 /// Returns the canonical path of a nested field, given by its Rust names.
 pub(crate) fn path_of(root: Levels, rust_names: &[&str]) -> Option<Path> {
-    let mut location = Location::new(Some(root));
+    let mut location = Location::new(Some(root), true);
     for name in rust_names {
         location.unwrap();
         let Shape::Structure(structure) = location.ty.shape() else {

@@ -71,7 +71,7 @@ impl Location {
         match (&self.tail, self.ty.codec()) {
             (Some(_), _) => Ok(self.slots.clone()),
             (None, None) => Err(uncheckable(&self.path)),
-            (None, Some(_)) => Ok(Slots::of(self.ty)),
+            (None, Some(_)) => Ok(Slots::of(self.ty, self.may_trace)),
         }
     }
 

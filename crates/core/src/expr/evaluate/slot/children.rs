@@ -100,9 +100,7 @@ impl Slot {
             return Ok(None);
         }
         self.require_written_field(name)?;
-        let mut field = self.traced_field(name);
-        field.is_unlisted = true;
-        Ok(Some(field))
+        Ok(Some(self.traced_field(name)))
     }
 
     fn entry(&self, key: &str, segment: &Segment, fuel: &Fuel) -> Result<Self> {
@@ -206,7 +204,7 @@ impl Slot {
             ..*self
         };
         if copy.types.is_empty() {
-            copy.descend(Cow::Borrowed(self.root.describe()), None);
+            copy.descend(Cow::Borrowed(self.root.describe(self.may_trace)), None);
         }
         copy
     }

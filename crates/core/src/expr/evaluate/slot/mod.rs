@@ -28,19 +28,19 @@ pub(super) struct Slot {
     types: Vec<Cow<'static, Type>>,
     /// Whether it is the tag of the enum that is its type.
     is_tag: bool,
-    /// Whether it is in a type that hides its fields.
-    is_unlisted: bool,
+    /// Whether the type may be given values that it refuses. Otherwise, it seems to accept all.
+    pub may_trace: bool,
     position: OnceLock<Position>,
 }
 
 impl Slot {
-    const fn new(root: Levels) -> Self {
+    const fn new(root: Levels, may_trace: bool) -> Self {
         Self {
             root,
             steps: Vec::new(),
             types: Vec::new(),
             is_tag: false,
-            is_unlisted: false,
+            may_trace,
             position: OnceLock::new(),
         }
     }
@@ -49,12 +49,15 @@ impl Slot {
     pub fn ty(&self) -> &Type {
         match self.types.last() {
             Some(ty) => ty,
-            None => self.root.describe().required(),
+            None => self.root.describe(self.may_trace).required(),
         }
     }
 
     fn position(&self) -> &Position {
         self.position.get_or_init(|| {
+            if !self.may_trace {
+                return Position::NOWHERE;
+            }
             let steps = self.steps.iter();
             steps.fold(self.root.position(), |at, step| at.enter(step))
         })
@@ -75,6 +78,7 @@ impl Slot {
     /// Returns why the type cannot read a value.
     pub fn refusal(&self, value: &Value) -> Option<String> {
         let error = match (self.types.last().map(|ty| &**ty), value) {
+            (None, _) if !self.may_trace => None,
             (None, _) => self.root.codec()?.convert(value).err(),
             (Some(Type::Enum(one)), _) if self.is_tag => return tag_refusal(one, value),
             (Some(Type::Any), _) | (Some(Type::Primitive(Primitive::Text)), Value::Text(_)) => None,
@@ -89,6 +93,9 @@ impl Slot {
 
     /// Returns what the type writes after it has read a value, if that can be learned.
     pub fn round_trip(&self, value: &Value) -> Option<Value> {
+        if self.steps.is_empty() {
+            return self.root.position().round_trip(value.clone());
+        }
         self.position().round_trip(value.clone())
     }
 
@@ -98,11 +105,6 @@ impl Slot {
 
     fn is_any(&self) -> bool {
         *self.ty() == Type::Any
-    }
-
-    /// Whether serde reads it from a buffer, so that only single values can be tried.
-    pub fn is_buffered(&self) -> bool {
-        self.is_unlisted && self.is_opaque()
     }
 
     pub fn is_free_text(&self) -> bool {
@@ -120,6 +122,7 @@ impl Slot {
     /// Returns whether it rounds to an `f32`, if that can be learned.
     fn rounds(&self) -> Option<bool> {
         match self.ty() {
+            Type::Opaque if !self.may_trace => None,
             Type::Custom(Kind::Float) | Type::Opaque if self.accepts(Value::Float(0.1)) => {
                 Some(self.round_trip(&Value::Float(0.1))? == Value::Float(0.1_f32.into()))
             }

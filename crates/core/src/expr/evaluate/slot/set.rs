@@ -20,8 +20,8 @@ pub(in crate::expr::evaluate) struct Slots {
 
 impl Slots {
     /// Returns the slot of a whole type, if it has serde's traits.
-    pub fn of(ty: Levels) -> Self {
-        let slot = ty.codec().map(|_| Slot::new(ty));
+    pub fn of(ty: Levels, may_trace: bool) -> Self {
+        let slot = ty.codec().map(|_| Slot::new(ty, may_trace));
         Self {
             is_complete: slot.is_some(),
             all: slot.into_iter().collect(),
@@ -69,14 +69,12 @@ impl Slots {
     }
 
     /// Returns whether the value can have an order, and is never a scalar that stands for something with another.
-    pub fn are_ordered(&self, is_ordered: &dyn Fn(&Slot) -> bool) -> bool {
+    pub fn are_ordered(&self) -> bool {
         let is_no_scalar =
             |slot: &Slot| matches!(slot.kind(), Some(Kind::Unit | Kind::List | Kind::Map));
-        (!self.is_complete || self.all.iter().any(is_ordered))
-            && self
-                .all
-                .iter()
-                .all(|one| is_no_scalar(one) || is_ordered(one))
+        let mut all = self.all.iter();
+        self.allow(Slot::has_stored_order)
+            && all.all(|one| is_no_scalar(one) || one.has_stored_order())
     }
 
     /// Returns why the value cannot be `sample`.

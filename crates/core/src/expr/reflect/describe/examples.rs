@@ -4,7 +4,9 @@ use std::any::TypeId;
 
 use bonsaidb_pot::{Fault, Request};
 
+use super::Cache;
 use super::position::{Entries, Position, Verdict};
+use crate::expr::reflect::Codec;
 use crate::value::serialization::Value;
 use crate::value::types::DEPTH_MAX;
 
@@ -218,6 +220,17 @@ impl Examples {
             is_complete,
         }
     }
+}
+
+/// Returns a value of a type, if a struct cannot lack a field of that type.
+pub(super) fn of_required(codec: &'static Codec) -> Option<Value> {
+    static FOUND: Cache<TypeId, Option<Value>> = Cache::new();
+    let find = || {
+        let at = Position::of(codec);
+        at.ask().filter(|asked| asked.options == 0)?;
+        Examples::new().find(&at)
+    };
+    FOUND.get((codec.id)(), find).clone()
 }
 
 /// Returns the first candidate that the type accepts. An enum that refuses one names better ones.

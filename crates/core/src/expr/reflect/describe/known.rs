@@ -181,16 +181,32 @@ pub(super) fn is_time(id: TypeId) -> bool {
     )
 }
 
-/// Returns a value of a primitive type, without asking it.
-pub(super) fn example(id: TypeId) -> Option<Value> {
+fn primitive(id: TypeId) -> Option<Primitive> {
     let row = find(id).filter(|row| row.ids[0] == id)?;
     let Meaning::Primitive(primitive) = row.meaning else {
         return None;
     };
-    Some(match primitive {
+    Some(primitive)
+}
+
+/// Returns a value of a primitive type, without asking it.
+pub(super) fn example(id: TypeId) -> Option<Value> {
+    Some(match primitive(id)? {
         Primitive::Unit => Value::Unit,
         Primitive::Bool => true.into(),
         Primitive::Char | Primitive::Text => "a".into(),
         _ => 1_u8.into(),
+    })
+}
+
+/// Returns the `Default` of a primitive type, without asking it.
+pub(super) fn default(id: TypeId) -> Option<Value> {
+    Some(match primitive(id)? {
+        Primitive::Unit => Value::Unit,
+        Primitive::Bool => false.into(),
+        Primitive::Char => "\0".into(),
+        Primitive::Text => "".into(),
+        Primitive::Float(_) => Value::Float(0.0),
+        Primitive::Signed(_) | Primitive::Unsigned(_) => 0_u8.into(),
     })
 }

@@ -12,7 +12,6 @@ mod table;
 mod traced;
 
 use std::any::TypeId;
-use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::{PoisonError, RwLock};
 
@@ -24,37 +23,54 @@ pub(crate) use self::position::Position;
 use super::{Codec, Levels, Shape};
 use crate::value::types::{DEPTH_MAX, NODES_MAX, Type};
 
-/// The descriptions by the address and the length of their levels. These are constants, so a program has a fixed number.
-static DESCRIBED: RwLock<BTreeMap<(usize, usize), &'static Type>> = RwLock::new(BTreeMap::new());
+/// Whether an opening may trace. Where a panic ends the program, a `Deserialize` that unwraps must not prevent it. A browser opens
+/// nothing, and its writes need the whole description to keep what it lacks.
+pub(crate) const OPENING_MAY_TRACE: bool = cfg!(any(panic = "unwind", target_family = "wasm"));
+
+/// What is found once for each type. A program has a fixed number of these.
+struct Cache<K, V: 'static>(RwLock<BTreeMap<K, &'static V>>);
+
+impl<K: Ord, V> Cache<K, V> {
+    const fn new() -> Self {
+        Self(RwLock::new(BTreeMap::new()))
+    }
+
+    /// `find` runs without the lock.
+    fn get(&self, key: K, find: impl FnOnce() -> V) -> &'static V {
+        let all = self.0.read().unwrap_or_else(PoisonError::into_inner);
+        if let Some(known) = all.get(&key) {
+            return known;
+        }
+        drop(all);
+        let found = find();
+        let mut all = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        all.entry(key).or_insert_with(|| Box::leak(Box::new(found)))
+    }
+}
 
 impl Levels {
-    /// Returns the description of the type. The first call runs its `Deserialize`.
-    pub fn describe(self) -> &'static Type {
-        let key = (self.0.as_ptr().addr(), self.0.len());
-        let described = DESCRIBED.read().unwrap_or_else(PoisonError::into_inner);
-        if let Some(ty) = described.get(&key) {
-            return ty;
-        }
-        drop(described);
-        let ty = Describer::run(true, |describer| {
-            describer.describe(self, &Position::NOWHERE)
-        });
-        let mut described = DESCRIBED.write().unwrap_or_else(PoisonError::into_inner);
-        described
-            .entry(key)
-            .or_insert_with(|| Box::leak(Box::new(ty)))
+    /// Returns the description of the type. If it `may_trace`, the first call runs the type's `Deserialize`.
+    pub fn describe(self, may_trace: bool) -> &'static Type {
+        // Levels are constants.
+        static DESCRIBED: Cache<(usize, usize, bool), Type> = Cache::new();
+        DESCRIBED.get((self.0.as_ptr().addr(), self.0.len(), may_trace), || {
+            Describer::run(may_trace, |this| this.describe(self, &Position::NOWHERE))
+        })
     }
 
-    /// Like [`describe`](Self::describe). Where a panic ends the program, it runs none of its code: a `Deserialize` that unwraps
-    /// must not prevent an opening. A browser opens nothing, and its writes need the whole description to keep what it lacks.
-    pub fn describe_for_opening(self) -> Cow<'static, Type> {
-        if cfg!(any(panic = "unwind", target_family = "wasm")) {
-            return Cow::Borrowed(self.describe());
-        }
-        Cow::Owned(Describer::run(false, |describer| {
-            describer.describe(self, &Position::NOWHERE)
-        }))
+    /// Returns the description that an opening [may make](OPENING_MAY_TRACE).
+    pub fn describe_for_opening(self) -> &'static Type {
+        self.describe(OPENING_MAY_TRACE)
     }
+}
+
+/// Returns the number of types below one, unless it contains itself.
+fn parts(ty: &Type) -> Option<usize> {
+    if matches!(ty, Type::Recursive(_)) {
+        return None;
+    }
+    let children = ty.children().into_iter();
+    children.map(|child| Some(1 + parts(child)?)).sum()
 }
 
 /// A type that is being described, so that it is recognized inside of itself.
@@ -96,7 +112,10 @@ impl Describer {
         let (at, element) = (own.as_ref().unwrap_or(outer), levels.element());
         let inner = |this: &mut Self, at: Position| this.below(|this| this.describe(element, &at));
         match levels.shape() {
-            Shape::Leaf => self.trace(at),
+            Shape::Leaf => match levels.id().filter(|_| self.may_trace) {
+                Some(id) => self.trace_whole(id, at),
+                None => self.trace(at),
+            },
             Shape::Pointer(_) => self.describe(element, at),
             Shape::Option(_) => Type::Option(inner(self, at.some()).into()),
             Shape::Set(_) => Type::Set(inner(self, at.element(&[])).into()),
@@ -115,6 +134,19 @@ impl Describer {
                 Type::Map([key, inner(self, values)].into())
             }
             Shape::Structure(structure) => self.structure(structure(), at),
+        }
+    }
+
+    /// Traces a type at its own root, once for all its uses. Only a recursive one depends on the types above it.
+    fn trace_whole(&mut self, id: TypeId, at: &Position) -> Type {
+        static TRACED: Cache<TypeId, Type> = Cache::new();
+        let ty = TRACED.get(id, || Self::run(true, |this| this.trace(at)));
+        match parts(ty).and_then(|parts| self.nodes_left.checked_sub(parts)) {
+            Some(left) => {
+                self.nodes_left = left;
+                ty.clone()
+            }
+            None => self.trace(at),
         }
     }
 

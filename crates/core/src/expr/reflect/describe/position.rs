@@ -7,7 +7,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use bonsaidb_pot::{Fault, Part, Request};
 
-use crate::expr::reflect::Codec;
+use crate::expr::reflect::{Codec, Structure};
 use crate::value::serialization::{Error, Value};
 
 pub(super) type Entries = Vec<(Value, Value)>;
@@ -228,6 +228,16 @@ impl Position {
                 (Frame::Key, Value::Map(all)) => Some(all.into_iter().next()?.0),
                 _ => None,
             })
+    }
+
+    /// Returns a field after the type has read a value here, even if it would not write that field. `table` must be the root's.
+    pub(super) fn member(&self, value: Value, table: &Structure, number: usize) -> Option<Value> {
+        let root = self.root.filter(|root| (root.id)() == (table.id)())?;
+        guarded(|| {
+            let whole = root.convert(&self.wrap(value, true)).ok()?;
+            let member = (table.get)(&*whole, number)?;
+            Some(table.type_of(number).value(member).ok()?.0)
+        })?
     }
 
     /// Returns a value of the whole type, in which only the values of keys follow `value`.

@@ -6,8 +6,9 @@ use bonsaidb_pot::Request;
 
 use super::defaults::{self, Defaults};
 use super::position::Position;
-use super::{Describer, known};
+use super::{Describer, examples, known};
 use crate::expr::reflect::{Attribute, Levels, Role, Shape, Structure};
+use crate::value::serialization::Value;
 use crate::value::types::{
     Absent, Enum, Field, Known, Name, Others, Primitive, Struct, Tagging, Type, Variant,
 };
@@ -249,9 +250,13 @@ impl Describer {
         };
         let ty = self.below(|this| this.describe(levels, &outer));
         let is_function = fields.has(number, Attribute::DefaultFunction);
-        let absent = if has_default(fields, number) {
+        let absent = if let Some(value) = standard_default(fields, number, &ty) {
+            defaults::constant(&value)
+        } else if has_default(fields, number) {
             let is_time = table.type_of(number).id().is_some_and(known::is_time);
-            match self.defaults(fields, at, defaults).absent(read, &name) {
+            let defaults = self.defaults(fields, at, defaults);
+            let skipped = defaults.skipped(at, (table, number), &ty);
+            skipped.unwrap_or_else(|| match defaults.absent(at, [read, &name], &ty) {
                 // Two reads miss a clock in seconds.
                 found if is_function && is_time && found != defaults::none() => Absent::Computed,
                 // The struct cannot be read without examples of its required fields.
@@ -260,14 +265,14 @@ impl Describer {
                 }
                 Absent::Unknown | Absent::Error => Absent::Constant(None),
                 found => found,
-            }
+            })
         } else {
             match (levels.shape(), &ty) {
                 _ if fields.has(number, Attribute::Decoded) => Absent::Error,
                 (Shape::Option(_), _) => defaults::none(),
-                (_, Type::Option(_) | Type::Opaque | Type::Recursive(_)) => {
-                    self.defaults(fields, at, defaults).absent(read, &name)
-                }
+                (_, Type::Option(_) | Type::Opaque | Type::Recursive(_)) => self
+                    .defaults(fields, at, defaults)
+                    .absent(at, [read, &name], &ty),
                 _ => Absent::Error,
             }
         };
@@ -295,8 +300,13 @@ impl Describer {
         found.get_or_insert_with(|| {
             let is_required =
                 |one: &usize| !has_default(fields, *one) && fields.role(*one) != Role::Flattened;
+            // Serde reads a field in its buffer by other rules.
+            let is_direct = at.is_visible() && at.tag.is_empty();
             let given = fields.read().filter(is_required).filter_map(|number| {
-                let example = known::example(fields.levels(number).id()?)?;
+                let levels = fields.levels(number);
+                let is_asked = is_direct && !matches!(levels.shape(), Shape::Option(_));
+                let asked = || examples::of_required(levels.codec().filter(|_| is_asked)?);
+                let example = known::example(levels.id()?).or_else(asked)?;
                 Some((fields.table.read_names(number)[0].into(), example))
             });
             Defaults::of(at, given.collect(), &mut self.examples)
@@ -306,6 +316,25 @@ impl Describer {
 
 fn has_default(fields: Members, number: usize) -> bool {
     fields.has(number, Attribute::Default) || fields.has(number, Attribute::DefaultFunction)
+}
+
+/// Returns the value of a plain `#[serde(default)]` on a primitive or a standard container, which needs no trace.
+fn standard_default(fields: Members, number: usize, ty: &Type) -> Option<Value> {
+    let mut attributes = fields.table.attributes_of(Some(number));
+    if !fields.has(number, Attribute::Default)
+        || attributes.any(|one| matches!(one, Attribute::With(_)))
+    {
+        return None;
+    }
+    let levels = fields.levels(number);
+    match (levels.shape(), ty) {
+        (Shape::Option(_), _) => Some(Value::None),
+        (Shape::List(_) | Shape::Set(_), Type::List(_) | Type::Set(_)) => {
+            Some(Value::List(Vec::new()))
+        }
+        (Shape::Map(..), _) => Some(Value::Map(Vec::new())),
+        _ => known::default(levels.id()?),
+    }
 }
 
 /// Corrects the references in a type that is `depth` levels below a flattened struct, whose level is removed.

@@ -89,11 +89,12 @@ impl Describer {
         let defaults = Defaults::of(at, Vec::new(), &mut self.examples);
         let mut fields = Vec::new();
         for (name, aliases) in self.group_fields(at, names) {
+            let ty = self.trace_below(&at.entry(&defaults.required.entries, name.into()));
             fields.push(Field {
                 name: name.into(),
                 aliases: aliases.into_iter().map(Into::into).collect(),
-                ty: self.trace_below(&at.entry(&defaults.required.entries, name.into())),
-                absent: defaults.absent(name, name),
+                absent: defaults.absent(at, [name, name], &ty),
+                ty,
                 with: Vec::new(),
             });
         }
