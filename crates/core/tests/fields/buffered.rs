@@ -426,18 +426,15 @@ fn the_fields_of_a_tagged_variant_are_asked_for_each_constant() {
     check::<Log>(
         &Table::of(&[Log { event }]),
         &[
-            ("event.count == 2 && event.share == 0.1", &[0]),
+            ("event.count > 1 && event.share == 0.1", &[0]),
             ("event.code == '10' && event.code.contains('1')", &[0]),
-            ("event.at == '1970-01-02'", &[0]),
+            ("event.at > '1970-01-01' && event.at == '1970-01-02'", &[0]),
             ("event.tags.contains('new') && event.tags[0] == 'new'", &[0]),
         ],
         &[
             ("event.amount != 2", "alias of `count`"),
             ("event.fee == 10", "several serialized forms"),
             ("event.fee > 9", "has no known order"),
-            // Nothing tells them from a `Reverse`, whose order is the opposite of the stored one.
-            ("event.count > 1", "derive `Fields`"),
-            ("event.at > '1970-01-01'", "derive `Fields`"),
             ("event.count.starts_with('1')", "is no text"),
         ],
     );

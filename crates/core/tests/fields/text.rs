@@ -158,7 +158,7 @@ fn types_without_reflection_are_described() {
         ("meta.at > '1970-01-02'", &[]),
         ("meta.status == 'Done' && meta.pair[1] >= 'a'", &[0]),
         ("meta.parts.a.any(weight < 300)", &[0]),
-        ("internal.kind == 'Click' && internal.x == 1", &[0]),
+        ("internal.kind == 'Click' && internal.x > 0", &[0]),
         ("internal.note == null && internal.part.weight == 3", &[0]),
         ("adjacent.t == 'Click' && adjacent.c.x == 1", &[0]),
         ("adjacent.c == 0", &[]),

@@ -67,7 +67,11 @@ impl Column {
     ) -> Result<()> {
         let is_order = !matches!(comparison, Comparison::Equal | Comparison::NotEqual);
         if is_order {
-            self.require_order()?;
+            // Of a field in serde's buffer, only the stored number or time can be meant.
+            self.require_order_unless(match literal {
+                Literal::Number(_) => |slot| slot.is_buffered() && slot.is_number(),
+                _ => |slot| slot.is_buffered() && slot.is_time(),
+            })?;
         }
         if matches!(literal, Literal::Value(bytes) if bytes.len() > VALUE_BYTES_MAX) {
             return Err(Error::limit_exceeded(

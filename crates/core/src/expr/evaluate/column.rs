@@ -168,11 +168,15 @@ impl Column {
         }
     }
 
-    /// Fails unless its keys have the order of its type.
     pub(super) fn require_order(&self) -> Result<()> {
+        self.require_order_unless(|_| false)
+    }
+
+    /// Fails unless its keys have the order of its type, in each slot that is not exempt.
+    pub(super) fn require_order_unless(&self, is_exempt: fn(&Slot) -> bool) -> Result<()> {
         if self.is_key()
             || self.meaning().is_some_and(Meaning::is_ordered)
-            || self.slots().are_ordered()
+            || (self.slots()).are_ordered(&|slot| slot.has_stored_order() || is_exempt(slot))
         {
             return Ok(());
         }

@@ -100,7 +100,9 @@ impl Slot {
             return Ok(None);
         }
         self.require_written_field(name)?;
-        Ok(Some(self.traced_field(name)))
+        let mut field = self.traced_field(name);
+        field.is_unlisted = true;
+        Ok(Some(field))
     }
 
     fn entry(&self, key: &str, segment: &Segment, fuel: &Fuel) -> Result<Self> {

@@ -28,6 +28,8 @@ pub(super) struct Slot {
     types: Vec<Cow<'static, Type>>,
     /// Whether it is the tag of the enum that is its type.
     is_tag: bool,
+    /// Whether it is in a type that hides its fields.
+    is_unlisted: bool,
     /// Whether the type may be given values that it refuses. Otherwise, it seems to accept all.
     pub may_trace: bool,
     position: OnceLock<Position>,
@@ -40,6 +42,7 @@ impl Slot {
             steps: Vec::new(),
             types: Vec::new(),
             is_tag: false,
+            is_unlisted: false,
             may_trace,
             position: OnceLock::new(),
         }
@@ -105,6 +108,11 @@ impl Slot {
 
     fn is_any(&self) -> bool {
         *self.ty() == Type::Any
+    }
+
+    /// Whether serde reads it from a buffer, so that only single values can be tried.
+    pub fn is_buffered(&self) -> bool {
+        self.is_unlisted && self.is_opaque()
     }
 
     pub fn is_free_text(&self) -> bool {

@@ -69,12 +69,14 @@ impl Slots {
     }
 
     /// Returns whether the value can have an order, and is never a scalar that stands for something with another.
-    pub fn are_ordered(&self) -> bool {
+    pub fn are_ordered(&self, is_ordered: &dyn Fn(&Slot) -> bool) -> bool {
         let is_no_scalar =
             |slot: &Slot| matches!(slot.kind(), Some(Kind::Unit | Kind::List | Kind::Map));
-        let mut all = self.all.iter();
-        self.allow(Slot::has_stored_order)
-            && all.all(|one| is_no_scalar(one) || one.has_stored_order())
+        (!self.is_complete || self.all.iter().any(is_ordered))
+            && self
+                .all
+                .iter()
+                .all(|one| is_no_scalar(one) || is_ordered(one))
     }
 
     /// Returns why the value cannot be `sample`.
