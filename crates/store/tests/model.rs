@@ -63,6 +63,8 @@ fn compare(read: &impl Read, model: &Model, random: &mut Random) {
             .map(|(key, value)| (key.clone(), value.clone()))
             .collect();
         assert_eq!(entries(read, *table, range, Direction::Ascending), expected);
+        let rows = read.range(*table, range, Direction::Ascending).unwrap();
+        assert_eq!(rows.count_rows().unwrap(), expected.len() as u64);
         expected.reverse();
         assert_eq!(
             entries(read, *table, range, Direction::Descending),

@@ -166,9 +166,12 @@ impl<R: Read> Documents<'_, R> {
         let mut entries = self
             .reader
             .range(documents, bounds(&list.ids), Direction::Ascending)?;
-        let (hidden, mut count) = (list.hidden.as_ref(), 0);
+        let Some(hidden) = &list.hidden else {
+            return Ok(entries.count_rows()?.min(list.limit as u64));
+        };
+        let mut count = 0;
         entries.visit(|id, _| {
-            count += u64::from(!hidden.map_or(Ok(false), |hidden| hidden(id))?);
+            count += u64::from(!hidden(id)?);
             Ok::<_, Error>(ControlFlow::Continue(()))
         })?;
         Ok(count.min(list.limit as u64))

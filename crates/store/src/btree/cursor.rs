@@ -314,6 +314,18 @@ impl<'t> Cursor<'t> {
         ControlFlow::Continue(())
     }
 
+    /// Skips the rest of the current leaf or group, and returns the number of those rows.
+    pub fn skip_leaf(&mut self) -> usize {
+        match self.path.last_mut() {
+            Some(Level {
+                node: Node::Leaf(_) | Node::Group,
+                rest,
+                ..
+            }) => std::mem::take(rest).len(),
+            _ => 0,
+        }
+    }
+
     /// Returns the value of the current row.
     #[inline]
     pub fn value(&self) -> &[u8] {

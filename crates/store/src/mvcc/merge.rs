@@ -13,6 +13,7 @@ use std::ops::ControlFlow;
 use super::ScanItem;
 use super::file_range::FileRange;
 use super::spill_tree::SpillRange;
+use crate::btree::Cursor;
 use crate::error::Result;
 use crate::memtable::MemtableRange;
 use crate::rows::{Direction, KeyRange, is_empty_range};
@@ -160,6 +161,14 @@ impl<'a> Merge<'a> {
                 Some(_) => return Ok(ControlFlow::Break(())),
             }
         }
+    }
+
+    /// Skips the rest of the current leaf of the file, if no layer can change it. Returns the number of those rows.
+    pub(crate) fn skip_leaf(&mut self) -> usize {
+        if self.is_peeked || self.layers.iter().any(|layer| layer.key().is_some()) {
+            return 0;
+        }
+        self.stored.cursor.as_mut().map_or(0, Cursor::skip_leaf)
     }
 
     fn peek_stored(&mut self) -> Result<()> {

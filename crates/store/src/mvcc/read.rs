@@ -131,6 +131,23 @@ impl<'a> Entries<'a> {
         self.take(limit).map(|row| Ok(row?.0)).collect()
     }
 
+    /// Counts the remaining entries. Past the last recent write, it counts whole leaves at once.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Entries::visit`].
+    pub fn count_rows(mut self) -> Result<u64> {
+        let mut count = 0;
+        while !self.has_ended {
+            self.visit(|_, _| {
+                count += 1;
+                Ok::<_, Error>(ControlFlow::Break(()))
+            })?;
+            count += self.merge.skip_leaf() as u64;
+        }
+        Ok(count)
+    }
+
     /// Calls `visitor` with each key and value until it breaks or fails. A later call resumes after a break. Unlike the
     /// iterator, this copies nothing. No lock is held while `visitor` runs.
     ///
