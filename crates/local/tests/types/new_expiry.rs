@@ -100,7 +100,10 @@ fn raw_bytes_and_json_that_omit_the_field_are_refused() {
         let live = live.push_into(&db).unwrap().to_document().unwrap().header;
         let json = S::schematic().unwrap().collection(&name).unwrap().json;
         let from_json = json.unwrap().read(b"{}").unwrap().contents;
-        for contents in [Before::serialize(&Before {}).unwrap(), from_json] {
+        for contents in [
+            <Before as SerializedCollection>::serialize(&Before {}).unwrap(),
+            from_json,
+        ] {
             let writes = [
                 Transaction::insert(name.clone(), None, contents.clone()),
                 Transaction::overwrite(name.clone(), live.id.clone(), contents),

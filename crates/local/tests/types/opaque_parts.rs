@@ -113,7 +113,9 @@ fn beside_a_flattened_variant_only_a_described_field_is_kept() {
     };
     let store_raw = |document: Value| {
         let mut raw = first::<Flat>(&db).to_document().unwrap();
-        raw.contents = Any::serialize(&Any(document)).unwrap().into();
+        raw.contents = <Any as SerializedCollection>::serialize(&Any(document))
+            .unwrap()
+            .into();
         db.collection::<Flat>().update(&mut raw).unwrap();
     };
     store_raw(json!({ "views": 0, "color": 3, "type": "Square", "caption": "a" }));

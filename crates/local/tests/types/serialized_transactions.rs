@@ -60,7 +60,7 @@ fn it_keeps_unknown_fields_and_its_public_form() {
     update.apply(&db).unwrap();
     assert_eq!(first::<New>(&db).contents, note(2, Some(3)));
 
-    let contents = Old::serialize(&Old { views: 3 }).unwrap();
+    let contents = <Old as SerializedCollection>::serialize(&Old { views: 3 }).unwrap();
     let id = first::<Old>(&db).to_document().unwrap().header.id;
     let raw = Transaction::overwrite(Old::collection_name(), id, contents);
     sent(&raw).apply(&db).unwrap();

@@ -15,6 +15,7 @@ use bonsaidb_local::internal::{Commit, Databases, Inline};
 use bonsaidb_wire::{Envelope, Fault, decode, encode};
 
 use super::channel::Reply;
+use super::requests::has_bookmark;
 use super::{Connection, limits};
 use crate::metrics::RequestTimer;
 
@@ -25,6 +26,7 @@ pub(super) type Pipeline = VecDeque<(Commit, Executed)>;
 pub(super) struct Executed {
     pub id: u32,
     body: Vec<u8>,
+    has_bookmark: bool,
     timer: RequestTimer,
     reply: Result<Reply, Fault>,
 }
@@ -37,18 +39,12 @@ impl Connection {
             && self.quota.is_privileged()
             && self.quota.current().is_available();
         let (meter, mut decoded) = (self.quota.meter(), None);
-        let Some(Some((timer, reply, commit))) =
-            may_run.then(|| meter.measure(|| self.execute_inline(&body, &mut decoded)))
-        else {
+        let execute = || meter.measure(|| self.execute_inline(id, &body, &mut decoded));
+        let Some(Some((mut executed, commit))) = may_run.then(execute) else {
             return self.begin(id, body, decoded);
         };
-        meter.begin().end(reply.is_ok());
-        let executed = Executed {
-            id,
-            body,
-            timer,
-            reply,
-        };
+        meter.begin().end(executed.reply.is_ok());
+        executed.body = body;
         match commit {
             Some(commit) => pipeline.push_back((commit, executed)),
             None => self.complete(executed),
@@ -59,9 +55,10 @@ impl Connection {
     /// a request again that is left in `decoded`.
     fn execute_inline(
         &self,
+        id: u32,
         body: &[u8],
         decoded: &mut Option<Request>,
-    ) -> Option<(RequestTimer, Result<Reply, Fault>, Option<Commit>)> {
+    ) -> Option<(Executed, Option<Commit>)> {
         let envelope = decode::<Envelope<'_>>(body).ok()?;
         let name = envelope
             .database
@@ -93,7 +90,14 @@ impl Connection {
             .state
             .metrics
             .begin_at(since, self.protocol(), operation);
-        Some((timer, reply.map(Reply::Whole), commit))
+        let executed = Executed {
+            id,
+            body: Vec::new(), // The caller owns it.
+            has_bookmark: has_bookmark(&envelope),
+            timer,
+            reply: reply.map(Reply::Whole),
+        };
+        Some((executed, commit))
     }
 
     /// Sends the responses whose commits have ended. The task is woken when the next one ends.
@@ -118,16 +122,16 @@ impl Connection {
         Executed {
             id,
             body,
+            has_bookmark,
             timer,
             reply,
         }: Executed,
     ) {
         let connection = Arc::clone(self);
         self.run(id, async move {
-            let reply = match decode(&body) {
-                Ok(envelope) => connection.finish(&envelope, timer, false, reply).await,
-                Err(error) => Err(error.into()),
-            };
+            let reply = connection
+                .finish(&body, has_bookmark, timer, false, reply)
+                .await;
             connection.channel.respond(id, reply).await;
         });
     }

@@ -142,13 +142,15 @@ impl Connection {
             }
         };
         running.end(reply.is_ok() && gets_free_time);
-        self.finish(&envelope, timer, may_wait, reply).await
+        self.finish(body, has_bookmark(&envelope), timer, may_wait, reply)
+            .await
     }
 
     /// Records the metrics of a request, and adds the bookmark to the response of a write.
     pub(super) async fn finish(
         &self,
-        envelope: &Envelope<'_>,
+        body: &[u8],
+        has_bookmark: bool,
         timer: RequestTimer,
         may_wait: bool,
         reply: Result<Reply, Fault>,
@@ -159,6 +161,7 @@ impl Connection {
             .observe(&state.storage, (&reply).into())
             .await;
         if let Some(time) = timer.end(&reply).filter(|_| !may_wait) {
+            let envelope = decode::<Envelope<'_>>(body)?;
             state.metrics.slow.add(SlowRequest {
                 ended_at: SystemTime::now(),
                 protocol: self.protocol(),
@@ -169,8 +172,8 @@ impl Connection {
             });
         }
         match reply? {
-            Reply::Whole(response) if envelope.cluster.and(envelope.write).is_some() => {
-                let bookmark = self.bookmark(envelope.database);
+            Reply::Whole(response) if has_bookmark => {
+                let bookmark = self.bookmark(decode::<Envelope<'_>>(body)?.database);
                 Ok(Reply::Whole(encode(&(bookmark, Bytes::from(response)))?))
             }
             reply => Ok(reply),
@@ -286,6 +289,11 @@ impl Connection {
     pub(super) fn protocol(&self) -> Protocol {
         Protocol::of(*self.client.transport(), self.client.address())
     }
+}
+
+/// Whether the response to a request begins with a bookmark.
+pub(super) const fn has_bookmark(envelope: &Envelope<'_>) -> bool {
+    envelope.cluster.is_some() && envelope.write.is_some()
 }
 
 /// Returns the operation of an envelope that was decoded from `body`, without a copy.
