@@ -76,9 +76,13 @@ fn an_unknown_field_stays_with_its_variant() {
         ["shape.corner", "size.least"]
     );
     let round = || Some(Shape::Round { label: "b".into() });
-    Drawing::update_fields(&1, &db, |one| one.shape.set(round())).unwrap();
-    edit(|one| one.size = Some(Size::Relative { percent: 5 })).unwrap();
-    assert_eq!(unknown_fields::<Drawing>(&db).unwrap(), [""; 0]);
+    // Their writer is not recorded, so it may be a newer program.
+    let before = stored(&db);
+    let set = Drawing::update_fields(&1, &db, |one| one.shape.set(round()));
+    refused("shape.corner", set);
+    let relative = edit(|one| one.size = Some(Size::Relative { percent: 5 }));
+    refused("size.least", relative);
+    assert_eq!(stored(&db), before);
 }
 
 #[test]
@@ -134,7 +138,8 @@ fn a_variant_that_other_has_captured_is_kept_or_the_write_is_refused() {
     let migrated = Drawing::migrate(&db).run().unwrap();
     assert!(migrated.unknown_fields.contains("shape.type.Star"));
     let set = Drawing::update_fields(&1, &db, |one| one.shape.set(Some(square("a"))));
-    refused("shape.type.Star", set);
+    let refusal = set.unwrap_err().to_string();
+    assert!(refusal.contains("shape.type.Star"), "{refusal}");
     assert_eq!(stored(&db)["shape"], shape);
 }
 
