@@ -177,7 +177,8 @@ impl<'a> Needs<'a> {
     ///
     /// [`Error::PermissionDenied`](crate::Error::PermissionDenied) of the first action that is not allowed.
     pub fn check(self, session: Option<&Session>, database: &str) -> Result<()> {
-        session.map_or(Ok(()), |session| self.check_with(session, database, None))
+        let limited = session.filter(|session| !session.permissions.allow_everything());
+        limited.map_or(Ok(()), |session| self.check_with(session, database, None))
     }
 
     /// Like [`check`](Self::check), and each use of documents must also pass `check_use`.

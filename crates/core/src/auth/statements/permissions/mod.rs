@@ -87,6 +87,11 @@ impl Permissions {
         self.tree.allows_within(resource_name.as_ref(), action)
     }
 
+    /// Returns whether they include those of [`allow_all`](Self::allow_all). A check then needs no resource name.
+    pub(crate) fn allow_everything(&self) -> bool {
+        self.tree.allows_everything()
+    }
+
     /// Returns whether `action` is allowed on any resource.
     #[cfg(feature = "access")]
     pub(crate) fn allowed_anywhere(&self, action: &impl Action) -> bool {

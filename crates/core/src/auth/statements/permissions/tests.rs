@@ -27,6 +27,21 @@ fn allow(on: &str, what: &str) -> Statement {
 }
 
 #[test]
+fn everything_is_allowed_only_by_all_actions_on_any_resource() {
+    let all_on = |on| Statement::for_resource(resource(on)).allowing_all();
+    assert!(Permissions::from(vec![allow("a", "Read"), all_on("*")]).allow_everything());
+    for statement in [
+        all_on("a"),
+        all_on("*.a"),
+        all_on("*.*"),
+        allow("*", "Read"),
+    ] {
+        assert!(!Permissions::from(statement).allow_everything());
+    }
+    assert!(!Permissions::default().allow_everything());
+}
+
+#[test]
 fn nothing_is_allowed_by_default() {
     let permissions = Permissions::default();
     assert!(!permissions.allowed_to(resource("a"), &action("Read")));

@@ -38,6 +38,12 @@ impl Tree {
             .is_some()
     }
 
+    /// Returns whether a statement allows all actions on any resource.
+    pub fn allows_everything(&self) -> bool {
+        let any = self.nodes[ROOT].any;
+        any.is_some_and(|any| self.nodes[any].allowed.allows_all())
+    }
+
     /// Returns whether a statement allows `action` on `resource`, and either names its segment at `depth` or allows all actions.
     pub fn allows_by_name(
         &self,
