@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use serde_json::Value as Json;
 
-/// The statuses of all releases, in their order.
-pub const STATUSES: [&str; 4] = ["Open", "Waiting", "Done", "Spam"];
+/// The statuses of all releases, in the order of the latest.
+pub const STATUSES: [&str; 4] = ["Done", "Spam", "Waiting", "Open"];
 pub const WORDS: [&str; 3] = ["printer", "network", "invoice"];
 pub const PAGE_LENGTH: u32 = 3;
 
@@ -14,12 +14,17 @@ pub const PAGE_LENGTH: u32 = 3;
 pub enum Call {
     Get(u64),
     Insert(u64, Json),
+    /// Inserts under a new id. The one here stands for it until the database has answered.
+    Push(u64, Json),
     Overwrite(u64, Json),
-    /// Reads a ticket, changes its title, and writes it as a whole.
-    Update(u64, String),
-    /// The same in a closure.
-    UpdateInClosure(u64, String),
+    /// Reads a ticket, changes it, and writes it as a whole.
+    Update(u64, Edit),
+    UpdateInTransaction(u64, Edit),
+    UpdateInClosure(u64, Edit),
+    Delete(u64),
+    /// Updates one field, and returns the ticket.
     SetTitle(u64, String),
+    AddNote(u64, Json),
     SetPhone(u64, u32),
     /// Raises the price of the tickets with a status.
     Raise(&'static str, u32),
@@ -32,11 +37,23 @@ pub enum Call {
     FindByPhone(u32),
     /// Lists the open tickets from a price on, by the partial index.
     FindOpen(u32),
+    /// Lists the tickets of normal priority, by the other partial index.
+    FindNormal,
     Search(&'static str),
     SumPrices,
     /// Reads the page after a token, in the order of the statuses.
     Page(Option<String>),
     Migrate,
+}
+
+/// A change of a ticket's struct.
+#[derive(Clone, Debug)]
+pub enum Edit {
+    Title(String),
+    /// Changes the text of the first note, if there is one.
+    RewordNote(String),
+    /// Removes the first note, if there is one.
+    RemoveNote,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -56,6 +73,15 @@ impl Call {
         text.split('(').next().unwrap().to_owned()
     }
 
+    pub const fn edit(&self) -> Option<&Edit> {
+        match self {
+            Self::Update(_, edit)
+            | Self::UpdateInTransaction(_, edit)
+            | Self::UpdateInClosure(_, edit) => Some(edit),
+            _ => None,
+        }
+    }
+
     /// Returns the ticket of a call that concerns only one.
     pub const fn id(&self) -> Option<u64> {
         match self {
@@ -63,7 +89,10 @@ impl Call {
             | Self::Insert(id, _)
             | Self::Overwrite(id, _)
             | Self::Update(id, _)
+            | Self::UpdateInTransaction(id, _)
             | Self::UpdateInClosure(id, _)
+            | Self::Delete(id)
+            | Self::AddNote(id, _)
             | Self::SetTitle(id, _)
             | Self::SetPhone(id, _) => Some(*id),
             _ => None,

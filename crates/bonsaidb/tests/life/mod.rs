@@ -4,8 +4,11 @@
 //! A feature that stores or reads documents adds a [`Call`](calls::Call), or a step of the [`history`].
 
 mod calls;
+mod deployment;
+mod generator;
 mod history;
 mod model;
+mod parts;
 mod releases;
 mod site;
 
@@ -16,7 +19,7 @@ use bonsaidb_testkit::seeds::with_seeds;
 #[test]
 fn no_release_loses_data_or_gives_a_wrong_answer() {
     let mut seen = BTreeSet::new();
-    with_seeds(8, |seed| seen.append(&mut history::run(seed, 150)));
+    with_seeds(8, |seed| seen.append(&mut history::run(seed, 240)));
     // A database that refuses whatever another release sends would pass otherwise.
     let by_others = seen.iter().filter(|call| call.ends_with("another release"));
     assert!(by_others.count() >= 8, "{seen:#?}");

@@ -1,10 +1,10 @@
 //! The plain model: the values of all tickets, and what each release can make of them. It uses no description of a type.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value as Json, json};
 
-use super::calls::{Answer, Call, PAGE_LENGTH, STATUSES};
+use super::calls::{Answer, Call, Edit, PAGE_LENGTH, STATUSES};
 
 // The first release with each change.
 pub const COLOR: usize = 1;
@@ -25,9 +25,15 @@ pub struct Ticket {
     pub code: String,
     pub title: String,
     pub status: String,
+    pub priority: String,
     pub cents: u64,
+    pub minutes: u64,
     pub team: u64,
     pub votes: Json,
+    /// The text and the author of each.
+    pub notes: Vec<(String, Option<String>)>,
+    /// The variant of the address.
+    pub place: String,
     pub city: String,
     pub floor: Option<u64>,
     pub phone: Option<u64>,
@@ -35,6 +41,7 @@ pub struct Ticket {
     /// `None` until the database has stored one.
     pub public_id: Option<String>,
     pub until: Option<u64>,
+    pub label: Option<String>,
     pub rank: u64,
 }
 
@@ -55,14 +62,33 @@ pub struct Model {
     pub has_run_steps: bool,
     /// The last release that has had the database.
     pub newest_server: usize,
+    /// All that have had it.
+    pub servers: BTreeSet<usize>,
+    /// Those of them that have inserted a ticket since the last migration.
+    pub writers: BTreeSet<usize>,
 }
 
-/// The place of a ticket in the order of statuses.
-pub type Position = (usize, u64);
+/// The status and the id of a ticket.
+pub type Position = (String, u64);
+
+/// Returns the key by which a release orders a position.
+fn sort_key((status, id): &Position, release: usize) -> (Option<usize>, u64) {
+    let first = ["Open", "Done", "Spam", "Waiting"];
+    let order = if release >= WAITING { STATUSES } else { first };
+    (order.iter().position(|one| one == status), *id)
+}
 
 /// Returns the cents in a release's unit of prices.
 pub const fn unit(release: usize) -> u64 {
     if release >= CENTS { 1 } else { 100 }
+}
+
+pub fn note_as_seen_by((text, author): &(String, Option<String>), release: usize) -> Json {
+    if release >= COLOR {
+        json!({ "text": text, "author": author })
+    } else {
+        json!({ "text": text })
+    }
 }
 
 impl Ticket {
@@ -74,38 +100,81 @@ impl Ticket {
                 "code" => self.code = text(value),
                 "title" => self.title = text(value),
                 "status" => self.status = text(value),
+                "priority" => self.priority = text(value),
+                "spent" => self.minutes = value.as_u64().unwrap(),
                 "price" => self.cents = value.as_u64().unwrap() * unit,
                 "team" => self.team = value.as_u64().unwrap(),
                 "votes" => self.votes = value.clone(),
+                "notes" => {
+                    let notes = value.as_array().unwrap().iter();
+                    self.notes = notes.map(|note| self.note(note)).collect();
+                }
                 "address" => self.assign(value, unit),
+                "Home" | "Office" => {
+                    if std::mem::replace(&mut self.place, name.clone()) != *name {
+                        self.floor = None;
+                    }
+                    self.assign(value, unit);
+                }
                 "city" => self.city = text(value),
                 "floor" => self.floor = value.as_u64(),
                 "tel" | "phone" => self.phone = value.as_u64(),
                 "color" => self.color = value.as_str().map(str::to_owned),
                 "public_id" => self.public_id = Some(text(value)),
                 "until" => self.until = value["secs_since_epoch"].as_u64(),
+                "label" => self.label = value.as_str().map(str::to_owned),
                 "rank" => self.rank = value.as_u64().unwrap(),
                 _ => panic!("no release has `{name}`"),
             }
         }
     }
 
+    /// Reads a note. Without the field, it has the author of the equal one.
+    fn note(&self, json: &Json) -> (String, Option<String>) {
+        let text = json["text"].as_str().unwrap();
+        let equal = self.notes.iter().find(|(one, _)| one == text);
+        let author = match json.get("author") {
+            Some(author) => author.as_str().map(str::to_owned),
+            None => equal.and_then(|(_, author)| author.clone()),
+        };
+        (text.to_owned(), author)
+    }
+
+    fn edit(&mut self, edit: &Edit) {
+        match edit {
+            Edit::Title(title) => self.title.clone_from(title),
+            _ if self.notes.is_empty() => {}
+            Edit::RewordNote(text) => self.notes[0].0.clone_from(text),
+            Edit::RemoveNote => _ = self.notes.remove(0),
+        }
+    }
+
+    fn priority(&self, release: usize) -> &str {
+        match &*self.priority {
+            "Low" if release >= WAITING => "Normal",
+            priority => priority,
+        }
+    }
+
     /// Returns the JSON of a release's struct.
     pub fn as_seen_by(&self, release: usize) -> Json {
+        let notes = self.notes.iter().map(|note| note_as_seen_by(note, release));
         let mut json = json!({
             "code": self.code, "title": self.title, "status": self.status, "team": self.team,
-            "price": self.cents / unit(release), "votes": self.votes,
-            "address": { "city": self.city },
+            "priority": self.priority(release), "price": self.cents / unit(release),
+            "spent": self.minutes, "votes": self.votes, "notes": notes.collect::<Vec<_>>(),
         });
+        json["address"][&self.place]["city"] = json!(self.city);
         json[if release >= PHONE { "phone" } else { "tel" }] = json!(self.phone);
         if release >= COLOR {
-            json["address"]["floor"] = json!(self.floor);
+            json["address"][&self.place]["floor"] = json!(self.floor);
         }
         let time = |seconds| json!({ "secs_since_epoch": seconds, "nanos_since_epoch": 0 });
         for (releases, name, value) in [
             (COLOR..EXPIRY, "color", json!(self.color)),
             (PUBLIC_ID..usize::MAX, "public_id", json!(self.public_id)),
             (EXPIRY..usize::MAX, "until", json!(self.until.map(time))),
+            (EXPIRY..usize::MAX, "label", json!(self.label)),
             (STEPS..usize::MAX, "rank", json!(self.rank)),
         ] {
             if releases.contains(&release) {
@@ -121,8 +190,7 @@ impl Ticket {
     }
 
     pub fn position(&self, id: u64) -> Position {
-        let rank = STATUSES.iter().position(|status| *status == self.status);
-        (rank.unwrap(), id)
+        (self.status.clone(), id)
     }
 }
 
@@ -157,20 +225,26 @@ impl Model {
     }
 
     /// Executes the call of a release, and returns the right answer. A page begins behind `after`, and has no token.
-    pub fn apply(&mut self, call: &Call, caller: usize, after: Option<Position>) -> Answer {
+    pub fn apply(&mut self, call: &Call, caller: usize, after: Option<&Position>) -> Answer {
         let cents = |price: &u32| u64::from(*price) * unit(caller);
         match call {
             Call::Get(id) => {
                 let ticket = self.tickets.get(id);
                 return Answer::Ticket(ticket.map(|(ticket, _)| ticket.as_seen_by(caller)));
             }
-            Call::Insert(id, json) | Call::Overwrite(id, json) => {
+            Call::Insert(id, json) | Call::Push(id, json) => {
                 self.ticket(*id).assign(json, unit(caller));
+                self.writers.extend(self.servers.get(&caller));
             }
-            Call::Update(id, title)
-            | Call::UpdateInClosure(id, title)
-            | Call::SetTitle(id, title) => {
-                self.ticket(*id).title.clone_from(title);
+            Call::Overwrite(id, json) => self.ticket(*id).assign(json, unit(caller)),
+            Call::Update(id, edit)
+            | Call::UpdateInTransaction(id, edit)
+            | Call::UpdateInClosure(id, edit) => self.ticket(*id).edit(edit),
+            Call::Delete(id) => _ = self.tickets.remove(id),
+            Call::SetTitle(id, title) => self.ticket(*id).title.clone_from(title),
+            Call::AddNote(id, note) => {
+                let note = self.ticket(*id).note(note);
+                self.ticket(*id).notes.push(note);
             }
             Call::SetPhone(id, number) => self.ticket(*id).phone = Some((*number).into()),
             Call::Raise(status, by) | Call::RaiseInClosure(status, by) => {
@@ -192,6 +266,9 @@ impl Model {
                 ids.sort_by_key(|id| self.tickets[id].0.cents);
                 return Answer::Ids(ids);
             }
+            Call::FindNormal => {
+                return Answer::Ids(self.ids(|one| one.priority(caller) == "Normal"));
+            }
             Call::Search(word) => return Answer::Ids(self.ids(|one| one.title.contains(word))),
             Call::SumPrices => {
                 let prices = self.tickets.values().map(|(ticket, _)| ticket.cents);
@@ -199,12 +276,14 @@ impl Model {
             }
             Call::Page(_) => {
                 let all = self.tickets.iter().map(|(id, (one, _))| one.position(*id));
-                let mut rest: Vec<_> = all.filter(|position| Some(*position) > after).collect();
+                let keys = all.map(|position| sort_key(&position, caller));
+                let after = after.map(|position| sort_key(position, caller));
+                let mut rest: Vec<_> = keys.filter(|key| Some(*key) > after).collect();
                 rest.sort_unstable();
                 rest.truncate(PAGE_LENGTH as usize);
                 return Answer::Page(rest.into_iter().map(|(_, id)| id).collect(), None);
             }
-            Call::Migrate => {}
+            Call::Migrate => self.writers.clear(),
         }
         Answer::Done
     }
@@ -220,32 +299,36 @@ impl Model {
         // After a rollback, the stored tickets may have a change that neither program has.
         let lacks =
             |change| caller.min(server) < change && caller.max(self.newest_server) >= change;
-        let is_whole = matches!(
-            call,
-            Call::Get(_)
-                | Call::Insert(..)
-                | Call::Overwrite(..)
-                | Call::Update(..)
-                | Call::UpdateInClosure(..)
-        );
+        let is_whole = call.edit().is_some()
+            || matches!(
+                call,
+                Call::Get(_) | Call::Insert(..) | Call::Overwrite(..) | Call::Delete(_)
+            );
         let is_readable = match call.id() {
             Some(id) => self.is_readable(id, caller),
             None => self.are_all_readable(caller),
         };
         // A field update by id returns the ticket, with the server's names.
         let names_phone = matches!(call, Call::SetPhone(..) | Call::FindByPhone(_))
-            || (caller < server && matches!(call, Call::SetTitle(..)));
+            || (caller < server && matches!(call, Call::SetTitle(..) | Call::AddNote(..)));
         // An older server would miss the values of the renamed field.
         let writes_phone = caller > server
             && (is_whole || matches!(call, Call::RaiseInClosure(..)))
-            && !matches!(call, Call::Get(_));
+            && !matches!(call, Call::Get(_) | Call::Delete(_));
         let needs_status_key = matches!(
             call,
             Call::DeleteByKey(_)
+                | Call::FindNormal
                 | Call::Page(_)
                 | Call::Raise("Waiting", _)
                 | Call::RaiseInClosure("Waiting", _)
         );
+        let first_note = call
+            .id()
+            .and_then(|id| self.tickets.get(&id)?.0.notes.first());
+        let loses_author = caller < COLOR
+            && matches!(call.edit(), Some(Edit::RewordNote(_)))
+            && first_note.is_some_and(|(_, author)| author.is_some());
         let fits = |(ticket, _): &(Ticket, Form)| ticket.fits(server);
         let unfilled = self.ids(|ticket| ticket.public_id.is_none());
         let reads_unfilled = match call {
@@ -284,6 +367,11 @@ impl Model {
                 caller != server && matches!(call, Call::Migrate),
                 "it is not the server's type",
             ),
+            (loses_author, "a changed element has an unknown field"),
+            (
+                caller >= COLOR && server < COLOR && matches!(call, Call::AddNote(..)),
+                "the server lacks a field of the constant",
+            ),
             (next.has_duplicate(), "a code is taken"),
         ];
         let mut reasons = reasons.into_iter().filter(|(holds, _)| *holds);
@@ -295,13 +383,15 @@ impl Model {
         tickets.any(|(ticket, _)| self.ids(|other| other.code == ticket.code).len() > 1)
     }
 
-    /// Compares the stored tickets with the model, and takes their forms. `erases_color` tells whether a release with `removed` has run.
-    pub fn check(
-        &mut self,
-        stored: BTreeMap<u64, (Ticket, Form)>,
-        server: usize,
-        erases_color: bool,
-    ) {
+    /// Whether a release may be refused at its first start, because it would take `label` for a new name of its `color`.
+    pub fn may_refuse_start(&self, release: usize) -> bool {
+        (COLOR..EXPIRY).contains(&release)
+            && self.servers.contains(&EXPIRY)
+            && !self.servers.contains(&release)
+    }
+
+    /// Compares the stored tickets with the model, and takes their forms.
+    pub fn check(&mut self, stored: BTreeMap<u64, (Ticket, Form)>, caller: usize, server: usize) {
         if server >= EXPIRY {
             for id in self.ids(|ticket| ticket.until == Some(PAST)) {
                 self.expired.insert(id, self.tickets.remove(&id).unwrap().0);
@@ -311,6 +401,7 @@ impl Model {
                 if let Some((found, _)) = stored.get(&id) {
                     let (color, public_id) = (found.color.clone(), found.public_id.clone());
                     *self.ticket(id) = Ticket {
+                        priority: found.priority.clone(),
                         color,
                         public_id,
                         ..ticket
@@ -324,8 +415,12 @@ impl Model {
         );
         for (id, (found, form)) in &stored {
             let expected = self.ticket(*id);
-            if erases_color && found.color.is_none() {
+            let newer = caller.max(server);
+            if newer >= EXPIRY && found.color.is_none() {
                 expected.color = None;
+            }
+            if expected.priority(newer) == found.priority(newer) {
+                expected.priority.clone_from(&found.priority);
             }
             if expected.public_id.is_none() {
                 expected.public_id.clone_from(&found.public_id);
@@ -335,6 +430,9 @@ impl Model {
                 !(form.has_tel && form.has_phone),
                 "ticket {id} has both names"
             );
+        }
+        if stored.is_empty() {
+            self.writers.clear();
         }
         self.tickets = stored;
     }

@@ -1,22 +1,24 @@
-//! Eight releases of a program that keeps tickets, and two with a mistake.
+//! Eight releases of a program that keeps tickets, and three with a mistake.
 //!
 //! | release | change |
 //! |---|---|
-//! | 1 | the optional fields `color` and `address.floor` |
-//! | 2 | a status in the middle, and a wider price |
+//! | 1 | the optional fields `color`, `floor` in the variants of `address`, and `author` in the list `notes` |
+//! | 2 | a new status and another order of them, two merged priorities, and a wider price |
 //! | 3 | `tel` becomes `phone`, with an alias |
 //! | 4 | `public_id`, with a generated default |
-//! | 5 | `until`, which expires; `color` is removed |
+//! | 5 | `until`, which expires; `color` is removed, and `label` is new |
 //! | 6 | version 2, with prices in cents |
-//! | 7 | steps: the teams become groups, and each ticket gets a rank |
+//! | 7 | steps: the teams become groups, each ticket gets a rank, and each group a mark |
 
 use std::collections::HashMap;
 use std::path::Path;
-use std::time::SystemTime;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, SystemTime};
 
 use bonsaidb::client::{BlockingClient, BlockingRemoteDatabase};
 use bonsaidb::core::Error;
 use bonsaidb::core::find::LiveQuery;
+use bonsaidb::core::transaction::Transaction;
 use bonsaidb::core::uuid::Uuid;
 use bonsaidb::prelude::*;
 use bonsaidb::transfer::export::Export;
@@ -25,10 +27,16 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 
-use super::calls::{Answer, Call, PAGE_LENGTH};
+use super::calls::{Answer, Call, Edit, PAGE_LENGTH};
+use super::parts::{self, in_hours, in_minutes};
 
 pub const DATABASE: &str = "support";
-pub const TEAMS: u64 = 6;
+/// The number of teams, for which a step needs two batches. Only the first few have tickets.
+pub const TEAMS: u64 = 70;
+pub const BUSY_TEAMS: u64 = 6;
+
+/// Whether the step `mark` fails at the last team.
+pub static STEP_FAILS: AtomicBool = AtomicBool::new(false);
 
 type Tickets = Vec<(u64, Json)>;
 
@@ -40,6 +48,7 @@ pub struct Release {
     pub connect: fn(&BlockingClient) -> BlockingRemoteDatabase,
     pub call_embedded: fn(&Database, &Call) -> Result<Answer, Error>,
     pub call_remote: fn(&BlockingRemoteDatabase, &Call) -> Result<Answer, Error>,
+    pub team_names: fn(&Database) -> Vec<String>,
     /// Follows the ids of the open tickets.
     pub watch: fn(&BlockingRemoteDatabase) -> LiveQuery<'_, Vec<u64>>,
     /// Exports to a file, imports that into a new database, and returns its tickets.
@@ -70,15 +79,11 @@ where
 
 macro_rules! types {
     (
-        teams: $teams:literal, statuses: [$($status:ident)*], price: $price:ty,
-        address: { $($address:tt)* }, options: [$($option:tt)*], schema: [$($schema:tt)*],
+        teams: $teams:literal, parts: $parts:ident, price: $price:ty, spent: $with:tt,
+        options: [$($option:tt)*], schema: [$($schema:tt)*],
         fields: { $($field:tt)* }
     ) => {
-        #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, Key)]
-        pub enum Status { $($status),* }
-
-        #[derive(Clone, Debug, Serialize, Deserialize)]
-        pub struct Address { pub city: String, $($address)* }
+        use super::parts::$parts::{Address, Note, Priority, Status};
 
         #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
         #[collection(name = $teams)]
@@ -89,15 +94,20 @@ macro_rules! types {
         #[index(code, unique)]
         #[index(status)]
         #[index(price, where = |t| t.status.eq(Status::Open))]
+        #[index(title, where = |t| t.priority.eq(Priority::Normal))]
         #[search(title)]
         pub struct Ticket {
             pub code: String,
             pub title: String,
             pub status: Status,
+            pub priority: Priority,
             pub price: $price,
+            #[serde(with = $with)]
+            pub spent: Duration,
             #[references(on_delete = cascade)]
             pub team: Ref<Team>,
             pub votes: HashMap<String, u32>,
+            pub notes: Vec<Note>,
             pub address: Address,
             $($field)*
         }
@@ -129,12 +139,25 @@ macro_rules! program {
             connect: |client| client.database::<Support>(DATABASE).unwrap(),
             call_embedded: call,
             call_remote: call,
+            team_names: |db| {
+                let teams = Team::all(db).query().unwrap().into_iter();
+                teams.map(|team| team.contents.name).collect()
+            },
             watch: |db| {
                 let open = Ticket::find(db).filter(|t| t.status.eq(Status::Open));
                 open.watch_with(|open| Ok(ids(&open.order_by(|t| t.id()).headers()?)))
             },
             export_and_import,
         };
+
+        fn change(ticket: &mut Ticket, edit: &Edit) {
+            match edit {
+                Edit::Title(title) => ticket.title.clone_from(title),
+                _ if ticket.notes.is_empty() => {}
+                Edit::RewordNote(text) => ticket.notes[0].text.clone_from(text),
+                Edit::RemoveNote => _ = ticket.notes.remove(0),
+            }
+        }
 
         fn call(db: &impl Connection, call: &Call) -> Result<Answer, Error> {
             let status = |name: &str| parse::<Status>(&json!(name));
@@ -148,20 +171,35 @@ macro_rules! program {
                     parse::<Ticket>(ticket).insert_into(id, db)?;
                     Ok(Answer::Done)
                 }
+                Call::Push(_, ticket) => {
+                    let pushed = parse::<Ticket>(ticket).push_into(db)?;
+                    Ok(Answer::Number(pushed.header.id))
+                }
                 Call::Overwrite(id, ticket) => {
                     parse::<Ticket>(ticket).overwrite_into(id, db)?;
                     Ok(Answer::Done)
                 }
-                Call::Update(id, title) => {
+                Call::Update(id, edit) => {
                     let mut ticket = Ticket::get(id, db)?.unwrap();
-                    ticket.contents.title.clone_from(title);
+                    change(&mut ticket.contents, edit);
                     ticket.update(db).map(done)
                 }
-                Call::UpdateInClosure(id, title) => db
-                    .transact(|tx| tx.get_mut::<Ticket>(id).map(|t| t.title.clone_from(title)))
+                Call::UpdateInTransaction(id, edit) => {
+                    let (mut ticket, mut tx) = (Ticket::get(id, db)?.unwrap(), Transaction::new());
+                    change(&mut ticket.contents, edit);
+                    ticket.update_in_transaction(&mut tx)?;
+                    tx.apply(db).map(|_| Answer::Done)
+                }
+                Call::UpdateInClosure(id, edit) => db
+                    .transact(|tx| tx.get_mut::<Ticket>(id).map(|one| change(one, edit)))
                     .map(done),
+                Call::Delete(id) => Ticket::get(id, db)?.unwrap().delete(db).map(done),
                 Call::SetTitle(id, title) => {
                     Ticket::update_fields(id, db, |t| t.title.set(title.clone()))
+                        .map(|one| Answer::Ticket(Some(json!(one.contents))))
+                }
+                Call::AddNote(id, note) => {
+                    Ticket::update_fields(id, db, |t| t.notes.push(parse::<Note>(note)))
                         .map(|_| Answer::Done)
                 }
                 Call::SetPhone(id, number) => {
@@ -210,6 +248,12 @@ macro_rules! program {
                     .order_by(|t| t.price)
                     .headers()
                     .map(found),
+                Call::FindNormal => {
+                    let entries = Ticket::by_title(db).query()?.into_iter();
+                    let mut ids: Vec<_> = entries.map(|entry| entry.source.id).collect();
+                    ids.sort_unstable();
+                    Ok(Answer::Ids(ids))
+                }
                 Call::Search(word) => {
                     let hits = Ticket::search(db, *word).limit(1_000).hits()?;
                     let mut ids: Vec<_> = hits.iter().map(|hit| hit.document.header.id).collect();
@@ -243,8 +287,8 @@ macro_rules! program {
 mod r0 {
     use super::*;
     types! {
-        teams: "teams", statuses: [Open Done Spam], price: u32,
-        address: {}, options: [], schema: [],
+        teams: "teams", parts: first, price: u32, spent: "in_minutes",
+        options: [], schema: [],
         fields: { pub tel: Option<u32> }
     }
     program!(u32, tel);
@@ -253,8 +297,8 @@ mod r0 {
 mod r1 {
     use super::*;
     types! {
-        teams: "teams", statuses: [Open Done Spam], price: u32,
-        address: { pub floor: Option<u32> }, options: [], schema: [],
+        teams: "teams", parts: second, price: u32, spent: "in_minutes",
+        options: [], schema: [],
         fields: { pub tel: Option<u32>, pub color: Option<String> }
     }
     program!(u32, tel);
@@ -263,8 +307,8 @@ mod r1 {
 mod r2 {
     use super::*;
     types! {
-        teams: "teams", statuses: [Open Waiting Done Spam], price: u64,
-        address: { pub floor: Option<u32> }, options: [], schema: [],
+        teams: "teams", parts: third, price: u64, spent: "in_minutes",
+        options: [], schema: [],
         fields: { pub tel: Option<u32>, pub color: Option<String> }
     }
     program!(u64, tel);
@@ -273,8 +317,8 @@ mod r2 {
 mod r3 {
     use super::*;
     types! {
-        teams: "teams", statuses: [Open Waiting Done Spam], price: u64,
-        address: { pub floor: Option<u32> }, options: [], schema: [],
+        teams: "teams", parts: third, price: u64, spent: "in_minutes",
+        options: [], schema: [],
         fields: { #[serde(alias = "tel")] pub phone: Option<u32>, pub color: Option<String> }
     }
     program!(u64, phone);
@@ -283,8 +327,8 @@ mod r3 {
 mod r4 {
     use super::*;
     types! {
-        teams: "teams", statuses: [Open Waiting Done Spam], price: u64,
-        address: { pub floor: Option<u32> }, options: [], schema: [],
+        teams: "teams", parts: third, price: u64, spent: "in_minutes",
+        options: [], schema: [],
         fields: {
             #[serde(alias = "tel")] pub phone: Option<u32>,
             pub color: Option<String>,
@@ -297,12 +341,13 @@ mod r4 {
 mod r5 {
     use super::*;
     types! {
-        teams: "teams", statuses: [Open Waiting Done Spam], price: u64,
-        address: { pub floor: Option<u32> }, options: [removed = ["color"]], schema: [],
+        teams: "teams", parts: third, price: u64, spent: "in_minutes",
+        options: [removed = ["color"]], schema: [],
         fields: {
             #[serde(alias = "tel")] pub phone: Option<u32>,
             #[serde(default = "Uuid::now_v7")] pub public_id: Uuid,
             #[expires] pub until: Option<SystemTime>,
+            pub label: Option<String>,
         }
     }
     program!(u64, phone);
@@ -326,12 +371,13 @@ macro_rules! from_version_1 {
 mod r6 {
     use super::*;
     types! {
-        teams: "teams", statuses: [Open Waiting Done Spam], price: u64,
-        address: { pub floor: Option<u32> }, options: [previous = [r5::Ticket]], schema: [],
+        teams: "teams", parts: third, price: u64, spent: "in_minutes",
+        options: [previous = [r5::Ticket], removed = ["color"]], schema: [],
         fields: {
             pub phone: Option<u32>,
             pub public_id: Uuid,
             #[expires] pub until: Option<SystemTime>,
+            pub label: Option<String>,
         }
     }
     program!(u64, phone);
@@ -341,13 +387,14 @@ mod r6 {
 mod r7 {
     use super::*;
     types! {
-        teams: "groups", statuses: [Open Waiting Done Spam], price: u64,
-        address: { pub floor: Option<u32> }, options: [previous = [r5::Ticket]],
+        teams: "groups", parts: third, price: u64, spent: "in_minutes",
+        options: [previous = [r5::Ticket], removed = ["color"]],
         schema: [steps = steps],
         fields: {
             pub phone: Option<u32>,
             pub public_id: Uuid,
             #[expires] pub until: Option<SystemTime>,
+            pub label: Option<String>,
             #[serde(default)] pub rank: u32,
         }
     }
@@ -360,29 +407,42 @@ mod r7 {
             ticket.contents.rank += 1;
             Ok(())
         });
+        steps.each::<Team>("mark", |team, _| {
+            if team.header.id == TEAMS && STEP_FAILS.load(Ordering::Relaxed) {
+                return Err("this team has no leader".into());
+            }
+            team.contents.name.push('!');
+            Ok(())
+        });
     }
 }
 
-/// Release 3 without its alias.
+/// A release whose `phone` has no alias.
 pub mod forgotten_alias {
     use super::*;
     types! {
-        teams: "teams", statuses: [Open Waiting Done Spam], price: u64,
-        address: { pub floor: Option<u32> }, options: [], schema: [],
-        fields: { pub phone: Option<u32>, pub color: Option<String> }
+        teams: "teams", parts: third, price: u64, spent: "in_minutes", options: [], schema: [],
+        fields: { pub phone: Option<u32> }
     }
 }
 
-/// Release 3 with a time of expiry whose default has passed.
+/// A release with a time of expiry whose default has passed.
 pub mod expired_default {
     use super::*;
     types! {
-        teams: "teams", statuses: [Open Waiting Done Spam], price: u64,
-        address: { pub floor: Option<u32> }, options: [], schema: [],
+        teams: "teams", parts: third, price: u64, spent: "in_minutes", options: [], schema: [],
         fields: {
             #[serde(alias = "tel")] pub phone: Option<u32>,
-            pub color: Option<String>,
             #[serde(default)] #[expires] pub last_seen: bonsaidb::core::keyvalue::Timestamp,
         }
+    }
+}
+
+/// A release that would read the stored minutes as hours.
+pub mod other_unit {
+    use super::*;
+    types! {
+        teams: "teams", parts: third, price: u64, spent: "in_hours", options: [], schema: [],
+        fields: { #[serde(alias = "tel")] pub phone: Option<u32> }
     }
 }
