@@ -170,13 +170,11 @@ fn equal_elements_keep_their_fields_and_an_older_release_cannot_change_one() {
     refused("former.floor", in_closure(|c| c.former[0].zip = 9));
     in_closure(|c| c.former.reverse()).unwrap();
     in_closure(|c| c.former.insert(0, OldAddress { zip: 4 })).unwrap();
+    in_closure(|c| c.former.truncate(2)).unwrap();
     drop(db);
     let former = first::<New>(&open::<New>(&folder)).contents.former;
     let floors = former.iter().map(|one| (one.zip, one.floor));
-    assert_eq!(
-        floors.collect::<Vec<_>>(),
-        [(4, None), (3, Some(3)), (2, Some(2))]
-    );
+    assert_eq!(floors.collect::<Vec<_>>(), [(4, None), (3, Some(3))]);
 }
 
 #[test]

@@ -32,13 +32,18 @@ impl<'a> Merge<'_, 'a> {
         };
         let (mut is_merged, mut new) = (vec![false; stored.len()], Vec::new());
         let mut merged = Vec::with_capacity(after.len());
+        // A closure sends its unchanged elements with their unknown names. They are not new.
+        let copies = pair(stored, after, None);
         for (position, (element, origin)) in after.iter().zip(origins).enumerate() {
             if let Some((source, old)) = origin.and_then(|old| Some((sources[old]?, old))) {
                 is_merged[source] = true;
                 let values = [&stored[source], &before[old], element];
                 merged.push(self.values(&location.element(position), values));
             } else {
-                new.push(element);
+                match copies[position] {
+                    Some(source) => is_merged[source] = true,
+                    None => new.push(element),
+                }
                 merged.push(element.clone());
             }
         }
