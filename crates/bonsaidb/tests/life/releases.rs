@@ -163,7 +163,6 @@ macro_rules! program {
             let status = |name: &str| parse::<Status>(&json!(name));
             let price = |price: &u32| <$price>::from(*price);
             let (all, done) = (Ticket::find(db), |()| Answer::Done);
-            let found = |headers: Vec<_>| Answer::Ids(ids(&headers));
             match call {
                 Call::Get(id) => Ticket::get(id, db)
                     .map(|one| Answer::Ticket(one.map(|one| json!(one.contents)))),
@@ -236,6 +235,15 @@ macro_rules! program {
                     .unwrap();
                     Ok(Answer::Done)
                 }
+                Call::Migrate => Ok(Answer::Migrated(Ticket::migrate(db).run()?.unknown_fields)),
+                _ => query(db, call),
+            }
+        }
+
+        fn query(db: &impl Connection, call: &Call) -> Result<Answer, Error> {
+            let all = Ticket::find(db);
+            let found = |headers: Vec<_>| Answer::Ids(ids(&headers));
+            match call {
                 Call::FindByCode(code) => {
                     all.filter(|t| t.code.eq(code.clone())).headers().map(found)
                 }
@@ -244,7 +252,7 @@ macro_rules! program {
                     some.order_by(|t| t.id()).headers().map(found)
                 }
                 Call::FindOpen(least) => all
-                    .filter(|t| t.status.eq(Status::Open) & t.price.ge(price(least)))
+                    .filter(|t| t.status.eq(Status::Open) & t.price.ge(<$price>::from(*least)))
                     .order_by(|t| t.price)
                     .headers()
                     .map(found),
@@ -268,7 +276,7 @@ macro_rules! program {
                     let ids = page.items.iter().map(|one| one.header.id).collect();
                     Ok(Answer::Page(ids, page.next))
                 }
-                Call::Migrate => Ok(Answer::Migrated(Ticket::migrate(db).run()?.unknown_fields)),
+                _ => unreachable!("{call:?} is no query"),
             }
         }
 
