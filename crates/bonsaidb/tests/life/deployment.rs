@@ -131,6 +131,11 @@ impl History<'_> {
             page.may_be_refused |= release != before;
         }
         self.visit();
+        // A copy shows that an upgrade can be undone, unless it renames.
+        if before < release && release < STEPS {
+            let former = (RELEASES[before].configure, RELEASES[before].open);
+            self.open(former, &self.disk.fork()).unwrap();
+        }
     }
 
     fn lose_power_within(&mut self, syncs: u32) {
