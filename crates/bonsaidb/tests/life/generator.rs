@@ -5,7 +5,7 @@ use serde_json::{Value as Json, json};
 
 use super::calls::{Call, Edit, STATUSES, WORDS};
 use super::history::History;
-use super::model::{FUTURE, PAST, Ticket, WAITING, note_as_seen_by, unit};
+use super::model::{EXPIRY, FUTURE, PAST, Ticket, WAITING, note_as_seen_by, unit};
 use super::releases::BUSY_TEAMS;
 
 /// The number of tickets from which inserts are rare. Each step reads all of them.
@@ -117,7 +117,7 @@ impl History<'_> {
         } else {
             u64::from(self.below(100))
         };
-        let ticket = Ticket {
+        let mut ticket = Ticket {
             code: taken
                 .filter(|_| self.random.chance(8))
                 .unwrap_or_else(|| format!("T{}", self.random.number())),
@@ -141,6 +141,10 @@ impl History<'_> {
             label: Some(self.pick(&["bug", "wish"]).to_owned()),
             rank: 0,
         };
+        // An expired ticket may share a code, and a release without expiry would see both.
+        if release >= EXPIRY && ticket.until == Some(PAST) {
+            ticket.code = format!("expired {id}");
+        }
         ticket.as_seen_by(release)
     }
 }
