@@ -152,11 +152,13 @@ impl Generator<'_> {
                 contents,
             },
             C::Overwrite { .. } if self.chance(50) => C::Save {
+                is_relayed: self.chance(50),
                 id: header.id,
                 revision: Some(header.revision),
                 contents,
             },
             C::Overwrite { .. } => C::Save {
+                is_relayed: self.chance(50),
                 id: chosen,
                 revision: None,
                 contents,
