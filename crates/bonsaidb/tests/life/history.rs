@@ -7,7 +7,6 @@ use std::time::Duration;
 use bonsaidb::client::{BlockingClient, BlockingRemoteDatabase};
 use bonsaidb::core::find::LiveQuery;
 use bonsaidb_testkit::disk::{FaultyFolder, Random};
-use serde_json::Value as Json;
 
 use super::calls::{Answer, Call, Edit};
 use super::model::{CENTS, COLOR, EXPIRY, Model, PHONE, PUBLIC_ID, Position};

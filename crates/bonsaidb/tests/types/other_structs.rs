@@ -55,6 +55,9 @@ fn check(db: &impl Connection) {
     );
     refused("`tel`", Old::get(&2, db));
     refused("`tel`", Old::all(db).query());
+    let mut stale = Old::get(&1, db).unwrap().unwrap();
+    stale.header.id = 2;
+    refused("`tel`", stale.refresh(db));
     refused(
         "`tel`",
         Old::find(db)
@@ -197,4 +200,19 @@ fn what_cannot_be_compared_is_refused() {
         .overwrite_in_transaction(&2, &mut both)
         .unwrap();
     assert!(matches!(both.apply(&db), Err(Error::InvalidRequest(_))));
+    for result in [
+        db.transact(|tx| {
+            tx.push(Old::default())?;
+            tx.get_mut::<New>(&1).map(|t| t.votes = 1)
+        }),
+        db.transact(|tx| {
+            tx.get_mut::<New>(&1)?.color = None;
+            tx.get_mut::<Old>(&1).map(|t| t.votes = 1)
+        }),
+    ] {
+        assert!(
+            matches!(result, Err(Error::InvalidRequest(_))),
+            "{result:?}"
+        );
+    }
 }

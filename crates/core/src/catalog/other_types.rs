@@ -28,8 +28,10 @@ pub(crate) fn typed_name<C: Collection>() -> CollectionName {
 /// The part of a type that a request depends on.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Depends {
-    /// It adds or deletes documents, or stores bytes as they are.
+    /// It deletes documents, or stores bytes as they are.
     Little,
+    /// It adds documents, whose type the database holds from then on.
+    Inserts,
     /// It reads or replaces whole documents.
     Documents,
     /// It may name fields. BonsaiDb 0.5 has no such request.
@@ -60,8 +62,7 @@ impl Schematic {
         let mut chosen = BTreeMap::<&CollectionName, (&CollectionName, Fingerprint, bool)>::new();
         for &(name, depends) in uses.iter().filter(|one| one.0.rust_type().is_some()) {
             let (types, is_described) = self.with_types(&[name]);
-            let (fingerprint, is_binding) = (types.fingerprint(), depends != Depends::Little);
-            let ty = types.collections.get(name);
+            let (fingerprint, ty) = (types.fingerprint(), types.collections.get(name));
             if depends == Depends::Fields && !is_described {
                 return Err(not_in_schema(name, "has no description"));
             }
@@ -69,6 +70,11 @@ impl Schematic {
             let is_as_own = fingerprint == own.fingerprint()
                 || (own.collections.get(name).zip(ty))
                     .is_some_and(|(own, ty)| own.version != ty.version);
+            let is_binding = match depends {
+                Depends::Little => false,
+                Depends::Inserts => !is_as_own,
+                Depends::Documents | Depends::Fields => true,
+            };
             match chosen.get(name) {
                 Some(&(_, other, true)) if is_binding && other != fingerprint => {
                     return Err(Error::invalid_request(format!(

@@ -49,8 +49,8 @@ impl Request {
                     let depends = match operation.command {
                         Command::Modify(_) => Depends::Fields,
                         Command::Save { .. } => Depends::Documents,
-                        Command::Insert { .. }
-                        | Command::Update { .. }
+                        Command::Insert { .. } => Depends::Inserts,
+                        Command::Update { .. }
                         | Command::Overwrite { .. }
                         | Command::Delete { .. }
                         | Command::Check { .. } => Depends::Little,

@@ -3,12 +3,14 @@
 
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::slice;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 #[cfg(feature = "async")]
 use async_trait::async_trait;
 use bonsaidb_core::connection::{HasSession, Session};
 use bonsaidb_core::document::{DocumentId, Revision};
+use bonsaidb_core::internal::catalog::keep::has_hidden_names;
 use bonsaidb_core::internal::request::change::Subject;
 #[cfg(feature = "async")]
 use bonsaidb_core::internal::request::page::AsyncPages;
@@ -18,7 +20,7 @@ use bonsaidb_core::internal::request::{AsyncService, Effect};
 use bonsaidb_core::internal::request::{DataUse, Needs, Request, Response, Service};
 use bonsaidb_core::permissions::bonsai::{DocumentAction, SCAN_BUDGET, database_resource_name};
 use bonsaidb_core::schema::CollectionName;
-use bonsaidb_core::transaction::{Command, OperationResult};
+use bonsaidb_core::transaction::{Command, Operation, OperationResult};
 use bonsaidb_core::{Error, Result};
 use bonsaidb_macros::twin;
 
@@ -138,7 +140,29 @@ impl AsyncPages for AuthorizedPages<Box<dyn AsyncPages>> {
 fn check(database: &Database, request: &Request) -> Result<()> {
     database.check(request.needs())?;
     let mut operations = request.operations().iter();
-    operations.try_for_each(|operation| validate(&database.access(), operation))
+    operations.try_for_each(|operation| {
+        check_comparison(database, operation)?;
+        validate(&database.access(), operation)
+    })
+}
+
+/// A whole write that no description covers is compared with the stored values. Its refusal would confirm a guess of them.
+fn check_comparison(database: &Database, operation: &Operation) -> Result<()> {
+    let (name, Command::Save { id, is_relayed, .. }) = (&operation.collection, &operation.command)
+    else {
+        return Ok(());
+    };
+    let own = database.schematic().caller_types();
+    let is_opaque = (database.caller.as_ref())
+        .filter(|theirs| !Arc::ptr_eq(theirs, own))
+        .and_then(|theirs| theirs.collections.get(name).zip(own.collections.get(name)))
+        .is_some_and(|(theirs, own)| {
+            theirs.fingerprint() != own.fingerprint() && has_hidden_names(&theirs.contents)
+        });
+    if *is_relayed || is_opaque {
+        return check_get(database, name, id);
+    }
+    Ok(())
 }
 
 /// Charges a live query to the identity of the session. All anonymous sessions share one quota.
@@ -182,7 +206,6 @@ fn check_get(database: &Database, collection: &CollectionName, id: &DocumentId) 
     database.check(Needs::Documents(DocumentAction::Get, collection, ids))
 }
 
-/// Removes from an error the ids and hashes of documents that the session may not get.
 /// Returns the positions and the hashes of the typed whole writes of documents that the session may not get.
 fn blind_saves(database: &Database, request: &Request) -> Vec<(usize, [u8; 32])> {
     let operations = request.operations().iter().enumerate();
@@ -206,6 +229,7 @@ fn redact_merged(blind: &[(usize, [u8; 32])], results: &mut [OperationResult]) {
     }
 }
 
+/// Removes from an error the ids and hashes of documents that the session may not get.
 fn redact(database: &Database, error: Error) -> Error {
     let may_get = |collection: &_, id: &_| check_get(database, collection, id).is_ok();
     bonsaidb_engine::redact(error, &may_get)

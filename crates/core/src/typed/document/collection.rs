@@ -173,7 +173,7 @@ impl<C: SerializedCollection> CollectionDocument<C> {
     /// [`Error::DocumentNotFound`].
     pub async fn refresh_async<Cn: AsyncConnection>(&mut self, connection: &Cn) -> Result<()> {
         let id = self.header()?.id;
-        let name = C::collection_name();
+        let name = typed_name::<C>();
         let document = connection.get_from_collection(id.clone(), &name).await?;
         let document = document.ok_or_else(|| Error::DocumentNotFound(name, Box::new(id)))?;
         *self = Self::try_from(&document)?;

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use bonsaidb_macros::twin;
 
+use crate::catalog::other_types::typed_name;
 #[cfg(feature = "async")]
 use crate::typed::connection::AsyncConnection;
 use crate::typed::connection::Connection;
@@ -24,7 +25,7 @@ pub(crate) async fn documents_async<C: SerializedCollection>(
     documents: &mut [CollectionDocument<C>],
     connection: &impl AsyncConnection,
 ) {
-    let collection = C::collection_name();
+    let collection = typed_name::<C>();
     for documents in documents.chunks_mut(IDS_PER_READ) {
         let mut changed = invalidate_changed(documents);
         if changed.is_empty() {

@@ -70,9 +70,10 @@ impl AsyncTx<'_> {
         id: &(impl KeyEncoding<C::PrimaryKey> + ?Sized),
     ) -> Result<&mut C::Contents> {
         let (collection, id) = (typed_name::<C>(), DocumentId::new(id)?);
-        let Some(document) = self.loaded(&collection, &id).await?.visible(&id) else {
-            return Err(Error::DocumentNotFound(collection, Box::new(id)));
-        };
+        let document = self
+            .loaded(&collection, &id)
+            .await?
+            .to_change(&collection, &id)?;
         let contents = Box::new(CollectionDocument::<C>::try_from(document)?.contents);
         let written = C::serialize(&contents)?;
         let is_stored = written[..] == document.contents[..];

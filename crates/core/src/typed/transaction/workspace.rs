@@ -182,6 +182,22 @@ impl CollectionWorkspace {
         self.documents.get(id)?.current.as_ref()
     }
 
+    /// Like [`visible`](Self::visible), for a change in place. The commit has one type for each document.
+    pub fn to_change(
+        &self,
+        collection: &CollectionName,
+        id: &DocumentId,
+    ) -> Result<&OwnedDocument> {
+        let writer = self.documents.get(id).and_then(|cached| cached.writer);
+        if (writer.zip(self.user)).is_some_and(|(one, other)| (one.id)() != (other.id)()) {
+            return Err(Error::invalid_request(format!(
+                "one transaction changes a document of `{collection}` through two types"
+            )));
+        }
+        let not_found = || Error::DocumentNotFound(collection.clone(), Box::new(id.clone()));
+        self.visible(id).ok_or_else(not_found)
+    }
+
     /// Like [`get`](Self::get), without the writes that have expired.
     pub fn visible(&self, id: &DocumentId) -> Option<&OwnedDocument> {
         self.documents

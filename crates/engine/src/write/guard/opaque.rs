@@ -4,7 +4,7 @@
 
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::internal::catalog::keep::{Keeper, has_hidden_names};
-use bonsaidb_core::internal::value::types::{DocumentType, compare};
+use bonsaidb_core::internal::value::types::{Change, DocumentType, compare};
 use bonsaidb_store::Plan;
 
 use crate::documents::packed;
@@ -29,8 +29,19 @@ impl CollectionPlanner<'_> {
         }
         // A description that agrees may be of the same type, in a build that describes less.
         let own = &self.collection.document_type.contents;
+        let only_adds = |change: &Change| {
+            matches!(
+                change,
+                Change::FieldAdded(_)
+                    | Change::VariantAdded
+                    | Change::Widened
+                    | Change::DefaultChanged
+            )
+        };
         let is_older = !self.collection.recorded_types(plan)?.is_latest(writer)
-            && !compare(own, &writer.contents).is_empty();
+            && !compare(own, &writer.contents)
+                .iter()
+                .all(|one| only_adds(&one.change));
         self.check_dropped(id, writer, contents, is_older)
     }
 
