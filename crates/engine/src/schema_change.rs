@@ -102,6 +102,14 @@ impl SchemaChange {
         }
     }
 
+    /// Appends a sentence to the message.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_note(mut self, note: &str) -> Self {
+        self.message = format!("{}. {note}", self.message);
+        self
+    }
+
     /// Sets the field, unless it is empty.
     pub(crate) fn at(self, field: &str) -> Self {
         let field = (!field.is_empty()).then(|| field.to_owned());

@@ -63,7 +63,7 @@ fn check(schematic: &Schematic, path: &Path) -> Result<Vec<SchemaChange>> {
         Err(error) => return Err(fail(error.kind(), &error).into()),
     };
     let mut new: Vec<_> = schematic.definitions().collect();
-    let mut changes = Vec::new();
+    let (mut changes, mut sources) = (Vec::new(), Vec::new());
     for (position, entry) in entries.iter().enumerate() {
         let stored_schema = SchemaName::parse_encoded(&entry.schema);
         let stored_schema = stored_schema.map_err(|error| invalid(&error))?;
@@ -95,6 +95,7 @@ fn check(schematic: &Schematic, path: &Path) -> Result<Vec<SchemaChange>> {
         for change in found.into_iter().flatten() {
             if !changes.contains(&change) {
                 changes.push(change);
+                sources.push(position + 1);
             }
         }
     }
@@ -121,7 +122,14 @@ fn check(schematic: &Schematic, path: &Path) -> Result<Vec<SchemaChange>> {
         let written = created.and_then(|()| std::fs::write(path, text + "\n"));
         written.map_err(|error| fail(error.kind(), &error))?;
     }
-    Ok(changes)
+    // A run that found a mistake has recorded the mistaken type too.
+    let noted = changes.into_iter().zip(sources).map(|(change, entry)| {
+        change.with_note(&format!(
+            "The stored type is entry {entry} of {}: delete that if it was never released",
+            path.display()
+        ))
+    });
+    Ok(noted.collect())
 }
 
 /// Compares the schema with a database that the type of `entry` has written, and only that of `later` has opened since.

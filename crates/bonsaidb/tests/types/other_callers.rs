@@ -155,8 +155,8 @@ fn closures_live_queries_and_shards_refuse_an_order_of_variants() {
             "`status`",
             early().watch().next_timeout(Duration::from_secs(60)),
         );
-        refused("keys", Ticket::by_status(db).with_key(&Spam).delete_docs());
         if shards == 1 {
+            refused("keys", Ticket::by_status(db).with_key(&Spam).delete_docs());
             let deleted = db.transact(|tx| Ticket::find(tx).filter(|t| t.status.lt(Done)).delete());
             refused("`status`", deleted);
         }

@@ -44,6 +44,7 @@ fn unreadable_documents_are_returned_and_an_expired_default_is_refused() {
     check_history::<Tel>(&people).unwrap();
     let changes = check_history::<TelAndAge>(&people).unwrap();
     expect(&changes, &[("age", Kind::FieldAdded, Unreadable)]);
+    assert!(changes[0].to_string().contains("entry 1 of"));
 
     check_history::<Before>(&accounts).unwrap();
     let checked = check_history::<ByFunction>(&accounts);

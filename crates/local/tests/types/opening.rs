@@ -78,6 +78,10 @@ releases! {
     #[serde(deny_unknown_fields)] Strict {}
     TelAndAge { tel: Option<String>, age: u8 }
     TelAndMail { tel: Option<String>, mail: Option<String> }
+    Mail { mail: Option<String> }
+    MailAndPhone { mail: Option<String>, phone: Option<String> }
+    Merged { #[serde(alias = "tel", alias = "mail")] phone: Option<String> }
+    Years { tel: Option<String>, years: u8 }
     Small { age: u8, state: Few }
     Large { age: Option<u64>, state: Many, #[serde(default)] score: u32 }
     AtStreet { tel: Option<String>, address: Street }
@@ -203,6 +207,43 @@ fn an_alias_that_is_stored_beside_its_field_is_reported() {
     AliasedPhone::get(&1, &open::<AliasedPhone>(&folder).unwrap()).unwrap_err();
     let removed = [("tel", Kind::FieldRemoved, Information)];
     expect(&changes::<Phone>(&folder), &removed);
+}
+
+fn messages<S: Schema>(folder: &TempDir) -> String {
+    let changes = changes::<S>(folder);
+    changes.iter().map(ToString::to_string).collect()
+}
+
+/// Regression: the refusal named a field that was not new, and advised to erase the renamed one.
+#[test]
+fn a_refusal_names_the_fields_that_may_be_the_new_name() {
+    let folder = written_by::<Tel>();
+    assert!(messages::<MailAndPhone>(&folder).contains("`mail`, `phone` are new"));
+    drop(open::<TelAndMail>(&folder).unwrap());
+    assert!(messages::<MailAndPhone>(&folder).contains("`phone` are new"));
+    let removed = [("tel", Kind::FieldRemoved, Information)];
+    expect(&changes::<Mail>(&folder), &removed);
+    assert!(messages::<Years>(&written_by::<TelAndAge>()).contains("alias = \"age\""));
+}
+
+#[test]
+fn two_stored_fields_with_one_new_name_are_reported() {
+    let both = [("phone", Kind::FieldRenamed, Unreadable)];
+    expect(&changes::<Merged>(&written_by::<TelAndMail>()), &both);
+}
+
+#[test]
+fn a_rollback_gets_no_advice_to_erase_or_to_rename() {
+    let folder = written_by::<Tel>();
+    write::<OtherPhone>(&folder);
+    let other = written_by::<Small>();
+    write::<Large>(&other);
+    for text in [messages::<Tel>(&folder), messages::<Small>(&other)] {
+        assert!(
+            text.contains("a newer program") && !text.contains("#["),
+            "{text}"
+        );
+    }
 }
 
 #[test]

@@ -51,6 +51,10 @@ struct Before;
 struct Forgetful;
 
 #[derive(Schema)]
+#[schema(name = "office", collections = [Note])]
+struct Unpinned;
+
+#[derive(Schema)]
 #[schema(name = "office", include = [Forgetful], steps = to_notes)]
 struct Office;
 
@@ -155,6 +159,20 @@ fn the_whole_tree_arrives() {
     );
 }
 
+/// Regression: the pins referred to the notes that were pushed next, and deleting those deleted the pins.
+#[test]
+fn a_forgotten_rename_is_refused_if_documents_refer_to_the_collection() {
+    let (folder, headers) = stored();
+    for _opening in 0..2 {
+        let refusal = open::<Forgetful>(&folder).unwrap_err().to_string();
+        assert!(
+            refusal.contains("`target` in `private.pins`") && refusal.contains("rename_collection"),
+            "{refusal}"
+        );
+    }
+    check_tree(&open::<Office>(&folder).unwrap(), &headers);
+}
+
 #[test]
 fn a_new_collection_that_has_documents_refuses_the_rename_until_it_is_empty() {
     let (folder, headers) = stored();
@@ -163,9 +181,7 @@ fn a_new_collection_that_has_documents_refuses_the_rename_until_it_is_empty() {
         text: "word9".to_owned(),
         body: String::new(),
     };
-    let stray = note
-        .push_into(&open::<Forgetful>(&folder).unwrap())
-        .unwrap();
+    let stray = note.push_into(&open::<Unpinned>(&folder).unwrap()).unwrap();
     assert!(failure(open::<Office>(&folder)).cause.contains("both"));
     assert_eq!(
         Memo::all(&open::<Before>(&folder).unwrap())

@@ -44,7 +44,9 @@ pub(super) fn compare(
             reader: &reader,
         };
         let differences = types::compare(&held.contents, &reader.contents);
-        let reported = differences.iter().filter_map(|one| pair.report(one));
+        let reported = differences
+            .iter()
+            .filter_map(|one| pair.report(one, &differences));
         reported.for_each(&mut add);
         for earlier in pair.earlier_differences() {
             let change = match &earlier.change {
@@ -117,20 +119,67 @@ impl Pair<'_> {
             .is_some_and(|(parent, name)| parent.fields.iter().any(|one| one.name == name))
     }
 
-    fn report(&self, difference: &Difference) -> Option<SchemaChange> {
+    fn report(&self, difference: &Difference, all: &[Difference]) -> Option<SchemaChange> {
         let field = difference.field();
+        let is_merged = |old: &str| {
+            let mut renames = all.iter().filter(|one| one.path == difference.path);
+            renames.find_map(|one| match &one.change {
+                Change::FieldRenamed(other) if **other > *old => Some(other),
+                _ => None,
+            })
+        };
         let (kind, consequence, text) = match &difference.change {
-            Change::FieldRemoved | Change::FieldReplaced(_) => self.removal(difference, &field)?,
-            Change::FieldRenamed(old) if self.has_written(difference) => {
+            Change::FieldRemoved | Change::FieldReplaced(_) => {
+                self.removal(&self.since_both(difference), &field)?
+            }
+            Change::FieldRenamed(old) => {
+                let other = match is_merged(old) {
+                    _ if self.has_written(difference) => &*field,
+                    other => other?,
+                };
                 let text = format!(
-                    "documents may have both `{old}` and `{field}`, and those cannot be read: \
+                    "documents may have both `{old}` and `{other}`, and those cannot be read: \
                      delete `#[serde(alias = \"{old}\")]`, and move the values in a step"
                 );
                 (Kind::FieldRenamed, Unreadable, text)
             }
-            _ => other_change(difference, &field)?,
+            _ => {
+                let (kind, consequence, mut text) = other_change(difference, &field)?;
+                if self.is_rollback() {
+                    text = rolled_back(&difference.change, &field).unwrap_or(text);
+                } else if let Change::FieldAdded(_) = difference.change
+                    && let [old] = unmatched_like(self.reader, self.held, difference)[..]
+                {
+                    text = format!(
+                        "{text}. If it is a new name of `{old}`, add `#[serde(alias = \"{old}\")]`"
+                    );
+                }
+                (kind, consequence, text)
+            }
         };
         Some(self.change(kind, consequence, text).at(&field))
+    }
+
+    /// A field has not replaced one beside which a recorded type has it. Returns the difference from that type then.
+    fn since_both(&self, gone: &Difference) -> Difference {
+        let mut gone = gone.clone();
+        for ty in self
+            .types
+            .all()
+            .filter(|one| one.version == self.held.version)
+        {
+            if let Change::FieldReplaced(new) = &gone.change
+                && let Some((parent, old)) = struct_at(ty, &gone)
+                && [old, new]
+                    .iter()
+                    .all(|name| parent.fields.iter().any(|one| one.name == *name))
+                && let mut later = types::compare(&ty.contents, &self.reader.contents).into_iter()
+                && let Some(later) = later.find(|one| one.path == gone.path && is_removal(one))
+            {
+                gone = later;
+            }
+        }
+        gone
     }
 
     fn removal(&self, difference: &Difference, field: &str) -> Option<(Kind, Consequence, String)> {
@@ -146,6 +195,24 @@ impl Pair<'_> {
                 (Kind::FieldRemoved, Unreadable, text)
             }
             _ if self.is_erased(field) => return None,
+            (Change::FieldReplaced(new), _) if self.is_rollback() => {
+                let text = format!(
+                    "a newer program has the field `{field}`, and lacks `{new}`. If that is a rename, \
+                     this program does not see the values under the new name"
+                );
+                (Kind::FieldRenamed, Warning, text)
+            }
+            (Change::FieldReplaced(_), Step::Field(old))
+                if unmatched_like(self.held, self.reader, difference).len() > 1 =>
+            {
+                let new = unmatched_like(self.held, self.reader, difference).join("`, `");
+                let text = format!(
+                    "the field `{field}` is gone and `{new}` are new, so stored values would be \
+                     hidden. If one of them is its new name, add to that \
+                     `#[serde(alias = \"{old}\")]`. To erase the values instead, add {erase}"
+                );
+                (Kind::FieldRenamed, Refused, text)
+            }
             (Change::FieldReplaced(new), Step::Field(old)) => {
                 let text = format!(
                     "the field `{field}` is gone and `{new}` is new, so stored values would be \
@@ -178,9 +245,6 @@ impl Pair<'_> {
 
     /// Reports a field that the release before has removed, and the program has again.
     fn reused_name(&self, gone: &Difference, differences: &[Difference]) -> Option<SchemaChange> {
-        let is_removal = |one: &Difference| {
-            matches!(one.change, Change::FieldRemoved | Change::FieldReplaced(_))
-        };
         let is_still_gone = |one: &Difference| is_removal(one) && gone.path.starts_with(&one.path);
         if !is_removal(gone) || differences.iter().any(is_still_gone) {
             return None;
@@ -255,14 +319,14 @@ fn other_change(difference: &Difference, field: &str) -> Option<(Kind, Consequen
         Change::Narrowed | Change::KindChanged => {
             let text = format!(
                 "{subject} has another type, so documents whose value does not fit cannot be \
-                 read. Mend them in a step and then run `migrate`, or {NEW_VERSION}"
+                 read. Mend them and run `migrate` in a release before this change, or {NEW_VERSION}"
             );
             (Kind::FieldType, Unreadable, text)
         }
         Change::VariantRemoved => {
             let text = format!(
                 "the variant {subject} is gone, so documents that have it cannot be read. Mend \
-                 them in a step and then run `migrate`, or add to the variant that replaces it \
+                 them in a step while the variant exists, or add to the variant that replaces it \
                  `#[serde(alias = \"{}\")]`",
                 field.rsplit('.').next().unwrap_or(field)
             );
@@ -274,6 +338,45 @@ fn other_change(difference: &Difference, field: &str) -> Option<(Kind, Consequen
         }
         _ => return None,
     })
+}
+
+/// Returns the text of a difference from a newer type. The remedies of an upgrade would do harm.
+fn rolled_back(change: &Change, field: &str) -> Option<String> {
+    let what = match change {
+        Change::FieldAdded(_) => "lacks the field",
+        Change::VariantRemoved => "has added the variant",
+        Change::Narrowed | Change::KindChanged if !field.is_empty() => "has another type of",
+        _ => return None,
+    };
+    Some(format!(
+        "a newer program {what} `{field}`, so some of its documents may be unreadable for this one"
+    ))
+}
+
+const fn is_removal(difference: &Difference) -> bool {
+    matches!(
+        difference.change,
+        Change::FieldRemoved | Change::FieldReplaced(_)
+    )
+}
+
+/// Lists the fields that only `other` has, beside the one that a difference names in `ty`, and of its type.
+fn unmatched_like<'a>(
+    ty: &'a DocumentType,
+    other: &'a DocumentType,
+    difference: &'a Difference,
+) -> Vec<&'a str> {
+    let Some(((own, name), (other, _))) =
+        struct_at(ty, difference).zip(struct_at(other, difference))
+    else {
+        return Vec::new();
+    };
+    let wanted = own.field(name).map(|field| field.ty.required());
+    let unmatched = other.fields.iter().filter(|one| {
+        let mut names = std::iter::once(&one.name).chain(&one.aliases);
+        Some(one.ty.required()) == wanted && names.all(|name| own.field(name).is_none())
+    });
+    unmatched.map(|one| &*one.name).collect()
 }
 
 /// Returns the struct in which a difference names a field, and that name.

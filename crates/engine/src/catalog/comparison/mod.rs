@@ -16,8 +16,9 @@ mod steps;
 use std::sync::Arc;
 
 use bonsaidb_core::internal::catalog::CollectionDefinition;
+use bonsaidb_core::internal::catalog::reference_field::ForeignKey;
 use bonsaidb_core::internal::value::types::{DocumentType, Type};
-use bonsaidb_core::schema::Schematic;
+use bonsaidb_core::schema::{CollectionName, Schematic};
 
 pub(crate) use self::opening::{at_opening, log};
 use super::stored_schema::{StoredCollection, StoredSchema};
@@ -146,7 +147,23 @@ fn unknown_collection(
         new.next().filter(|_| new.next().is_none())
     };
     let mut text = "it has documents, and the schema lacks it. They stay on disk".to_owned();
-    if let Some(similar) = empty().find(has_its_type).or_else(only_new) {
+    let mut consequence = Consequence::Warning;
+    let is_former = |one: &&CollectionDefinition| {
+        let mut former = stored.steps.former_names();
+        former.any(|(former, _)| *former == one.name)
+    };
+    let similar = empty().find(has_its_type).or_else(only_new);
+    if let Some(similar) = similar.filter(|one| !is_former(one)) {
+        if let Some(key) =
+            stored_reference(stored, schematic, &similar.name).filter(|_| is_new(&similar))
+        {
+            consequence = Consequence::Refused;
+            text = format!(
+                "it has documents, and the schema lacks it. The stored values of `{}` in `{}` would \
+                 refer to other documents",
+                key.field, key.index.collection
+            );
+        }
         let (authority, name) = (unknown.name.authority.as_ref(), unknown.name.name.as_ref());
         let former = if similar.name.authority == unknown.name.authority {
             format!("{name:?}")
@@ -158,7 +175,23 @@ fn unknown_collection(
              `steps.rename_collection(\"rename-{name}\", {former}, ItsType::collection_name())`",
             similar.name
         );
+        if consequence == Consequence::Refused {
+            text.push_str(". If it is another collection, refer to it by a new field");
+        }
     }
     let (name, kind) = (Some(&unknown.name), Kind::UnknownCollection);
-    SchemaChange::new(name, kind, Consequence::Warning, text)
+    SchemaChange::new(name, kind, consequence, text)
+}
+
+/// Returns a foreign key of the schema to `target`, for whose field documents are indexed already.
+fn stored_reference<'a>(
+    stored: &StoredSchema,
+    schematic: &'a Schematic,
+    target: &CollectionName,
+) -> Option<&'a ForeignKey> {
+    schematic.foreign_keys().iter().find(|key| {
+        key.target == *target
+            && stored.with_documents(&key.index.collection).is_some()
+            && stored.indexes.iter().any(|(name, _)| *name == key.index)
+    })
 }
