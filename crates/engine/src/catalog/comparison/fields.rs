@@ -197,8 +197,8 @@ impl Pair<'_> {
             _ if self.is_erased(field) => return None,
             (Change::FieldReplaced(new), _) if self.is_rollback() => {
                 let text = format!(
-                    "a newer program has the field `{field}`, and lacks `{new}`. If that is a rename, \
-                     this program does not see the values under the new name"
+                    "a newer program has the field `{field}`, and lacks `{new}`. If that is a \
+                     rename, this program does not see the values under the new name"
                 );
                 (Kind::FieldRenamed, Warning, text)
             }
@@ -319,7 +319,8 @@ fn other_change(difference: &Difference, field: &str) -> Option<(Kind, Consequen
         Change::Narrowed | Change::KindChanged => {
             let text = format!(
                 "{subject} has another type, so documents whose value does not fit cannot be \
-                 read. Mend them and run `migrate` in a release before this change, or {NEW_VERSION}"
+                 read. Mend them and run `migrate` in a release before this change, or \
+                 {NEW_VERSION}"
             );
             (Kind::FieldType, Unreadable, text)
         }

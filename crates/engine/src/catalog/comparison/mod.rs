@@ -159,8 +159,8 @@ fn unknown_collection(
         {
             consequence = Consequence::Refused;
             text = format!(
-                "it has documents, and the schema lacks it. The stored values of `{}` in `{}` would \
-                 refer to other documents",
+                "it has documents, and the schema lacks it. The stored values of `{}` in `{}` \
+                 would refer to other documents",
                 key.field, key.index.collection
             );
         }
