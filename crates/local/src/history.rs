@@ -99,6 +99,14 @@ fn check(schematic: &Schematic, path: &Path) -> Result<Vec<SchemaChange>> {
             }
         }
     }
+    // Each run records its type, also one that is mistaken or never released.
+    let noted = changes.into_iter().zip(sources).map(|(change, entry)| {
+        change.with_note(&format!(
+            "The stored type is entry {entry} of {}: delete that if it was never released",
+            path.display()
+        ))
+    });
+    let changes: Vec<_> = noted.collect();
     refuse(&schematic.name.to_string(), &changes)?;
     if let Some(first) = new.first() {
         if is_checked_by_ci(path) {
@@ -122,14 +130,7 @@ fn check(schematic: &Schematic, path: &Path) -> Result<Vec<SchemaChange>> {
         let written = created.and_then(|()| std::fs::write(path, text + "\n"));
         written.map_err(|error| fail(error.kind(), &error))?;
     }
-    // A run that found a mistake has recorded the mistaken type too.
-    let noted = changes.into_iter().zip(sources).map(|(change, entry)| {
-        change.with_note(&format!(
-            "The stored type is entry {entry} of {}: delete that if it was never released",
-            path.display()
-        ))
-    });
-    Ok(noted.collect())
+    Ok(changes)
 }
 
 /// Compares the schema with a database that the type of `entry` has written, and only that of `later` has opened since.

@@ -206,6 +206,10 @@ fn what_cannot_be_compared_is_refused() {
             tx.get_mut::<New>(&1).map(|t| t.votes = 1)
         }),
         db.transact(|tx| {
+            tx.push(New::default())?;
+            tx.push(Old::default()).map(drop)
+        }),
+        db.transact(|tx| {
             tx.get_mut::<New>(&1)?.color = None;
             tx.get_mut::<Old>(&1).map(|t| t.votes = 1)
         }),

@@ -72,7 +72,7 @@ impl Schematic {
                     .is_some_and(|(own, ty)| own.version != ty.version);
             let is_binding = match depends {
                 Depends::Little => false,
-                Depends::Inserts => !is_as_own,
+                Depends::Inserts => fingerprint == own.fingerprint() || !is_as_own,
                 Depends::Documents | Depends::Fields => true,
             };
             match chosen.get(name) {

@@ -220,10 +220,19 @@ fn a_refusal_names_the_fields_that_may_be_the_new_name() {
     let folder = written_by::<Tel>();
     assert!(messages::<MailAndPhone>(&folder).contains("`mail`, `phone` are new"));
     drop(open::<TelAndMail>(&folder).unwrap());
-    assert!(messages::<MailAndPhone>(&folder).contains("`phone` are new"));
+    assert!(messages::<MailAndPhone>(&folder).contains("and `phone` is new"));
     let removed = [("tel", Kind::FieldRemoved, Information)];
     expect(&changes::<Mail>(&folder), &removed);
     assert!(messages::<Years>(&written_by::<TelAndAge>()).contains("alias = \"age\""));
+}
+
+#[test]
+fn a_rename_is_refused_although_an_abandoned_type_had_both_names() {
+    let folder = tempfile::tempdir().unwrap();
+    drop(open::<PhoneAndTel>(&folder).unwrap());
+    write::<Tel>(&folder);
+    let refused = [("tel", Kind::FieldRenamed, Refused)];
+    expect(&changes::<Phone>(&folder), &refused);
 }
 
 #[test]

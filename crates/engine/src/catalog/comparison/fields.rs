@@ -104,7 +104,8 @@ impl Pair<'_> {
 
     /// Whether the program is older than the held type.
     fn is_rollback(&self) -> bool {
-        self.is_accepted() && self.types.position(self.reader) < self.types.position(self.held)
+        let own = self.types.position(self.definition.document_type());
+        own.is_some() && own < self.types.position(self.held)
     }
 
     fn is_erased(&self, field: &str) -> bool {
@@ -115,8 +116,7 @@ impl Pair<'_> {
 
     /// Whether the held type writes the field of a difference under the name in its path.
     fn has_written(&self, difference: &Difference) -> bool {
-        struct_at(self.held, difference)
-            .is_some_and(|(parent, name)| parent.fields.iter().any(|one| one.name == name))
+        struct_at(self.held, difference).is_some_and(|(parent, name)| writes(parent, name))
     }
 
     fn report(&self, difference: &Difference, all: &[Difference]) -> Option<SchemaChange> {
@@ -129,14 +129,17 @@ impl Pair<'_> {
             })
         };
         let (kind, consequence, text) = match &difference.change {
-            Change::FieldRemoved | Change::FieldReplaced(_) => {
-                self.removal(&self.since_both(difference), &field)?
-            }
+            Change::FieldRemoved | Change::FieldReplaced(_) => match self.since_both(difference) {
+                Some((ty, later)) => self.removal(ty, &later, &field)?,
+                None => self.removal(self.held, difference, &field)?,
+            },
             Change::FieldRenamed(old) => {
                 let other = match is_merged(old) {
                     _ if self.has_written(difference) => &*field,
                     other => other?,
                 };
+                // Merged variants have one path too, and no document has both.
+                struct_at(self.held, difference).filter(|(parent, _)| writes(parent, old))?;
                 let text = format!(
                     "documents may have both `{old}` and `{other}`, and those cannot be read: \
                      delete `#[serde(alias = \"{old}\")]`, and move the values in a step"
@@ -160,29 +163,27 @@ impl Pair<'_> {
         Some(self.change(kind, consequence, text).at(&field))
     }
 
-    /// A field has not replaced one beside which a recorded type has it. Returns the difference from that type then.
-    fn since_both(&self, gone: &Difference) -> Difference {
-        let mut gone = gone.clone();
-        for ty in self
-            .types
-            .all()
-            .filter(|one| one.version == self.held.version)
-        {
-            if let Change::FieldReplaced(new) = &gone.change
-                && let Some((parent, old)) = struct_at(ty, &gone)
-                && [old, new]
-                    .iter()
-                    .all(|name| parent.fields.iter().any(|one| one.name == *name))
-                && let mut later = types::compare(&ty.contents, &self.reader.contents).into_iter()
-                && let Some(later) = later.find(|one| one.path == gone.path && is_removal(one))
-            {
-                gone = later;
-            }
-        }
-        gone
+    /// A field has not replaced another if the last type with that one had both. Returns that type, and the difference from it.
+    fn since_both(&self, gone: &Difference) -> Option<(&DocumentType, Difference)> {
+        let Change::FieldReplaced(new) = &gone.change else {
+            return None;
+        };
+        let last = self.types.all().rfind(|ty| {
+            ty.version == self.held.version
+                && struct_at(ty, gone).is_some_and(|(parent, old)| writes(parent, old))
+        })?;
+        struct_at(last, gone).filter(|(parent, _)| writes(parent, new))?;
+        let mut later = types::compare(&last.contents, &self.reader.contents).into_iter();
+        let later = later.find(|one| one.path == gone.path && is_removal(one))?;
+        Some((last, later))
     }
 
-    fn removal(&self, difference: &Difference, field: &str) -> Option<(Kind, Consequence, String)> {
+    fn removal(
+        &self,
+        former: &DocumentType,
+        difference: &Difference,
+        field: &str,
+    ) -> Option<(Kind, Consequence, String)> {
         let erase = format!("`#[collection(removed = [\"{field}\"])]`");
         let parent = struct_at(self.reader, difference);
         let is_denied = parent.is_some_and(|(one, _)| one.others == Others::Denied);
@@ -203,9 +204,9 @@ impl Pair<'_> {
                 (Kind::FieldRenamed, Warning, text)
             }
             (Change::FieldReplaced(_), Step::Field(old))
-                if unmatched_like(self.held, self.reader, difference).len() > 1 =>
+                if unmatched_like(former, self.reader, difference).len() > 1 =>
             {
-                let new = unmatched_like(self.held, self.reader, difference).join("`, `");
+                let new = unmatched_like(former, self.reader, difference).join("`, `");
                 let text = format!(
                     "the field `{field}` is gone and `{new}` are new, so stored values would be \
                      hidden. If one of them is its new name, add to that \
@@ -352,6 +353,10 @@ fn rolled_back(change: &Change, field: &str) -> Option<String> {
     Some(format!(
         "a newer program {what} `{field}`, so some of its documents may be unreadable for this one"
     ))
+}
+
+fn writes(parent: &Struct, name: &str) -> bool {
+    parent.fields.iter().any(|one| one.name == name)
 }
 
 const fn is_removal(difference: &Difference) -> bool {

@@ -135,10 +135,10 @@ fn unknown_collection(
         let definitions = schematic.definitions();
         definitions.filter(|one| stored.with_documents(&one.name).is_none())
     };
-    let has_its_type = |one: &&CollectionDefinition| {
+    let has_type_of = |old: &StoredCollection, one: &CollectionDefinition| {
         let ty = one.document_type();
-        one.name.name == unknown.name.name
-            || ty.contents != Type::Opaque && unknown.types.position(ty).is_some()
+        one.name.name == old.name.name
+            || ty.contents != Type::Opaque && old.types.position(ty).is_some()
     };
     let is_new =
         |one: &&CollectionDefinition| stored.collections.iter().all(|old| old.name != one.name);
@@ -152,7 +152,17 @@ fn unknown_collection(
         let mut former = stored.steps.former_names();
         former.any(|(former, _)| *former == one.name)
     };
-    let similar = empty().find(has_its_type).or_else(only_new);
+    let referred = || {
+        let mut new = empty().filter(is_new);
+        new.find(|one| stored_reference(stored, schematic, &one.name).is_some())
+    };
+    let fits_no_other = |one: &&CollectionDefinition| {
+        let mut others = stored.collections.iter().filter(|old| old.has_documents);
+        !others.any(|old| schematic.collection(&old.name).is_err() && has_type_of(old, one))
+    };
+    let similar = empty()
+        .find(|one| has_type_of(unknown, one))
+        .or_else(|| referred().or_else(only_new).filter(fits_no_other));
     if let Some(similar) = similar.filter(|one| !is_former(one)) {
         if let Some(key) =
             stored_reference(stored, schematic, &similar.name).filter(|_| is_new(&similar))

@@ -38,10 +38,14 @@ impl CollectionPlanner<'_> {
                     | Change::DefaultChanged
             )
         };
-        let is_older = !self.collection.recorded_types(plan)?.is_latest(writer)
-            && !compare(own, &writer.contents)
-                .iter()
-                .all(|one| only_adds(&one.change));
+        // What an earlier type seems to add, this program has removed.
+        let recorded = self.collection.recorded_types(plan)?;
+        let position = recorded.position(writer);
+        let is_earlier =
+            position.is_some() && position < recorded.position(&self.collection.document_type);
+        let mut differences = compare(own, &writer.contents).into_iter();
+        let is_older = !recorded.is_latest(writer)
+            && differences.any(|one| is_earlier || !only_adds(&one.change));
         self.check_dropped(id, writer, contents, is_older)
     }
 
