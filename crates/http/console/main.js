@@ -9,6 +9,7 @@ import { logIn, makeFirst, showAccount, whoAmI } from "./login.js";
 import operationsPage from "./operations.js";
 import referencePage from "./reference.js";
 import { address, go, replace, route } from "./router.js";
+import { schemaNotice } from "./schema.js";
 import { showViewer } from "./viewer.js";
 import viewsPage from "./views.js";
 
@@ -54,7 +55,9 @@ async function navigate() {
   try {
     await page.show({ names: names.slice(1), query });
   } catch (error) {
-    if (current?.page === page) leave(heading, h("div", { class: "middle", role: "alert" }, problem(error), button("Try again", navigate)));
+    // A failed step or a refused type may be why the database does not open.
+    const notice = ofDatabase && (await schemaNotice(database));
+    if (current?.page === page) leave(heading, h("div", { class: "middle", role: "alert" }, problem(error), notice && h("p", {}, notice), button("Try again", navigate)));
   }
 }
 
