@@ -1,6 +1,9 @@
 //! Regression: a transaction that a program had serialized, as for a custom API, replaced documents like raw bytes.
 
+use bonsaidb_core::Error;
 use bonsaidb_core::internal::request::write::Write;
+use bonsaidb_core::permissions::Statement;
+use bonsaidb_core::permissions::bonsai::{BonsaiAction, DatabaseAction, DocumentAction};
 use bonsaidb_core::schema::{Collection, SerializedCollection};
 use bonsaidb_core::serialization::{from_slice, to_vec};
 use bonsaidb_core::transaction::{Command, Operation, Transaction};
@@ -76,4 +79,26 @@ fn one_of_an_older_type_does_not_drop_a_field_of_the_program_that_applies_it() {
     // Its `None` is no loss.
     overwrite(&Old { views: 2 }).apply(&db).unwrap();
     assert_eq!(first::<New>(&db).contents, note(2, None));
+}
+
+/// Its refusal tells whether a stored value differs from a guess.
+#[test]
+fn it_needs_the_permission_to_get() {
+    let folder = folder_with::<New, _>(note(0, Some(3)));
+    let db = open::<New>(&folder);
+    let apply = |actions: &[DocumentAction]| {
+        let allow = |action: &DocumentAction| {
+            let action = BonsaiAction::Database(DatabaseAction::Document(*action));
+            Statement::for_any().allowing(&action)
+        };
+        let statements: Vec<_> = actions.iter().map(allow).collect();
+        let limited = db.with_effective_permissions(statements.into()).unwrap();
+        overwrite(&note(1, Some(3))).apply(&limited)
+    };
+    let blind = apply(&[DocumentAction::Overwrite]);
+    assert!(
+        matches!(blind, Err(Error::PermissionDenied(_))),
+        "{blind:?}"
+    );
+    apply(&[DocumentAction::Overwrite, DocumentAction::Get]).unwrap();
 }

@@ -29,6 +29,22 @@ pub fn expand(input: &DeriveInput, core: &Path) -> Vec<TokenStream> {
         .collect()
 }
 
+/// Returns the call that checks the time in `converted`, a document of a former version, if a field has one.
+pub fn check_converted(input: &DeriveInput, core: &Path) -> Option<TokenStream> {
+    let marked = MarkedField::all(input, "expires")
+        .into_iter()
+        .next()?
+        .ok()?;
+    let (name, ty) = (marked.name, &marked.field.ty);
+    let field = name.unraw().to_string();
+    Some(quote! {
+        #core::internal::catalog::versions::check_expiry(
+            #field,
+            <#ty as #core::schema::ExpiryTime>::unix_nanos(&converted.#name),
+        )
+    })
+}
+
 fn define(input: &DeriveInput, marked: &MarkedField<'_>, core: &Path) -> Result<TokenStream> {
     let arguments = Arguments::read(&marked.field.attrs)?;
     let after = arguments.after.get().map_or_else(

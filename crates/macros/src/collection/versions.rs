@@ -8,6 +8,7 @@ use quote::{quote, quote_spanned};
 use syn::spanned::Spanned;
 use syn::{DeriveInput, Error, Path, Result, Type, TypePath, parse_quote};
 
+use super::expires;
 use super::natural_id::NaturalId;
 use crate::arguments::Once;
 use crate::definitions::impl_header;
@@ -120,7 +121,9 @@ impl<'a> Versions<'a> {
                 quote_spanned!(next.span()=> .then(#convert)?)
             });
             let last = convert(newest, &quote!(Self));
-            quote!(#begin #(#steps)* .last(#last))
+            let check = expires::check_converted(input, core)
+                .map(|check| quote!(.and_then(|converted: Self| #check.map(|()| converted))));
+            quote!(#begin #(#steps)* .last(#last) #check)
         });
         let body =
             conversion.unwrap_or_else(|| quote!(::core::result::Result::Err(#stored.retired())));

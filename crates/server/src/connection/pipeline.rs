@@ -33,30 +33,29 @@ pub(super) struct Executed {
 
 impl Connection {
     /// Starts a request: inline if nothing can make it wait before its commit, and otherwise as a future.
-    pub(super) fn start(self: &Arc<Self>, id: u32, body: Vec<u8>, pipeline: &mut Pipeline) {
+    pub(super) fn start(self: &Arc<Self>, id: u32, mut body: Vec<u8>, pipeline: &mut Pipeline) {
         // The task of an unprivileged connection may be paused.
         let may_run = body.len() <= limits::SMALL_BYTES
             && self.quota.is_privileged()
             && self.quota.current().is_available();
         let (meter, mut decoded) = (self.quota.meter(), None);
-        let execute = || meter.measure(|| self.execute_inline(id, &body, &mut decoded));
-        let Some(Some((mut executed, commit))) = may_run.then(execute) else {
+        let execute = || meter.measure(|| self.execute_inline(id, &mut body, &mut decoded));
+        let Some(Some((executed, commit))) = may_run.then(execute) else {
             return self.begin(id, body, decoded);
         };
         meter.begin().end(executed.reply.is_ok());
-        executed.body = body;
         match commit {
             Some(commit) => pipeline.push_back((commit, executed)),
             None => self.complete(executed),
         }
     }
 
-    /// Returns `None` if the request has not run. The general path then runs it, or reports why it is invalid. It need not decode
+    /// Takes `body` if the request has run. Otherwise the general path runs it, or reports why it is invalid. It need not decode
     /// a request again that is left in `decoded`.
     fn execute_inline(
         &self,
         id: u32,
-        body: &[u8],
+        body: &mut Vec<u8>,
         decoded: &mut Option<Request>,
     ) -> Option<(Executed, Option<Commit>)> {
         let envelope = decode::<Envelope<'_>>(body).ok()?;
@@ -92,8 +91,8 @@ impl Connection {
             .begin_at(since, self.protocol(), operation);
         let executed = Executed {
             id,
-            body: Vec::new(), // The caller owns it.
             has_bookmark: has_bookmark(&envelope),
+            body: std::mem::take(body),
             timer,
             reply: reply.map(Reply::Whole),
         };

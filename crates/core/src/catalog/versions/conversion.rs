@@ -9,6 +9,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use transmog::OwnedDeserializer;
 
 use super::VersionError;
+use crate::value::key::time::limited::{BonsaiEpoch, TimeEpoch};
 
 /// The previous versions of a collection. The derive implements it.
 pub trait Previous<F>: Sized {
@@ -43,6 +44,22 @@ impl<T: TryInto<Next, Error: Display>, Next> IntoNext<Next> for T {
 pub fn convert<T: IntoNext<Next>, Next>(previous: T) -> Converted<Next> {
     catch_unwind(AssertUnwindSafe(|| previous.into_next()))
         .unwrap_or_else(|panic| Err(describe(&*panic)))
+}
+
+/// Fails if a conversion has left a placeholder in the field with `#[expires]`: the `Default` or the minimum of a type of time. That
+/// would delete all earlier documents.
+pub fn check_expiry(field: &str, unix_nanos: Option<i128>) -> Result<(), VersionError> {
+    const YEAR_2: i128 = -62_104_060_800 * 1_000_000_000;
+    let epochs = [0, BonsaiEpoch::epoch_offset().as_nanos().cast_signed()];
+    match unix_nanos {
+        Some(time) if epochs.contains(&time) || time < YEAR_2 => {
+            Err(VersionError::new(format_args!(
+                "its conversion leaves `{field}` at an epoch or at the earliest time, so \
+                 `#[expires]` would delete it: convert to a real time, or to `None`"
+            )))
+        }
+        _ => Ok(()),
+    }
 }
 
 #[cold]

@@ -8,7 +8,7 @@ use std::io::{self, Read, Write};
 
 use transmog::{Format, OwnedDeserializer};
 
-pub use self::conversion::{Conversion, IntoNext, Previous, Stored, convert};
+pub use self::conversion::{Conversion, IntoNext, Previous, Stored, check_expiry, convert};
 use crate::catalog::Collection;
 
 /// The prefix of versioned contents. Neither UTF-8 nor Pot can start with it.
