@@ -27,7 +27,7 @@ pub fn replicated_table(snapshot: &Snapshot, name: &str) -> TableId {
 
 /// The name of the table that holds the documents of a collection.
 pub fn table_name(collection: &CollectionName) -> String {
-    format!("{DOCUMENTS_PREFIX}{}", collection.encoded())
+    [DOCUMENTS_PREFIX, &collection.encoded()].concat()
 }
 
 /// The name of the overflow table, which holds long contents.

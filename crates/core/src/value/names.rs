@@ -69,7 +69,24 @@ impl Name {
 
     /// Returns the encoded form.
     pub fn encoded(&self) -> String {
-        format!("{self:#}")
+        let mut encoded = String::new();
+        let _ = self.write_encoded(&mut encoded); // Writing to a string cannot fail.
+        encoded
+    }
+
+    fn write_encoded(&self, to: &mut impl Write) -> fmt::Result {
+        let text = self.as_ref();
+        if text.bytes().all(is_plain) {
+            return to.write_str(text);
+        }
+        for byte in text.bytes() {
+            if is_plain(byte) {
+                to.write_char(char::from(byte))?;
+            } else {
+                write!(to, "_{byte:02x}")?;
+            }
+        }
+        Ok(())
     }
 }
 
@@ -88,21 +105,11 @@ impl AsRef<str> for Name {
 
 impl Display for Name {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let text = self.as_ref();
-        if !f.alternate() {
-            return Display::fmt(text, f);
+        if f.alternate() {
+            self.write_encoded(f)
+        } else {
+            Display::fmt(self.as_ref(), f)
         }
-        if text.bytes().all(is_plain) {
-            return f.write_str(text);
-        }
-        for byte in text.bytes() {
-            if is_plain(byte) {
-                f.write_char(char::from(byte))?;
-            } else {
-                write!(f, "_{byte:02x}")?;
-            }
-        }
-        Ok(())
     }
 }
 
@@ -228,9 +235,7 @@ pub trait Qualified: Display + Sized {
 
     /// Returns the encoded form.
     fn encoded(&self) -> String {
-        let mut encoded = String::with_capacity(48);
-        let _ = write!(encoded, "{self:#}"); // Writing to a string cannot fail.
-        encoded
+        format!("{self:#}")
     }
 }
 
@@ -249,6 +254,15 @@ impl Qualified for QualifiedName {
             authority: authority.into(),
             name: name.into(),
         }
+    }
+
+    // An opening builds the names of all tables from it.
+    fn encoded(&self) -> String {
+        let mut encoded = String::with_capacity(48);
+        let _ = self.authority.0.write_encoded(&mut encoded); // Writing to a string cannot fail.
+        encoded.push('.');
+        let _ = self.name.write_encoded(&mut encoded);
+        encoded
     }
 }
 
@@ -284,6 +298,10 @@ macro_rules! qualified {
         impl Qualified for $name {
             fn new<A: Into<Authority>, N: Into<Name>>(authority: A, name: N) -> Self {
                 Self(QualifiedName::new(authority, name) $(, $extra::default())?)
+            }
+
+            fn encoded(&self) -> String {
+                self.0.encoded()
             }
         }
 

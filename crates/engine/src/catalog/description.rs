@@ -79,7 +79,12 @@ impl Description {
     /// Whether the description in `row` matches this one. Any change of the key type counts: even a new variant may
     /// capture documents, by `#[serde(alias)]` or `#[serde(other)]`.
     pub fn matches_stored(&self, reader: &impl Read, table: TableId, row: &[u8]) -> Result<bool> {
-        Ok(self.matches(Self::read(reader, table, row)?))
+        Ok(self.is_stored(reader, table, row)? || self.matches(Self::read(reader, table, row)?))
+    }
+
+    /// Whether `row` has exactly this description, as it has at most openings. That needs no parsing.
+    fn is_stored(&self, reader: &impl Read, table: TableId, row: &[u8]) -> Result<bool> {
+        Ok(reader.get(table, row)? == Some(self.encode()?))
     }
 
     pub(crate) fn matches(&self, stored: Option<Self>) -> bool {
@@ -94,9 +99,8 @@ impl Description {
 
     /// Stores the description if it has changed.
     pub fn store(&self, plan: &mut Plan<'_>, table: TableId, row: Vec<u8>) -> Result<()> {
-        let json = self.encode()?;
-        if plan.get(table, &row)?.as_deref() != Some(&*json) {
-            plan.put(table, row, json);
+        if !self.is_stored(plan, table, &row)? {
+            plan.put(table, row, self.encode()?);
         }
         Ok(())
     }
@@ -137,6 +141,9 @@ fn nondefault_version(collection: &CollectionDefinition) -> Option<u16> {
 pub fn update(plan: &mut Plan<'_>, meta: TableId, schematic: &Schematic) -> Result<()> {
     for (collection, mut wanted) in descriptions(schematic) {
         let row = collection_row(collection);
+        if wanted.is_stored(plan, meta, &row)? {
+            continue;
+        }
         let former = Description::read(plan, meta, &row)?;
         let newest = former.as_ref().map(Description::newest_version);
         wanted.newest = newest.filter(|newest| *newest > wanted.newest_version());

@@ -76,7 +76,10 @@ impl TypeMarks {
         let types = if let Some(types) = cached {
             types
         } else {
-            let types = Arc::new(self.rows.read_intact(reader)?);
+            let types = Arc::new(match TypeRows::only_own(&marks, &self.own) {
+                Some(types) => types,
+                None => self.rows.read_intact(reader)?,
+            });
             *write(&self.last) = Some((marks, Arc::clone(&types)));
             types
         };

@@ -72,16 +72,25 @@ impl TypeRows {
         reader: &dyn Read,
         own: &Arc<DocumentType>,
     ) -> Result<RecordedTypes> {
-        if let Some((expiry, marks)) = self.marks(reader).ok().and_then(|row| decode(&row))
-            && let [(fingerprint, mark)] = marks[..]
-            && fingerprint == own.fingerprint()
-        {
+        let types = self
+            .marks(reader)
+            .ok()
+            .and_then(|row| Self::only_own(&row, own));
+        types.map_or_else(|| self.read(reader), Ok)
+    }
+
+    /// Returns the types of a row of marks, if it has only `own`.
+    pub(super) fn only_own(row: &[u8], own: &Arc<DocumentType>) -> Option<RecordedTypes> {
+        let (expiry, marks) = decode(row)?;
+        let [(fingerprint, mark)] = marks[..] else {
+            return None;
+        };
+        (fingerprint == own.fingerprint()).then(|| {
             let mut types = RecordedTypes::default();
             types.insert(0, Arc::clone(own), mark);
             types.expiry = expiry;
-            return Ok(types);
-        }
-        self.read(reader)
+            types
+        })
     }
 
     pub(super) fn read_intact(&self, reader: &dyn Read) -> Result<RecordedTypes> {

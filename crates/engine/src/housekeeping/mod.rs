@@ -135,9 +135,10 @@ impl Housekeeper {
         } else {
             self.trim_at.store(TRIMMED_CHANGES_MIN, Ordering::Relaxed);
         }
-        if !options.read_only {
-            // A query reports the error.
-            let _ = self.count_backlogs();
+        if !options.read_only && !self.backlogs.is_empty() {
+            // It reads up to a round of changes for each index. A query reports an error.
+            let this = Arc::clone(self);
+            options.jobs.spawn(move || drop(this.count_backlogs()));
         }
         let mut indexes = self.indexes.iter().cloned().collect::<Vec<_>>();
         indexes

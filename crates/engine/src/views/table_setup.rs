@@ -8,6 +8,7 @@
 //! write set switches the state and the tables.
 
 use std::collections::HashSet;
+use std::fmt::Write;
 
 use bonsaidb_core::schema::view::ViewUpdatePolicy;
 use bonsaidb_core::schema::{CollectionName, Schematic, ViewName};
@@ -58,7 +59,9 @@ impl TableRole {
     pub fn name(self, view: &ViewName, state: &State) -> String {
         let (prefix, generation) = (self.prefix(), state.generation);
         let lazy = if state.policy.is_eager() { "" } else { "/lazy" };
-        format!("{prefix}{view:#}/{generation}{lazy}")
+        let mut name = String::with_capacity(96);
+        let _ = write!(name, "{prefix}{view:#}/{generation}{lazy}"); // It cannot fail.
+        name
     }
 
     pub fn scope(self, state: &State) -> Scope {

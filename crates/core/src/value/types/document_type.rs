@@ -5,8 +5,8 @@ use std::sync::OnceLock;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-use super::{Absent, Name, Type};
-use crate::value::serialization;
+use super::canonical::CanonicalForm;
+use super::{Name, Type};
 
 /// The type with which one program reads and writes a collection.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -55,32 +55,7 @@ impl DocumentType {
     }
 
     fn hash(&self, tells_computed: bool) -> Fingerprint {
-        let mut normal = self.clone();
-        normalize(&mut normal.contents, tells_computed);
-        normal.removed.sort();
-        let hash = Sha256::digest(serialization::to_vec(&normal).unwrap_or_default());
+        let hash = Sha256::digest(CanonicalForm::of(self, tells_computed));
         Fingerprint(std::array::from_fn(|index| hash[index]))
-    }
-}
-
-fn normalize(ty: &mut Type, tells_computed: bool) {
-    if let Type::Struct(one) = ty {
-        one.fields.sort_by(|one, other| one.name.cmp(&other.name));
-        for field in &mut one.fields {
-            field.aliases.sort();
-            if matches!(field.absent, Absent::Constant(_))
-                || (field.absent == Absent::Computed && !tells_computed)
-            {
-                field.absent = Absent::Constant(None);
-            }
-        }
-    }
-    if let Type::Enum(one) = ty {
-        for variant in &mut one.variants {
-            variant.aliases.sort();
-        }
-    }
-    for child in ty.children_mut() {
-        normalize(child, tells_computed);
     }
 }

@@ -4,6 +4,7 @@
 //! type alone decides how a document is read.
 
 mod bounds;
+mod canonical;
 mod compare;
 mod difference;
 mod document_type;

@@ -205,6 +205,7 @@ impl Describer {
 
     fn named_fields(&mut self, fields: Members, at: &Position) -> Struct {
         let mut described = Struct::default();
+        described.fields.reserve_exact(fields.read().count());
         if fields.table.has(None, Attribute::DenyUnknownFields) {
             described.others = Others::Denied;
         }

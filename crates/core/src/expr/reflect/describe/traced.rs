@@ -183,7 +183,11 @@ impl Describer {
     ) -> Vec<Variant> {
         let mut variants: Vec<Variant> = Vec::new();
         for &name in names {
-            let own = self.examples.written_variant(at, tag, name);
+            // Most variants have no content, which one question shows.
+            let bare = tag.is_none().then(|| at.round_trip(name.into())).flatten();
+            let bare = bare.filter(|written| written.as_str().is_some());
+            let is_unit = bare.is_some();
+            let own = bare.or_else(|| self.examples.written_variant(at, tag, name));
             let own = names
                 .iter()
                 .find(|one| own.as_ref().and_then(Value::as_str) == Some(**one));
@@ -193,7 +197,13 @@ impl Describer {
                 variants.push(Variant {
                     name: own.into(),
                     aliases: Vec::new(),
-                    ty: self.below(|this| content(this, own)),
+                    ty: self.below(|this| {
+                        if is_unit {
+                            Type::Primitive(Primitive::Unit)
+                        } else {
+                            content(this, own)
+                        }
+                    }),
                 });
                 variants.len() - 1
             });
