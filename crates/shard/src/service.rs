@@ -158,6 +158,13 @@ impl Sharded<'_> {
         for operation in &write.operations {
             match &operation.command {
                 Command::Modify(modification) => ids.extend(modification.target.ids()),
+                Command::Upsert(upsert) if !upsert.by.is_empty() => {
+                    return Err(Error::unsupported(format!(
+                        "an upsert by fields needs a unique index, which the sharded database \
+                         `{}` cannot have: make the fields the natural id",
+                        self.0.name()
+                    )));
+                }
                 _ => ids.extend(operation.document_id()),
             }
         }

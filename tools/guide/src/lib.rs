@@ -79,6 +79,7 @@ chapters! {
     Server "server.md"
     Settings "settings.md"
     Transactions "transactions.md"
+    Upsert "upsert.md"
     ViewUpdates "view-updates.md"
     Views "views.md"
 }

@@ -17,11 +17,19 @@ pub enum Call {
     /// Inserts under a new id. The one here stands for it until the database has answered.
     Push(u64, Json),
     Overwrite(u64, Json),
+    /// Upserts by an id that is free. The model takes it for an insert.
+    UpsertNew(u64, Json),
+    /// Upserts by the code of the ticket with this id, and returns the id.
+    Upsert(u64, Json),
+    /// Gets a ticket by its code, in place of an insert.
+    GetOrInsert(u64, Json),
     /// Reads a ticket, changes it, and writes it as a whole.
     Update(u64, Edit),
     UpdateInTransaction(u64, Edit),
     UpdateInClosure(u64, Edit),
     Delete(u64),
+    /// Deletes without a read. The model takes it for a `Delete`.
+    DeleteById(u64),
     /// Updates one field, and returns the ticket.
     SetTitle(u64, String),
     AddNote(u64, Json),
@@ -88,6 +96,8 @@ impl Call {
             Self::Get(id)
             | Self::Insert(id, _)
             | Self::Overwrite(id, _)
+            | Self::Upsert(id, _)
+            | Self::GetOrInsert(id, _)
             | Self::Update(id, _)
             | Self::UpdateInTransaction(id, _)
             | Self::UpdateInClosure(id, _)

@@ -45,7 +45,7 @@ impl History<'_> {
             _ => Edit::Title(title.clone()),
         };
         let euro = u32::try_from(100 / unit(caller)).unwrap();
-        match self.below(40) {
+        match self.below(45) {
             0..3 => Call::Get(id),
             3..7 => Call::Overwrite(id, self.ticket(id, caller)),
             7..10 => Call::Update(id, edit),
@@ -67,17 +67,27 @@ impl History<'_> {
             34 => Call::Search(self.pick(&WORDS)),
             35 => Call::SumPrices,
             36..39 => self.next_page(),
+            39 | 40 => Call::Upsert(id, self.ticket_with_code(id, caller)),
+            41 | 42 => Call::GetOrInsert(id, self.ticket_with_code(id, caller)),
+            43 => Call::DeleteById(id),
             _ => Call::Migrate,
         }
+    }
+
+    /// Returns new values for a ticket, with the code that it has.
+    fn ticket_with_code(&mut self, id: u64, release: usize) -> Json {
+        let mut json = self.ticket(id, release);
+        json["code"] = json!(self.model.tickets[&id].0.code);
+        json
     }
 
     pub fn insert(&mut self, caller: usize) -> Call {
         self.last_id += 1;
         let ticket = self.ticket(self.last_id, caller);
-        if self.random.chance(30) {
-            Call::Push(self.last_id, ticket)
-        } else {
-            Call::Insert(self.last_id, ticket)
+        match self.below(10) {
+            0..3 => Call::Push(self.last_id, ticket),
+            3 | 4 => Call::UpsertNew(self.last_id, ticket),
+            _ => Call::Insert(self.last_id, ticket),
         }
     }
 

@@ -148,7 +148,10 @@ impl History<'_> {
                 self.last_id = self.last_id.max(id);
                 (Call::Insert(id, json), Ok(Answer::Done))
             }
-            (Call::Push(id, json), answer) => (Call::Insert(id, json), answer),
+            (Call::Push(id, json) | Call::UpsertNew(id, json), answer) => {
+                (Call::Insert(id, json), answer)
+            }
+            (Call::DeleteById(id), answer) => (Call::Delete(id), answer),
             other => other,
         };
         let page = self.page.take_if(|_| matches!(call, Call::Page(_)));

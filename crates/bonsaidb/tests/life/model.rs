@@ -228,19 +228,23 @@ impl Model {
     pub fn apply(&mut self, call: &Call, caller: usize, after: Option<&Position>) -> Answer {
         let cents = |price: &u32| u64::from(*price) * unit(caller);
         match call {
-            Call::Get(id) => {
+            Call::Get(id) | Call::GetOrInsert(id, _) => {
                 let ticket = self.tickets.get(id);
                 return Answer::Ticket(ticket.map(|(ticket, _)| ticket.as_seen_by(caller)));
             }
-            Call::Insert(id, json) | Call::Push(id, json) => {
+            Call::Insert(id, json) | Call::Push(id, json) | Call::UpsertNew(id, json) => {
                 self.ticket(*id).assign(json, unit(caller));
                 self.writers.extend(self.servers.get(&caller));
             }
             Call::Overwrite(id, json) => self.ticket(*id).assign(json, unit(caller)),
+            Call::Upsert(id, json) => {
+                self.ticket(*id).assign(json, unit(caller));
+                return Answer::Number(*id);
+            }
             Call::Update(id, edit)
             | Call::UpdateInTransaction(id, edit)
             | Call::UpdateInClosure(id, edit) => self.ticket(*id).edit(edit),
-            Call::Delete(id) => _ = self.tickets.remove(id),
+            Call::Delete(id) | Call::DeleteById(id) => _ = self.tickets.remove(id),
             Call::SetTitle(id, title) => self.ticket(*id).title.clone_from(title),
             Call::AddNote(id, note) => {
                 let note = self.ticket(*id).note(note);
@@ -313,7 +317,7 @@ impl Model {
             || (caller < server && matches!(call, Call::SetTitle(..) | Call::AddNote(..)));
         // An older server would miss the values of the renamed field.
         let writes_phone = caller > server
-            && (is_whole || matches!(call, Call::RaiseInClosure(..)))
+            && (is_whole || matches!(call, Call::RaiseInClosure(..) | Call::Upsert(..)))
             && !matches!(call, Call::Get(_) | Call::Delete(_));
         let needs_status_key = matches!(
             call,
@@ -332,7 +336,7 @@ impl Model {
         let fits = |(ticket, _): &(Ticket, Form)| ticket.fits(server);
         let unfilled = self.ids(|ticket| ticket.public_id.is_none());
         let reads_unfilled = match call {
-            Call::Insert(..) | Call::Overwrite(..) => false,
+            Call::Insert(..) | Call::Overwrite(..) | Call::Upsert(..) => false,
             Call::RaiseInClosure(..) | Call::Search(_) | Call::Page(_) => !unfilled.is_empty(),
             _ => call.id().is_some_and(|id| unfilled.contains(&id)),
         };
@@ -371,6 +375,10 @@ impl Model {
             (
                 caller >= COLOR && server < COLOR && matches!(call, Call::AddNote(..)),
                 "the server lacks a field of the constant",
+            ),
+            (
+                caller > server && matches!(call, Call::GetOrInsert(..)),
+                "the server could not insert the ticket",
             ),
             (next.has_duplicate(), "a code is taken"),
         ];

@@ -236,6 +236,29 @@ macro_rules! program {
                     Ok(Answer::Done)
                 }
                 Call::Migrate => Ok(Answer::Migrated(Ticket::migrate(db).run()?.unknown_fields)),
+                _ => write_without_read(db, call),
+            }
+        }
+
+        fn write_without_read(db: &impl Connection, call: &Call) -> Result<Answer, Error> {
+            match call {
+                Call::UpsertNew(id, ticket) => {
+                    assert!(Ticket::upsert(db).by_id(id).one(parse(ticket))?.is_new);
+                    Ok(Answer::Done)
+                }
+                Call::Upsert(_, ticket) => {
+                    let replaced = Ticket::upsert(db).by(|t| t.code).one(parse(ticket))?;
+                    Ok(Answer::Number(replaced.document.header.id))
+                }
+                Call::GetOrInsert(_, ticket) => {
+                    let get = Ticket::get_or_insert(db).by(|t| t.code);
+                    let found = get.one(parse(ticket))?.document.contents;
+                    Ok(Answer::Ticket(Some(json!(found))))
+                }
+                Call::DeleteById(id) => {
+                    assert!(Ticket::delete(id, db)?);
+                    Ok(Answer::Done)
+                }
                 _ => query(db, call),
             }
         }

@@ -12,7 +12,9 @@ use bonsaidb::core::internal::request::query::include::Include;
 use bonsaidb::core::internal::request::write::reads::{
     ClosureRead, Output, QueryRead, Read, ReadSet, ReadSets,
 };
-use bonsaidb::core::internal::request::write::{Modification, Mutation, Target, Write};
+use bonsaidb::core::internal::request::write::{
+    Modification, Mutation, Target, UpsertCommand, Write,
+};
 use bonsaidb::core::internal::request::{CompactionTarget, Request};
 use bonsaidb::core::keyvalue::{KeyRange, KeyTransaction};
 use bonsaidb::core::transaction::{Command, Operation, Transaction};
@@ -168,7 +170,18 @@ impl Generator<'_> {
                 id: header.id,
                 revision: self.maybe(50, |_| header.revision),
             },
-            C::Check { .. } | C::Modify(_) => C::Modify(Box::new(self.modification(kind))),
+            C::Check { .. } => {
+                // Only comments have a unique index.
+                let is_by_key = self.chance(if kind == Kind::Comment { 70 } else { 5 });
+                let fields: &[&str] = if is_by_key { &["team", "votes"] } else { &[] };
+                C::Upsert(Box::new(UpsertCommand {
+                    id: Some(chosen),
+                    by: fields.iter().map(|name| vec![(*name).into()]).collect(),
+                    contents,
+                    replaces: self.chance(50),
+                }))
+            }
+            C::Upsert(_) | C::Modify(_) => C::Modify(Box::new(self.modification(kind))),
         }
     }
 

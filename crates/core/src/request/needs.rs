@@ -342,6 +342,26 @@ fn check_operation(
         Command::Overwrite { id, .. } | Command::Save { id, .. } => on_document(Overwrite, id),
         Command::Delete { header } => on_document(Delete, &header.id),
         Command::Check { id, .. } => on_document(Get, id),
+        // The result tells whether the document existed, and may have its contents.
+        Command::Upsert(upsert) => {
+            let (read, searched, replaced) = match upsert.by_id() {
+                Some(id) => {
+                    let document = Resource::Document(collection, id);
+                    (Get, document, document)
+                }
+                None => (
+                    List,
+                    Resource::Collection(collection),
+                    Resource::AllDocuments(collection),
+                ),
+            };
+            if upsert.replaces {
+                check(Overwrite, replaced)?;
+            } else {
+                on_collection(Insert)?;
+            }
+            check(read, searched)
+        }
         Command::Modify(modification) => {
             let action = match modification.mutation {
                 Mutation::Delete => Delete,
@@ -349,6 +369,7 @@ fn check_operation(
             };
             // A filter, and the revision or the failure of an update, reveal contents.
             match &modification.target {
+                Target::Id(id) if modification.is_deletion_by_id() => on_document(action, id),
                 Target::Id(id) => on_document(action, id).and_then(|()| on_document(Get, id)),
                 Target::Ids(ids, _) => {
                     on_collection(List)?;

@@ -46,8 +46,10 @@ impl Request {
             Self::Get(name, _) | Self::GetMultiple(name, _) => visit(name, Depends::Documents),
             Self::Write(write) => {
                 for operation in &write.operations {
-                    let depends = match operation.command {
-                        Command::Modify(_) => Depends::Fields,
+                    let depends = match &operation.command {
+                        Command::Modify(change) if change.is_deletion_by_id() => Depends::Little,
+                        Command::Upsert(upsert) if upsert.by.is_empty() => Depends::Documents,
+                        Command::Modify(_) | Command::Upsert(_) => Depends::Fields,
                         Command::Save { .. } => Depends::Documents,
                         Command::Insert { .. } => Depends::Inserts,
                         Command::Update { .. }

@@ -8,7 +8,7 @@ use bonsaidb_core::internal::expr::syntax::{Filter, Segment, Test};
 use bonsaidb_core::internal::request::query::{
     Aggregate, Aggregation, Projection, Query, ViewQuery,
 };
-use bonsaidb_core::internal::request::write::{Modification, Mutation, Target};
+use bonsaidb_core::internal::request::write::{Modification, Mutation, Target, UpsertCommand};
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::{self as core, NewerDocument};
 use bonsaidb_store::Read;
@@ -16,7 +16,7 @@ use bonsaidb_store::Read;
 use crate::context::Context;
 use crate::documents::Collection;
 use crate::mismatch::{Cause, Mismatch, Use, Verdict};
-use crate::{Error, Result};
+use crate::{Error, Result, user_code};
 
 const REMEDY: &str = "update the older of the two programs (in a cluster, on every node)";
 
@@ -188,6 +188,15 @@ impl Caller {
         self.check(&|mismatch| mismatch.check_update(update))
     }
 
+    /// Checks the fields by which an upsert finds its document.
+    pub fn check_upsert(&self, upsert: &UpsertCommand, schematic: &Schematic) -> Result<()> {
+        if upsert.by.is_empty() {
+            return Ok(());
+        }
+        let find = || upsert.index(schematic, &self.collection);
+        self.check_index(user_code::call("binding an upsert", find)?.0)
+    }
+
     /// Fails if this program would miss a value in the contents of a whole write.
     pub fn check_written(&self, contents: &[u8]) -> Result<()> {
         let checked = self.theirs.as_ref().map(|one| one.check_written(contents));
@@ -219,15 +228,12 @@ impl Caller {
     }
 
     /// Fails if the caller could not read a document that its write returns.
-    pub fn check_answer(&self, document: &OwnedDocument) -> Result<()> {
-        let (id, mut all) = (
-            &document.header.id,
-            self.theirs.iter().chain(&self.previous),
-        );
+    pub fn check_answer(&self, id: &DocumentId, contents: &[u8]) -> Result<()> {
+        let mut all = self.theirs.iter().chain(&self.previous);
         if self.theirs.is_none() && self.previous.is_empty() {
             return Ok(());
         }
-        let stored_version = versions::split(&document.contents).0;
+        let stored_version = versions::split(contents).0;
         if stored_version > self.versions[0] {
             return Err(newer(NewerDocument {
                 id: Some(id.clone()),
@@ -235,7 +241,7 @@ impl Caller {
                 ..self.details()
             }));
         }
-        let checked = all.try_for_each(|one| one.check_answer(&document.contents));
+        let checked = all.try_for_each(|one| one.check_answer(contents));
         checked.map_err(|cause| self.refusal_for(&cause, Some(id)))
     }
 

@@ -53,18 +53,19 @@ impl<'a> TypeCheck<'a> {
     }
 
     /// Like [`new`](Self::new), for the documents that a write returns. This program has decoded those that it updates, but not
-    /// those that it deletes.
+    /// those that it deletes or only finds.
     #[inline]
     pub fn for_results(
         context: &'a Context,
         types: Option<&'a CallerTypes>,
         write: &Write,
     ) -> Option<Self> {
-        let returns_deleted = write.operations.iter().any(|one| {
+        let returns_unread = write.operations.iter().any(|one| {
             matches!(&one.command, Command::Modify(change)
                 if change.returning && matches!(change.mutation, Mutation::Delete))
+                || matches!(&one.command, Command::Upsert(upsert) if !upsert.replaces)
         });
-        Self::new(context, types).or_else(|| returns_deleted.then_some(Self { context, types }))
+        Self::new(context, types).or_else(|| returns_unread.then_some(Self { context, types }))
     }
 
     pub fn caller(self, collection: &CollectionName) -> Result<Caller> {
@@ -173,14 +174,18 @@ impl<'a> TypeCheck<'a> {
         }
         let runs = (write.operations).chunk_by(|one, next| one.collection == next.collection);
         for run in runs {
-            let is_modification = |one: &Command| matches!(one, Command::Modify(_));
-            if self.types.is_none() && !run.iter().any(|one| is_modification(&one.command)) {
+            let names_fields =
+                |one: &Command| matches!(one, Command::Modify(_) | Command::Upsert(_));
+            if self.types.is_none() && !run.iter().any(|one| names_fields(&one.command)) {
                 continue;
             }
             let caller = self.caller(&run[0].collection)?;
             // A second struct may write what only the next release reads, as in BonsaiDb 0.5.
             let is_trusted = self.types.is_some_and(|types| types.is_this_program);
             for operation in run {
+                if let Command::Upsert(upsert) = &operation.command {
+                    caller.check_upsert(upsert, &self.context.schematic)?;
+                }
                 let (id, contents) = match &operation.command {
                     Command::Modify(modification) => {
                         caller.check_modification(modification, &self.context.schematic)?;
@@ -190,6 +195,7 @@ impl<'a> TypeCheck<'a> {
                     Command::Insert { id, contents } => (id.as_ref(), contents),
                     Command::Update { header, contents } => (Some(&header.id), contents),
                     Command::Overwrite { id, contents } => (Some(id), contents),
+                    Command::Upsert(upsert) => (upsert.id.as_ref(), &upsert.contents),
                     // The planner decodes it, after its merge with the stored document.
                     Command::Save { contents, .. } => {
                         caller.check_written(contents)?;
@@ -215,11 +221,18 @@ impl<'a> TypeCheck<'a> {
         plan: &Plan<'_>,
     ) -> Result<()> {
         for (operation, result) in write.operations.iter().zip(results) {
+            let caller = || Caller::new(self.context, self.types, &operation.collection, plan);
             if let OperationResult::Modified(modified) = result
                 && !modified.documents.is_empty()
             {
-                let caller = Caller::new(self.context, self.types, &operation.collection, plan)?;
-                (modified.documents.iter()).try_for_each(|one| caller.check_answer(one))?;
+                let caller = caller()?;
+                for document in &modified.documents {
+                    caller.check_answer(&document.header.id, &document.contents)?;
+                }
+            } else if let OperationResult::Upserted(upserted) = result
+                && let Some(contents) = &upserted.contents
+            {
+                caller()?.check_answer(&upserted.header.id, contents)?;
             }
         }
         Ok(())

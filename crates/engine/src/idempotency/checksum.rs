@@ -52,10 +52,16 @@ fn add_operation(hasher: &mut Hasher, operation: &Operation) {
             ..
         } => (16, Some(id), revision.as_ref(), Some(contents)),
         Command::Modify(_) => (12, None, None, None),
+        Command::Upsert(upsert) => {
+            let kind = if upsert.replaces { 17 } else { 18 };
+            (kind, upsert.id.as_ref(), None, Some(&upsert.contents))
+        }
     };
     add_item(hasher, &operation.collection, item);
     if let Command::Modify(modification) = &operation.command {
         add_modification(hasher, modification);
+    } else if let Command::Upsert(upsert) = &operation.command {
+        hasher.update(&serde_json::to_vec(&upsert.by).expect("paths are valid JSON"));
     }
 }
 
@@ -271,6 +277,26 @@ mod tests {
         );
         // A later build must compute the same.
         assert_eq!(sums[0], 0xba57_a135);
+    }
+
+    #[test]
+    fn every_part_of_an_upsert_affects_the_checksum() {
+        use bonsaidb_core::internal::request::write::UpsertCommand;
+
+        let changes: [fn(&mut UpsertCommand); 5] = [
+            |_| {},
+            |upsert| upsert.id = Some(DocumentId::from_u64(1)),
+            |upsert| upsert.by.push(vec!["name".into()]),
+            |upsert| upsert.contents = b"a".to_vec().into(),
+            |upsert| upsert.replaces = true,
+        ];
+        let sums = changes.map(|change| {
+            let mut upsert = UpsertCommand::default();
+            change(&mut upsert);
+            let name = CollectionName::private("notes");
+            checksum(&[Operation::upsert(name, upsert)], None)
+        });
+        assert_eq!(std::collections::BTreeSet::from(sums).len(), sums.len());
     }
 
     /// A later build must recognize a retry.

@@ -5,8 +5,8 @@
 //! rows](crate::documents::overflow) in the same table.
 //!
 //! The outcome holds only what the request lacks, in operation order: each assigned id (length, varint ‖ id), and the
-//! revision counter of each update or overwrite (varint). The result of a modification is in Pot, after its length
-//! (varint). The key-value outputs follow, in Pot.
+//! revision counter of each update or overwrite (varint). The result of a modification or an upsert is in Pot, after its
+//! length (varint). The key-value outputs follow, in Pot.
 //!
 //! The conflict of a closure transaction is recorded too, as is any refused retry in a cluster: with
 //! an inverted checksum and the error in Pot as its outcome.
@@ -257,7 +257,7 @@ fn damaged() -> Error {
 fn encode(operations: &[Operation], results: &[OperationResult]) -> Result<Vec<u8>> {
     let mut outcome = Vec::new();
     for (operation, result) in operations.iter().zip(results) {
-        if let Command::Modify(_) = operation.command {
+        if let Command::Modify(_) | Command::Upsert(_) = operation.command {
             varint::push_bytes(&serialization::to_vec(result)?, &mut outcome);
             continue;
         }
@@ -300,7 +300,7 @@ fn decode(operations: &[Operation], outcome: &mut &[u8]) -> Option<Vec<Operation
                 let id = header.id.clone();
                 return Some(OperationResult::DocumentDeleted { collection, id });
             }
-            Command::Modify(_) => {
+            Command::Modify(_) | Command::Upsert(_) => {
                 return serialization::from_slice(varint::split_bytes(outcome)?).ok();
             }
             Command::Check { .. } => return Some(OperationResult::Success),

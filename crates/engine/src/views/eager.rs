@@ -9,6 +9,7 @@ use bonsaidb_core as core;
 use bonsaidb_core::document::{BorrowedDocument, DocumentId};
 use bonsaidb_core::internal::catalog::ViewKind;
 use bonsaidb_core::internal::expr::evaluate::ChangedFields;
+use bonsaidb_core::schema::ViewName;
 use bonsaidb_core::schema::view::ViewUpdatePolicy;
 use bonsaidb_store::{Plan, Read};
 
@@ -17,6 +18,7 @@ use crate::documents::{Collection, packed};
 use crate::index::multi_get;
 use crate::views::indexed::{Former, Indexed, Replacement};
 use crate::views::mapping::{Emissions, map};
+use crate::views::planned_keys::PlannedKeys;
 use crate::views::write::EntryWriter;
 use crate::views::{ViewIndex, emitted};
 use crate::{Error, Result};
@@ -29,6 +31,8 @@ pub struct EagerUpdates<'a> {
     pub(crate) views: &'a [Arc<ViewIndex>],
     /// For each unique view, the emissions of the written documents. Uniqueness is checked on the end state.
     unique: Vec<Vec<Replacement>>,
+    /// For each unique view, those emissions by key. Only a search for a [holder](Self::holder) fills it.
+    planned_keys: Vec<PlannedKeys>,
     /// Set if the writes change no value, so that they cannot take the key of an unreadable document.
     pub(crate) keeps_keys: bool,
 }
@@ -50,6 +54,7 @@ impl<'a> EagerUpdates<'a> {
         Self {
             views,
             unique: Vec::new(),
+            planned_keys: Vec::new(),
             keeps_keys: false,
         }
     }
@@ -57,6 +62,7 @@ impl<'a> EagerUpdates<'a> {
     /// Discards the updates of an earlier attempt.
     pub fn clear(&mut self) {
         self.unique.clear();
+        self.planned_keys.clear();
     }
 
     /// Plans the entries of a written document, or their removal.
@@ -107,6 +113,35 @@ impl<'a> EagerUpdates<'a> {
             }
         }
         Ok(())
+    }
+
+    /// Returns the document that has a key of a unique view, after the writes so far. A concurrent change of that causes a conflict.
+    pub fn holder(
+        &mut self,
+        plan: &mut Plan<'_>,
+        name: &ViewName,
+        key: &[u8],
+    ) -> Result<Option<DocumentId>> {
+        let position = self.views.iter().position(|view| view.name == *name);
+        let position = position.ok_or(Error::InternalCommunication)?;
+        let view = &self.views[position];
+        if !view.is_complete() {
+            view.check_no_rivals(plan)?;
+        }
+        self.unique.resize_with(self.views.len(), Vec::new);
+        (self.planned_keys).resize_with(self.views.len(), PlannedKeys::default);
+        let planned = &mut self.planned_keys[position];
+        if let Some(id) = planned.holder(&self.unique[position], key) {
+            return Ok(Some(id.clone()));
+        }
+        let entry = view.layout.entry_key(key, &DocumentId::default());
+        let Some(stored) = plan.get_guarded(view.tables()?.entries, &entry)? else {
+            return Ok(None);
+        };
+        let holder = view.layout.source(&entry, &stored);
+        let id = holder.ok_or_else(|| view.damaged_entry())?.id;
+        // Its write has removed the key.
+        Ok((!planned.is_written(&id)).then_some(id))
     }
 
     /// Returns the stored and written documents that compete for a unique key which this transaction emits.

@@ -21,6 +21,7 @@ mod kind;
 mod lifecycle;
 mod map_drift;
 mod mapping;
+mod planned_keys;
 mod planning;
 mod query;
 mod rebuild;

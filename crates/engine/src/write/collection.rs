@@ -189,8 +189,8 @@ impl<'a> CollectionPlanner<'a> {
                 }
                 Ok(OperationResult::Success)
             }
-            // The transaction plans it.
-            Command::Modify(_) => Err(Error::InternalCommunication),
+            // The transaction plans them.
+            Command::Modify(_) | Command::Upsert(_) => Err(Error::InternalCommunication),
         }
     }
 

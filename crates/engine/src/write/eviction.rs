@@ -65,12 +65,16 @@ impl TransactionPlanner<'_> {
     /// documents inherit no references.
     pub(super) fn free_ids(&mut self, plan: &mut Plan<'_>, operations: &[Operation]) -> Result<()> {
         for operation in operations {
-            if let Command::Insert { id: Some(id), .. }
-            | Command::Overwrite { id, .. }
-            | Command::Save {
-                id, revision: None, ..
-            } = &operation.command
-            {
+            let id = match &operation.command {
+                Command::Insert { id, .. } => id.as_ref(),
+                Command::Overwrite { id, .. }
+                | Command::Save {
+                    id, revision: None, ..
+                } => Some(id),
+                Command::Upsert(upsert) => upsert.id.as_ref(),
+                _ => None,
+            };
+            if let Some(id) = id {
                 let position = self.position(&operation.collection)?;
                 match self.evict(plan, position, id) {
                     // An overwrite repairs a damaged document.

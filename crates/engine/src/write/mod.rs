@@ -34,6 +34,7 @@ mod task_fence;
 #[cfg(test)]
 mod tests;
 mod transaction;
+mod upsert;
 mod work;
 
 use std::collections::BTreeMap;

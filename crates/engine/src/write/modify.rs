@@ -265,7 +265,8 @@ fn update(
     Ok(result)
 }
 
-fn memory_bytes(writer: &Writer) -> usize {
+/// Returns the memory that the documents which a transaction selects may take.
+pub(super) fn memory_bytes(writer: &Writer) -> usize {
     (writer.context.store.memory().bytes() / 2).max(MEMORY_BYTES_MIN)
 }
 

@@ -31,13 +31,13 @@ pub(super) struct TransactionPlanner<'a> {
     pub collections: Vec<CollectionPlanner<'a>>,
     /// The memory of the writes that constraints have added.
     pub implied_bytes: usize,
-    /// The memory of the documents that modifications have selected.
+    /// The memory of the documents that modifications have selected, and that upserts return.
     pub modified_bytes: usize,
     /// The work of all filters and updates.
     pub work: Work,
     /// Set if the transaction commits a closure.
     pub validator: Option<Box<Validator<'a>>>,
-    /// Whether an operation is a modification.
+    /// Whether an operation is a modification or an upsert, which may change nothing, and may return documents.
     pub has_modifications: bool,
     record: Record,
     /// The number of changed documents and keys.
@@ -120,6 +120,10 @@ impl<'a> TransactionPlanner<'a> {
                 Command::Update { header, contents } => (Some(&header.id), Some(contents)),
                 Command::Overwrite { id, contents } | Command::Save { id, contents, .. } => {
                     (Some(id), Some(contents))
+                }
+                Command::Upsert(upsert) => {
+                    self.has_modifications = true;
+                    (upsert.id.as_ref(), Some(&upsert.contents))
                 }
                 _ => (None, None),
             };
@@ -236,31 +240,41 @@ impl<'a> TransactionPlanner<'a> {
         }
         let mut results = Vec::with_capacity(steps.len());
         for (step, operation) in steps.iter_mut().zip(operations) {
-            if let Some(modifier) = &mut step.modifier {
-                let result = modifier.plan(self, plan, step.collection);
-                results.push(result.map_err(|error| locate(error, results.len()))?);
-                continue;
-            }
-            if let Some(Some(result)) = self
-                .with_hook(|hook, planner| hook.plan_operation(planner, plan, step, operation))
-                .map_err(|error| locate(error, results.len()))?
-            {
-                results.push(result);
-                continue;
-            }
-            let result = self.plan_command(
-                plan,
-                step.collection,
-                &operation.command,
-                step.revision,
-                step.natural_id.as_deref(),
-            )?;
-            results.push(result);
+            let result = if let Some(modifier) = &mut step.modifier {
+                modifier.plan(self, plan, step.collection)
+            } else if let Command::Upsert(upsert) = &operation.command {
+                self.plan_upsert(plan, step, upsert)
+            } else {
+                self.plan_step(plan, step, operation)
+            };
+            results.push(result.map_err(|error| locate(error, results.len()))?);
         }
         if !self.writer.constraints.is_empty() {
             fence_reads(plan, &self.writer.context, write)?;
         }
         Ok(results)
+    }
+
+    /// Plans an operation on one document, through the hook if that takes it.
+    #[inline]
+    pub fn plan_step(
+        &mut self,
+        plan: &mut Plan<'_>,
+        step: &Step<'_>,
+        operation: &Operation,
+    ) -> Result<OperationResult> {
+        if let Some(Some(result)) =
+            self.with_hook(|hook, planner| hook.plan_operation(planner, plan, step, operation))?
+        {
+            return Ok(result);
+        }
+        self.plan_command(
+            plan,
+            step.collection,
+            &operation.command,
+            step.revision,
+            step.natural_id.as_deref(),
+        )
     }
 
     /// Plans a command on one document, given the first revision and the natural id of its contents.
@@ -276,7 +290,9 @@ impl<'a> TransactionPlanner<'a> {
         let collection = &mut self.collections[position as usize];
         let result = collection.plan(plan, command, revision)?;
         match &result {
-            OperationResult::Success | OperationResult::Modified(_) => {}
+            OperationResult::Success
+            | OperationResult::Modified(_)
+            | OperationResult::Upserted(_) => {}
             OperationResult::DocumentUpdated { header, .. } => {
                 match check_natural_id(&collection.collection.name, &header.id, natural_id) {
                     // A restore accepts documents that predate this check.

@@ -4,16 +4,16 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
 use bonsaidb_core::Error;
-use bonsaidb_core::connection::AsyncLowLevelConnection;
+use bonsaidb_core::connection::{AsyncLowLevelConnection, HasSchema};
 use bonsaidb_core::document::{DocumentId, Header};
-use bonsaidb_core::internal::request::write::{Modification, Target};
+use bonsaidb_core::internal::expr::syntax::parse_paths;
+use bonsaidb_core::internal::request::write::{Modification, Target, UpsertCommand};
 use bonsaidb_core::internal::value::json::Json;
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::transaction::{Command, Operation, OperationResult, Transaction};
 use bonsaidb_local::AsyncDatabase;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
-use serde_json::Value;
 
 use super::documents::written;
 use super::{Problem, Query, RequestContext, Response, Result, patch};
@@ -21,7 +21,7 @@ use crate::lookup::{Collection, matches_revision};
 
 const OPERATIONS_MAX: usize = 100_000;
 
-/// An operation. Exactly one of the first six fields names its collection. `id` and `doc` are read from the
+/// An operation. Exactly one of the first eight fields names its collection. `id` and `doc` are read from the
 /// JSON text, by the types of that collection.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -30,11 +30,54 @@ struct OperationJson {
     update: Option<String>,
     patch: Option<String>,
     overwrite: Option<String>,
+    upsert: Option<String>,
+    get_or_insert: Option<String>,
     delete: Option<String>,
     check: Option<String>,
     id: Option<IgnoredAny>,
     rev: Option<String>,
+    by: Option<String>,
     doc: Option<IgnoredAny>,
+}
+
+impl OperationJson {
+    /// Returns the command and the name of its collection. Fails if there is a field that the command does not take.
+    fn command(&self) -> Result<(&'static str, &str)> {
+        let commands = [
+            ("insert", &self.insert),
+            ("update", &self.update),
+            ("patch", &self.patch),
+            ("overwrite", &self.overwrite),
+            ("upsert", &self.upsert),
+            ("get_or_insert", &self.get_or_insert),
+            ("delete", &self.delete),
+            ("check", &self.check),
+        ];
+        let mut named = commands
+            .into_iter()
+            .filter_map(|(command, name)| Some((command, name.as_deref()?)));
+        let (Some((command, name)), None) = (named.next(), named.next()) else {
+            return Err(Problem::invalid(
+                "a change is `insert`, `update`, `patch`, `overwrite`, `upsert`, \
+                 `get_or_insert`, `delete` or `check`, with the name of a collection",
+            ));
+        };
+        let fault = match command {
+            "insert" | "overwrite" | "patch" | "upsert" | "get_or_insert" if self.rev.is_some() => {
+                "does not check `rev`: `update` and `check` do"
+            }
+            "delete" | "check" if self.doc.is_some() => "takes no `doc`",
+            _ if self.by.is_some() && !is_upsert(command) => {
+                "takes no `by`: `upsert` and `get_or_insert` do"
+            }
+            _ => return Ok((command, name)),
+        };
+        Err(Problem::invalid(format!("`{command}` {fault}")))
+    }
+}
+
+fn is_upsert(command: &str) -> bool {
+    matches!(command, "upsert" | "get_or_insert")
 }
 
 /// Applies a transaction.
@@ -59,6 +102,10 @@ pub async fn apply(context: RequestContext<'_>, _: &mut Query) -> Result<Respons
         let operation = operation(&database, step, json, &mut ignored[index], &mut headers).await;
         transaction.push(operation.map_err(|problem| of_change(index, problem))?);
     }
+    // The result of an upsert lacks the contents that were stored as they were sent.
+    let upserts: Vec<_> = (transaction.operations.iter())
+        .map(|one| matches!(one.command, Command::Upsert(_)).then(|| one.clone()))
+        .collect();
     let results = database
         .apply_transaction(transaction)
         .await
@@ -70,18 +117,48 @@ pub async fn apply(context: RequestContext<'_>, _: &mut Query) -> Result<Respons
             }
             error.into()
         })?;
-    let results = results
-        .iter()
-        .zip(&ignored)
-        .map(|(result, ignored)| match result {
-            OperationResult::DocumentUpdated { collection, header } => {
-                let collection = Collection::find(&database, &collection.to_string())?;
-                Ok(written(&collection, header, ignored))
-            }
-            _ => Ok(Value::Null),
-        });
-    let results = results.collect::<Result<Vec<_>>>()?;
-    Ok(Response::json(200, &results)?)
+    let items = (results.iter().zip(&upserts).zip(&ignored))
+        .map(|((result, upsert), ignored)| item(&database, result, upsert.as_ref(), ignored));
+    let items = items.collect::<Vec<_>>().join(&b',');
+    Ok(Response::new(200, [&b"["[..], &items, b"]"].concat()))
+}
+
+/// Returns the JSON of a result. That of an upsert needs its operation.
+fn item(
+    database: &AsyncDatabase,
+    result: &OperationResult,
+    upsert: Option<&Operation>,
+    ignored: &[String],
+) -> Vec<u8> {
+    if let OperationResult::DocumentUpdated { collection, header } = result {
+        let collection = Collection::of(database.schematic(), collection);
+        return written(&collection, header, ignored).to_string().into();
+    }
+    let (
+        OperationResult::Upserted(result),
+        Some(Operation {
+            collection,
+            command: Command::Upsert(sent),
+        }),
+    ) = (result, upsert)
+    else {
+        return b"null".to_vec();
+    };
+    let collection = Collection::of(database.schematic(), collection);
+    let mut fields = written(&collection, &result.header, ignored);
+    fields["new"] = result.is_new.into();
+    let (contents, mut doc) = (
+        result.contents.as_ref().unwrap_or(&sent.contents),
+        Vec::new(),
+    );
+    // The transaction has committed, so this is no error of the request.
+    if let Err(error) = collection.write(contents, &mut doc) {
+        fields["error"] = error.to_string().into();
+        return fields.to_string().into();
+    }
+    let mut json = fields.to_string().into_bytes();
+    json.pop();
+    [&json[..], br#","doc":"#, &doc, b"}"].concat()
 }
 
 fn of_change(index: usize, problem: Problem) -> Problem {
@@ -99,34 +176,7 @@ async fn operation(
     ignored: &mut Vec<String>,
     headers: &mut BTreeMap<(CollectionName, DocumentId), Header>,
 ) -> Result<Operation> {
-    let commands = [
-        ("insert", &step.insert),
-        ("update", &step.update),
-        ("patch", &step.patch),
-        ("overwrite", &step.overwrite),
-        ("delete", &step.delete),
-        ("check", &step.check),
-    ];
-    let mut named = commands
-        .iter()
-        .filter_map(|(command, name)| Some((*command, name.as_ref()?)));
-    let (Some((command, name)), None) = (named.next(), named.next()) else {
-        return Err(Problem::invalid(
-            "a change is `insert`, `update`, `patch`, `overwrite`, `delete` or `check`, with the \
-             name of a collection",
-        ));
-    };
-    match command {
-        "insert" | "overwrite" | "patch" if step.rev.is_some() => {
-            return Err(Problem::invalid(format!(
-                "`{command}` does not check `rev`: `update` and `check` do"
-            )));
-        }
-        "delete" | "check" if step.doc.is_some() => {
-            return Err(Problem::invalid(format!("`{command}` takes no `doc`")));
-        }
-        _ => {}
-    }
+    let (command, name) = step.command()?;
     let collection = Collection::find(database, name)?;
     let fields = json.fields().unwrap_or_default();
     let field = |name| Some(fields.iter().find(|field| field.0 == name)?.1);
@@ -153,6 +203,16 @@ async fn operation(
     let name = collection.name.clone();
     if command == "insert" {
         return document.map(|new| Operation::insert(name, id.or(new.id), new.contents));
+    }
+    if is_upsert(command) {
+        let (new, by) = (document?, step.by.as_deref().map(parse_paths).transpose()?);
+        let upsert = UpsertCommand {
+            id: id.or(new.id),
+            by: by.unwrap_or_default(),
+            contents: new.contents.into(),
+            replaces: command == "upsert",
+        };
+        return Ok(Operation::upsert(name, upsert));
     }
     let id = id.ok_or_else(|| needed("id"))?;
     if command == "overwrite" {

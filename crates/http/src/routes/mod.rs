@@ -243,7 +243,7 @@ routes! {
     };
     POST "/db/{database}/transaction" CHANGE "Apply a transaction" => transactions::apply {
         body: CHANGES,
-        response: r#"[{"|": [{"id": {"..": 42}, "rev": "0-9f0c", "ignored?": ["colour"]}, null]}]"#,
+        response: CHANGE_RESULTS,
         errors: &[405, 409],
     };
     GET "/db/{database}/kv" USE_KV "List keys" => kv::list {

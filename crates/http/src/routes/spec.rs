@@ -318,8 +318,16 @@ pub const CHANGES: &str = r#"[{"|": [
     {"update": "notes", "id": {"..": 42}, "rev?": "3-9f0c", "doc": {"..": {}}},
     {"patch": "notes", "id": {"..": 42}, "doc": {"..": {"$increment": {"votes": 1}}}},
     {"overwrite": "notes", "id": {"..": 42}, "doc": {"..": {}}},
+    {"upsert": "notes", "id?": {"..": 42}, "by?": "text", "doc": {"..": {}}},
+    {"get_or_insert": "notes", "id?": {"..": 42}, "by?": "text", "doc": {"..": {}}},
     {"delete": "notes", "id": {"..": 42}, "rev?": "3-9f0c"},
     {"check": "notes", "id": {"..": 42}, "rev?": "3-9f0c"}
+]}]"#;
+/// Their results. Only `upsert` and `get_or_insert` have `new`, and `doc` or `error`.
+pub const CHANGE_RESULTS: &str = r#"[{"|": [
+    {"id": {"..": 42}, "rev": "0-9f0c", "ignored?": ["colour"],
+     "new?": true, "doc?": {"..": {}}, "error?": "it is damaged"},
+    null
 ]}]"#;
 /// The request for a background task.
 pub const TASK_REQUEST: &str = r#"{"|": [

@@ -5,6 +5,7 @@ mod differential;
 mod reads;
 mod search;
 mod untyped;
+mod upserts;
 mod writes;
 
 use bonsaidb_core::connection::AsyncStorageConnection;

@@ -45,6 +45,7 @@ pub(super) fn is_small(operations: &[Operation]) -> bool {
         | Command::Update { contents, .. }
         | Command::Overwrite { contents, .. }
         | Command::Save { contents, .. } => contents.len(),
+        Command::Upsert(upsert) => upsert.contents.len(),
         Command::Delete { .. } | Command::Check { .. } => 0,
         // The sizes of its documents are unknown.
         Command::Modify(_) => INLINE_BYTES_MAX,

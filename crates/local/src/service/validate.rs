@@ -16,6 +16,7 @@ pub(super) fn validate(
     let (id, contents) = match command {
         Command::Insert { id, contents } => (id.as_ref(), contents),
         Command::Update { header, contents } => (Some(&header.id), contents),
+        Command::Upsert(upsert) => (upsert.id.as_ref(), &upsert.contents),
         // The engine checks it after its merge with the stored document.
         Command::Save { .. } if is_foreign || access.engine.store.is_replicated() => {
             return Ok(());

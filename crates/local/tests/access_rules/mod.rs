@@ -5,5 +5,6 @@ mod ids;
 mod operators;
 mod reads;
 mod unreadable;
+mod upserts;
 mod validators;
 mod writes;

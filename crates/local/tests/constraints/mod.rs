@@ -7,6 +7,7 @@ mod expiry;
 mod expiry_races;
 mod foreign_keys;
 mod queries;
+mod upserts;
 
 use std::fmt::{Debug, Display};
 use std::path::Path;

@@ -96,7 +96,9 @@ impl Model {
             }
         };
         let (id, contents, stored) = match command {
-            Command::Modify(_) | Command::Save { .. } => unreachable!("the model generates none"),
+            Command::Modify(_) | Command::Save { .. } | Command::Upsert(_) => {
+                unreachable!("the model generates none")
+            }
             Command::Check { id, revision } => {
                 current(id, revision.as_ref())?;
                 return Ok(OperationResult::Success);

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 
 use bonsaidb_core::connection::Connection;
 use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::find::UpdateFields;
 use bonsaidb_core::internal::request::write::WriteToken;
 use bonsaidb_core::keyvalue::{KeyTransaction, KeyValue};
 use bonsaidb_core::schema::SerializedCollection;
@@ -166,4 +167,16 @@ fn a_failed_bulk_insert_returns_what_is_not_stored() {
     rest.retain(|seat| seat.id != taken);
     Seat::push_all_non_atomic(rest, &db).unwrap();
     assert_eq!(Seat::all(&db).count().unwrap(), 30);
+}
+
+#[test]
+fn an_upsert_goes_to_the_shard_of_its_id() {
+    let db = filled(&in_memory());
+    for id in 0..2 * COUNT {
+        let upserted = Item::upsert(&db).by_id(&id).one(Item::default()).unwrap();
+        assert_eq!(upserted.is_new, id >= COUNT);
+        assert!(Item::delete(&id, &db).unwrap());
+    }
+    let by_fields = Item::upsert(&db).by(|item| item.group);
+    refused(by_fields.one(Item::default()), "sharded");
 }

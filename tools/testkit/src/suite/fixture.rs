@@ -13,7 +13,7 @@ use bonsaidb_core::pubsub::{AsyncPubSub, PubSub};
 use bonsaidb_core::schema::{Schema, SerializedCollection};
 use bonsaidb_macros::twin;
 
-use super::schema::{Album, Basic, Evolved, Evolving, Folder, Issue, Keys, Note, Other};
+use super::schema::{Album, Basic, Evolved, Evolving, Folder, Issue, Keys, Label, Note, Other};
 
 /// A fixture that provides one storage.
 ///
@@ -52,7 +52,7 @@ pub trait AsyncFixture: Send + Sync + 'static {
 /// The set of schemas that a storage is opened with.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Schemas {
-    /// [`Basic`], [`Keys`], [`Other`], [`Album`], [`Folder`], [`Issue`] and [`Evolving`].
+    /// [`Basic`], [`Keys`], [`Other`], [`Album`], [`Folder`], [`Issue`], [`Label`] and [`Evolving`].
     Current,
     /// The same, but [`Evolved`] in the place of [`Evolving`].
     Later,
@@ -63,6 +63,7 @@ impl Schemas {
     pub fn register<R: Registry>(self, registry: R) -> R {
         let registry = registry.with::<Basic>().with::<Keys>().with::<Issue>();
         let registry = registry.with::<Other>().with::<Album>().with::<Folder>();
+        let registry = registry.with::<Label>();
         match self {
             Self::Current => registry.with::<Evolving>(),
             Self::Later => registry.with::<Evolved>(),

@@ -106,6 +106,7 @@ macro_rules! conformance {
     ($how:ident, $fixture:expr) => {
         $crate::documents! { $how, $fixture }
         $crate::updates! { $how, $fixture }
+        $crate::upserts! { $how, $fixture }
         $crate::lists! { $how, $fixture }
         $crate::transactions! { $how, $fixture }
         $crate::transact! { $how, $fixture }
@@ -146,6 +147,7 @@ macro_rules! sample {
         $crate::sample! { $how, $fixture,
             documents: pushed_documents_are_read_back documents_may_be_empty_or_large;
             updates: concurrent_modifications_lose_no_update;
+            upserts: a_get_or_insert_returns_the_stored_document;
             transactions: a_conflict_carries_the_stored_header many_operations_fit
                 compaction_keeps_everything;
             transact: a_phantom_causes_another_attempt;

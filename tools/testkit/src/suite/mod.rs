@@ -51,6 +51,7 @@ pub mod transaction_log;
 pub mod transactions;
 pub mod unique_views;
 pub mod updates;
+pub mod upserts;
 pub mod versions;
 
 pub use fixture::{AsyncFixture, Fixture, Registry, Schemas};

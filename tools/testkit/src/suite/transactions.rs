@@ -82,7 +82,7 @@ fn check_current(header: &Header) -> Operation {
 fn outline(results: &[OperationResult]) -> Vec<String> {
     let outlines = results.iter().map(|result| match result {
         OperationResult::Success => String::from("success"),
-        OperationResult::Modified(_) => format!("{result:?}"),
+        OperationResult::Modified(_) | OperationResult::Upserted(_) => format!("{result:?}"),
         OperationResult::DocumentUpdated { collection, header } => {
             format!("{} {header}", collection.name)
         }

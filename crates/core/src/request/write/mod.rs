@@ -7,6 +7,7 @@ pub mod reads;
 mod shards;
 mod token;
 mod transaction;
+mod upsert;
 #[allow(clippy::module_inception)] // named after its type
 mod write;
 
@@ -15,4 +16,5 @@ pub use operation::{Command, Operation, OperationResult};
 pub use shards::{checkpoint_namespace, shard_of_push};
 pub use token::WriteToken;
 pub use transaction::Transaction;
+pub use upsert::{UpsertCommand, UpsertResult};
 pub use write::{Applied, KeyWrite, Write};

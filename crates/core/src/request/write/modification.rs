@@ -62,6 +62,13 @@ impl Modification {
             returning: false,
         }
     }
+
+    /// Whether it deletes one id, and so neither depends on contents nor reveals them.
+    pub(crate) const fn is_deletion_by_id(&self) -> bool {
+        matches!(self.target, Target::Id(_))
+            && matches!(self.mutation, Mutation::Delete)
+            && !self.returning
+    }
 }
 
 impl Target {

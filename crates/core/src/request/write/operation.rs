@@ -6,7 +6,7 @@ use std::mem::take;
 use arc_bytes::serde::Bytes;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::{Modification, Modified};
+use super::{Modification, Modified, UpsertCommand, UpsertResult};
 use crate::Result;
 use crate::catalog::Collection;
 use crate::value::document::{DocumentId, HasHeader, Header, Origin, Revision};
@@ -75,6 +75,9 @@ pub enum Command {
         /// Whether a program has serialized the operation. Another type than the writer's may then have made the contents.
         is_relayed: bool,
     },
+    /// Inserts a document, or else replaces or returns the one that has its id or its unique key.
+    #[doc(hidden)]
+    Upsert(Box<UpsertCommand>),
 }
 
 /// The result of one operation.
@@ -99,6 +102,9 @@ pub enum OperationResult {
     /// The documents of a [`Modification`] were deleted or updated.
     #[doc(hidden)]
     Modified(Box<Modified>),
+    /// The document of an [`UpsertCommand`] was inserted, replaced or found.
+    #[doc(hidden)]
+    Upserted(Box<UpsertResult>),
 }
 
 impl Operation {

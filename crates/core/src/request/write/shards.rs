@@ -53,6 +53,7 @@ impl Operation {
                 Target::Id(id) => Some(id),
                 Target::Ids(..) | Target::Query(_) => None,
             },
+            Command::Upsert(upsert) => upsert.by_id(),
         }
     }
 }

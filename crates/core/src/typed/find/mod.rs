@@ -41,6 +41,7 @@ mod live;
 mod modify;
 pub(crate) mod non_atomic;
 pub(crate) mod select;
+mod upsert;
 
 pub use self::aggregate::Grouped;
 pub use self::builder::{Find, Findable};
@@ -54,9 +55,11 @@ pub use self::modify::UpdateFields;
 pub use self::non_atomic::AsyncNonAtomic;
 pub use self::non_atomic::NonAtomic;
 pub use self::select::{PageToken, ResultPage, Select};
+pub use self::upsert::{Upsert, Upserted};
 #[cfg(feature = "async")]
 pub use self::{
     aggregate::AsyncGrouped, builder::AsyncFind, live::AsyncLiveQuery, select::AsyncSelect,
+    upsert::AsyncUpsert,
 };
 
 #[cfg(feature = "json")]

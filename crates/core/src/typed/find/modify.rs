@@ -1,10 +1,10 @@
-//! Atomic deletions and field updates: by filter, and by id.
+//! Atomic deletions and field updates, by filter and by id, and the start of upserts.
 
 use bonsaidb_macros::twin;
 
 #[cfg(feature = "async")]
-use super::AsyncFind;
-use super::Find;
+use super::{AsyncFind, AsyncUpsert};
+use super::{Find, Upsert};
 use crate::catalog::other_types::typed_name;
 use crate::request::Request;
 use crate::request::write::{
@@ -72,7 +72,7 @@ impl<Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncFind<'
     }
 }
 
-/// Field updates of one document, for every collection.
+/// The writes that need no earlier read: field updates, deletion by id, and upserts. Every collection implements it.
 #[twin(methods, optional)]
 #[allow(async_fn_in_trait)] // There is one implementation, so callers see whether its future is `Send`.
 pub trait UpdateFields: SerializedCollection + Sized + 'static {
@@ -100,9 +100,50 @@ pub trait UpdateFields: SerializedCollection + Sized + 'static {
             .ok_or_else(unexpected_result)?
             .try_into()
     }
+
+    /// Deletes a document in any revision, and returns whether it existed. It is one request, and never conflicts.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::DocumentReferenced`], and the errors of a commit.
+    async fn delete_async(
+        id: &(impl KeyEncoding<Self::PrimaryKey> + ?Sized),
+        connection: &impl AsyncConnection,
+    ) -> Result<bool> {
+        let id = DocumentId::new(id)?;
+        delete_by_id_async(&typed_name::<Self>(), &id, connection).await
+    }
+
+    /// Returns the builder that replaces the document with the same id or unique key, and inserts one if there is none.
+    ///
+    /// A replaced document keeps its id, and the stored fields that this type lacks.
+    fn upsert_async<Cn: AsyncConnection>(connection: &Cn) -> AsyncUpsert<'_, Cn, Self> {
+        AsyncUpsert::new(connection, true)
+    }
+
+    /// Returns the builder that gets the document with the same id or unique key, and inserts one if there is none.
+    fn get_or_insert_async<Cn: AsyncConnection>(connection: &Cn) -> AsyncUpsert<'_, Cn, Self> {
+        AsyncUpsert::new(connection, false)
+    }
 }
 
 impl<C: SerializedCollection + 'static> UpdateFields for C {}
+
+#[twin(optional)]
+async fn delete_by_id_async(
+    collection: &CollectionName,
+    id: &DocumentId,
+    connection: &impl AsyncLowLevelConnection,
+) -> Result<bool> {
+    let deletion = Modification::new(Target::Id(id.clone()), Mutation::Delete);
+    match deletion.apply_async(collection.clone(), connection).await {
+        // The write of a validator may miss another document.
+        Err(Error::DocumentNotFound(name, missing)) if name == *collection && *missing == *id => {
+            Ok(false)
+        }
+        modified => Ok(modified?.count > 0),
+    }
+}
 
 impl Operation {
     /// Updates fields of a document of `C`, whatever its revision is. The transaction fails if it does not exist.

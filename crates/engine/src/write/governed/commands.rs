@@ -199,7 +199,7 @@ pub(super) fn admit<'c>(
             checks.checked_bytes += found.ok_or_else(|| missing(id))?.contents.len();
             return Ok(Cow::Borrowed(command));
         }
-        Command::Modify(_) => return Err(Error::InternalCommunication),
+        Command::Modify(_) | Command::Upsert(_) => return Err(Error::InternalCommunication),
     };
     id.map_or(Ok(()), |id| checks.check_chosen_id(writes.collection, id))?;
     let new_id = id.cloned().map_or_else(|| writes.next_id(plan), Ok)?;

@@ -87,6 +87,11 @@ impl WriteHost for Host<'_, '_, '_> {
                 "a validator can only add operations on one document each",
             ));
         }
+        if matches!(operation.command, Command::Upsert(_)) {
+            return Err(Error::unsupported(
+                "a validator cannot add an upsert: get the document, and then write it",
+            ));
+        }
         if let Command::Insert { contents, .. }
         | Command::Overwrite { contents, .. }
         | Command::Save {

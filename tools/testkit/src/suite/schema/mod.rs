@@ -7,6 +7,7 @@ mod failing;
 mod folders;
 mod issues;
 mod keyed;
+mod labels;
 mod lines;
 pub mod memos;
 mod notes;
@@ -24,6 +25,7 @@ pub use failing::{EagerlyTroubled, Failing, FailingEagerly, Healthy, Panicking, 
 pub use folders::Folder;
 pub use issues::Issue;
 pub use keyed::{ByKey, Color, CompositeKey, Keyed, Keys, SampleKey, Shape, Version};
+pub use labels::Label;
 pub use lines::{ByWord, Line};
 pub use memos::{ByTitle as MemosByTitle, Memo};
 pub use notes::{ByRating, ByTag, Note, TagPositions, TagsEagerly, TextsByRating};

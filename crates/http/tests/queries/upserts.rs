@@ -1,0 +1,60 @@
+//! Tests of the operations `upsert` and `get_or_insert` of a transaction.
+
+use super::*;
+
+#[derive(Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "tags")]
+#[index(team, name, unique)]
+struct Tag {
+    team: u8,
+    name: String,
+    size: u8,
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_result_has_the_stored_document_and_tells_whether_it_is_new() {
+    let folder = tempfile::tempdir().unwrap();
+    let configuration = StorageConfiguration::new(folder.path()).with_schema::<Tag>();
+    let storage = AsyncStorage::open(configuration.unwrap()).await.unwrap();
+    storage.create_database::<Tag>("work", false).await.unwrap();
+    let fixture = Fixture { storage, folder };
+    let post = |changes: Value| {
+        let request = Request::new(Method::Post, ["db", "work", "transaction"]);
+        request.with_body(changes.to_string())
+    };
+    let tag = |name: &str, size: u8| json!({"team": 1, "name": name, "size": size});
+
+    let changes = json!([
+        {"upsert": "tags", "by": "team,name", "doc": tag("a", 1)},
+        {"upsert": "tags", "by": "name,team", "doc": tag("a", 2)},
+        {"get_or_insert": "tags", "by": "team,name", "doc": tag("a", 3)},
+        {"get_or_insert": "tags", "id": 7, "doc": tag("b", 4)},
+        {"upsert": "tags", "id": 7, "doc": tag("c", 5)},
+    ]);
+    let results = fixture.ok(post(changes)).await;
+    let results = results.as_array().unwrap().iter();
+    let results = results.map(|one| json!([one["id"], one["new"], one["doc"]]));
+    let expected = json!([
+        [1, true, tag("a", 1)],
+        [1, false, tag("a", 2)],
+        [1, false, tag("a", 2)],
+        [7, true, tag("b", 4)],
+        [7, false, tag("c", 5)],
+    ]);
+    assert_eq!(results.collect::<Value>(), expected);
+
+    let doc = tag("a", 0);
+    for (change, detail) in [
+        (
+            json!({"upsert": "tags", "by": "name", "doc": doc}),
+            "#[index(name, unique)]",
+        ),
+        (json!({"upsert": "tags", "doc": doc}), "no natural id"),
+        (
+            json!({"insert": "tags", "by": "name", "doc": doc}),
+            "takes no `by`",
+        ),
+    ] {
+        fixture.fails(post(json!([change])), 400, detail).await;
+    }
+}
