@@ -9,6 +9,7 @@
 mod combine;
 mod find;
 mod merge;
+mod prune;
 mod reduce;
 mod search;
 mod service;

@@ -233,7 +233,7 @@ pub(crate) fn for_shard(query: &Query, number: u16) -> Query {
 }
 
 /// Keeps only the snapshot of one shard in a page token. The shard refuses a malformed one.
-fn narrow_token(text: &mut String, number: u16) {
+pub(crate) fn narrow_token(text: &mut String, number: u16) {
     if let Ok(Some(mut token)) = Token::parse(text) {
         token.snapshot = token.snapshot.part(usize::from(number) - 1).into();
         *text = token.to_string();

@@ -11,16 +11,16 @@ use bonsaidb_core::internal::request::migration::{MigratedBatch, MigrationStep};
 use bonsaidb_core::internal::request::page::{AsyncPages, Selection};
 use bonsaidb_core::internal::request::query::include::{BoundIncludes, Include};
 use bonsaidb_core::internal::request::query::{Projection, Query};
-use bonsaidb_core::internal::request::write::{KeyWrite, Write, checkpoint_namespace};
+use bonsaidb_core::internal::request::write::{KeyWrite, Target, Write, checkpoint_namespace};
 use bonsaidb_core::internal::request::{AsyncService, CompactionTarget, Request, Response};
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::transaction::{Command, Operation};
 use bonsaidb_core::{Error, Result};
 use bonsaidb_engine::user_code;
 
-use crate::merge::Merge;
+use crate::merge::{Merge, narrow_token};
 use crate::reduce::Reduction;
-use crate::{Shards, find, search};
+use crate::{Shards, find, prune, search};
 
 /// A sharded database as a service.
 pub struct Sharded<'a>(pub &'a dyn Shards);
@@ -30,13 +30,7 @@ impl AsyncService for Sharded<'_> {
     async fn call(&self, request: Request) -> Result<Response> {
         let shards = self.0;
         match request {
-            Request::Write(ref write) => {
-                let Some(part) = self.part_of(write)? else {
-                    let responses = shards.scatter(shards.all(), |_| request.clone());
-                    return Ok(responses.await?.swap_remove(0));
-                };
-                shards.call(part, request).await
-            }
+            Request::Write(write) => self.write(write).await,
             Request::ClosureRead(_) => Err(self.refuse_closure()),
             Request::IdCounter(_) => {
                 let mut greatest = None;
@@ -91,8 +85,20 @@ impl AsyncService for Sharded<'_> {
 }
 
 impl Sharded<'_> {
+    async fn write(&self, mut write: Write) -> Result<Response> {
+        let shards = self.0;
+        let Some(part) = self.part_of(&write).await? else {
+            let responses = shards.scatter(shards.all(), |_| Request::Write(write.clone()));
+            return Ok(responses.await?.swap_remove(0));
+        };
+        for query in write.queries_mut() {
+            narrow_token(&mut query.after, part);
+        }
+        shards.call(part, Request::Write(write)).await
+    }
+
     /// Returns the part that executes a write, or `None` for all shards. Key-value entries are in part 0, except for import checkpoints.
-    fn part_of(&self, write: &Write) -> Result<Option<u16>> {
+    async fn part_of(&self, write: &Write) -> Result<Option<u16>> {
         let name = self.0.name();
         if write.view_deletion.is_some() {
             return Err(Error::unsupported(format!(
@@ -115,7 +121,7 @@ impl Sharded<'_> {
                  cannot commit together with documents: use two transactions"
             ))),
             Some(_) => Ok(Some(0)),
-            None => self.shard_of(write).map(Some),
+            None => self.shard_of(write).await.map(Some),
         }
     }
 
@@ -146,16 +152,10 @@ impl Sharded<'_> {
     }
 
     /// Returns the one shard that all documents of a write belong to.
-    fn shard_of(&self, write: &Write) -> Result<u16> {
-        if write.count_queries() > 0 {
-            return Err(Error::unsupported(format!(
-                "deleting or updating by filter is one transaction, and the shards of database \
-                 `{}` cannot commit together: use `non_atomic()`",
-                self.0.name()
-            )));
-        }
-        let mut ids = Vec::new();
+    async fn shard_of(&self, write: &Write) -> Result<u16> {
+        let (count, mut numbers) = (self.0.count(), Vec::<u16>::new());
         for operation in &write.operations {
+<<<<<<< HEAD
             match &operation.command {
                 Command::Modify(modification) => ids.extend(modification.target.ids()),
                 Command::Upsert(upsert) if !upsert.by.is_empty() => {
@@ -166,11 +166,21 @@ impl Sharded<'_> {
                     )));
                 }
                 _ => ids.extend(operation.document_id()),
+=======
+            let Command::Modify(modification) = &operation.command else {
+                numbers.extend(operation.document_id().map(|id| id.shard(count)));
+                continue;
+            };
+            numbers.extend(modification.target.ids().iter().map(|id| id.shard(count)));
+            if let Target::Query(query) = &modification.target {
+                let number = prune::shard_of_query(self.0, &operation.collection, query).await?;
+                numbers.extend(number);
+>>>>>>> f6e5af79 (Route a write by filter to the shard of its ids, and let batches replace the documents that they lose)
             }
         }
-        let mut numbers = ids.into_iter().map(|id| id.shard(self.0.count()));
+        let mut numbers = numbers.into_iter();
         let Some(one) = numbers.next() else {
-            return Ok(self.routing_id()?.shard(self.0.count()));
+            return Ok(self.routing_id()?.shard(count));
         };
         numbers
             .find(|other| *other != one)

@@ -191,6 +191,23 @@ async fn shards_need_the_non_atomic_form() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn shards_accept_a_filter_that_names_one_id() {
+    let fixture = Fixture::new(3).await;
+    let (covered, take) = (
+        "where=$id == 4 && votes >= 30",
+        json!({"$increment": {"votes": -30}}),
+    );
+    let dry_run = format!("{covered}; dry_run");
+    for (query, matched) in [(dry_run.as_str(), 1), (covered, 1), (covered, 0)] {
+        assert_eq!(
+            fixture.ok(patch("bugs", query, &take)).await["matched"],
+            matched
+        );
+    }
+    assert_eq!(fixture.ok(delete("where=$id == 4")).await["matched"], 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_filter_needs_the_permission_to_list() {
     let mut fixture = Fixture::new(1).await;
     let actions = [DocumentAction::Count, DocumentAction::Delete]

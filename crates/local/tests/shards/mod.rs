@@ -2,6 +2,7 @@
 
 mod aggregates;
 mod backups;
+mod by_filter;
 mod fixtures;
 mod lifecycle;
 mod queries;

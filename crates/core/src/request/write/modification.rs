@@ -31,7 +31,7 @@ pub enum Target {
     Id(DocumentId),
     /// Those of these documents that exist and match the filter.
     Ids(Vec<DocumentId>, Filter),
-    /// The result of a query on the operation's collection. A sharded database refuses it.
+    /// The result of a query on the operation's collection. With shards, its filter must name ids of one shard.
     Query(Query),
 }
 

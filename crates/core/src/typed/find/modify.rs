@@ -28,7 +28,8 @@ impl<Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncFind<'
     /// # Errors
     ///
     /// Those of the query and of a commit. [`Error::LimitExceeded`] if the transaction would not fit into memory, and
-    /// [`Error::Unsupported`] in a sharded database: [`non_atomic`](Self::non_atomic) works in both cases.
+    /// [`Error::Unsupported`] in a sharded database, unless the filter names one id, or ids of one shard.
+    /// [`non_atomic`](Self::non_atomic) works in both cases.
     pub async fn delete(self) -> Result<u64> {
         Ok(self.modify(Mutation::Delete, false).await?.count)
     }
@@ -209,7 +210,9 @@ pub(super) fn mutation<C: 'static>(changes: impl FnOnce(&Root<C>) -> FieldUpdate
     Mutation::Update(changes(root::<C>()).into_update())
 }
 
-fn decode<C: SerializedCollection>(modified: &Modified) -> Result<Vec<CollectionDocument<C>>> {
+pub(super) fn decode<C: SerializedCollection>(
+    modified: &Modified,
+) -> Result<Vec<CollectionDocument<C>>> {
     modified
         .documents
         .iter()
