@@ -270,9 +270,6 @@ impl<'a> CollectionPlanner<'a> {
         );
         let (stored, fields) = (Some(stored), ChangedFields::ALL);
         self.record_change(id, stored, fields);
-        if let Some(deferred) = &mut self.deferred {
-            deferred.record_deletion(id);
-        }
         let write = DocumentWrite {
             id,
             stored,

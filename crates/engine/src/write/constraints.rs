@@ -7,8 +7,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bonsaidb_core::document::DocumentId;
-use bonsaidb_core::internal::catalog::reference_field::ForeignKey;
+use bonsaidb_core::internal::catalog::reference_field::{ForeignKey, OnDelete};
 use bonsaidb_core::schema::{CollectionName, Schematic, ViewName};
+use bonsaidb_core::transaction::Command;
 use bonsaidb_store::Plan;
 
 use super::expiry_fence;
@@ -26,6 +27,11 @@ impl Link {
     /// Returns the referring collection.
     pub const fn source(&self) -> &CollectionName {
         &self.key.index.collection
+    }
+
+    /// Whether its references forbid the deletion of their target.
+    pub const fn restricts(&self) -> bool {
+        matches!(self.key.on_delete, OnDelete::Restrict)
     }
 
     /// Returns the first `limit` documents that refer to `target`. A concurrent new reference causes a conflict.
@@ -96,7 +102,18 @@ pub(super) struct NewReference<'a> {
     pub link: &'a Link,
     pub id: DocumentId,
     pub target: DocumentId,
+    /// The number of the change that has added it, from 1 in each attempt. It is 0 until that change is recorded.
+    pub change: u64,
     /// Whether the hook has written it, and so does not check it.
+    pub is_trusted: bool,
+}
+
+/// A write that does not depend on the stored document, and so states all its references again.
+#[derive(Clone, Copy)]
+pub(super) struct Overwrite {
+    /// The number of its change.
+    pub change: u64,
+    /// Whether the hook has written it.
     pub is_trusted: bool,
 }
 
@@ -105,9 +122,10 @@ pub(super) struct Deferred<'a> {
     pub constraints: &'a Constraints,
     /// Fixed at its first use, so that the whole attempt sees one moment.
     expired: OnceCell<Option<Expired>>,
-    /// The deleted documents whose referential actions have not run.
-    pub deleted: Vec<DocumentId>,
+    /// The deleted documents whose referential actions have not run, each with the number of its last deletion.
+    pub deleted: BTreeMap<DocumentId, u64>,
     pub new_references: Vec<NewReference<'a>>,
+    pub overwrites: Vec<(DocumentId, Overwrite)>,
     pub checks_references: bool,
     /// The earliest expiry time of a stored document.
     pub next_expiry: Option<Duration>,
@@ -118,8 +136,9 @@ impl<'a> Deferred<'a> {
         Self {
             constraints,
             expired: OnceCell::new(),
-            deleted: Vec::new(),
+            deleted: BTreeMap::new(),
             new_references: Vec::new(),
+            overwrites: Vec::new(),
             checks_references: true,
             next_expiry: None,
         }
@@ -133,9 +152,27 @@ impl<'a> Deferred<'a> {
         Ok(self.expired.get_or_init(|| expired).as_ref())
     }
 
-    pub fn record_deletion(&mut self, id: &DocumentId) {
-        if !self.constraints.incoming.is_empty() {
-            self.deleted.push(id.clone());
+    /// Gives the number `change` to a deletion, or to the references that were just added.
+    pub fn record_change(&mut self, id: &DocumentId, is_deleted: bool, change: u64) {
+        if is_deleted && !self.constraints.incoming.is_empty() {
+            self.deleted.insert(id.clone(), change);
+        }
+        let newest = self.new_references.iter_mut().rev();
+        for new in newest.take_while(|new| new.change == 0) {
+            new.change = change;
+        }
+    }
+
+    /// Records a command that will be the change with this number, if it is an overwrite.
+    pub fn record_command(&mut self, command: &Command, change: u64, is_trusted: bool) {
+        if let Command::Overwrite { id, .. }
+        | Command::Save {
+            id, revision: None, ..
+        } = command
+            && !self.constraints.outgoing.is_empty()
+        {
+            self.overwrites
+                .push((id.clone(), Overwrite { change, is_trusted }));
         }
     }
 
@@ -162,6 +199,7 @@ impl<'a> Deferred<'a> {
                         link,
                         id: id.clone(),
                         target: target.try_into()?,
+                        change: 0,
                         is_trusted: false,
                     });
                 }

@@ -61,8 +61,8 @@ impl Writer {
 type Eviction<'e> = dyn Fn(&mut TransactionPlanner<'_>, &mut Plan<'_>, u32) -> Result<bool> + 'e;
 
 impl TransactionPlanner<'_> {
-    /// Deletes the expired documents whose ids the operations reuse. Their referential actions run at once, so that the new
-    /// documents inherit no references.
+    /// Deletes the expired documents whose ids the operations reuse. These deletions count as earlier than all other
+    /// changes, so the new documents inherit no references, and keep those that the transaction adds.
     pub(super) fn free_ids(&mut self, plan: &mut Plan<'_>, operations: &[Operation]) -> Result<()> {
         for operation in operations {
             let id = match &operation.command {
@@ -76,14 +76,20 @@ impl TransactionPlanner<'_> {
             };
             if let Some(id) = id {
                 let position = self.position(&operation.collection)?;
-                match self.evict(plan, position, id) {
+                let is_evicted = match self.evict(plan, position, id) {
                     // An overwrite repairs a damaged document.
-                    Err(error) if error.is_damaged_value() => {}
-                    evicted => _ = evicted?,
+                    Err(error) if error.is_damaged_value() => false,
+                    evicted => evicted?,
+                };
+                if is_evicted
+                    && let Some(deferred) = &mut self.collections[position as usize].deferred
+                    && let Some(change) = deferred.deleted.get_mut(id)
+                {
+                    *change = 0;
                 }
             }
         }
-        self.apply_referential_actions(plan)
+        Ok(())
     }
 
     /// Deletes the expired documents whose unique keys the transaction needs. Returns whether there were any.

@@ -2,7 +2,8 @@
 //!
 //! 1. A new reference guards the row of its target, and a deletion guards the index range of its referrers. Of two such
 //!    concurrent transactions, the later one is planned again.
-//! 2. Cascades run before clears and restrictions, so the order of operations and of fields does not matter.
+//! 2. Cascades run before clears and restrictions, so the order of operations and of fields does not matter. The exception is a
+//!    target that is [deleted and stored again](super::recreated).
 //! 3. A deleted document has no index entries, so a cycle of cascades ends.
 
 use std::collections::BTreeSet;
@@ -39,7 +40,7 @@ impl<'a> TransactionPlanner<'a> {
     }
 
     /// Counts a document that refers by `link`, before it is written.
-    fn admit(&mut self, link: &Link) -> Result<()> {
+    pub(super) fn admit(&mut self, link: &Link) -> Result<()> {
         let limit = self.writer.context.store.memory().bytes();
         self.implied_bytes += WRITE_BYTES;
         if self.implied_bytes <= limit {
@@ -58,9 +59,11 @@ impl<'a> TransactionPlanner<'a> {
 
     /// Applies all constraints, after the last operation.
     pub(super) fn enforce_constraints(&mut self, plan: &mut Plan<'_>) -> Result<()> {
-        // Taken first: a new reference to a deleted document is refused, not cascaded.
+        let stale = self.cascade_stale(plan)?;
+        // Taken before the other actions: a new reference to a deleted document is refused, not cascaded.
         let new_references = self.take_new_references(plan)?;
         self.apply_referential_actions(plan)?;
+        self.clear_stale(plan, stale)?;
         while self.free_unique_keys(plan)? {
             self.apply_referential_actions(plan)?;
         }
@@ -153,9 +156,9 @@ impl<'a> TransactionPlanner<'a> {
                     check.references(&link.key, plan)?;
                 }
             }
-            for target in deleted {
+            for target in deleted.into_keys() {
                 if has_row(plan, documents, &target)? {
-                    continue; // The transaction has stored it again.
+                    continue; // It was stored again, and only its stale references are affected.
                 }
                 for link in links {
                     if matches!(link.key.on_delete, OnDelete::Cascade) {

@@ -22,6 +22,7 @@ mod migration;
 mod modify;
 mod pending;
 mod reads;
+mod recreated;
 mod referrers;
 #[cfg(feature = "replication")]
 mod restore_fence;

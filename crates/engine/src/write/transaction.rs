@@ -43,7 +43,7 @@ pub(super) struct TransactionPlanner<'a> {
     /// The number of changed documents and keys.
     pub changed: u64,
     /// The number of deleted documents among them.
-    deleted: u64,
+    pub deleted: u64,
     /// Whether it also has key-value operations.
     pub has_keys: bool,
     /// Set if the transaction is part of a restore.
@@ -205,12 +205,16 @@ impl<'a> TransactionPlanner<'a> {
         }
     }
 
-    /// Adds a changed document to the log record.
+    /// Adds a changed document to the log record, and numbers the change for the foreign keys.
     pub fn record_change(&mut self, collection: u32, id: &DocumentId, is_deleted: bool) {
-        let documents = self.collections[collection as usize].collection.documents;
-        self.record.push(documents, id, is_deleted);
+        let writes = &mut self.collections[collection as usize];
+        self.record
+            .push(writes.collection.documents, id, is_deleted);
         self.changed += 1;
         self.deleted += u64::from(is_deleted);
+        if let Some(deferred) = &mut writes.deferred {
+            deferred.record_change(id, is_deleted, self.changed);
+        }
     }
 
     /// Plans the options of a write, and then its operations in order.
@@ -233,6 +237,8 @@ impl<'a> TransactionPlanner<'a> {
         }
         if !self.writer.constraints.is_empty() {
             self.free_ids(plan, operations)?;
+            // At once, so that the operations may also reuse the ids of the documents that this deletes.
+            self.apply_referential_actions(plan)?;
         }
         if let Some(restored) = self.restored {
             record_versions(plan, &self.writer.context, operations)?;
@@ -240,6 +246,7 @@ impl<'a> TransactionPlanner<'a> {
         }
         let mut results = Vec::with_capacity(steps.len());
         for (step, operation) in steps.iter_mut().zip(operations) {
+<<<<<<< HEAD
             let result = if let Some(modifier) = &mut step.modifier {
                 modifier.plan(self, plan, step.collection)
             } else if let Command::Upsert(upsert) = &operation.command {
@@ -248,6 +255,31 @@ impl<'a> TransactionPlanner<'a> {
                 self.plan_step(plan, step, operation)
             };
             results.push(result.map_err(|error| locate(error, results.len()))?);
+=======
+            if let Some(modifier) = &mut step.modifier {
+                let result = modifier.plan(self, plan, step.collection);
+                results.push(result.map_err(|error| locate(error, results.len()))?);
+                continue;
+            }
+            if let Some(deferred) = &mut self.collections[step.collection as usize].deferred {
+                deferred.record_command(&operation.command, self.changed + 1, false);
+            }
+            if let Some(Some(result)) = self
+                .with_hook(|hook, planner| hook.plan_operation(planner, plan, step, operation))
+                .map_err(|error| locate(error, results.len()))?
+            {
+                results.push(result);
+                continue;
+            }
+            let result = self.plan_command(
+                plan,
+                step.collection,
+                &operation.command,
+                step.revision,
+                step.natural_id.as_deref(),
+            )?;
+            results.push(result);
+>>>>>>> f3ea641d (Apply the actions of foreign keys to a target that one transaction deletes and stores again)
         }
         if !self.writer.constraints.is_empty() {
             fence_reads(plan, &self.writer.context, write)?;

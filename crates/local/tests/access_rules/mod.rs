@@ -4,6 +4,7 @@ mod fixture;
 mod ids;
 mod operators;
 mod reads;
+mod recreated;
 mod unreadable;
 mod upserts;
 mod validators;

@@ -115,6 +115,8 @@ fn a_huge_cascade_is_refused_but_expires_in_batches() {
         matches!(&error, Error::LimitExceeded(text) if text.contains("`folder`")),
         "{error}"
     );
+    let recreation = [delete::<File>(1, &db), file(1, [Some(1), None, None])];
+    refused(apply(&db, recreation), "`folder`");
     assert_eq!(stored::<File>(&db) as u64, limit + 9);
     apply(&db, [trial(1, past())]).unwrap();
     wait_until(|| stored::<Trial>(&db) == 0);

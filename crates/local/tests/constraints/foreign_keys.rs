@@ -138,7 +138,6 @@ fn references_are_checked_on_the_end_state() {
         apply(&db, [bug(3, 1), delete::<Team>(1, &db)]),
         "field `team` of document 3 of `private.bugs` refers to document 1 of `private.teams`",
     );
-    apply(&db, [delete::<Team>(1, &db), team(1)]).unwrap();
     assert_eq!((ids::<Team>(&db), ids::<Bug>(&db)), (vec![1], vec![1, 2]));
     apply(&db, [delete::<Team>(1, &db), bug(2, 2), team(2)]).unwrap();
     assert_eq!(ids::<Bug>(&db), [2]);

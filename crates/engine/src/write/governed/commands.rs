@@ -60,8 +60,11 @@ impl TransactionPlanner<'_> {
         {
             self.free_ids(plan, slice::from_ref(operation))?;
         }
-        // This program's type has serialized it.
         let writes = &mut self.collections[position as usize];
+        if let Some(deferred) = &mut writes.deferred {
+            deferred.record_command(&operation.command, self.changed + 1, true);
+        }
+        // This program's type has serialized it.
         let caller = writes.writer.replace(&collection.document_type);
         let planned = match &operation.command {
             Command::Modify(modification) => Modifier::new(self.writer, collection, modification)

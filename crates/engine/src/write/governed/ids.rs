@@ -11,6 +11,7 @@ use super::checks::{Checks, built, refused};
 use crate::documents::Collection;
 use crate::redact::REDACTED;
 use crate::tables::has_row;
+use crate::write::constraints::{Constraints, Link};
 use crate::{Result, user_code};
 
 /// The bound of a chosen `u64` id. It raises the counter of all scopes, whose ids must stay exact in JavaScript.
@@ -33,20 +34,24 @@ impl Checks<'_> {
                 "is not the canonical encoding of its key",
             ));
         }
-        // That would be an update without its rule: the referrers stay, while the scope and protected fields change.
-        if self.deleted.contains(&(name.clone(), id.clone())) {
+        let is_id_scope = rules
+            .scope
+            .as_ref()
+            .is_some_and(|scope| scope.index.is_none());
+        let is_restricted = |found: &Constraints| found.incoming.iter().any(Link::restricts);
+        // That would be an update without its rule: the documents of the scope, or those that restrict the deletion, would stay.
+        if self.deleted.contains(&(name.clone(), id.clone()))
+            && (is_id_scope && rules.members.is_some()
+                || self.writer.constraints.get(name).is_some_and(is_restricted))
+        {
             return Err(refused(
                 name,
                 "$id",
                 "was deleted by this transaction: update the document instead",
             ));
         }
-        let is_user_id = self.rights.actor.creates_profile
-            || rules.members.is_none()
-                && rules
-                    .scope
-                    .as_ref()
-                    .is_some_and(|scope| scope.index.is_none());
+        let is_user_id =
+            self.rights.actor.creates_profile || rules.members.is_none() && is_id_scope;
         let is_counted = !collection.generates_ids
             && definition.natural_id.is_none()
             && definition.layout == <u64 as KeyEncoding>::layout();
