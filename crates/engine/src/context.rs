@@ -101,9 +101,14 @@ impl Context {
         let Some(field) = fill.due(collection, &self.store)? else {
             return Ok(());
         };
+        let reason = if field.is_id {
+            "which holds their id"
+        } else {
+            "whose default differs at each read"
+        };
         let subject = format!(
-            "documents of `{}` may lack the field `{field}`, whose default differs at each read",
-            collection.name
+            "documents of `{}` may lack the field `{}`, {reason}",
+            collection.name, field.path
         );
         let failure = lock(&fill.failure).clone();
         Err(Error::Core(match failure {

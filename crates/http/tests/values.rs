@@ -74,8 +74,24 @@ impl From<Euros> for Cents {
     }
 }
 
+#[derive(Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "tasks")]
+struct Task {
+    #[generated_id]
+    #[serde(default)]
+    id: u64,
+}
+
+#[derive(Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "visits", id = uuid_v7)]
+struct Visit {
+    #[generated_id]
+    #[serde(default)]
+    id: uuid::Uuid,
+}
+
 #[derive(Debug, Schema)]
-#[schema(name = "shop", collections = [Sale, Odd, User, Thing, Reading, Part, Cents])]
+#[schema(name = "shop", collections = [Sale, Odd, User, Thing, Reading, Part, Cents, Task, Visit])]
 struct Shop;
 
 struct Fixture(AsyncStorage, AsyncDatabase);
@@ -274,6 +290,30 @@ async fn no_route_changes_a_natural_id() {
     ] {
         fixture.refuses(change, 422, "natural-id-mismatch").await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_route_writes_a_generated_id() {
+    let (fixture, other) = (Fixture::new().await, r#"{"id": 50}"#);
+    for write in [
+        request(Method::Post, "docs/tasks", "{}"),
+        request(Method::Post, "docs/tasks", other),
+        request(Method::Put, "docs/tasks/1", other),
+        request(Method::Patch, "docs/tasks/2", other),
+        import("docs/tasks?renumber", other),
+        import("docs/tasks", other),
+    ] {
+        fixture.text(write).await;
+    }
+    for id in [1, 2, 3, 50] {
+        let stored = fixture.json(get(&format!("docs/tasks/{id}"))).await;
+        assert_eq!(stored, json!({ "id": id }));
+    }
+    let added = fixture
+        .json(request(Method::Post, "docs/visits", "{}"))
+        .await;
+    let listed = fixture.json(get("docs/visits")).await;
+    assert_eq!(listed["items"][0]["doc"]["id"], added["id"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

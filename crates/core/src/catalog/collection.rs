@@ -2,6 +2,7 @@
 
 use crate::Result;
 use crate::catalog::{JsonDocuments, Schematic};
+use crate::expr::evaluate::Edited;
 use crate::value::document::{DocumentId, KeyId};
 use crate::value::key::Key;
 use crate::value::names::CollectionName;
@@ -194,6 +195,10 @@ pub trait Collection: Send + Sync {
         None
     }
 
+    /// Writes the field with `#[generated_id]`, if the derive declares one.
+    #[doc(hidden)]
+    const WRITE_GENERATED_ID: Option<WriteId> = None;
+
     /// Returns whether the derive declares a natural id.
     #[doc(hidden)]
     fn has_natural_id() -> bool {
@@ -216,6 +221,10 @@ pub trait Collection: Send + Sync {
     note = "with `serialization = None`, implement `SerializedCollection`"
 )]
 pub trait DefaultSerialization: Collection {
+    /// Borrows the field with `#[generated_id]`, if the derive declares one.
+    #[doc(hidden)]
+    const GENERATED_ID_FIELD: Option<BorrowId<Self, Self::PrimaryKey>> = None;
+
     /// Returns the primary key contained in this value, if any.
     fn natural_id(&self) -> Option<Self::PrimaryKey> {
         None
@@ -224,6 +233,12 @@ pub trait DefaultSerialization: Collection {
 
 /// Decodes contents as the type of a collection, and returns their natural id if they have one.
 pub type Decode = fn(&[u8]) -> Result<Option<DocumentId>>;
+
+/// Borrows the field with `#[generated_id]`.
+pub type BorrowId<Contents, PrimaryKey> = fn(&mut Contents) -> &mut PrimaryKey;
+
+/// Returns the edit that puts an id into the field with `#[generated_id]` of contents, unless the field has it.
+pub type WriteId = fn(&DocumentId, &[u8]) -> Result<Option<Edited>>;
 
 /// Returns the JSON Schema of a type, or a reference to its definition in the generator.
 #[cfg(feature = "schemars")]

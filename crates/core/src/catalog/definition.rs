@@ -7,7 +7,7 @@ use crate::catalog::ids::{next_id_of, reencode_id};
 use crate::catalog::keep::Keeper;
 use crate::catalog::search::SearchDefinition;
 use crate::catalog::unknown_fields::{self, FindUnknownFields};
-use crate::catalog::{Collection, Decode, JsonDocuments, Schematic, versions};
+use crate::catalog::{Collection, Decode, JsonDocuments, Schematic, WriteId, versions};
 use crate::expr::evaluate::{Edited, Evaluator, Source};
 use crate::expr::reflect::{Level, Levels, Reflection};
 use crate::value::document::{DocumentId, KeyId};
@@ -38,6 +38,8 @@ pub struct CollectionDefinition {
     pub generates_ids: bool,
     /// Finds the natural id in contents, if it has one.
     pub natural_id: Option<Decode>,
+    /// Writes its field with `#[generated_id]`, if it has one.
+    pub write_id: Option<WriteId>,
     /// Its JSON codec.
     pub json: Option<JsonDocuments>,
     /// The JSON Schema of its contents.
@@ -78,6 +80,7 @@ pub(super) struct CollectionFunctions {
     decode: fn() -> Option<Decode>,
     reencode_id: fn(&DocumentId) -> Result<DocumentId>,
     has_natural_id: fn() -> bool,
+    write_id: Option<WriteId>,
     pub define_views: fn(&mut Schematic) -> Result<()>,
 }
 
@@ -98,6 +101,7 @@ impl CollectionFunctions {
             decode: C::decoder,
             reencode_id: reencode_id::<C::PrimaryKey>,
             has_natural_id: C::has_natural_id,
+            write_id: C::WRITE_GENERATED_ID,
             define_views: C::define_views,
         }
     }
@@ -133,6 +137,7 @@ impl CollectionDefinition {
             next_id: of.next_id,
             generates_ids,
             natural_id: decode.filter(|_| (of.has_natural_id)()),
+            write_id: of.write_id,
             json,
             #[cfg(feature = "schemars")]
             json_schema: (of.json_schema)(),
@@ -162,6 +167,7 @@ impl CollectionDefinition {
             },
             generates_ids: false,
             natural_id: None,
+            write_id: None,
             json: None,
             #[cfg(feature = "schemars")]
             json_schema: None,
@@ -243,6 +249,20 @@ impl CollectionDefinition {
         let round_trip = |contents: &[u8]| self.reencode(contents);
         let keeper = Keeper::new(self.document_type(), &round_trip);
         keeper.update(stored, edited).contents
+    }
+
+    /// Returns contents as the engine stores them under `id`: with that id in the field with `#[generated_id]`, if there is one.
+    ///
+    /// # Errors
+    ///
+    /// Those of decoding, if there is such a field.
+    pub fn with_id(&self, id: &DocumentId, contents: Vec<u8>) -> Result<Vec<u8>> {
+        if let Some(write) = self.write_id
+            && let Some(edited) = write(id, &contents)?
+        {
+            return Ok(self.keep_edit(&contents, edited));
+        }
+        Ok(contents)
     }
 
     pub(super) fn evaluator(&self) -> Evaluator {

@@ -40,7 +40,7 @@ pub use attachments::AttachmentDefinition;
 pub use caller_types::CallerTypes;
 #[cfg(feature = "schemars")]
 pub use collection::Describe;
-pub use collection::{Collection, Decode, DefaultSerialization};
+pub use collection::{BorrowId, Collection, Decode, DefaultSerialization, WriteId};
 pub use definition::{CollectionDefinition, DescribedCollection, NextId};
 pub use erased_view::Serialized;
 pub use expiry::{ExpiryDefinition, ExpiryTime};

@@ -1,7 +1,11 @@
-//! The function by which the planner checks that a document deserializes as its collection's type, and finds its natural id.
+//! The functions by which the planner checks that a document deserializes as its collection's type, finds its natural id, and
+//! writes its generated id.
 
 use super::Probe;
+use crate::Result;
 use crate::catalog::Decode;
+use crate::expr::evaluate::{Before, Edited};
+use crate::typed::document::DocumentId;
 use crate::typed::schema::SerializedCollection;
 use crate::typed::schema::natural_id::natural_id;
 
@@ -24,3 +28,29 @@ pub trait Untyped {
 }
 
 impl<C> Untyped for &Probe<C> {}
+
+/// The [`WriteId`](crate::catalog::WriteId) of a collection.
+///
+/// # Errors
+///
+/// Those of decoding the id and the contents, and of encoding these.
+pub fn write_id<C: SerializedCollection>(
+    id: &DocumentId,
+    contents: &[u8],
+) -> Result<Option<Edited>> {
+    let Some(field) = C::GENERATED_ID_FIELD else {
+        return Ok(None);
+    };
+    let id = id.deserialize::<C::PrimaryKey>()?;
+    let mut contents = C::deserialize(contents)?;
+    if *field(&mut contents) == id {
+        return Ok(None);
+    }
+    let before = Before::Written(C::serialize(&contents)?);
+    *field(&mut contents) = id;
+    Ok(Some(Edited {
+        before,
+        after: C::serialize(&contents)?,
+        may_reorder: false,
+    }))
+}

@@ -12,12 +12,17 @@ use bonsaidb_store::{self as store, Entry, Plan, Read, Scope, TableId};
 
 use crate::catalog::index_kinds::KINDS;
 use crate::documents::change_log::{Before, ChangeList, LoggedChange};
-use crate::documents::{fill, replaced, type_rows};
+use crate::documents::{fill, natural_ids, replaced, type_rows};
 use crate::tables::{ABSENT, META_TABLE, change_log_table, collection_of};
 
 /// Whether an entry changes the recorded types of a collection, or the state of its fill.
 pub fn changes_types(plan: &Plan<'_>, entry: &Entry) -> bool {
-    let (prefixes, mut is_found) = ([type_rows::KEY_PREFIX, fill::KEY_PREFIX], false);
+    let prefixes = [
+        type_rows::KEY_PREFIX,
+        fill::KEY_PREFIX,
+        natural_ids::KEY_PREFIX,
+    ];
+    let mut is_found = false;
     entry.visit(|table, key, _| {
         is_found |= prefixes.iter().any(|one| key.starts_with(one.as_bytes()))
             && plan.find_table(META_TABLE, Scope::Replicated) == Some(table);

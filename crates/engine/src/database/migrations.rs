@@ -125,9 +125,14 @@ impl Engine {
         };
         let (name, version) = (&collection.name, collection.document_type.version);
         let (mut next, mut documents) = (Some(MigrationStep::first(name.clone(), version)), 0);
+        let kind = if field.is_id {
+            MigrationKind::IdFill
+        } else {
+            MigrationKind::Fill
+        };
         while let Some(step) = next {
             self.check_open()?;
-            let batch = self.writer.migrate(step, MigrationKind::Fill)?;
+            let batch = self.writer.migrate(step, kind)?;
             documents += batch.converted + batch.current + batch.errors.len() as u64;
             // Such a document is readable, and would show another value at each read.
             let mut errors = batch.errors.iter().map(|(_, error)| error);
@@ -136,6 +141,9 @@ impl Engine {
                 return Err(error.clone().into());
             }
             if let Some((_, error)) = batch.errors.first() {
+                if let Some(id) = &collection.generated_id {
+                    id.note_unreadable();
+                }
                 tracing::warn!(
                     db.namespace = self.name,
                     count = batch.errors.len(),
@@ -148,7 +156,7 @@ impl Engine {
             tracing::info!(
                 db.namespace = self.name,
                 db.collection.name = %name,
-                field,
+                field = field.path,
                 documents,
                 is_complete,
                 "storing new defaults"

@@ -19,6 +19,7 @@ use bonsaidb_store::{LogIndex, Plan, Read, Scope, Snapshot, TableId};
 
 use super::id_allocator::IdAllocator;
 use super::id_allocator::IdFilter;
+use super::natural_ids::GeneratedId;
 use crate::Result;
 use crate::catalog::description::Description;
 use crate::compression::Compression;
@@ -93,7 +94,7 @@ pub struct Collection {
     pub document_type: Arc<DocumentType>,
     /// The marks of the types that have written its documents.
     pub types: TypeMarks,
-    /// Set if the type has computed defaults.
+    /// Set if the type has computed defaults, or a field with `#[generated_id]`.
     pub(crate) fill: Option<Box<Fill>>,
     /// The version of the type.
     version: u16,
@@ -123,6 +124,8 @@ pub struct Collection {
     pub(crate) has_expired_default: bool,
     /// Whether new ids are independent of earlier ones, and so need no reservation or high-water mark.
     pub(crate) generates_ids: bool,
+    /// The field with `#[generated_id]`, if the type has one.
+    pub(crate) generated_id: Option<Box<GeneratedId>>,
     /// Finds the natural id in contents, if the collection has one.
     natural_id: Option<Decode>,
     /// The result of the [scan of the natural ids](super::natural_ids), if one was needed.
@@ -195,6 +198,7 @@ impl Collection {
             has_expired_default: (definition.expiry.as_ref())
                 .is_some_and(super::expiry_default::has_expired),
             generates_ids: definition.generates_ids,
+            generated_id: GeneratedId::of(schematic, name),
             natural_id: definition.natural_id,
             natural_ids_match: OnceLock::new(),
         };

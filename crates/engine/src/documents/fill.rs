@@ -5,6 +5,7 @@
 //!    documents have. A program with another type deletes the row before it writes.
 //! 2. The documents that other programs send to this one are filled as they are stored, so they leave the row true.
 //! 3. A fill is *due* without that row, if a held type lacks such a field. The collection then serves nothing.
+//! 4. It is also due without the [proof](super::natural_ids) that all documents have their id in the field with `#[generated_id]`.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
@@ -208,7 +209,15 @@ pub(super) fn update(
     Ok(())
 }
 
-/// The fill of an open collection that has computed defaults.
+/// The field for which a fill is due.
+#[derive(Debug)]
+pub struct DueField {
+    pub path: String,
+    /// Whether it is the one with `#[generated_id]`. No computed default is missing then.
+    pub is_id: bool,
+}
+
+/// The fill of an open collection that has computed defaults, or a field with `#[generated_id]`.
 #[derive(Debug)]
 pub struct Fill {
     pub fields: ComputedFields,
@@ -219,7 +228,7 @@ pub struct Fill {
 }
 
 impl Fill {
-    /// Returns `None` for a collection without computed defaults.
+    /// Returns `None` for a collection with neither.
     pub(super) fn open(
         collection: &Collection,
         definition: &CollectionDefinition,
@@ -230,12 +239,15 @@ impl Fill {
             TypeRows::new(collection.meta, &collection.name),
         );
         // The usual opening parses no description.
-        if own.version <= 1 && !own.contents.has_computed() && rows.has_only(snapshot, own) {
-            return None;
-        }
-        let recorded = rows.read_for(snapshot, own).unwrap_or_default();
-        let fields = ComputedFields::of(definition, &recorded);
-        (!fields.0.is_empty()).then(|| {
+        let is_usual =
+            own.version <= 1 && !own.contents.has_computed() && rows.has_only(snapshot, own);
+        let fields = if is_usual {
+            ComputedFields(Vec::new())
+        } else {
+            let recorded = rows.read_for(snapshot, own).unwrap_or_default();
+            ComputedFields::of(definition, &recorded)
+        };
+        (!fields.0.is_empty() || collection.generated_id.is_some()).then(|| {
             Box::new(Self {
                 fields,
                 settled_at: AtomicU64::new(NEVER),
@@ -245,17 +257,29 @@ impl Fill {
     }
 
     /// Returns a field that documents may lack, if the fill is due.
-    pub fn due(&self, collection: &Collection, store: &Database) -> Result<Option<String>> {
+    pub fn due(&self, collection: &Collection, store: &Database) -> Result<Option<DueField>> {
         let (own, remote_writes) = (&collection.document_type, store.foreign_writes());
         let snapshot = store.snapshot()?;
         let mut field = None;
-        let row = Filled::read(&snapshot, collection.meta, &collection.name);
-        if !row.is_some_and(|row| row.covers(own, &self.fields))
+        let has_documents = || has_rows(&snapshot, collection.documents).unwrap_or(true);
+        if !self.fields.0.is_empty()
+            && !Filled::read(&snapshot, collection.meta, &collection.name)
+                .is_some_and(|row| row.covers(own, &self.fields))
             && collection.documents != ABSENT
-            && has_rows(&snapshot, collection.documents).unwrap_or(true)
+            && has_documents()
         {
             let recorded = TypeRows::new(collection.meta, &collection.name);
-            field = self.fields.lacked_by_held(&recorded.read(&snapshot)?);
+            let path = self.fields.lacked_by_held(&recorded.read(&snapshot)?);
+            field = path.map(|path| DueField { path, is_id: false });
+        }
+        if let Some(id) = &collection.generated_id
+            && field.is_none()
+            && collection.documents != ABSENT
+            && !id.is_written(&snapshot, collection)
+            && has_documents()
+        {
+            let path = id.path.clone();
+            field = Some(DueField { path, is_id: true });
         }
         // A follower counts a write before its snapshots have it.
         let is_settled = field.is_none() && (!store.is_replicated() || store.takes_writes());

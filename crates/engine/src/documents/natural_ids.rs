@@ -2,7 +2,12 @@
 //!
 //! Writes enforce the equality, but documents may predate the attribute or the version of the type, or come from a backup. A row of the
 //! meta table names the field and version under which all were written. Without it, one scan in each process decides.
+//!
+//! A field with `#[generated_id]` has the same row. Without it, a [fill](super::Fill) is due, which writes the field and then the row.
 
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use bonsaidb_core::internal::catalog::WriteId;
 use bonsaidb_core::internal::expr::syntax::DisplayPath;
 use bonsaidb_core::schema::{CollectionName, Qualified, Schematic};
 use bonsaidb_store::{Plan, Read, Scope, Snapshot};
@@ -11,20 +16,70 @@ use super::{Collection, packed};
 use crate::tables::{META_TABLE, continue_if, has_rows, table_name};
 use crate::{Error, Result};
 
+/// The start of the keys of all collections.
+pub(crate) const KEY_PREFIX: &str = "natural-id/";
+/// The end of the row while a generated id is missing from unreadable documents. Another type may read them, so the next opening
+/// removes such a row.
+const PROVISIONAL: &[u8] = b" provisional";
+
+/// The field with `#[generated_id]`.
+#[derive(Debug)]
+pub struct GeneratedId {
+    pub write: WriteId,
+    /// Its path, for messages.
+    pub path: String,
+    /// The value of the row.
+    proof: Vec<u8>,
+    /// Whether this engine has met a document into which it could not write the id.
+    has_unreadable: AtomicBool,
+}
+
+impl GeneratedId {
+    /// Returns `None` for a collection without such a field.
+    pub(super) fn of(schematic: &Schematic, collection: &CollectionName) -> Option<Box<Self>> {
+        let write = schematic.collection(collection).ok()?.write_id?;
+        let path = schematic.evaluator(collection).ok()?.natural_id();
+        Some(Box::new(Self {
+            write,
+            path: DisplayPath(&path.unwrap_or_default()).to_string(),
+            proof: row_value(schematic, collection)?,
+            has_unreadable: AtomicBool::new(false),
+        }))
+    }
+
+    /// Whether all readable documents have their id in the field. A damaged row proves nothing.
+    pub fn is_written(&self, reader: &dyn Read, collection: &Collection) -> bool {
+        let row = reader.get(collection.meta, &row_key(&collection.name));
+        row.is_ok_and(|row| {
+            row.is_some_and(|row| row.strip_suffix(PROVISIONAL).unwrap_or(&row) == self.proof)
+        })
+    }
+
+    /// Notes a document that does not decode.
+    pub fn note_unreadable(&self) {
+        self.has_unreadable.store(true, Ordering::Relaxed);
+    }
+
+    /// Records that all readable documents have their id in the field.
+    pub fn record(&self, plan: &mut Plan<'_>, collection: &Collection) {
+        let mut row = self.proof.clone();
+        if self.has_unreadable.load(Ordering::Relaxed) {
+            row.extend_from_slice(PROVISIONAL);
+        }
+        plan.put(collection.meta, row_key(&collection.name), row);
+    }
+}
+
 fn row_key(collection: &CollectionName) -> Vec<u8> {
-    format!("natural-id/{}", collection.encoded()).into_bytes()
+    format!("{KEY_PREFIX}{}", collection.encoded()).into_bytes()
 }
 
 fn row_value(schematic: &Schematic, collection: &CollectionName) -> Option<Vec<u8>> {
-    let field = schematic.evaluator(collection).ok()?.natural_id()?;
-    Some(
-        format!(
-            "{} {}",
-            DisplayPath(&field),
-            schematic.collection(collection).ok()?.version
-        )
-        .into_bytes(),
-    )
+    let definition = schematic.collection(collection).ok()?;
+    let field = schematic.evaluator(collection).ok()?.natural_id();
+    // A generated id needs the row also in a type without reflection.
+    let field = field.or_else(|| definition.write_id.map(|_| Vec::new()))?;
+    Some(format!("{} {}", DisplayPath(&field), definition.version).into_bytes())
 }
 
 /// Writes the row for an empty collection, and removes that of another schema.
@@ -60,6 +115,9 @@ pub fn all_match(
     schematic: &Schematic,
     collection: &Collection,
 ) -> Result<bool> {
+    if collection.generated_id.is_some() {
+        return Ok(true); // The collection serves nothing before its fill.
+    }
     if let Some(stored) = snapshot.get(collection.meta, &row_key(&collection.name))? {
         return Ok(Some(stored) == row_value(schematic, &collection.name));
     }

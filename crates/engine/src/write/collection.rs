@@ -359,6 +359,11 @@ impl<'a> CollectionPlanner<'a> {
         contents: &[u8],
     ) -> Result<OperationResult> {
         self.check_expiry(contents)?;
+        let with_id = self.with_id(plan, &id, contents)?;
+        let first = with_id
+            .as_deref()
+            .map_or(first, |own| Revision::with_id(first.id, own));
+        let contents = with_id.as_deref().unwrap_or(contents);
         self.ids.record_insert(plan, self.collection, &id)?;
         self.record_before_image(plan, &id, None)?;
         self.store(plan, id, first, contents, None)
@@ -398,6 +403,13 @@ impl<'a> CollectionPlanner<'a> {
         contents: &[u8],
     ) -> Result<OperationResult> {
         let before = packed::overflow_length(stored, &id)?;
+        let mut with_id = None;
+        if self.collection.generated_id.is_some() && found.sha256 != first.sha256 {
+            self.check_replacement(plan, &id, stored, contents)?;
+            with_id = self.with_id(plan, &id, contents)?;
+        }
+        let first = with_id.as_deref().map_or(first, Revision::new);
+        let contents = with_id.as_deref().unwrap_or(contents);
         if found.sha256 == first.sha256
             && overflow::is_intact(plan, self.collection.packing.overflow, &id, before)?
         {

@@ -40,6 +40,8 @@ const UNKNOWN_MAX: usize = 100;
 pub(crate) enum MigrationKind {
     Requested,
     Fill,
+    /// A fill that rewrites only the documents whose field with `#[generated_id]` differs from their id.
+    IdFill,
 }
 
 /// The conversion of stored contents into those that the program's type writes.
@@ -106,6 +108,25 @@ impl<'a> Rewriter<'a> {
         Ok(Some(kept.contents).filter(|contents| contents != stored))
     }
 
+    /// Returns the contents that a migration stores, if it changes the document. They may still lack their generated id.
+    fn migrate(
+        &self,
+        OwnedDocument { header, contents }: &OwnedDocument,
+        unknown: &mut BTreeSet<String>,
+        kind: MigrationKind,
+    ) -> Result<Option<Vec<u8>>> {
+        if kind != MigrationKind::IdFill
+            && let Some(rewritten) = self.rewrite(contents, unknown)?
+        {
+            return Ok(Some(rewritten));
+        }
+        let Some(id) = &self.collection.generated_id else {
+            return Ok(None);
+        };
+        let edited = user_code::call("deserialization", || (id.write)(&header.id, contents))?;
+        Ok(edited.map(|_| contents.to_vec()))
+    }
+
     /// Names the document in an error.
     fn blame(&self, id: &DocumentId, error: Error) -> (DocumentId, core::Error) {
         let subject = || display::unreadable(&self.collection.name, id);
@@ -167,6 +188,7 @@ impl Writer {
         let collection = context.stored_collection(&step.collection)?;
         let own = &collection.document_type;
         if position.after.is_none()
+            && kind != MigrationKind::IdFill
             && (collection.recorded_types(&context.store.snapshot()?)?).holds_other_than(own)
         {
             let begun = context
@@ -187,11 +209,13 @@ impl Writer {
             return Ok(MigratedBatch::default());
         }
         let (mut batch, mut outdated) = (MigratedBatch::default(), Vec::new());
-        for OwnedDocument { header, contents } in page.documents {
-            match rewriter.rewrite(&contents, &mut position.unknown_fields) {
-                Ok(Some(contents)) => outdated.push((header, contents)),
+        for document in page.documents {
+            match rewriter.migrate(&document, &mut position.unknown_fields, kind) {
+                Ok(Some(contents)) => outdated.push((document.header, contents)),
                 Ok(None) => batch.current += 1,
-                Err(error) => batch.errors.push(rewriter.blame(&header.id, error)),
+                Err(error) => batch
+                    .errors
+                    .push(rewriter.blame(&document.header.id, error)),
             }
         }
         batch
@@ -230,7 +254,7 @@ impl Writer {
                 views,
                 self.constraints.get(&collection.name),
             ),
-            MigrationKind::Fill => {
+            MigrationKind::Fill | MigrationKind::IdFill => {
                 CollectionPlanner::new(&self.context, collection, Some(own), &[], None)
             }
         };
@@ -246,7 +270,7 @@ impl Writer {
                 let mut again = None;
                 if packed::revision(plan, &collection.packing, &row, id)? != header.revision {
                     let stored = packed::document(plan, &collection.packing, &row, id.clone())?;
-                    match rewriter.rewrite(&stored.contents, unknown) {
+                    match rewriter.migrate(&stored, unknown, kind) {
                         Ok(Some(contents)) => again = Some(contents),
                         Ok(None) => batch.current += 1,
                         Err(error) => batch.errors.push(rewriter.blame(id, error)),
@@ -256,13 +280,15 @@ impl Writer {
                     }
                 }
                 let contents = again.as_ref().unwrap_or(contents);
+                let with_id = writes.collections[0].with_id(plan, id, contents)?;
+                let contents = with_id.as_ref().unwrap_or(contents);
                 let first = Revision::new(contents);
                 writes.collections[0].replace(plan, id.clone(), &row, first, contents)?;
                 writes.record_change(0, id, false);
                 batch.converted += 1;
             }
             if batch.converted > 0 {
-                for view in views.iter().filter(|_| kind == MigrationKind::Fill) {
+                for view in views.iter().filter(|_| kind != MigrationKind::Requested) {
                     view.restart_build(plan)?;
                 }
                 writes.finish(plan)?;
@@ -304,6 +330,11 @@ impl Writer {
         let finished = self.context.store.transact(|plan| {
             if let (MigrationKind::Fill, Some(fill)) = (kind, &collection.fill) {
                 fill.finish(plan, collection)?;
+            }
+            if let Some(id) = &collection.generated_id
+                && kind != MigrationKind::Requested
+            {
+                id.record(plan, collection);
             }
             let Some(release) = release else {
                 return Ok(());

@@ -9,6 +9,7 @@ mod constraints;
 mod contents;
 mod eviction;
 mod expiry_fence;
+mod generated_id;
 #[cfg(feature = "access")]
 mod governed;
 #[cfg(not(feature = "access"))]

@@ -226,10 +226,14 @@ fn update(
         .into());
     }
 
+    let contents = planner.with_id(plan, id, &contents)?.unwrap_or(contents);
     let contents = match &mut writes.hook {
         Some(hook) => match hook.check_update(plan, &collection.name, document, &contents)? {
             checked if checked == contents => contents,
-            checked => planner.keep_edit(plan, id, &contents, Edited::to(checked))?,
+            checked => {
+                let kept = planner.keep_edit(plan, id, &contents, Edited::to(checked))?;
+                planner.with_id(plan, id, &kept)?.unwrap_or(kept)
+            }
         },
         None => contents,
     };

@@ -1,8 +1,9 @@
 //! The ids that users choose for new scopes.
 
-use bonsaidb_core::access::{Audience, statements};
+use bonsaidb_core::access::{Audience, Write, statements};
 use bonsaidb_core::connection::StorageConnection;
 use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::find::{Findable, UpdateFields};
 use bonsaidb_core::permissions::Permissions;
 use bonsaidb_core::schema::{Collection, Schema, SerializedCollection};
 use bonsaidb_core::transaction::Transaction;
@@ -61,4 +62,32 @@ fn an_outsider_cannot_choose_the_id_of_a_scope_among_shards() {
             .unwrap()
     });
     fails(Club {}.insert_into(&(7, true), &eve), "sharded database");
+}
+
+#[derive(Debug, Default, Serialize, Deserialize, Collection)]
+#[collection(name = "tickets", validate = Self::validate)]
+#[access(read = users, write = users)]
+struct Ticket {
+    #[generated_id]
+    id: u64,
+    seen: u64,
+}
+
+impl Ticket {
+    #[allow(clippy::unnecessary_wraps)] // the signature of a validator
+    fn validate(&mut self, _: Option<&Self>, _: &mut Write<'_>) -> bonsaidb_core::Result<()> {
+        self.seen = std::mem::replace(&mut self.id, 99);
+        Ok(())
+    }
+}
+
+#[test]
+fn a_validator_sees_the_generated_id_and_cannot_change_it() {
+    let db = Database::open::<Ticket>(StorageConfiguration::default().memory_only()).unwrap();
+    let granted = statements(db.schematic(), "default", Audience::Users);
+    let eve = session_of::<Ticket>(&db, EVE, Permissions::from(granted));
+    assert_eq!(Ticket::default().push_into(&eve).unwrap().contents.seen, 1);
+    let updated = Ticket::update_fields(&1, &eve, |t| t.id.set(7_u64)).unwrap();
+    assert_eq!(updated.contents.seen, 1);
+    assert_eq!(Ticket::find(&db).select(|t| t.id).rows().unwrap(), [1]);
 }

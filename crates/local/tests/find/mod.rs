@@ -3,6 +3,7 @@
 mod aggregates;
 mod corner_cases;
 mod fixture;
+mod generated_ids;
 mod limits;
 mod natural_ids;
 mod paging;

@@ -288,17 +288,14 @@ impl Derive<'_> {
         if name != "id" {
             return self.scope(name);
         }
-        let is_natural = |field: &Field| {
-            field
-                .attrs
-                .iter()
-                .any(|mark| mark.path().is_ident("natural_id"))
-        };
-        if self.field(name).is_ok_and(|field| !is_natural(field)) {
+        if self
+            .field(name)
+            .is_ok_and(|field| !crate::fields::is_id(field))
+        {
             return Err(Error::new(
                 name.span(),
-                "`id` is both the document's id and a field: mark the field `#[natural_id]`, or \
-                 rename it",
+                "`id` is both the document's id and a field: mark the field `#[generated_id]` or \
+                 `#[natural_id]`, or rename it",
             ));
         }
         Ok(quote!(__declaration.id_scope()?))

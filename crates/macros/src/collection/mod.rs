@@ -3,6 +3,7 @@
 #[cfg(feature = "access")]
 mod access;
 mod expires;
+mod generated_id;
 mod index;
 mod marked_field;
 mod natural_id;
@@ -19,6 +20,7 @@ use syn::{DeriveInput, Error, Expr, Path, Result, Type, TypePath, parse_quote};
 
 #[cfg(feature = "access")]
 use self::access::expand as access;
+use self::generated_id::GeneratedId;
 use self::index::Index;
 use self::natural_id::NaturalId;
 use self::versions::Versions;
@@ -52,13 +54,15 @@ pub fn expand(input: &DeriveInput) -> Result<TokenStream> {
     let arguments = Arguments::read(&input.attrs)?;
     let core = core_path(&arguments.core);
     let natural_id = NaturalId::find(input, arguments.natural_id.get())?;
-    let generated_id = generated_id(&arguments, &core, natural_id.is_some())?;
+    let generated_id = GeneratedId::find(input, &arguments, natural_id.is_some())?;
+    let generated_type = generated_type(&arguments, &core, natural_id.is_some())?;
     let primary_key = arguments
         .primary_key
         .get()
         .or(natural_id.as_ref().and_then(NaturalId::field_type))
+        .or(generated_id.as_ref().map(GeneratedId::field_type))
         .cloned()
-        .or(generated_id)
+        .or(generated_type)
         .unwrap_or_else(|| parse_quote!(::core::primitive::u64));
     let fields = crate::syntax::fields(input);
     let (indexes, errors) = index::find(input, &fields);
@@ -68,9 +72,10 @@ pub fn expand(input: &DeriveInput) -> Result<TokenStream> {
             Err(error) => (None, Some(error)),
         };
     let versions = versions.as_ref();
-    let id = (&primary_key, natural_id.is_some());
+    let id = (&primary_key, natural_id.is_some(), generated_id.is_some());
     let collection = collection(input, &arguments, &core, id, &indexes, versions)?;
-    let serialization = serialization(input, &arguments, &core, natural_id.as_ref(), versions)?;
+    let id = (natural_id.as_ref(), generated_id.as_ref());
+    let serialization = serialization(input, &arguments, &core, id, versions)?;
     let indexes = indexes.iter().map(|index| index.expand(&core));
     let errors = errors.into_iter().chain(version_error);
     let errors = errors.map(Error::into_compile_error);
@@ -78,7 +83,11 @@ pub fn expand(input: &DeriveInput) -> Result<TokenStream> {
 }
 
 /// Returns the type of the ids that `id = ..` generates.
-fn generated_id(arguments: &Arguments, core: &Path, has_natural_id: bool) -> Result<Option<Type>> {
+fn generated_type(
+    arguments: &Arguments,
+    core: &Path,
+    has_natural_id: bool,
+) -> Result<Option<Type>> {
     let Some(id) = arguments.id.get() else {
         return Ok(None);
     };
@@ -96,7 +105,7 @@ fn collection(
     input: &DeriveInput,
     arguments: &Arguments,
     core: &Path,
-    (primary_key, has_natural_id): (&Type, bool),
+    id @ (primary_key, has_natural_id, _): (&Type, bool, bool),
     indexes: &[Index<'_>],
     versions: Option<&Versions<'_>>,
 ) -> Result<TokenStream> {
@@ -152,7 +161,7 @@ fn collection(
             }
         }
     });
-    let id_methods = id_methods(arguments, core, (primary_key, has_natural_id));
+    let id_methods = id_methods(arguments, core, id);
     let feature_methods = feature_methods(arguments, core);
     let view_markers = view_markers(input, arguments, core, indexes);
     Ok(quote! {
@@ -202,8 +211,9 @@ fn collection(
 fn id_methods(
     arguments: &Arguments,
     core: &Path,
-    (primary_key, has_natural_id): (&Type, bool),
+    (primary_key, has_natural_id, has_generated_id): (&Type, bool, bool),
 ) -> TokenStream {
+    let id_writer = has_generated_id.then(|| GeneratedId::writer(core));
     let has_natural_id = has_natural_id.then(|| {
         quote! {
             fn has_natural_id() -> ::core::primitive::bool {
@@ -220,7 +230,7 @@ fn id_methods(
             }
         }
     });
-    quote!(#has_natural_id #id_generator)
+    quote!(#id_writer #has_natural_id #id_generator)
 }
 
 /// Returns the methods of `Collection` that exist only with a feature.
@@ -351,16 +361,17 @@ fn serialization(
     input: &DeriveInput,
     arguments: &Arguments,
     core: &Path,
-    natural_id: Option<&NaturalId>,
+    (natural_id, generated_id): (Option<&NaturalId>, Option<&GeneratedId>),
     versions: Option<&Versions<'_>>,
 ) -> Result<Option<TokenStream>> {
     let ident = &input.ident;
     let (generics, type_generics, bounds) = input.generics.split_for_impl();
+    let generated_id = generated_id.map(|id| id.accessor(core));
     if let Some(versions) = versions {
         let format = arguments.serialization.get();
-        return Ok(Some(
-            versions.serialization(input, core, format, natural_id),
-        ));
+        let natural_id = natural_id.map(|id| id.function(input, core));
+        let id_items = quote!(#generated_id #natural_id);
+        return Ok(Some(versions.serialization(input, core, format, &id_items)));
     }
     let format: TypePath = match arguments.serialization.get() {
         None => {
@@ -371,6 +382,7 @@ fn serialization(
                 impl #generics #core::schema::DefaultSerialization for #ident #type_generics
                 #bounds
                 {
+                    #generated_id
                     #natural_id
                 }
 
@@ -400,6 +412,7 @@ fn serialization(
                 <#format as ::core::default::Default>::default()
             }
 
+            #generated_id
             #natural_id
         }
     }))

@@ -52,6 +52,47 @@ fn there_is_one_natural_id() {
 }
 
 #[test]
+fn a_generated_id_is_one_stored_field() {
+    for (arguments, fields, message) in [
+        (
+            "",
+            "(#[generated_id] u64);",
+            "`#[generated_id]` belongs on a named field of a struct",
+        ),
+        (
+            "",
+            "{ #[generated_id] a: u64, #[generated_id] b: u64 }",
+            "a document has one id: mark only one field `#[generated_id]`",
+        ),
+        (
+            "",
+            "{ #[generated_id] a: u64, #[natural_id] b: u64 }",
+            "an id is either generated or natural: remove `generated_id` or `natural_id`",
+        ),
+        (
+            "",
+            "{ #[generated_id] a: Option<u64> }",
+            "each stored document has an id: remove the `Option`. Push any value, such as 0, and \
+             add `#[serde(default)]` if the field may be absent",
+        ),
+        (
+            "",
+            "{ #[generated_id] #[serde(skip)] a: u64 }",
+            "the id is stored in this field, so serde must not skip it: use `#[serde(default)]`",
+        ),
+        (
+            "serialization = None",
+            "{ #[generated_id] a: u64 }",
+            "the database cannot write a field with `serialization = None`: name a format, or \
+             remove `#[generated_id]`",
+        ),
+    ] {
+        let input = format!(r#"#[collection(name = "a", {arguments})] struct A {fields}"#);
+        errors(expand, &input, &[message]);
+    }
+}
+
+#[test]
 fn no_serialization_means_no_natural_id() {
     let message = "with `serialization = None`, `natural_id` has to be written by hand, in the \
                    implementation of `SerializedCollection`";

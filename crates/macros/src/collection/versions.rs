@@ -9,7 +9,6 @@ use syn::spanned::Spanned;
 use syn::{DeriveInput, Error, Path, Result, Type, TypePath, parse_quote};
 
 use super::expires;
-use super::natural_id::NaturalId;
 use crate::arguments::Once;
 use crate::definitions::impl_header;
 
@@ -76,14 +75,13 @@ impl<'a> Versions<'a> {
         input: &DeriveInput,
         core: &Path,
         format: Option<&TypePath>,
-        natural_id: Option<&NaturalId>,
+        id_items: &TokenStream,
     ) -> TokenStream {
         let versioned = quote!(#core::internal::catalog::versions::Versioned);
         let format = format.map_or_else(
             || parse_quote!(#core::serialization::DefaultFormat),
             TypePath::clone,
         );
-        let natural_id = natural_id.map(|id| id.function(input, core));
         let conversions = self.conversions(input, core, &format);
         let header = impl_header(input, &quote!(#core::schema::SerializedCollection));
         quote! {
@@ -95,7 +93,7 @@ impl<'a> Versions<'a> {
                     #versioned::new(<#format as ::core::default::Default>::default())
                 }
 
-                #natural_id
+                #id_items
             }
 
             #conversions

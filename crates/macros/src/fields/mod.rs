@@ -89,9 +89,14 @@ pub fn unsupported(input: &DeriveInput) -> Option<&'static str> {
 }
 
 /// Returns whether serde does not write a field, or does not read it.
-#[cfg(any(feature = "access", feature = "search"))]
 pub fn is_skipped(field: &syn::Field) -> bool {
     Serde::read(&field.attrs).has(members::SKIPS)
+}
+
+/// Returns whether a field is marked as the id of its document.
+pub fn is_id(field: &syn::Field) -> bool {
+    let mut paths = field.attrs.iter().map(syn::Attribute::path);
+    paths.any(|path| path.is_ident("natural_id") || path.is_ident("generated_id"))
 }
 
 /// Implements `Reflect` and `Fields`, where that is possible.
@@ -254,12 +259,7 @@ pub fn reflection(
     } else {
         quote!(__::None)
     };
-    let marked = fields.members().zip(fields).find(|(_, field)| {
-        field
-            .attrs
-            .iter()
-            .any(|attribute| attribute.path().is_ident("natural_id"))
-    });
+    let marked = fields.members().zip(fields).find(|(_, field)| is_id(field));
     let natural_id = marked
         .map(|(member, _)| rust_name(&member))
         .map_or_else(|| quote!(__::None), |name| quote!(__::Some(#name)));

@@ -221,7 +221,7 @@ impl Evaluator {
         path_of(self.source.contents()?, rust_names)
     }
 
-    /// Returns the path of the field that is marked `#[natural_id]`.
+    /// Returns the path of the field that is marked `#[natural_id]` or `#[generated_id]`.
     pub fn natural_id(&self) -> Option<Path> {
         self.path_of(&[self.source.reflection?.natural_id?])
     }

@@ -13,7 +13,7 @@ pub struct NamedField {
     pub rust_name: &'static str,
     /// The layout of its type without `Option` and `Box`, if that is a key.
     pub layout: Option<KeyLayout>,
-    /// Whether it is marked `#[natural_id]`.
+    /// Whether it is marked `#[natural_id]` or `#[generated_id]`.
     pub is_natural_id: bool,
 }
 

@@ -128,7 +128,7 @@ pub struct Reflection {
     /// The type of each earlier version, from the first. A retired one has no traits.
     pub previous: &'static [Level],
     pub id: &'static [Level],
-    /// The Rust name of the field that is marked as the natural id.
+    /// The Rust name of the field that is marked `#[natural_id]` or `#[generated_id]`.
     pub natural_id: Option<&'static str>,
     /// Tells whether each field is decoded from its own stored value alone, in the default format.
     pub is_plain: Option<fn() -> bool>,

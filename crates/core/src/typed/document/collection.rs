@@ -121,6 +121,9 @@ impl<C: SerializedCollection> CollectionDocument<C> {
         let save = Operation::typed(typed_name::<C>(), id, Some(revision), contents);
         let header = updated_header(connection.apply_transaction(save.into()).await?)?;
         self.header = CollectionHeader::try_from(header)?;
+        if let Some(field) = C::GENERATED_ID_FIELD {
+            field(&mut self.contents).clone_from(&self.header.id);
+        }
         #[cfg(feature = "access")]
         if C::HAS_VALIDATOR {
             super::read_back::documents_async(std::slice::from_mut(self), connection).await;
@@ -188,12 +191,21 @@ impl<C: SerializedCollection> HasHeader for CollectionDocument<C> {
 }
 
 impl<C: SerializedCollection> CollectionDocument<C> {
+    /// Joins contents with the header under which they are stored. It writes the field with `#[generated_id]`, as the engine does.
+    #[inline]
+    pub(crate) fn new(header: CollectionHeader<C::PrimaryKey>, mut contents: C::Contents) -> Self {
+        if let Some(field) = C::GENERATED_ID_FIELD {
+            field(&mut contents).clone_from(&header.id);
+        }
+        Self { header, contents }
+    }
+
     #[inline]
     pub(crate) fn decode(header: &Header, contents: &[u8]) -> Result<Self> {
         // Each closure, `?` and combinator here would be compiled once for each collection of a program.
         let error = match CollectionHeader::try_from(header) {
             Ok(header) => match C::deserialize(contents) {
-                Ok(contents) => return Ok(Self { header, contents }),
+                Ok(contents) => return Ok(Self::new(header, contents)),
                 Err(error) => error,
             },
             Err(error) => error,

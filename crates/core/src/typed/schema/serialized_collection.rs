@@ -9,7 +9,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use transmog::{Format, OwnedDeserializer};
 
-use crate::catalog::versions;
+use crate::catalog::{BorrowId, versions};
 use crate::request::write::{Operation, OperationResult, Transaction};
 use crate::typed::connection;
 #[cfg(feature = "async")]
@@ -82,6 +82,10 @@ pub trait SerializedCollection: Collection {
     type Contents: Send + Sync;
     /// The serialization format.
     type Format: OwnedDeserializer<Self::Contents>;
+
+    /// Borrows the field with `#[generated_id]`, if the derive declares one.
+    #[doc(hidden)]
+    const GENERATED_ID_FIELD: Option<BorrowId<Self::Contents, Self::PrimaryKey>> = None;
 
     /// Returns the primary key contained in `contents`, if any. Every push calls this.
     #[allow(unused_variables)]
@@ -255,10 +259,12 @@ pub trait SerializedCollection: Collection {
     {
         match connection.collection::<Self>().push(&contents).await {
             #[cfg(feature = "access")]
-            Ok(header) if Self::HAS_VALIDATOR => {
-                Ok(read_back::one_async(CollectionDocument { header, contents }, connection).await)
-            }
-            Ok(header) => Ok(CollectionDocument { header, contents }),
+            Ok(header) if Self::HAS_VALIDATOR => Ok(read_back::one_async(
+                CollectionDocument::new(header, contents),
+                connection,
+            )
+            .await),
+            Ok(header) => Ok(CollectionDocument::new(header, contents)),
             Err(error) => Err(InsertError { contents, error }),
         }
     }
@@ -382,10 +388,12 @@ pub trait SerializedCollection: Collection {
     {
         match connection.collection::<Self>().insert(id, &contents).await {
             #[cfg(feature = "access")]
-            Ok(header) if Self::HAS_VALIDATOR => {
-                Ok(read_back::one_async(CollectionDocument { header, contents }, connection).await)
-            }
-            Ok(header) => Ok(CollectionDocument { header, contents }),
+            Ok(header) if Self::HAS_VALIDATOR => Ok(read_back::one_async(
+                CollectionDocument::new(header, contents),
+                connection,
+            )
+            .await),
+            Ok(header) => Ok(CollectionDocument::new(header, contents)),
             Err(error) => Err(InsertError { contents, error }),
         }
     }
@@ -449,10 +457,12 @@ pub trait SerializedCollection: Collection {
         let header = header.and_then(TryInto::try_into);
         match header {
             #[cfg(feature = "access")]
-            Ok(header) if Self::HAS_VALIDATOR => {
-                Ok(read_back::one_async(CollectionDocument { header, contents }, connection).await)
-            }
-            Ok(header) => Ok(CollectionDocument { header, contents }),
+            Ok(header) if Self::HAS_VALIDATOR => Ok(read_back::one_async(
+                CollectionDocument::new(header, contents),
+                connection,
+            )
+            .await),
+            Ok(header) => Ok(CollectionDocument::new(header, contents)),
             Err(error) => Err(InsertError { contents, error }),
         }
     }
@@ -501,6 +511,9 @@ where
 {
     type Contents = Self;
     type Format = DefaultFormat;
+
+    const GENERATED_ID_FIELD: Option<BorrowId<Self::Contents, Self::PrimaryKey>> =
+        <T as DefaultSerialization>::GENERATED_ID_FIELD;
 
     fn natural_id(contents: &Self::Contents) -> Option<Self::PrimaryKey> {
         T::natural_id(contents)
@@ -552,7 +565,7 @@ async fn pushed_documents_async<C: SerializedCollection>(
     for (result, contents) in results.into_iter().zip(contents) {
         if let OperationResult::DocumentUpdated { header, .. } = result {
             let header = header.try_into()?;
-            documents.push(CollectionDocument { header, contents });
+            documents.push(CollectionDocument::new(header, contents));
         }
     }
     #[cfg(feature = "access")]

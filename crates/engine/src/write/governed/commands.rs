@@ -225,6 +225,12 @@ fn rewrite(
     old: Option<&OwnedDocument>,
 ) -> Result<Bytes> {
     let (name, old) = (&writes.collection.name, old.map(|old| &old.contents[..]));
+    let with_id = writes.with_id(plan, id, submitted)?;
+    if with_id.is_some() && old.is_some() {
+        let row = writes.read_existing(plan, id)?;
+        writes.check_replacement(plan, id, &row, submitted)?;
+    }
+    let submitted = with_id.as_deref().unwrap_or(submitted);
     let contents = checks.check_write(plan, name, (id, submitted), old)?;
     if contents == submitted {
         return Ok(contents.into());
