@@ -1,6 +1,7 @@
 //! The integration tests of this crate, one module per behaviour. One executable compiles much faster than many.
 
 mod derives;
+mod document_forms;
 mod fields;
 mod keep;
 mod key_composite;

@@ -1,13 +1,17 @@
 //! Tests of JSON round trips of values and ids, and of the rejection of unsupported parameters and preconditions.
 
 use std::collections::BTreeMap;
+use std::fmt::Debug;
 
 use bonsaidb_core::connection::AsyncStorageConnection;
+use bonsaidb_core::document::CollectionHeader;
+use bonsaidb_core::find::Findable;
 use bonsaidb_core::keyvalue::AsyncKeyValue;
 use bonsaidb_core::schema::{Collection, Ref, Schema, SerializedCollection};
 use bonsaidb_http::internal::gateway::{Access, Body, Method, NDJSON, ROUTES, Request, respond};
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_local::{AsyncDatabase, AsyncStorage};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -60,7 +64,7 @@ struct Euros {
     amount: u32,
 }
 
-#[derive(Debug, Serialize, Deserialize, Collection)]
+#[derive(Debug, PartialEq, Serialize, Deserialize, Collection)]
 #[collection(name = "prices", previous = [Euros])]
 struct Cents {
     amount: u32,
@@ -90,8 +94,17 @@ struct Visit {
     id: uuid::Uuid,
 }
 
+#[derive(Debug, PartialEq, Serialize, Deserialize, Collection)]
+#[collection(name = "blobs", primary_key = (i64, Vec<u8>))]
+struct Blob {
+    size: u8,
+}
+
 #[derive(Debug, Schema)]
-#[schema(name = "shop", collections = [Sale, Odd, User, Thing, Reading, Part, Cents, Task, Visit])]
+#[schema(
+    name = "shop",
+    collections = [Sale, Odd, User, Thing, Reading, Part, Cents, Task, Visit, Blob]
+)]
 struct Shop;
 
 struct Fixture(AsyncStorage, AsyncDatabase);
@@ -453,4 +466,44 @@ async fn listed_lines_keep_the_version_of_their_type() {
         listed.contains(r#""doc":{"amount":200},"version":2}"#),
         "{listed}"
     );
+}
+
+#[track_caller]
+fn assert_has_json<T: Debug + PartialEq + Serialize + DeserializeOwned>(value: &T, json: &Value) {
+    assert_eq!(serde_json::to_value(value).unwrap(), *json);
+    assert_eq!(T::deserialize(json).unwrap(), *value);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn typed_headers_documents_and_pages_have_the_json_of_the_routes() {
+    let fixture = Fixture::new().await;
+    let db = &fixture.1;
+    Cents::push_all_async((0..100).map(|amount| Cents { amount }), db)
+        .await
+        .unwrap();
+    for id in [1, u64::MAX] {
+        let put = request(
+            Method::Put,
+            &format!("docs/prices/{id}"),
+            r#"{"amount": 7}"#,
+        );
+        let written = fixture.json(put).await;
+        let header: CollectionHeader<u64> =
+            Cents::get_async(&id, db).await.unwrap().unwrap().header;
+        assert_has_json(&header, &written);
+    }
+    let first = Cents::find_async(db).page(100, "").await.unwrap();
+    assert_has_json(&first, &fixture.json(get("docs/prices")).await);
+    let token = first.next.unwrap();
+    let last = Cents::find_async(db).page(100, &token).await.unwrap();
+    assert_has_json(
+        &last,
+        &fixture
+            .json(get(&format!("docs/prices?after={token}")))
+            .await,
+    );
+
+    let id = (i64::MIN, vec![0_u8, 255]);
+    let blob = Blob { size: 2 }.insert_into_async(&id, db).await.unwrap();
+    assert_has_json(&blob, &fixture.json(get("docs/blobs")).await["items"][0]);
 }

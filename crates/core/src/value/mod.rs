@@ -11,7 +11,7 @@ pub mod serialization;
 pub mod time_text;
 pub mod types;
 pub(crate) mod unordered_hash;
-mod untyped_key;
+pub(crate) mod untyped_key;
 
 pub use bonsaidb_pot::is_marked;
 pub use key::descending::append_sort_key;

@@ -1,5 +1,6 @@
 //! Tests of full-text search: hits, snippets, pages, aggregates and live results.
 
+use bonsaidb_core::search::Searchable;
 use bonsaidb_http::internal::gateway::{Access, NDJSON, WARNING, respond};
 
 use super::*;
@@ -171,4 +172,19 @@ async fn a_live_search_follows_its_scores() {
     .await;
     assert_eq!(page["items"][0]["id"], 2);
     assert_eq!(page["snapshot_lost"], true);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_typed_page_of_hits_has_the_json_of_the_route() {
+    let fixture = crashes(1).await;
+    let db = fixture.storage.database::<Tracker>("work").await.unwrap();
+    let page = Bug::search_async(&db, "crash")
+        .snippets(3)
+        .page(100, "")
+        .await
+        .unwrap();
+    // A tree would widen the scores.
+    let json: Value = serde_json::from_str(&serde_json::to_string(&page).unwrap()).unwrap();
+    assert_eq!(json["items"][2]["snippets"][0]["field"], "title");
+    assert_eq!(json, fixture.ok(get("search=crash; snippets=3")).await);
 }

@@ -63,6 +63,38 @@ impl Snippet {
         }
         html + ellipsis(self.is_cut_after)
     }
+
+    /// Returns the form of the HTTP API. Its positions count UTF-16 code units, as the strings of JavaScript do.
+    #[doc(hidden)]
+    #[inline]
+    pub fn portable(&self) -> impl Serialize {
+        let (mut matches, mut start) = (Vec::new(), 0);
+        for (text, is_match) in self.parts() {
+            let end = start + text.encode_utf16().count();
+            matches.extend(is_match.then_some(start..end));
+            start = end;
+        }
+        PortableSnippet {
+            field: &self.field,
+            html: self.to_html(),
+            text: &self.text,
+            matches,
+            element: self.element,
+            cut_before: self.is_cut_before,
+            cut_after: self.is_cut_after,
+        }
+    }
+}
+
+#[derive(Serialize)]
+struct PortableSnippet<'a> {
+    field: &'a str,
+    html: String,
+    text: &'a str,
+    matches: Vec<Range<usize>>,
+    element: usize,
+    cut_before: bool,
+    cut_after: bool,
 }
 
 impl Display for Snippet {

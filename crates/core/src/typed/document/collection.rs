@@ -3,7 +3,6 @@
 use std::fmt::{self, Debug};
 
 use bonsaidb_macros::twin;
-use serde::{Deserialize, Serialize};
 
 use crate::catalog::other_types::typed_name;
 use crate::request::write::{Operation, Transaction};
@@ -53,14 +52,10 @@ use crate::{Error, Result};
 /// # Ok(())
 /// # }
 /// ```
-#[derive(Serialize, Deserialize)]
-#[serde(
-    deny_unknown_fields,
-    bound(
-        serialize = "C::PrimaryKey: Serialize, C::Contents: Serialize",
-        deserialize = "C::PrimaryKey: Deserialize<'de>, C::Contents: Deserialize<'de>"
-    )
-)]
+///
+/// In a human-readable format, it is an item of the HTTP API: `{"id": 1, "rev": "0-9f0c..", "doc": {"count": 11}}`, with `version` if
+/// the type has several. The contents have the form of their type, also where the API has one of its own, as for infinite numbers.
+/// Other formats have the fields `header` and `contents`, which all formats read.
 pub struct CollectionDocument<C: SerializedCollection> {
     /// The primary key and revision.
     pub header: CollectionHeader<C::PrimaryKey>,

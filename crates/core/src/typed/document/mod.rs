@@ -3,6 +3,7 @@
 mod collection;
 #[cfg(feature = "access")]
 pub(crate) mod read_back;
+mod serialization;
 mod traits;
 
 pub use crate::value::document::{

@@ -12,6 +12,10 @@ use crate::typed::document::{Header, OwnedDocument};
 use crate::{Error, Result};
 
 /// One page of a result.
+///
+/// In a human-readable format, it is a page of the HTTP API: `{"items": [..], "next": "?after=TOKEN", "after": "TOKEN"}`. The last
+/// page has only `items`. The link `next` has no other parameter, so a client of a route that has some adds `after` to them itself.
+/// A row of `select` or `include` is a tuple, and so a list.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ResultPage<T> {
     /// The rows.

@@ -2,15 +2,18 @@
 
 use std::fmt::{self, Debug};
 
+use serde::{Serialize, Serializer};
+
 use super::Snippet;
 use crate::request::page::Page;
 use crate::request::page::{PageCursor, PositionedItem};
 use crate::request::query::HitDetails;
 use crate::typed::document::{CollectionDocument, Header};
+use crate::typed::find::serialization::ReadablePage;
 use crate::typed::schema::SerializedCollection;
 use crate::{Error, Result};
 
-/// A document that matches a search.
+/// A document that matches a search. It serializes as a hit of the HTTP API: the document, with `score` and any `snippets`.
 #[non_exhaustive]
 pub struct Hit<C: SerializedCollection> {
     /// The document.
@@ -23,7 +26,8 @@ pub struct Hit<C: SerializedCollection> {
     pub is_truncated: bool,
 }
 
-/// One page of the hits of a search.
+/// One page of the hits of a search. It serializes as a [`ResultPage`](crate::find::ResultPage) does in JSON, with the flags
+/// `truncated` and `snapshot_lost` if they are set.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct SearchPage<T> {
@@ -103,6 +107,50 @@ impl<C: SerializedCollection> SearchPage<Hit<C>> {
 
 fn no_score() -> Error {
     Error::protocol("a hit has no score")
+}
+
+#[derive(Serialize)]
+struct ReadableHit<Document, Excerpt> {
+    #[serde(flatten)]
+    document: Document,
+    score: f32,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    snippets: Vec<Excerpt>,
+}
+
+impl<C: SerializedCollection> Serialize for Hit<C>
+where
+    CollectionDocument<C>: Serialize,
+{
+    fn serialize<S: Serializer>(&self, to: S) -> std::result::Result<S::Ok, S::Error> {
+        let hit = ReadableHit {
+            document: &self.document,
+            score: self.score,
+            snippets: self.snippets.iter().map(Snippet::portable).collect(),
+        };
+        hit.serialize(to)
+    }
+}
+
+#[derive(Serialize)]
+struct FlaggedPage<Items> {
+    #[serde(flatten)]
+    page: ReadablePage<Items>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    truncated: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    snapshot_lost: bool,
+}
+
+impl<T: Serialize> Serialize for SearchPage<T> {
+    fn serialize<S: Serializer>(&self, to: S) -> std::result::Result<S::Ok, S::Error> {
+        let page = FlaggedPage {
+            page: ReadablePage::new(&self.items, self.next.as_deref()),
+            truncated: self.is_truncated,
+            snapshot_lost: self.is_snapshot_lost,
+        };
+        page.serialize(to)
+    }
 }
 
 impl<C: SerializedCollection> Clone for Hit<C>

@@ -24,7 +24,11 @@ impl Display for Header {
 }
 
 /// The primary key and revision of a document of a known collection.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+///
+/// In a human-readable format, it is the HTTP API's answer to a write: `{"id": 1, "rev": "0-9f0c.."}`. The id has the form of its
+/// type, but an integer beyond 2^53 is a string. So an id of another type than an integer, a text or a UUID may differ from the API's.
+/// Other formats have the fields `id` and `revision`, which all formats read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct CollectionHeader<PrimaryKey> {
     /// The primary key.
     pub id: PrimaryKey,

@@ -6,6 +6,7 @@ mod id;
 mod key_id;
 mod named_reference;
 pub mod natural_id_cache;
+pub(crate) mod readable;
 mod revision;
 mod serialized;
 

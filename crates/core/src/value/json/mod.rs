@@ -38,10 +38,9 @@ use self::patch::Absent;
 use self::read::{Mode, Reading, format_path};
 pub(crate) use self::slot::{Slot, Writable};
 use self::spans::Spans;
-pub use self::untyped::{
-    decode, id_json, key_json, quote_large_integers, to_tree, value_to_string, write_portable,
-};
+pub use self::untyped::{decode, id_json, key_json, to_tree, value_to_string, write_portable};
 use self::write::{Style, Writer};
+pub use crate::value::untyped_key::quote_large_integers;
 use crate::{Error, Result};
 
 const LOSSY_FORM: &str = "a field cannot hold its `$number` or `$some`: to store that object \

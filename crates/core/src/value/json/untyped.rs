@@ -8,6 +8,7 @@ use super::write::{Style, Writer};
 use crate::Result;
 use crate::value::key::KeyLayout;
 use crate::value::serialization::{Value, to_vec};
+use crate::value::untyped_key::PortableId;
 
 /// Returns the JSON of a value for our own reader, which keeps all digits of an integer.
 ///
@@ -68,25 +69,7 @@ pub fn key_json(layout: Option<&KeyLayout>, key: &[u8]) -> Tree {
 /// Returns the JSON of an encoded id. It is that of a key, but integers beyond 2^53 are strings.
 #[must_use]
 pub fn id_json(layout: Option<&KeyLayout>, id: &[u8]) -> Tree {
-    let mut id = KeyLayout::decode_or_bytes(layout, id);
-    quote_large_integers(&mut id);
-    to_tree(&id)
-}
-
-/// Turns the integers of an id that JavaScript would round into strings.
-pub fn quote_large_integers(id: &mut Value) {
-    const EXACT_MAX: u128 = 1 << 53;
-    match id {
-        Value::Unsigned(number) if *number > EXACT_MAX => *id = number.to_string().into(),
-        Value::Negative(number) if number.unsigned_abs() > EXACT_MAX => {
-            *id = number.to_string().into();
-        }
-        Value::List(parts) => parts.iter_mut().for_each(quote_large_integers),
-        Value::Map(fields) => fields
-            .iter_mut()
-            .for_each(|(_, part)| quote_large_integers(part)),
-        _ => {}
-    }
+    serde_json::to_value(PortableId::decode(layout, id)).unwrap_or_default()
 }
 
 #[cfg(test)]

@@ -3,3 +3,8 @@
 mod compat_v05;
 mod decode;
 mod encode;
+mod portable;
+
+pub(crate) use portable::PortableId;
+#[cfg(feature = "json")]
+pub use portable::quote_large_integers;

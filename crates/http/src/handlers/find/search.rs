@@ -6,7 +6,6 @@ use bonsaidb_core::internal::request::page::Page;
 use bonsaidb_core::internal::request::query::Projection;
 use bonsaidb_core::internal::request::query::SearchQuery;
 use bonsaidb_core::search::Snippet;
-use serde_json::{Value, json};
 
 use super::CollectionQuery;
 use crate::handlers::lists::Pages;
@@ -77,30 +76,10 @@ pub fn extend(page: &Page, row: usize, item: &mut Vec<u8>) -> Result<(), Error> 
     item.extend_from_slice(br#","score":"#);
     serde_json::to_writer(&mut *item, &hit.score).map_err(Error::internal)?;
     if !hit.snippets.is_empty() {
-        let snippets: Value = hit.snippets.iter().map(snippet_json).collect();
-        item.extend_from_slice(format!(r#","snippets":{snippets}"#).as_bytes());
+        let snippets: Vec<_> = hit.snippets.iter().map(Snippet::portable).collect();
+        item.extend_from_slice(br#","snippets":"#);
+        serde_json::to_writer(&mut *item, &snippets).map_err(Error::internal)?;
     }
     item.push(b'}');
     Ok(())
-}
-
-/// Converts a snippet. Positions count UTF-16 code units, as the strings of JavaScript do.
-fn snippet_json(snippet: &Snippet) -> Value {
-    let (mut matches, mut start) = (Vec::new(), 0);
-    for (text, is_match) in snippet.parts() {
-        let end = start + text.encode_utf16().count();
-        if is_match {
-            matches.push(json!({ "start": start, "end": end }));
-        }
-        start = end;
-    }
-    json!({
-        "field": snippet.field,
-        "html": snippet.to_html(),
-        "text": snippet.text,
-        "matches": matches,
-        "element": snippet.element,
-        "cut_before": snippet.is_cut_before,
-        "cut_after": snippet.is_cut_after,
-    })
 }
