@@ -88,6 +88,10 @@ impl<B: Backend> AsyncService for AnyDatabase<B> {
     async fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn AsyncPages>> {
         either!(self, database => database.scan(selection, page_bytes).await)
     }
+
+    fn clone_handle(&self) -> Option<Self> {
+        Some(self.clone())
+    }
 }
 
 impl<B: Backend> AsyncDatabaseHandle for AnyDatabase<B> {

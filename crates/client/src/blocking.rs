@@ -175,6 +175,10 @@ impl Service for BlockingRemoteDatabase {
         let pages = wait(self.0.scan(selection, page_bytes))?;
         Ok(Box::new(BlockingPages(pages)))
     }
+
+    fn clone_handle(&self) -> Option<Self> {
+        Some(self.clone())
+    }
 }
 
 impl DatabaseHandle for BlockingRemoteDatabase {

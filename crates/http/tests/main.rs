@@ -2,6 +2,7 @@
 
 mod administration;
 mod events;
+mod handlers;
 mod json_api;
 mod live_queries;
 mod metrics;

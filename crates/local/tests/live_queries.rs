@@ -366,3 +366,21 @@ fn a_limited_page_of_one_collection_ends_at_its_last_transaction() {
         request.after = Some(change.position);
     }
 }
+
+#[test]
+fn a_live_query_and_a_change_feed_move_to_a_thread_without_their_handle() {
+    let (_storage, db) = open();
+    let (mut live, mut feed) = {
+        let handle = db.clone();
+        (Bug::find(&handle).watch(), handle.changes().unwrap())
+    };
+    assert!(live.next().unwrap().unwrap().is_empty());
+    let reader = std::thread::spawn(move || (live.next().unwrap(), feed.next_change()));
+    bug(1).push_into(&db).unwrap();
+    let (bugs, executed) = reader.join().unwrap();
+    assert_eq!(bugs.unwrap().len(), 1);
+    assert_eq!(
+        Some(executed.unwrap().id),
+        db.last_transaction_id().unwrap()
+    );
+}

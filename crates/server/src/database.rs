@@ -79,6 +79,10 @@ impl<B: Backend> AsyncService for ServerDatabase<B> {
     async fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn AsyncPages>> {
         self.database.scan(selection, page_bytes).await
     }
+
+    fn clone_handle(&self) -> Option<Self> {
+        Some(self.clone())
+    }
 }
 
 impl<B: Backend> AsyncDatabaseHandle for ServerDatabase<B> {

@@ -165,6 +165,10 @@ impl AsyncService for AsyncRemoteDatabase {
     async fn scan(&self, selection: Selection, _: usize) -> Result<Box<dyn AsyncPages>> {
         Ok(Box::new(RemotePages::begin(self, selection).await?))
     }
+
+    fn clone_handle(&self) -> Option<Self> {
+        Some(self.clone())
+    }
 }
 
 impl AsyncDatabaseHandle for AsyncRemoteDatabase {

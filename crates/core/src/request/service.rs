@@ -33,4 +33,12 @@ pub trait AsyncService: Send + Sync {
     ///
     /// The errors of the list or query.
     async fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn AsyncPages>>;
+
+    /// Returns a clone, if this is the handle of a database. A live query or a change feed owns it.
+    fn clone_handle(&self) -> Option<Self>
+    where
+        Self: Sized,
+    {
+        None
+    }
 }

@@ -148,6 +148,10 @@ impl AsyncService for AsyncDatabase {
         let pages = crate::span::instrument("scan", &self.database.state.name, pages).await;
         pages.map_err(|error| self.database.explain(error))
     }
+
+    fn clone_handle(&self) -> Option<Self> {
+        Some(self.clone())
+    }
 }
 
 impl AsyncDatabaseHandle for AsyncDatabase {

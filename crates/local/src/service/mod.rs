@@ -119,6 +119,10 @@ impl Service for Database {
             .and_then(|latest| latest.open_pages(selection, page_bytes));
         pages.map_err(|error| self.explain(error))
     }
+
+    fn clone_handle(&self) -> Option<Self> {
+        Some(self.clone())
+    }
 }
 
 impl DatabaseHandle for Database {

@@ -1,24 +1,31 @@
 //! The change feed: a resumable sequence of a database's committed transactions.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 use std::time::Duration;
+#[cfg(feature = "async")]
+use std::{pin::Pin, task::Context, task::Poll, task::ready};
 
 use bonsaidb_macros::twin;
 
 use crate::catalog::other_types::typed_name;
 use crate::request::change::{Change, ChangeRequest, ChangesError, Executed};
+use crate::request::{Request, Response};
 #[cfg(feature = "async")]
 use crate::typed::connection::AsyncConnection;
-use crate::typed::connection::Connection;
+use crate::typed::connection::{Connection, cannot_watch};
 use crate::typed::schema::{Collection, CollectionName};
 
 /// The change feed of a database: its transactions in commit order, without gaps or duplicates.
 ///
-/// @async From [`AsyncConnection::changes`] and [`AsyncConnection::changes_after`].
+/// @async From [`AsyncConnection::changes`] and [`AsyncConnection::changes_after`]. It implements `Stream` of the crate
+/// @async `futures-core`, and does not end.
 /// @blocking From [`Connection::changes`] and [`Connection::changes_after`]. It is an iterator, which waits for the next
 /// @blocking transaction and does not end.
 ///
 /// A program that stores the last id can resume from it after a restart.
+///
+/// The feed owns a clone of the database handle, so it can be returned or moved, and keeps an embedded storage open.
 ///
 /// @blocking ```
 /// @blocking # fn main() -> Result<(), bonsaidb_local::Error> {
@@ -47,10 +54,13 @@ use crate::typed::schema::{Collection, CollectionName};
 /// @blocking # }
 /// @blocking ```
 #[twin(optional)]
-#[derive(Debug)]
 #[must_use]
-pub struct AsyncChangeFeed<'a, Cn> {
-    connection: &'a Cn,
+pub struct AsyncChangeFeed<Cn> {
+    /// `None` for a connection that cannot follow changes.
+    connection: Option<Arc<Cn>>,
+    /// The request that the stream waits for.
+    #[only(async)]
+    pending: Option<PendingResponse>,
     collection: Option<CollectionName>,
     /// The last id that was returned or filtered out.
     last_id: u64,
@@ -59,11 +69,16 @@ pub struct AsyncChangeFeed<'a, Cn> {
     scanned_to: u64,
 }
 
+#[cfg(feature = "async")]
+type PendingResponse = Pin<Box<dyn Future<Output = crate::Result<Response>> + Send>>;
+
 #[twin(optional)]
-impl<'a, Cn: AsyncConnection> AsyncChangeFeed<'a, Cn> {
-    pub(super) const fn new(connection: &'a Cn, last_id: u64) -> Self {
+impl<Cn: AsyncConnection> AsyncChangeFeed<Cn> {
+    pub(super) fn new(connection: &Cn, last_id: u64) -> Self {
         Self {
-            connection,
+            connection: connection.clone_connection(),
+            #[only(async)]
+            pending: None,
             collection: None,
             last_id,
             buffer: VecDeque::new(),
@@ -88,27 +103,82 @@ impl<'a, Cn: AsyncConnection> AsyncChangeFeed<'a, Cn> {
     ///
     /// [`ChangesError`]. A connection error loses nothing: the next call retries from the same position.
     pub async fn next_change(&mut self) -> Result<Executed, ChangesError> {
+        // Its response would repeat the transactions that this call returns.
+        #[only(async)]
+        drop(self.pending.take());
         loop {
-            if let Some(executed) = self.buffer.pop_front() {
-                self.last_id = executed.id;
+            if let Some(executed) = self.pop() {
                 return Ok(executed);
             }
-            self.last_id = self.scanned_to;
-            let after = self.last_id;
-            let request = ChangeRequest::transactions(after, self.collection.clone());
-            let request = request.waiting(Duration::MAX).into();
-            let change = Change::try_from(self.connection.execute_request(request).await?)?;
-            change.check(after)?;
-            self.scanned_to = change.position;
-            self.buffer = change.executed.into();
+            let (connection, request) = self.next_request()?;
+            let response = connection.execute_request(request).await?;
+            self.fill(response)?;
         }
+    }
+
+    fn pop(&mut self) -> Option<Executed> {
+        let executed = self.buffer.pop_front();
+        self.last_id = executed.as_ref().map_or(self.scanned_to, |one| one.id);
+        executed
+    }
+
+    fn next_request(&self) -> crate::Result<(Arc<Cn>, Request)> {
+        let connection = self.connection.clone().ok_or_else(cannot_watch)?;
+        let request = ChangeRequest::transactions(self.last_id, self.collection.clone());
+        Ok((connection, request.waiting(Duration::MAX).into()))
+    }
+
+    fn fill(&mut self, response: Response) -> Result<(), ChangesError> {
+        let change = Change::try_from(response)?;
+        change.check(self.last_id)?;
+        self.scanned_to = change.position;
+        self.buffer = change.executed.into();
+        Ok(())
     }
 }
 
-impl<Cn: Connection> Iterator for ChangeFeed<'_, Cn> {
+impl<Cn: Connection> Iterator for ChangeFeed<Cn> {
     type Item = Result<Executed, ChangesError>;
 
     fn next(&mut self) -> Option<Self::Item> {
         Some(self.next_change())
+    }
+}
+
+#[cfg(feature = "async")]
+impl<Cn: AsyncConnection + 'static> futures_core::Stream for AsyncChangeFeed<Cn> {
+    type Item = Result<Executed, ChangesError>;
+
+    fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        self.get_mut().poll_change(context).map(Some)
+    }
+}
+
+#[cfg(feature = "async")]
+impl<Cn: AsyncConnection + 'static> AsyncChangeFeed<Cn> {
+    fn poll_change(&mut self, context: &mut Context<'_>) -> Poll<Result<Executed, ChangesError>> {
+        loop {
+            if let Some(pending) = &mut self.pending {
+                let response = ready!(pending.as_mut().poll(context));
+                self.pending = None;
+                self.fill(response?)?;
+            }
+            if let Some(executed) = self.pop() {
+                return Poll::Ready(Ok(executed));
+            }
+            let (connection, request) = self.next_request()?;
+            let response = async move { connection.execute_request(request).await };
+            self.pending = Some(Box::pin(response));
+        }
+    }
+}
+
+#[twin(optional)]
+impl<Cn> std::fmt::Debug for AsyncChangeFeed<Cn> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct(stringify!(AsyncChangeFeed))
+            .field("collection", &self.collection)
+            .field("last_id", &self.last_id)
+            .finish_non_exhaustive()
     }
 }

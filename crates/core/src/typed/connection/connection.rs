@@ -118,13 +118,13 @@ pub trait AsyncConnection: AsyncLowLevelConnection + Sized + Send + Sync {
     /// # Errors
     ///
     /// [`Error::PermissionDenied`](crate::Error::PermissionDenied).
-    async fn changes(&self) -> Result<AsyncChangeFeed<'_, Self>> {
+    async fn changes(&self) -> Result<AsyncChangeFeed<Self>> {
         let last_id = self.last_transaction_id().await?;
         Ok(self.changes_after(last_id.unwrap_or(0)))
     }
 
     /// Returns the changes after the transaction with an id, or all of them after 0.
-    fn changes_after(&self, id: u64) -> AsyncChangeFeed<'_, Self> {
+    fn changes_after(&self, id: u64) -> AsyncChangeFeed<Self> {
         AsyncChangeFeed::new(self, id)
     }
 

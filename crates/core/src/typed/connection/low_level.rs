@@ -2,6 +2,7 @@
 //! remote databases implement. Also the typed methods built on them.
 
 use std::borrow::Borrow;
+use std::sync::Arc;
 
 use arc_bytes::serde::Bytes;
 #[cfg(feature = "async")]
@@ -34,6 +35,14 @@ use crate::{Error, Result};
 /// The reduced value of each key.
 pub type GroupedReductions<V> =
     Vec<MappedValue<<V as schema::View>::Key, <V as schema::View>::Value>>;
+
+/// Returns the error of a live query or a change feed whose connection has no clone.
+pub(crate) fn cannot_watch() -> Error {
+    Error::unsupported(
+        "`watch` and `changes` cannot be part of `transact`, and need the handle of a database: \
+         call them on that handle",
+    )
+}
 
 /// Operations of a database by id, name and bytes, and typed ones built on them.
 ///
@@ -253,6 +262,12 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
             "this connection does not support `{}`: its type must forward `execute_request`",
             request.name()
         )))
+    }
+
+    /// Returns a clone for a live query or a change feed to own. Without one, these fail.
+    #[doc(hidden)]
+    fn clone_connection(&self) -> Option<Arc<Self>> {
+        None
     }
 
     /// Stores `contents` as a new document of `C`; without an `id` the next free one is assigned.

@@ -77,7 +77,12 @@ impl<'a, Cn: AsyncLowLevelConnection, C: 'static> AsyncFind<'a, Cn, C> {
 
     /// Runs [`count`](Self::count), and returns its plan and its counters instead.
     pub async fn explain_count(self) -> Result<Explanation> {
-        explain_async(self.connection, self.query?, Some(Aggregate::Count.into())).await
+        explain_async(
+            &*self.connection,
+            self.query?,
+            Some(Aggregate::Count.into()),
+        )
+        .await
     }
 
     /// Runs [`aggregate`](Self::aggregate), and returns its plan and its counters instead.
@@ -87,7 +92,7 @@ impl<'a, Cn: AsyncLowLevelConnection, C: 'static> AsyncFind<'a, Cn, C> {
     ) -> Result<Explanation> {
         let (group_by, aggregates) = (Vec::new(), functions(root::<C>()).aggregates());
         explain_async(
-            self.connection,
+            &*self.connection,
             self.query?,
             Some(Aggregation {
                 group_by,
@@ -113,7 +118,7 @@ impl<'a, Cn: AsyncLowLevelConnection, C: 'static> AsyncFind<'a, Cn, C> {
     async fn compute<A: Aggregates<C>>(self, functions: A) -> Result<A::Output> {
         let aggregates = functions.aggregates();
         let groups =
-            read_groups_async(self.connection, self.query?, Vec::new(), aggregates).await?;
+            read_groups_async(&*self.connection, self.query?, Vec::new(), aggregates).await?;
         functions.decode(&groups.first().ok_or_else(mismatch)?.results)
     }
 }
@@ -135,7 +140,7 @@ impl<Cn: AsyncLowLevelConnection, C: 'static, K> AsyncGrouped<'_, Cn, C, K> {
     /// Returns the distinct keys.
     pub async fn keys(self) -> Result<Vec<K>> {
         let groups = read_groups_async(
-            self.find.connection,
+            &*self.find.connection,
             self.find.query?,
             self.fields,
             Vec::new(),
@@ -204,7 +209,7 @@ impl<Cn: AsyncLowLevelConnection, C: 'static, K> AsyncGrouped<'_, Cn, C, K> {
     ) -> Result<Explanation> {
         let (group_by, aggregates) = (self.fields, functions(root::<C>()).aggregates());
         explain_async(
-            self.find.connection,
+            &*self.find.connection,
             self.find.query?,
             Some(Aggregation {
                 group_by,
@@ -218,7 +223,7 @@ impl<Cn: AsyncLowLevelConnection, C: 'static, K> AsyncGrouped<'_, Cn, C, K> {
     async fn compute<A: Aggregates<C>>(self, functions: A) -> Result<Vec<(K, A::Output)>> {
         let aggregates = functions.aggregates();
         let groups = read_groups_async(
-            self.find.connection,
+            &*self.find.connection,
             self.find.query?,
             self.fields,
             aggregates,

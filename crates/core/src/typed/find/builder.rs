@@ -6,6 +6,7 @@ use bonsaidb_macros::twin;
 
 #[cfg(feature = "async")]
 use super::AsyncSelect;
+use super::connection_ref::ConnectionRef;
 use super::{Explanation, PageToken, ResultPage, Select};
 use crate::Result;
 use crate::catalog::other_types::typed_name;
@@ -15,7 +16,7 @@ use crate::request::page::Page;
 use crate::request::query::{Projection, Query, values};
 #[cfg(feature = "async")]
 use crate::typed::connection::{AsyncLowLevelConnection, AsyncStream};
-use crate::typed::connection::{LowLevelConnection, Stream, collection_document};
+use crate::typed::connection::{LowLevelConnection, Stream, cannot_watch, collection_document};
 use crate::typed::document::{CollectionDocument, CollectionHeader};
 use crate::typed::field::{Columns, Condition, Orders, Root, root};
 use crate::typed::schema::{Collection, SerializedCollection};
@@ -26,7 +27,7 @@ pub trait Findable: Collection + Sized + 'static {
     /// Returns the query for all documents of this collection, by ascending id.
     fn find_async<Cn: AsyncLowLevelConnection>(connection: &Cn) -> AsyncFind<'_, Cn, Self> {
         AsyncFind {
-            connection,
+            connection: ConnectionRef::Borrowed(connection),
             query: Ok(Query::new(typed_name::<Self>())),
             collection: PhantomData,
         }
@@ -52,7 +53,7 @@ impl<C: Collection + 'static> Findable for C {}
 #[must_use]
 #[twin(optional)]
 pub struct AsyncFind<'a, Cn, C> {
-    pub(crate) connection: &'a Cn,
+    pub(crate) connection: ConnectionRef<'a, Cn>,
     /// An error is deferred until the query runs.
     pub(crate) query: Result<Query>,
     collection: PhantomData<fn() -> C>,
@@ -186,7 +187,20 @@ impl<'a, Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncFi
 
     /// Runs the query for its documents, and returns its plan and its counters instead.
     pub async fn explain(self) -> Result<Explanation> {
-        super::aggregate::explain_async(self.connection, self.query?, None).await
+        super::aggregate::explain_async(&*self.connection, self.query?, None).await
+    }
+
+    /// Returns the same query on a clone of the connection.
+    pub(super) fn into_owned<'b>(self) -> Result<AsyncFind<'b, Cn, C>>
+    where
+        Cn: 'b,
+    {
+        let connection = Cn::clone_connection(&self.connection).ok_or_else(cannot_watch)?;
+        Ok(AsyncFind {
+            connection: ConnectionRef::Owned(connection),
+            query: self.query,
+            collection: PhantomData,
+        })
     }
 
     fn whole(self) -> AsyncSelect<'a, Cn, CollectionDocument<C>> {
@@ -204,8 +218,9 @@ impl<'a, Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncFi
 impl<Cn, C> Clone for AsyncFind<'_, Cn, C> {
     fn clone(&self) -> Self {
         Self {
+            connection: self.connection.clone(),
             query: self.query.clone(),
-            ..*self
+            collection: PhantomData,
         }
     }
 }

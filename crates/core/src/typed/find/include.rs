@@ -153,7 +153,7 @@ impl<Cn: AsyncLowLevelConnection, C: SerializedCollection, T> AsyncIncluding<'_,
         let query = self.find.query?;
         let skips = query.skip_unreadable;
         decode_rows(
-            &read_async(self.find.connection, query, self.includes).await?,
+            &read_async(&*self.find.connection, query, self.includes).await?,
             self.decode,
             skips,
         )
@@ -174,7 +174,7 @@ impl<Cn: AsyncLowLevelConnection, C: SerializedCollection, T> AsyncIncluding<'_,
         let mut query = self.find.query?;
         let pager = Pager::new(&mut query, size, after.into_token())?;
         let skips = query.skip_unreadable;
-        let mut included = read_async(self.find.connection, query, self.includes).await?;
+        let mut included = read_async(&*self.find.connection, query, self.includes).await?;
         let next = pager.finish(&mut included.page);
         let items = decode_rows(&included, self.decode, skips)?;
         Ok(ResultPage { items, next })

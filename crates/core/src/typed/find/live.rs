@@ -19,23 +19,37 @@ use crate::typed::document::CollectionDocument;
 use crate::typed::schema::SerializedCollection;
 use crate::{Error, Result};
 
-impl<'a, Cn: LowLevelConnection + Sync, C: SerializedCollection + 'static> Find<'a, Cn, C> {
+impl<Cn, C> Find<'_, Cn, C>
+where
+    Cn: LowLevelConnection + Send + Sync,
+    C: SerializedCollection + 'static,
+{
     /// Yields the [documents](Self::documents) now, and after each change that may affect them.
-    pub fn watch(self) -> LiveQuery<'a, Vec<CollectionDocument<C>>> {
-        self.watch_with(Self::documents)
+    pub fn watch<'b>(self) -> LiveQuery<'b, Vec<CollectionDocument<C>>>
+    where
+        Cn: 'b,
+    {
+        self.watch_with(Find::documents)
     }
 
     /// Like [`watch`](Self::watch), for any result of the query: `watch_with(|q| q.count())`. Only the documents that
     /// match the filter are watched, whatever else `run` reads.
-    pub fn watch_with<T>(
+    pub fn watch_with<'b, T>(
         self,
-        mut run: impl FnMut(Self) -> Result<T> + Send + 'a,
-    ) -> LiveQuery<'a, T> {
-        let connection = self.connection;
+        mut run: impl FnMut(Find<'b, Cn, C>) -> Result<T> + Send + 'b,
+    ) -> LiveQuery<'b, T>
+    where
+        Cn: 'b,
+    {
+        let find: Find<'b, Cn, C> = match self.into_owned() {
+            Ok(find) => find,
+            Err(error) => return LiveQuery::failed(error),
+        };
+        let connection = find.connection.clone();
         LiveQuery {
-            state: State::new(self.query.clone()),
-            wait: Box::new(move |state, timeout| state.wait(connection, timeout)),
-            run: Box::new(move || run(self.clone())),
+            state: State::new(find.query.clone()),
+            wait: Box::new(move |state, timeout| state.wait(&*connection, timeout)),
+            run: Box::new(move || run(find.clone())),
         }
     }
 }
@@ -47,6 +61,9 @@ impl<'a, Cn: LowLevelConnection + Sync, C: SerializedCollection + 'static> Find<
 ///
 /// The iterator continues after an error of the query, or of the network. It ends after an error that prevents watching:
 /// an invalid filter, a missing permission, an exceeded limit, or a deleted or closed database.
+///
+/// It owns a clone of the database handle, so it can move to another thread, and keeps an embedded storage open. The lifetime is
+/// `'static`, unless the closure of `watch_with` borrows something.
 #[must_use]
 pub struct LiveQuery<'a, T> {
     state: State,
@@ -58,6 +75,18 @@ pub struct LiveQuery<'a, T> {
 type Wait<'a> = dyn Fn(&mut State, Duration) -> Result<bool> + Send + 'a;
 
 impl<T> LiveQuery<'_, T> {
+    /// Returns a live query that yields this error, and ends.
+    fn failed(error: Error) -> Self {
+        Self {
+            state: State::new(Err(error.clone())),
+            wait: Box::new(|state, _| {
+                state.has_ended = true;
+                Ok(true)
+            }),
+            run: Box::new(move || Err(error.clone())),
+        }
+    }
+
     /// Returns the next result, or `None` if nothing has changed within `timeout`. Zero only checks for a change.
     ///
     /// # Errors

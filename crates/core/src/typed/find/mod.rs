@@ -34,6 +34,7 @@
 
 mod aggregate;
 mod builder;
+mod connection_ref;
 pub(crate) mod filter_watch;
 mod functions;
 mod include;

@@ -68,7 +68,7 @@ impl<Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncFind<'
         let mut modification = Modification::new(Target::Query(self.query?), mutation);
         modification.returning = returning;
         modification
-            .apply_async(typed_name::<C>(), self.connection)
+            .apply_async(typed_name::<C>(), &*self.connection)
             .await
     }
 }

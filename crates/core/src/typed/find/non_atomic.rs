@@ -58,7 +58,7 @@ impl<Cn: AsyncConnection, C: 'static> AsyncNonAtomic<'_, Cn, C> {
     ///
     /// Those of the query and of a commit.
     pub async fn delete(self) -> Result<u64> {
-        modify_in_batches_async(self.0.connection, self.0.query?, Mutation::Delete).await
+        modify_in_batches_async(&*self.0.connection, self.0.query?, Mutation::Delete).await
     }
 
     /// Updates fields of the documents, and returns their number.
@@ -67,7 +67,7 @@ impl<Cn: AsyncConnection, C: 'static> AsyncNonAtomic<'_, Cn, C> {
     ///
     /// Those of the query, of the update and of a commit.
     pub async fn update(self, changes: impl FnOnce(&Root<C>) -> FieldUpdate<C>) -> Result<u64> {
-        modify_in_batches_async(self.0.connection, self.0.query?, mutation(changes)).await
+        modify_in_batches_async(&*self.0.connection, self.0.query?, mutation(changes)).await
     }
 }
 

@@ -2,6 +2,7 @@
 
 use bonsaidb_macros::twin;
 
+use super::connection_ref::ConnectionRef;
 use crate::request::Request;
 use crate::request::page::{NextItem, Page};
 use crate::request::query::{Projection, Query};
@@ -56,7 +57,7 @@ type Decode<T> = fn(&Header, &[u8]) -> Result<T>;
 #[must_use]
 #[twin(optional)]
 pub struct AsyncSelect<'a, Cn, T> {
-    pub(super) connection: &'a Cn,
+    pub(super) connection: ConnectionRef<'a, Cn>,
     pub(super) query: Result<Query>,
     pub(super) projection: Projection,
     pub(super) decode: Decode<T>,
@@ -71,7 +72,7 @@ impl<Cn: AsyncLowLevelConnection, T> AsyncSelect<'_, Cn, T> {
         let query = self.query?;
         let skips = query.skip_unreadable;
         decode_all(
-            &read_async(self.connection, query, self.projection)
+            &read_async(&*self.connection, query, self.projection)
                 .await?
                 .documents,
             self.decode,
@@ -92,7 +93,7 @@ impl<Cn: AsyncLowLevelConnection, T> AsyncSelect<'_, Cn, T> {
             Pager::new(&mut query, size, after.into_token())?,
             query.skip_unreadable,
         );
-        let mut page = read_async(self.connection, query, self.projection).await?;
+        let mut page = read_async(&*self.connection, query, self.projection).await?;
         let next = pager.finish(&mut page);
         Ok(ResultPage {
             items: decode_all(&page.documents, self.decode, skips)?,
@@ -103,7 +104,7 @@ impl<Cn: AsyncLowLevelConnection, T> AsyncSelect<'_, Cn, T> {
     /// Streams the rows from one snapshot, in bounded memory.
     pub async fn stream(self) -> Result<AsyncStream<T>> {
         let selection = self.query?.select(self.projection);
-        stream::open_async(self.connection, selection, self.take).await
+        stream::open_async(&*self.connection, selection, self.take).await
     }
 }
 

@@ -1,6 +1,8 @@
 //! The one implementation of the public database API (documents, views, key-value store and pub/sub) that embedded and
 //! remote connections share. It turns each method call into a `Request` value for the connection to execute.
 
+use std::sync::Arc;
+
 #[cfg(feature = "async")]
 use async_trait::async_trait;
 use bonsaidb_macros::twin;
@@ -200,6 +202,10 @@ impl<S: AsyncService + HasSchema + HasSession> AsyncLowLevelConnection for S {
 
     async fn execute_request(&self, request: Request) -> Result<Response> {
         self.call(request).await
+    }
+
+    fn clone_connection(&self) -> Option<Arc<Self>> {
+        self.clone_handle().map(Arc::new)
     }
 
     async fn read_in_pages(&self, selection: Selection) -> Result<Box<dyn AsyncPages>> {

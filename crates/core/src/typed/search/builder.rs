@@ -141,7 +141,7 @@ impl<'a, Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncSe
     pub async fn hits(self) -> Result<Vec<Hit<C>>> {
         let query = self.find.query?;
         let skips = query.skip_unreadable;
-        let page = select::read_async(self.find.connection, query, Projection::Documents).await?;
+        let page = select::read_async(&*self.find.connection, query, Projection::Documents).await?;
         Ok(SearchPage::decode(page, None, skips)?.items)
     }
 
@@ -162,7 +162,7 @@ impl<'a, Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncSe
         let pager = Pager::new(&mut query, size, after.into_token())?;
         query.search.get_or_insert_default().is_paged = !self.is_live;
         let mut page =
-            select::read_async(self.find.connection, query, Projection::Documents).await?;
+            select::read_async(&*self.find.connection, query, Projection::Documents).await?;
         let next = pager.finish(&mut page);
         SearchPage::decode(page, next, skips)
     }
@@ -170,17 +170,13 @@ impl<'a, Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncSe
     /// Streams the hits from one snapshot, in bounded memory.
     pub async fn stream(self) -> Result<AsyncStream<Hit<C>>> {
         let selection = self.find.query?.select(Projection::Documents);
-        stream::open_async(self.find.connection, selection, Hit::take).await
+        stream::open_async(&*self.find.connection, selection, Hit::take).await
     }
 
     /// Returns whether the end of the text is ignored. Pages and hits say so themselves; counts and aggregates need this call.
     pub async fn is_truncated(self) -> Result<bool> {
-        let page = select::read_async(
-            self.find.connection,
-            self.find.limit(0).query?,
-            Projection::Headers,
-        )
-        .await?;
+        let find = self.find.limit(0);
+        let page = select::read_async(&*find.connection, find.query?, Projection::Headers).await?;
         Ok(page.search.is_some_and(|results| results.is_truncated))
     }
 
@@ -211,19 +207,29 @@ impl<'a, Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncSe
     }
 }
 
-impl<'a, Cn: LowLevelConnection + Sync, C: SerializedCollection + 'static> Search<'a, Cn, C> {
+impl<Cn, C> Search<'_, Cn, C>
+where
+    Cn: LowLevelConnection + Send + Sync,
+    C: SerializedCollection + 'static,
+{
     /// Yields the [hits](Self::hits) now, and after each change of a document that matches the filter, whatever its words.
-    pub fn watch(self) -> LiveQuery<'a, Vec<Hit<C>>> {
-        self.watch_with(Self::hits)
+    pub fn watch<'b>(self) -> LiveQuery<'b, Vec<Hit<C>>>
+    where
+        Cn: 'b,
+    {
+        self.watch_with(Search::hits)
     }
 
     /// Like [`watch`](Self::watch), for any result of the search: `watch_with(|s| s.count())`.
-    pub fn watch_with<T>(
+    pub fn watch_with<'b, T>(
         self,
-        mut run: impl FnMut(Self) -> Result<T> + Send + 'a,
-    ) -> LiveQuery<'a, T> {
+        mut run: impl FnMut(Search<'b, Cn, C>) -> Result<T> + Send + 'b,
+    ) -> LiveQuery<'b, T>
+    where
+        Cn: 'b,
+    {
         self.find.watch_with(move |find| {
-            run(Self {
+            run(Search {
                 find,
                 is_live: true,
             })
@@ -232,22 +238,26 @@ impl<'a, Cn: LowLevelConnection + Sync, C: SerializedCollection + 'static> Searc
 }
 
 #[cfg(feature = "async")]
-impl<'a, Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncSearch<'a, Cn, C> {
+impl<Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncSearch<'_, Cn, C> {
     /// Yields the [hits](Self::hits) now, and after each change of a document that matches the filter, whatever its words.
-    pub fn watch(self) -> AsyncLiveQuery<'a, Vec<Hit<C>>> {
-        self.watch_with(Self::hits)
+    pub fn watch<'b>(self) -> AsyncLiveQuery<'b, Vec<Hit<C>>>
+    where
+        Cn: 'b,
+    {
+        self.watch_with(AsyncSearch::hits)
     }
 
     /// Like [`watch`](Self::watch), for any result of the search: `watch_with(|s| s.count())`.
-    pub fn watch_with<T, Running>(
+    pub fn watch_with<'b, T, Running>(
         self,
-        mut run: impl FnMut(Self) -> Running + Send + 'a,
-    ) -> AsyncLiveQuery<'a, T>
+        mut run: impl FnMut(AsyncSearch<'b, Cn, C>) -> Running + Send + 'b,
+    ) -> AsyncLiveQuery<'b, T>
     where
+        Cn: 'b,
         Running: Future<Output = Result<T>> + Send,
     {
         self.find.watch_with(move |find| {
-            run(Self {
+            run(AsyncSearch {
                 find,
                 is_live: true,
             })

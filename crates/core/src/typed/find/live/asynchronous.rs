@@ -16,21 +16,32 @@ use crate::typed::schema::SerializedCollection;
 
 impl<'a, Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncFind<'a, Cn, C> {
     /// Yields the [documents](Self::documents) now, and after each change that may affect them.
-    pub fn watch(self) -> AsyncLiveQuery<'a, Vec<CollectionDocument<C>>> {
-        self.watch_with(Self::documents)
+    pub fn watch<'b>(self) -> AsyncLiveQuery<'b, Vec<CollectionDocument<C>>>
+    where
+        Cn: 'b,
+    {
+        self.watch_with(AsyncFind::documents)
     }
 
     /// Like [`watch`](Self::watch), for any result of the query: `watch_with(|q| q.count())`. Only the documents that
     /// match the filter are watched, whatever else `run` reads.
-    pub fn watch_with<T, Running>(
+    pub fn watch_with<'b, T, Running>(
         self,
-        run: impl FnMut(Self) -> Running + Send + 'a,
-    ) -> AsyncLiveQuery<'a, T>
+        run: impl FnMut(AsyncFind<'b, Cn, C>) -> Running + Send + 'b,
+    ) -> AsyncLiveQuery<'b, T>
     where
+        Cn: 'b,
         Running: Future<Output = Result<T>> + Send,
     {
-        let state = State::new(self.query.clone());
-        self.results(state, run)
+        let find: AsyncFind<'b, Cn, C> = match self.into_owned() {
+            Ok(find) => find,
+            Err(error) => {
+                let only = async move { (Err(error), AsyncLiveQuery(None)) };
+                return AsyncLiveQuery(Some(Box::pin(only)));
+            }
+        };
+        let state = State::new(find.query.clone());
+        find.results(state, run)
     }
 
     fn results<T, Running>(
@@ -45,7 +56,7 @@ impl<'a, Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncFi
             return AsyncLiveQuery(None);
         }
         AsyncLiveQuery(Some(Box::pin(async move {
-            let result = match state.wait_async(self.connection, Duration::MAX).await {
+            let result = match state.wait_async(&*self.connection, Duration::MAX).await {
                 Ok(_) => state.record(run(self.clone()).await),
                 Err(error) => Err(error),
             };
@@ -55,7 +66,7 @@ impl<'a, Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncFi
 }
 
 /// The results of a query as a [`Stream`], from [`AsyncFind::watch`]. It behaves like [`LiveQuery`](super::LiveQuery), and holds
-/// no thread while it waits.
+/// no thread while it waits. It borrows no handle, so a task can own it, and a handler of a web server can return it.
 #[must_use]
 pub struct AsyncLiveQuery<'a, T>(Option<Pin<Box<Step<'a, T>>>>);
 
