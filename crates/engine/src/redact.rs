@@ -10,7 +10,7 @@ pub const REDACTED: Revision = Revision {
     sha256: [0; 32],
 };
 
-/// Removes from an error the ids and hashes of the documents for which `may_get` is false.
+/// Removes from an error the ids, hashes and keys of the documents for which `may_get` is false.
 pub fn redact(mut error: Error, may_get: &dyn Fn(&CollectionName, &DocumentId) -> bool) -> Error {
     match &mut error {
         Error::IncompleteView(incomplete) => {
@@ -28,10 +28,18 @@ pub fn redact(mut error: Error, may_get: &dyn Fn(&CollectionName, &DocumentId) -
             conflicting_document,
             existing_document,
         } => {
+            let mut sees_key = false;
             for header in [conflicting_document, existing_document] {
-                if !may_get(&view.collection, &header.id) {
+                if may_get(&view.collection, &header.id) {
+                    sees_key = true;
+                } else {
                     (header.id, header.revision) = (DocumentId::default(), REDACTED);
                 }
+            }
+            let hidden = view.duplicate().filter(|one| !sees_key && !one.is_input);
+            if let Some(mut duplicate) = hidden.cloned() {
+                duplicate.key = None;
+                view.set_duplicate(duplicate);
             }
         }
         Error::NewerDocument(newer)

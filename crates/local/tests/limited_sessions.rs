@@ -66,9 +66,25 @@ fn a_unique_key_violation_does_not_name_a_document_that_may_not_be_read() {
     };
     assert!(existing_document.id.is_empty() && existing_document.revision.sha256 == [0; 32]);
     assert!(
-        error.to_string().contains("as document (hidden)"),
+        error
+            .to_string()
+            .contains("a hidden document already has `number = 1`"),
         "{error}"
     );
+}
+
+/// An update keeps fields of the stored document, so its key may not be the caller's own.
+#[test]
+fn a_unique_key_violation_does_not_tell_the_key_of_a_blind_update() {
+    let bank = limited("Database.Document.Overwrite", "bonsaidb.bank");
+    let overwrite = |number| {
+        let text = String::new();
+        let written = Card { number, text }.overwrite_into("mine", &bank);
+        written.map_err(|failed| failed.to_string())
+    };
+    overwrite(2).unwrap();
+    let text = overwrite(1).unwrap_err();
+    assert!(text.contains("already has the same `number` in"), "{text}");
 }
 
 #[test]

@@ -64,16 +64,3 @@ pub fn unreadable(collection: &CollectionName, id: &DocumentId) -> String {
     let document = Document(collection, id);
     format!("{document} cannot be deserialized")
 }
-
-/// The id in a header, which is blank for a session that may not get the document.
-pub(crate) struct IdOf<'a>(pub &'a crate::value::document::Header);
-
-impl std::fmt::Display for IdOf<'_> {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        if self.0.id.is_empty() && self.0.revision.sha256 == [0; 32] {
-            f.write_str("(hidden)")
-        } else {
-            Id(&self.0.id).fmt(f)
-        }
-    }
-}

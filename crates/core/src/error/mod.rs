@@ -9,6 +9,7 @@ mod newer_document;
 mod origin;
 mod refusal;
 mod step_failure;
+mod unique_violation;
 
 use std::fmt::Display;
 use std::time::Duration;
@@ -74,7 +75,7 @@ pub enum Error {
          of its collection, and that in `#[schema(collections = [..])]`"
     )]
     ViewNotFound,
-    /// The collection is not part of the database's schema.
+    /// The collection is not part of the database's schema. Programs for BonsaiDb 0.5 match it without fields, so it has no name.
     #[error(
         "the collection is not part of the database's schema: list it in `#[schema(collections = \
          [..])]`"
@@ -107,16 +108,18 @@ pub enum Error {
     )]
     DocumentConflict(CollectionName, Box<Header>),
     /// Two documents emit the same key in a unique view.
+    ///
+    /// The message names the fields of the index. It has their values too if the session may get one of the two documents, or if it
+    /// only inserts documents, under an `#[index]`, in a schema without validators. `Debug` omits both.
     #[error(
-        "document {} has the same key as document {} in the unique view `{view}`: change one of \
-         them",
-        display::IdOf(conflicting_document),
-        display::IdOf(existing_document)
+        "{}",
+        unique_violation::message(view, conflicting_document, existing_document)
     )]
     UniqueKeyViolation {
         /// The unique view.
+        #[serde(with = "unique_violation")]
         view: ViewName,
-        /// The document being written.
+        /// The document being written. A new one has the id that it would have got.
         conflicting_document: Box<Header>,
         /// The document that holds the key.
         existing_document: Box<Header>,

@@ -1,6 +1,7 @@
 //! Values and their encodings: keys, names, the ids and revisions of documents, index entries, Pot and JSON.
 
 pub mod document;
+pub mod duplicate;
 pub(crate) mod ignored;
 #[cfg(feature = "json")]
 pub mod json;

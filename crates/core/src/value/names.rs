@@ -14,6 +14,8 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
+use crate::value::duplicate::Duplicate;
+
 /// A text that is not an encoded name.
 #[derive(Clone, Debug, Serialize, Deserialize, thiserror::Error)]
 #[error(
@@ -31,7 +33,13 @@ pub struct Name(Text);
 #[derive(Clone)]
 enum Text {
     Static(&'static str),
-    Shared(Arc<Box<str>>),
+    Shared(Arc<SharedText>),
+}
+
+struct SharedText {
+    text: Box<str>,
+    /// Set in the name of the view in a unique key violation. Comparisons, formatting and serialization of the name ignore it.
+    duplicate: Option<Box<Duplicate>>,
 }
 
 impl Name {
@@ -98,7 +106,7 @@ impl AsRef<str> for Name {
     fn as_ref(&self) -> &str {
         match &self.0 {
             Text::Static(text) => text,
-            Text::Shared(text) => text,
+            Text::Shared(shared) => &shared.text,
         }
     }
 }
@@ -164,7 +172,10 @@ impl From<&'static str> for Name {
 
 impl From<String> for Name {
     fn from(text: String) -> Self {
-        Self(Text::Shared(Arc::new(text.into_boxed_str())))
+        Self(Text::Shared(Arc::new(SharedText {
+            text: text.into_boxed_str(),
+            duplicate: None,
+        })))
     }
 }
 
@@ -400,6 +411,25 @@ impl ViewName {
             collection: collection.try_into()?,
             name: name.try_into()?,
         })
+    }
+
+    /// Returns the key at fault, if this is the view of a unique key violation.
+    #[doc(hidden)]
+    pub fn duplicate(&self) -> Option<&Duplicate> {
+        match &self.name.0 {
+            Text::Static(_) => None,
+            Text::Shared(shared) => shared.duplicate.as_deref(),
+        }
+    }
+
+    /// Sets the key at fault, for a unique key violation.
+    #[doc(hidden)]
+    pub fn set_duplicate(&mut self, duplicate: Duplicate) {
+        let text: &str = self.name.as_ref();
+        self.name = Name(Text::Shared(Arc::new(SharedText {
+            text: text.into(),
+            duplicate: Some(Box::new(duplicate)),
+        })));
     }
 }
 

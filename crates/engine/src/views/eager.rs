@@ -31,8 +31,13 @@ pub struct EagerUpdates<'a> {
     pub(crate) views: &'a [Arc<ViewIndex>],
     /// For each unique view, the emissions of the written documents. Uniqueness is checked on the end state.
     unique: Vec<Vec<Replacement>>,
+<<<<<<< HEAD
     /// For each unique view, those emissions by key. Only a search for a [holder](Self::holder) fills it.
     planned_keys: Vec<PlannedKeys>,
+=======
+    /// Set if one of those replaces a stored document, whose fields may then be in its keys.
+    has_updates: bool,
+>>>>>>> 6133f3e9 (Name the fields and the value of a duplicate, where the session may see it)
     /// Set if the writes change no value, so that they cannot take the key of an unreadable document.
     pub(crate) keeps_keys: bool,
 }
@@ -54,7 +59,11 @@ impl<'a> EagerUpdates<'a> {
         Self {
             views,
             unique: Vec::new(),
+<<<<<<< HEAD
             planned_keys: Vec::new(),
+=======
+            has_updates: false,
+>>>>>>> 6133f3e9 (Name the fields and the value of a duplicate, where the session may see it)
             keeps_keys: false,
         }
     }
@@ -62,7 +71,11 @@ impl<'a> EagerUpdates<'a> {
     /// Discards the updates of an earlier attempt.
     pub fn clear(&mut self) {
         self.unique.clear();
+<<<<<<< HEAD
         self.planned_keys.clear();
+=======
+        self.has_updates = false;
+>>>>>>> 6133f3e9 (Name the fields and the value of a duplicate, where the session may see it)
     }
 
     /// Plans the entries of a written document, or their removal.
@@ -102,6 +115,7 @@ impl<'a> EagerUpdates<'a> {
                 if write.stored.is_none() && !view.is_complete() {
                     view.check_no_rivals(plan)?;
                 }
+                self.has_updates |= write.stored.is_some() && write.document.is_some();
                 self.unique.resize_with(self.views.len(), Vec::new);
                 self.unique[position].push(replacement);
             } else {
@@ -182,10 +196,34 @@ impl<'a> EagerUpdates<'a> {
         }
         for (view, mapped) in self.views.iter().zip(self.unique.drain(..)) {
             if !mapped.is_empty() {
-                plan_end_state(view, plan, mapped, self.keeps_keys)?;
+                let mut planned = plan_end_state(view, plan, mapped, self.keeps_keys);
+                if let Err(error) = &mut planned
+                    && !self.has_updates
+                {
+                    mark_key_as_input(error, context);
+                }
+                planned?;
             }
         }
         Ok(())
+    }
+}
+
+/// Lets a writer that only inserts see the key of a violation, unless a `map` function or a validator may have computed it.
+#[cfg_attr(not(feature = "access"), allow(unused_variables))]
+fn mark_key_as_input(error: &mut Error, context: &Context) {
+    // A validator may write to any collection.
+    #[cfg(feature = "access")]
+    for name in context.schematic.collections() {
+        if context.schematic.validators(name).is_some() {
+            return;
+        }
+    }
+    if let Error::Core(core::Error::UniqueKeyViolation { view, .. }) = error
+        && let Some(mut duplicate) = view.duplicate().cloned()
+    {
+        duplicate.is_input = !duplicate.fields.is_empty();
+        view.set_duplicate(duplicate);
     }
 }
 

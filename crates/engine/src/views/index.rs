@@ -9,6 +9,8 @@ use bonsaidb_core::document::{Header, KeyId};
 use bonsaidb_core::internal::catalog::ViewKind;
 use bonsaidb_core::internal::catalog::index::IndexDefinition;
 use bonsaidb_core::internal::expr::evaluate::ReadFields;
+use bonsaidb_core::internal::value::duplicate::{Duplicate, KeyHolders};
+use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::schema::ViewName;
 use bonsaidb_core::schema::view::{self, ViewUpdatePolicy};
 use bonsaidb_store::{self as store, Plan, Read, Snapshot, TableId};
@@ -20,14 +22,14 @@ use crate::index::single_flight::SingleFlight;
 use crate::statistics::ViewCounters;
 use crate::sync::Latch;
 use crate::tables::ABSENT;
-use crate::views::State;
-use crate::views::entry::Layout;
+use crate::views::entry::{Layout, push_view_key};
 use crate::views::reduce::ReduceState;
 use crate::views::reduce_tree::DirtyLog;
 use crate::views::schedule::Schedule;
 use crate::views::snapshot::{PinnedSnapshot, ViewSnapshot};
 use crate::views::table_setup::TableRole;
 use crate::views::unreadable::SkippedDocuments;
+use crate::views::{State, key_text};
 use crate::{Error, Result};
 
 /// The number of table generations that old snapshots can still resolve.
@@ -45,6 +47,8 @@ pub struct ViewIndex {
     pub(crate) kind: ViewKind,
     /// The columns of an `#[index]`, for the query planner.
     pub(crate) definition: Option<Arc<IndexDefinition>>,
+    /// The type of the keys of a unique view, for the message of a violation.
+    key_layout: Option<KeyLayout>,
     /// The fields that the entries depend on.
     pub(super) fields: ReadFields,
     /// Whether the former keys of short documents are [derived](crate::documents::replaced).
@@ -170,6 +174,7 @@ impl ViewIndex {
                 .filter(|_| tables.is_some())
                 .cloned()
                 .map(Arc::new),
+            key_layout: (policy == ViewUpdatePolicy::Unique).then(|| view.key_layout()),
             fields: fields_read_by(view, &collection.fields),
             derives_keys: false,
             has_expiry: false,
@@ -213,13 +218,28 @@ impl ViewIndex {
         Error::damaged(format!("an entry of view `{}`", self.name))
     }
 
+    /// Describes the key of an entry that two documents claim.
+    pub(super) fn duplicate(&self, entry: &[u8], holders: KeyHolders) -> Duplicate {
+        let (fields, mut key) = (key_text::fields(self.definition.as_deref()), Vec::new());
+        let layout = push_view_key(entry, &mut key).and(self.key_layout.as_ref());
+        let value = layout.and_then(|layout| layout.decode(&key).ok());
+        Duplicate {
+            key: value.map(|value| key_text::key(&fields, &value)),
+            fields: fields.join(", "),
+            is_input: false,
+            holders,
+        }
+    }
+
     /// Returns the error for a `document` that emits a unique key of `holder`.
     pub(super) fn unique_violation(
         &self,
         reader: &impl Read,
-        document: &Header,
-        holder: &Header,
+        [document, holder]: [&Header; 2],
+        duplicate: Duplicate,
     ) -> Error {
+        let mut view = self.name.clone();
+        view.set_duplicate(duplicate);
         let [conflicting_document, existing_document] = [document, holder].map(|header| {
             let mut header = Box::new(header.clone());
             // The violation matters more than a revision that cannot be read.
@@ -227,7 +247,7 @@ impl ViewIndex {
             header
         });
         Error::Core(core::Error::UniqueKeyViolation {
-            view: self.name.clone(),
+            view,
             conflicting_document,
             existing_document,
         })

@@ -17,6 +17,7 @@ mod entry_values;
 mod expired;
 mod index;
 mod indexed;
+mod key_text;
 mod kind;
 mod lifecycle;
 mod map_drift;

@@ -7,6 +7,7 @@
 //! Row: the SHA-256 of the entry's key ‖ the id -> that key with its length (varint) ‖ the value that the entry would have.
 
 use bonsaidb_core::document::{DocumentId, Revision};
+use bonsaidb_core::internal::value::duplicate::KeyHolders;
 use bonsaidb_store::{Plan, Read, TableId};
 
 use crate::tables::{ABSENT, continue_if, scan};
@@ -129,7 +130,10 @@ impl ViewIndex {
         let held = reader.get(tables.entries, &rival.key)?.unwrap_or_default();
         let source = |value| Layout::Unique.source(&rival.key, value);
         Err(match source(&rival.value).zip(source(&held)) {
-            Some((rival, holder)) => self.unique_violation(reader, &rival, &holder),
+            Some((document, holder)) => {
+                let duplicate = self.duplicate(&rival.key, KeyHolders::BothStored);
+                self.unique_violation(reader, [&document, &holder], duplicate)
+            }
             None => self.damaged_entry(),
         })
     }

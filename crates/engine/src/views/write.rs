@@ -3,7 +3,9 @@
 
 use std::sync::atomic::Ordering;
 
+use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::internal::catalog::ViewKind;
+use bonsaidb_core::internal::value::duplicate::KeyHolders;
 use bonsaidb_store::{Plan, Read, TableId};
 
 use crate::Result;
@@ -93,8 +95,12 @@ impl<'a> EntryWriter<'a> {
         replacements: &[Replacement],
         indexed: &[Indexed],
     ) -> Result<()> {
+        let gains_key = |id: &DocumentId, key: &[u8]| {
+            let mut all = replacements.iter().zip(indexed);
+            all.any(|(one, before)| one.id == *id && !before.keys.iter().any(|old| old[..] == *key))
+        };
         for (replacement, indexed) in replacements.iter().zip(indexed) {
-            self.put_entries(plan, replacement, indexed)?;
+            self.put_entries(plan, replacement, indexed, &gains_key)?;
         }
         self.apply_counts(plan)
     }
@@ -109,7 +115,7 @@ impl<'a> EntryWriter<'a> {
     pub fn add_all(&mut self, plan: &mut Plan<'_>, replacements: &[Replacement]) -> Result<()> {
         for replacement in replacements {
             self.replace_keys(plan, replacement, &Indexed::default())?;
-            self.put_entries(plan, replacement, &Indexed::default())?;
+            self.put_entries(plan, replacement, &Indexed::default(), &|_, _| false)?;
         }
         self.apply_counts(plan)
     }
@@ -162,11 +168,13 @@ impl<'a> EntryWriter<'a> {
         Ok(())
     }
 
+    /// Writes the entries of a document. `gains_key` tells whether another one gets a key by the same write.
     fn put_entries(
         &mut self,
         plan: &mut Plan<'_>,
         Replacement { id, emissions, .. }: &Replacement,
         before: &Indexed,
+        gains_key: &dyn Fn(&DocumentId, &[u8]) -> bool,
     ) -> Result<()> {
         let (layout, kind) = (self.view.layout, self.view.kind);
         for mappings in emissions.entries() {
@@ -195,8 +203,14 @@ impl<'a> EntryWriter<'a> {
                 let holder = holder.ok_or_else(|| self.view.damaged_entry())?;
                 if holder.id != *id {
                     if is_new && !self.adds_rivals {
-                        let source = &mappings[0].source;
-                        return Err(self.view.unique_violation(plan, source, &holder));
+                        let holders = if gains_key(&holder.id, &mappings[0].key[..]) {
+                            KeyHolders::BothWritten
+                        } else {
+                            KeyHolders::WrittenAndStored
+                        };
+                        let duplicate = self.view.duplicate(&entry.key, holders);
+                        let documents = [&mappings[0].source, &holder];
+                        return Err(self.view.unique_violation(plan, documents, duplicate));
                     }
                     let row = rivals::row_value(&entry.key, &entry.value);
                     plan.put(self.tables.rivals, rivals::row_key(&entry.key, id), row);

@@ -74,6 +74,10 @@ fn conflicts_do_not_describe_hidden_documents() {
             ),
             "{error}"
         );
+        // A validator might have computed the title.
+        let text = error.to_string();
+        assert!(text.contains("`title"), "{text}");
+        assert_eq!(text.contains("first of 1"), !id.is_empty(), "{text}");
     }
 }
 

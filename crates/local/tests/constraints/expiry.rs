@@ -58,7 +58,7 @@ fn writes_treat_an_expired_document_as_absent() {
     assert_eq!(third.header.revision.id, 0);
     third.contents.code = 4;
     third.update(&db).unwrap();
-    refused(invite(4, future()).push_into(&db), "same key");
+    refused(invite(4, future()).push_into(&db), "already has `code = 4`");
     assert_eq!((ids::<Invite>(&db), stored::<Invite>(&db)), (vec![1, 3], 3));
     assert_eq!(db.verify().unwrap(), []);
 }

@@ -248,7 +248,7 @@ fn constraints_that_an_older_program_broke_are_named() {
         let text = duplicate.to_string();
         assert!(
             text.contains(&format!(
-                "document {broken} has the same key as document 300"
+                "document {broken} and document 300 have `number = "
             )),
             "{text}"
         );

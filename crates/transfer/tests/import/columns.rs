@@ -189,6 +189,10 @@ fn indexes_are_enforced_and_current() {
         run(&Import::new(), &db, "email,age\na,1\nb,1\nc,1\nb,1\nd,1"),
         "line 5: ",
     );
+    fails(
+        run(&Import::new(), &db, "email,age\nb,1\nb,2"),
+        r#"two documents of one write have `email = "b"`"#,
+    );
     assert_eq!(all::<User>(&db), []);
     run(&Import::new(), &db, "email,age\na,1\nb,1").unwrap();
     assert_eq!(

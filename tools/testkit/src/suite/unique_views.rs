@@ -13,6 +13,7 @@ behaviours! { $ unique_views:
     a_key_of_another_document_is_a_violation,
     a_violation_names_both_headers,
     a_violation_identifies_its_view,
+    a_violation_names_the_key_and_only_stored_documents,
     a_document_may_keep_its_key,
     writes_are_visible_without_an_index_update,
     a_released_key_can_be_reused,
@@ -119,6 +120,21 @@ mod behaviours_async {
         assert_eq!(*existing_document, ada.header().unwrap());
         assert_eq!(conflicting_document.id, bo.header().unwrap().id);
         assert_eq!(conflicting_document.revision, Revision::with_id(1, &bytes));
+    }
+
+    pub async fn a_violation_names_the_key_and_only_stored_documents<F: AsyncFixture>(fixture: &F) {
+        let db = basic_async(fixture).await;
+        Account::push_async(Account::of("Ada"), &db).await.unwrap();
+        let refused = Account::push_async(Account::of("Ada"), &db).await;
+        let text = refused.unwrap_err().to_string();
+        let expected = r#"document 1 already has the key `"Ada"` in the unique view"#;
+        assert!(text.starts_with(expected), "{text}");
+
+        let twins = [Account::of("Bo"), Account::of("Bo")];
+        let refused = Account::push_all_async(twins, &db).await;
+        let text = refused.unwrap_err().to_string();
+        let expected = r#"two documents of one write have the key `"Bo"`"#;
+        assert!(text.starts_with(expected), "{text}");
     }
 
     pub async fn a_violation_identifies_its_view<F: AsyncFixture>(fixture: &F) {
