@@ -50,12 +50,25 @@ fn a_locked_storage_fails_with_its_path_and_opens_later() {
     let text = Database::open::<Number>(configuration(&folder))
         .unwrap_err()
         .to_string();
-    assert!(
-        text.contains("storage") && text.contains("another process, or another handle"),
-        "{text}"
-    );
+    let program = std::env::current_exe().unwrap();
+    let program = program.file_name().unwrap().to_string_lossy();
+    let holder = format!("process {} (`{program}`) has it open", std::process::id());
+    assert!(text.contains("storage") && text.contains(&holder), "{text}");
+    let record = folder.path().join("storage/lock_holder");
     drop(first);
-    Database::open::<Number>(configuration(&folder)).unwrap();
+    assert!(!record.exists());
+
+    // The record that a crash has left does not name the holder of a later lock.
+    fs::write(&record, "1\ncrashed with a long name\n".repeat(9)).unwrap();
+    let open = Database::open::<Number>;
+    let reader = open(configuration(&folder).read_only()).unwrap();
+    let error = open(configuration(&folder)).unwrap_err();
+    assert!(error.to_string().contains("another process"), "{error}");
+    drop(reader);
+    let _writer = open(configuration(&folder)).unwrap();
+    let error = open(configuration(&folder)).unwrap_err();
+    assert!(error.folder_in_use().is_some());
+    assert!(error.to_string().contains(&holder), "{error}");
 }
 
 #[test]

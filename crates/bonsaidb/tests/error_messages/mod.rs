@@ -144,6 +144,10 @@ impl Page {
             cause = error.source();
         }
         let message = message.replace(&self.folder, "/data").replace('|', "\\|");
+        let program = std::env::current_exe().unwrap();
+        let program = program.file_name().unwrap().to_string_lossy();
+        let process = format!("process {} (`{program}`)", std::process::id());
+        let message = message.replace(&process, "process 4711 (`garden`)");
         assert!(!message.contains('\n'), "more than a line: {message}");
         writeln!(self.text, "| {what} | {message} |").unwrap();
     }

@@ -258,3 +258,23 @@ fn rust_names_lead_through_options() {
     let column = evaluator.column(&["first".into(), "price".into()]).unwrap();
     assert_eq!(column.rust_names(), Some(vec!["first", "price"]));
 }
+
+#[test]
+fn a_bool_field_is_a_condition() {
+    #[derive(Serialize, Deserialize, Collection)]
+    #[collection(name = "tasks")]
+    struct Task {
+        done: bool,
+        votes: u8,
+    }
+
+    let t = root::<Task>();
+    let (yes, no, liked) = (|| t.done.eq(true), || t.done.eq(false), || t.votes.gt(1));
+    for (short, long) in [
+        (!t.done, no()),
+        (t.done & liked(), yes() & liked()),
+        (liked() | t.done, liked() | yes()),
+    ] {
+        assert_eq!(short.into_filter(), long.into_filter());
+    }
+}

@@ -209,6 +209,21 @@ pub enum Error {
         /// The id, if a vault key in the folder reveals it.
         id: Option<u64>,
     },
+    /// A known process has the folder open. [`folder_in_use`](Self::folder_in_use) also recognizes an unknown one, such as a reader.
+    #[error(
+        "{} is in use: process {process_id}{} has it open{}",
+        path.display(),
+        program.as_ref().map_or_else(String::new, |name| format!(" (`{name}`)")),
+        if *process_id == std::process::id() { ", and this process has that id" } else { "" }
+    )]
+    InUse {
+        /// The file that is locked.
+        path: PathBuf,
+        /// The id of the process, in its own container or machine.
+        process_id: u32,
+        /// The file name of its program, if that is known.
+        program: Option<String>,
+    },
     /// The catalog lists a database whose files are missing.
     #[error(
         "the database in {} is missing: put its file back, or delete the database and then restore \
@@ -411,7 +426,7 @@ impl Error {
     pub fn folder_in_use(&self) -> Option<&Path> {
         match self {
             // The path is that of the lock file.
-            Self::Store(store::Error::InUse { path }) => path.parent(),
+            Self::InUse { path, .. } | Self::Store(store::Error::InUse { path }) => path.parent(),
             _ => None,
         }
     }

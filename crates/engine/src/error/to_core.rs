@@ -51,6 +51,7 @@ fn to_core(error: &Error) -> core::Error {
         | Error::UnknownCollectionInBackup { .. }
         | Error::IncompatibleType { .. }
         | Error::ChangedPrimaryKey { .. } => StorageErrorKind::Incompatible,
+        Error::InUse { .. } => StorageErrorKind::Locked,
         Error::OutdatedView { .. } => StorageErrorKind::ReadOnly,
         // The errors that 0.5 has too. Its API prescribes their form.
         _ => return core::Error::other("bonsaidb-local", message),

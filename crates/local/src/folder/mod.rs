@@ -3,6 +3,7 @@
 
 #[cfg(feature = "async")]
 pub mod closing;
+pub mod holder;
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -152,7 +153,8 @@ fn lock_folder(
     }
     #[cfg(feature = "async")]
     closing::wait_until_closed(path);
-    let lock = Lock::acquire(folder, ID_FILE, configuration.lock_wait, read_only)?;
+    let lock = Lock::acquire(folder, ID_FILE, configuration.lock_wait, read_only)
+        .map_err(|error| with_holder(error, folder))?;
     let file = lock.file().ok_or_else(lost)?;
     let given = configuration.unique_id.map(StorageId::from);
     let write = |id: StorageId| {
@@ -203,6 +205,20 @@ fn lock_folder(
         Err(error) => return Err(at(error)),
     };
     Ok((lock, id))
+}
+
+/// Names the process in the error of a locked folder, if it is known.
+fn with_holder(error: bonsaidb_store::Error, folder: &dyn Folder) -> Error {
+    if let bonsaidb_store::Error::InUse { path } = &error
+        && let Some((process_id, program)) = holder::read(folder)
+    {
+        return Error::InUse {
+            path: path.clone(),
+            process_id,
+            program,
+        };
+    }
+    error.into()
 }
 
 #[cfg(not(feature = "encryption"))]

@@ -97,7 +97,7 @@ impl Storage {
     ///
     /// # Errors
     ///
-    /// [`Error::Store`](crate::Error::Store) if the storage is in use or its files cannot be read, [`Error::Io`](crate::Error::Io),
+    /// [`Error::InUse`](crate::Error::InUse), [`Error::Store`](crate::Error::Store) if an unknown process has the storage open or its files cannot be read, [`Error::Io`](crate::Error::Io),
     /// [`Error::InvalidStorageId`](crate::Error::InvalidStorageId); [`Error::MissingList`](crate::Error::MissingList) if there are databases without the one that
     /// lists them, see [`recover`](Self::recover); [`Error::PublishedFormat`](crate::Error::PublishedFormat) and
     /// [`Error::OlderFormat`](crate::Error::OlderFormat).
@@ -172,6 +172,9 @@ impl Storage {
         #[cfg(feature = "password-hashing")]
         if !self.store().is_forked() {
             self.state.auth.passwords.stop();
+        }
+        if let Some(holder) = &self.state.holder {
+            holder.remove();
         }
         self.registry().close()
     }

@@ -13,6 +13,7 @@ use crate::catalog::rebuild;
 use crate::cluster::Cluster;
 use crate::config::StorageConfiguration;
 use crate::folder::LockedFolder;
+use crate::folder::holder::LockHolder;
 use crate::host::Host;
 use crate::registry::Registry;
 use crate::{Result, Storage, StorageId};
@@ -21,6 +22,8 @@ use crate::{Result, Storage, StorageId};
 pub(crate) struct StorageState {
     pub id: StorageId,
     pub configuration: StorageConfiguration,
+    /// Set for a writer in a folder on disk. Dropped before the registry, which has the lock of the folder.
+    pub holder: Option<LockHolder>,
     pub auth: Arc<Auth>,
     pub registry: Arc<Registry>,
     /// `None` in memory, and in a read-only storage without keys.
@@ -43,7 +46,11 @@ impl StorageState {
         mut configuration: StorageConfiguration,
         may_lack_catalog: bool,
     ) -> Result<Arc<Self>> {
+        let writes_to_disk = configuration.folder.is_none()
+            && !configuration.memory_only
+            && !configuration.read_only;
         let locked = LockedFolder::new(&mut configuration, false)?;
+        let folder = Arc::clone(&locked.folder);
         let store = Store::open(locked.folder, locked.options)?;
         if !may_lack_catalog {
             rebuild::check_admin_exists(&store, &locked.path)?;
@@ -62,6 +69,8 @@ impl StorageState {
         let baseline = configuration.authenticated_permissions.clone();
         Ok(Arc::new_cyclic(|this: &Weak<Self>| Self {
             id: locked.id,
+            // Only now, since an opening that is refused changes no file.
+            holder: writes_to_disk.then(|| LockHolder::record(folder)),
             auth: Arc::new(Auth {
                 sessions: Sessions::new(this.clone(), baseline, subscriptions),
                 logins: Mutex::default(),

@@ -17,6 +17,31 @@ pub struct Condition<C>(Filter, PhantomData<fn(C)>);
 #[derive(Debug)]
 pub struct Element<C>(PhantomData<C>);
 
+/// The result of a filter's closure: a [`Condition`], or a field of the type `bool`.
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` is no condition on `{C}`",
+    label = "expected a condition, such as `t.title.eq(\"a\") & !t.done`",
+    note = "write `&` for `&&`, `|` for `||`, `.eq(..)` for `==` and `.lt(..)` for `<`"
+)]
+pub trait IntoCondition<C> {
+    /// Returns the condition.
+    fn into_condition(self) -> Condition<C>;
+}
+
+#[diagnostic::do_not_recommend]
+impl<C> IntoCondition<C> for Condition<C> {
+    fn into_condition(self) -> Self {
+        self
+    }
+}
+
+#[diagnostic::do_not_recommend]
+impl<C, P: AsRef<[Segment]>> IntoCondition<C> for Field<C, bool, P> {
+    fn into_condition(self) -> Condition<C> {
+        self.eq(true)
+    }
+}
+
 impl<C> Condition<C> {
     /// Returns the condition that all of these hold. It is true if there are none.
     pub fn all(conditions: impl IntoIterator<Item = Self>) -> Self {
@@ -77,17 +102,25 @@ impl<C> Debug for Condition<C> {
 
 macro_rules! junction {
     ($trait:ident::$method:ident, $assigning:ident::$assign:ident) => {
-        impl<C> $trait for Condition<C> {
+        impl<C, R: IntoCondition<C>> $trait<R> for Condition<C> {
             type Output = Self;
 
-            fn $method(self, other: Self) -> Self {
-                self.0.$method(other.0).into()
+            fn $method(self, other: R) -> Self {
+                self.0.$method(other.into_condition().0).into()
             }
         }
 
-        impl<C> $assigning for Condition<C> {
-            fn $assign(&mut self, other: Self) {
-                self.0 = std::mem::take(&mut self.0).$method(other.0);
+        impl<C, P: AsRef<[Segment]>, R: IntoCondition<C>> $trait<R> for Field<C, bool, P> {
+            type Output = Condition<C>;
+
+            fn $method(self, other: R) -> Condition<C> {
+                self.eq(true).$method(other)
+            }
+        }
+
+        impl<C, R: IntoCondition<C>> $assigning<R> for Condition<C> {
+            fn $assign(&mut self, other: R) {
+                self.0 = std::mem::take(&mut self.0).$method(other.into_condition().0);
             }
         }
     };
@@ -101,6 +134,15 @@ impl<C> Not for Condition<C> {
 
     fn not(self) -> Self {
         (!self.0).into()
+    }
+}
+
+/// `!t.done` is `t.done.eq(false)`.
+impl<C, P: AsRef<[Segment]>> Not for Field<C, bool, P> {
+    type Output = Condition<C>;
+
+    fn not(self) -> Condition<C> {
+        self.eq(false)
     }
 }
 

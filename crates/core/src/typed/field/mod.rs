@@ -28,6 +28,7 @@
 
 mod columns;
 mod condition;
+mod hints;
 mod kinds;
 mod operand;
 mod paths;
@@ -36,7 +37,7 @@ mod update;
 pub use bonsaidb_macros::Fields;
 
 pub use self::columns::{AsField, Columns, Orders, SortKey};
-pub use self::condition::{Condition, Element};
+pub use self::condition::{Condition, Element, IntoCondition};
 pub use self::kinds::{Contains, Elements, Indexed, List, Map, Numeric, Text};
 pub use self::operand::{Constant, Operand};
 pub use self::paths::{Field, Fields, Root, Static, Variant, root};

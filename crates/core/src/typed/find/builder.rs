@@ -18,7 +18,7 @@ use crate::request::query::{Projection, Query, values};
 use crate::typed::connection::{AsyncLowLevelConnection, AsyncStream};
 use crate::typed::connection::{LowLevelConnection, Stream, cannot_watch, collection_document};
 use crate::typed::document::{CollectionDocument, CollectionHeader};
-use crate::typed::field::{Columns, Condition, Orders, Root, root};
+use crate::typed::field::{Columns, IntoCondition, Orders, Root, root};
 use crate::typed::schema::{Collection, SerializedCollection};
 
 /// The start of a [query by filter](super). Every collection implements it.
@@ -62,8 +62,11 @@ pub struct AsyncFind<'a, Cn, C> {
 #[twin(optional)]
 impl<Cn, C: 'static> AsyncFind<'_, Cn, C> {
     /// Adds a condition. Those of several calls must all hold.
-    pub fn filter(self, condition: impl FnOnce(&'static Root<C>) -> Condition<C>) -> Self {
-        self.matching(condition(root::<C>()).into_filter())
+    pub fn filter<R: IntoCondition<C>>(
+        self,
+        condition: impl FnOnce(&'static Root<C>) -> R,
+    ) -> Self {
+        self.matching(condition(root::<C>()).into_condition().into_filter())
     }
 
     /// Adds a condition that the compiler has not checked, such as a parsed one.
@@ -137,6 +140,13 @@ impl<'a, Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncFi
     /// Returns all documents.
     pub async fn documents(self) -> Result<Vec<CollectionDocument<C>>> {
         self.whole().rows().await
+    }
+
+    /// The name that lists and views use.
+    #[doc(hidden)]
+    #[deprecated = "`find` ends with `documents()`"]
+    pub async fn query(self) -> Result<Vec<CollectionDocument<C>>> {
+        self.documents().await
     }
 
     /// Streams the documents from one snapshot, in bounded memory.

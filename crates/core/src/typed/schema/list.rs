@@ -105,6 +105,13 @@ where
         self.list.query().await?.collection_documents()
     }
 
+    /// The name that `find` uses.
+    #[doc(hidden)]
+    #[deprecated = "`all` and `list` end with `query()`, and `find` with `documents()`"]
+    pub async fn documents(self) -> Result<Vec<CollectionDocument<Cl>>> {
+        self.query().await
+    }
+
     /// Streams the documents from one snapshot, in bounded memory.
     /// @async [`AsyncStream`] has an example.
     /// @blocking [`Stream`] has an example.

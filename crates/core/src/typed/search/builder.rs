@@ -10,7 +10,7 @@ use crate::request::query::{Projection, Query};
 #[cfg(feature = "async")]
 use crate::typed::connection::{AsyncLowLevelConnection, AsyncStream};
 use crate::typed::connection::{LowLevelConnection, Stream, stream};
-use crate::typed::field::{Columns, Condition, Orders, Root};
+use crate::typed::field::{Columns, IntoCondition, Orders, Root};
 use crate::typed::find::select;
 use crate::typed::find::select::{Pager, only_first};
 use crate::typed::find::{Aggregates, Explanation, Find, Findable, Grouped, LiveQuery, PageToken};
@@ -64,7 +64,10 @@ impl<'a, Cn, C: 'static> AsyncSearch<'a, Cn, C> {
     }
 
     /// Adds a condition. Those of several calls must all hold. One on the field of `within` selects the partitions to search.
-    pub fn filter(self, condition: impl FnOnce(&'static Root<C>) -> Condition<C>) -> Self {
+    pub fn filter<R: IntoCondition<C>>(
+        self,
+        condition: impl FnOnce(&'static Root<C>) -> R,
+    ) -> Self {
         self.map(|find| find.filter(condition))
     }
 
