@@ -203,7 +203,7 @@ fn check_unsharded_requests(owner: &Database) {
         db(may).transact(|tx| Secret::find(tx).update(|s| s.level.increment(1)))
     });
     needs(READ, |may| {
-        db(may).transact(|tx| tx.get::<Secret>(&1).map(drop))
+        db(may).transact(|tx| Secret::get(&1, tx).map(drop))
     });
     // It cascades to folders, which clears remarks.
     needs(WRITE, |may| Label::find(&db(may)).delete());

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use bonsaidb_core::connection::{Connection, LowLevelConnection};
 use bonsaidb_core::document::CollectionDocument;
+use bonsaidb_core::find::UpdateFields;
 use bonsaidb_core::schema::SerializedCollection;
 use bonsaidb_core::transaction::Transact;
 use bonsaidb_local::Database;
@@ -105,8 +106,8 @@ impl History {
         let committed = self.database.transact(|tx| {
             for (id, item) in writes.clone() {
                 match item {
-                    Some(item) => tx.overwrite::<Item>(&id, item)?,
-                    None => _ = tx.delete::<Item>(&id)?,
+                    Some(item) => _ = item.overwrite_into(&id, tx)?,
+                    None => _ = Item::delete(&id, tx)?,
                 }
             }
             self.check_rows(tx, query);

@@ -82,7 +82,7 @@ fn no_refusal_depends_on_a_hidden_document() {
         );
         refused("`tel`", find().filter(|n| n.tel.is_none()).count());
         if shards == 1 {
-            assert_eq!(db.transact(|tx| tx.get::<Old>(&2)).unwrap(), None);
+            assert_eq!(db.transact(|tx| Old::get(&2, tx)).unwrap(), None);
             let found = db.transact(|tx| Old::find(tx).documents());
             assert_eq!(found.unwrap().len(), 1);
             assert_eq!(find().delete_returning().unwrap().len(), 1);
@@ -109,7 +109,7 @@ fn a_visible_document_is_refused_on_each_path() {
         };
         refused("phone", note.overwrite_into(&1, db));
         if shards == 1 {
-            refused("`tel`", db.transact(|tx| tx.get::<Old>(&1)));
+            refused("`tel`", db.transact(|tx| Old::get(&1, tx)));
             refused("`tel`", db.transact(|tx| Old::find(tx).documents()));
         }
         let note = New::get(&1, new).unwrap().unwrap().contents;
@@ -148,7 +148,7 @@ fn a_write_that_a_validator_changes_keeps_unknown_fields() {
             db.transact(|tx| Old::find(tx).update(|n| n.views.increment(1)))
                 .unwrap();
             check(5);
-            db.transact(|tx| tx.overwrite(&1, note.contents.clone()))
+            db.transact(|tx| Ok(note.contents.clone().overwrite_into(&1, tx)?))
                 .unwrap();
             check(2);
         }

@@ -100,7 +100,7 @@ fn a_newer_client_reads_no_default_that_its_server_cannot_store() {
         assert_eq!(Ticketed::get(&2, db).unwrap().unwrap(), stored);
         refused(text, Ticketed::get(&1, db));
         refused(text, Ticketed::find(db).documents());
-        refused(text, db.transact(|tx| tx.get::<Ticketed>(&1)));
+        refused(text, db.transact(|tx| Ticketed::get(&1, tx)));
         assert_eq!(Ticketed::find(db).sum(|o| o.number).unwrap(), 3);
 
         let db = &server.client::<Converted>();

@@ -92,8 +92,9 @@ fn a_client_tells_the_type_of_a_collection_outside_its_schema() {
         "status.Spam",
         Old::find(&db).filter(|t| t.status.eq(Spam)).delete(),
     );
-    refused("`tel`", db.transact(|tx| tx.get::<Old>(&2)));
-    db.transact(|tx| tx.overwrite(&1, Old::default())).unwrap();
+    refused("`tel`", db.transact(|tx| Old::get(&2, tx)));
+    db.transact(|tx| Ok(Old::default().overwrite_into(&1, tx)?))
+        .unwrap();
     assert_eq!(New::get(&1, &db).unwrap().unwrap().contents.color, Some(3));
     assert_eq!(New::find(&db).count().unwrap(), 2);
 }
@@ -184,7 +185,7 @@ fn what_cannot_be_compared_is_refused() {
     for result in [
         Generic::<0>::find(&db).count(),
         db.transact(|tx| Old::find(tx).update(|t| t.votes.set(1))),
-        db.transact(|tx| tx.overwrite(&1, Old::default()).map(|()| 0)),
+        db.transact(|tx| Ok(Old::default().overwrite_into(&1, tx).map(|_| 0)?)),
     ] {
         let error = result.unwrap_err();
         assert!(
@@ -202,12 +203,13 @@ fn what_cannot_be_compared_is_refused() {
     assert!(matches!(both.apply(&db), Err(Error::InvalidRequest(_))));
     for result in [
         db.transact(|tx| {
-            tx.push(Old::default())?;
+            Old::default().push_into(tx)?;
             tx.get_mut::<New>(&1).map(|t| t.votes = 1)
         }),
         db.transact(|tx| {
-            tx.push(New::default())?;
-            tx.push(Old::default()).map(drop)
+            New::default().push_into(tx)?;
+            Old::default().push_into(tx)?;
+            Ok(())
         }),
         db.transact(|tx| {
             tx.get_mut::<New>(&1)?.color = None;

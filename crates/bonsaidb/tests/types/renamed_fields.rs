@@ -82,7 +82,7 @@ fn check_all(db: &impl Connection) {
     let guests = || Old::find(db).filter(|p| p.age.eq(2));
     assert_eq!(guests().documents().unwrap().len(), 1);
     refused("`tel`", guests().include(|p| p.host).documents());
-    refused("`tel`", db.transact(|tx| tx.get::<Old>(&1).map(drop)));
+    refused("`tel`", db.transact(|tx| Old::get(&1, tx).map(drop)));
     refused("`tel`", db.transact(|tx| Old::find(tx).documents()));
     refused("`tel`", Old::find(db).filter(|p| p.tel.is_none()).delete());
     refused("`tel`", guests().update(|p| p.tel.set("1")));

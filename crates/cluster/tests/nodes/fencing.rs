@@ -53,7 +53,7 @@ fn the_task_of_a_former_leader_cannot_write_once_its_successor_has_started() {
     let [notes, jobs] = handles(&machines[1], leader(&machines[1..]).1);
     for [notes, jobs] in stale {
         is_fenced(note(9).push_into(&notes));
-        is_fenced(notes.transact(|tx| tx.push(note(9)).map(drop)));
+        is_fenced(notes.transact(|tx| Ok(note(9).push_into(tx).map(drop)?)));
         is_fenced(jobs.set_key("progress", &9).execute());
         (1..10).for_each(|id| is_fenced(Job.insert_into(&id, &jobs)));
         is_fenced(notes.fenced(old));

@@ -137,7 +137,7 @@ fn two_leaders_that_race_commit_a_step_once() {
         steps.once("seed", |tx| {
             // Each call has its own id, so only the record of the step can make two conflict.
             let call = CALLS.fetch_add(1, SeqCst);
-            tx.insert(&(1_000 + call), Memo { visits: 0 })?;
+            Memo { visits: 0 }.insert_into(&(1_000 + call), tx)?;
             until(|| call > 0 || MAY_RETURN.load(SeqCst));
             Ok(())
         });

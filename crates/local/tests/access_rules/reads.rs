@@ -44,7 +44,7 @@ fn gets_lists_and_counts_follow_the_memberships() {
             expected
         );
         assert_eq!(
-            bob.transact(|tx| Ok(tx.get::<Issue>(&2)?.is_some()))
+            bob.transact(|tx| Ok(Issue::get(&2, tx)?.is_some()))
                 .unwrap(),
             expected.contains(&2)
         );

@@ -173,7 +173,7 @@ fn a_chosen_id_leaves_room_for_the_ids_of_others() {
     let [_, ann, _, eve] = open();
     fails(issue(2, "far").insert_into(&(1 << 52), &eve), "2^52");
     issue(2, "far").insert_into(&((1 << 52) - 1), &eve).unwrap();
-    ann.transact(|tx| tx.push(issue(1, "next")).map(drop))
+    ann.transact(|tx| Ok(issue(1, "next").push_into(tx)?))
         .unwrap();
 }
 

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use bonsaidb_core::access::{self, Audience};
 use bonsaidb_core::connection::{IdentityReference, StorageConnection};
-use bonsaidb_core::find::Findable;
+use bonsaidb_core::find::{Findable, UpdateFields};
 use bonsaidb_core::schema::{Collection, Schema, SerializedCollection};
 use bonsaidb_core::transaction::Transact;
 use bonsaidb_core::{Error, Result};
@@ -109,8 +109,8 @@ fn a_closure_deletes() {
     let full = Full::new(None);
     full.db
         .transact(|tx| {
-            tx.delete::<Album>(&0)?;
-            tx.delete::<Album>(&1)
+            Album::delete(&0, tx)?;
+            Album::delete(&1, tx)
         })
         .unwrap();
     full.use_room().unwrap();

@@ -3,6 +3,7 @@
 use std::time::SystemTime;
 
 use bonsaidb_core::Error;
+use bonsaidb_core::find::UpdateFields;
 use bonsaidb_core::schema::{Collection, SerializedCollection};
 use bonsaidb_core::transaction::Transact;
 use bonsaidb_local::Database;
@@ -24,16 +25,16 @@ fn the_document_is_absent_at_once() {
     let stored = Lease { until: None }.push_into(&db).unwrap().header.id;
     db.transact(|tx| {
         tx.get_mut::<Lease>(&stored)?.until = past;
-        let new = tx.push(Lease { until: past })?;
-        assert!(tx.get::<Lease>(&new)?.is_none());
-        assert!(tx.get_multiple::<Lease>(&[stored, new])?.is_empty());
+        let new = Lease { until: past }.push_into(tx)?.header.id;
+        assert!(Lease::get(&new, tx)?.is_none());
+        assert!(Lease::get_multiple(&[stored, new], tx)?.is_empty());
         assert!(matches!(
             tx.get_mut::<Lease>(&stored),
             Err(Error::DocumentNotFound(..))
         ));
-        assert!(!tx.delete::<Lease>(&stored)?);
-        tx.insert(&new, Lease { until: future })?;
-        assert!(tx.get::<Lease>(&new)?.is_some());
+        assert!(!Lease::delete(&stored, tx)?);
+        Lease { until: future }.insert_into(&new, tx)?;
+        assert!(Lease::get(&new, tx)?.is_some());
         Ok::<_, Error>(())
     })
     .unwrap();

@@ -251,11 +251,8 @@ fn closures_and_writes_by_filter_omit_expired_documents() {
         0
     );
     db.transact(|tx| {
-        assert_eq!(
-            (tx.get::<Invite>(&1)?, Invite::find(tx).count()?),
-            (None, 0)
-        );
-        tx.insert(&1, invite(1, future()))
+        assert_eq!((Invite::get(&1, tx)?, Invite::find(tx).count()?), (None, 0));
+        Ok(invite(1, future()).insert_into(&1, tx)?)
     })
     .unwrap();
     assert_eq!(ids::<Invite>(&db), [1]);

@@ -93,7 +93,7 @@ fn an_extension_fails_after_a_closure_has_relied_on_the_expiry() {
     expire_in_plan(&db, |db| {
         db.transact(|tx| {
             assert!(!Lease::find(tx).exists()?);
-            tx.push(lease(2, future()))
+            Ok(lease(2, future()).push_into(tx)?)
         })
         .unwrap();
     });
@@ -124,10 +124,10 @@ fn work_under_lease(db: &Database, by_query: bool, reference: Option<u64>) -> Re
         let exists = if by_query {
             Lease::find(tx).exists()?
         } else {
-            tx.get::<Lease>(&1)?.is_some()
+            Lease::get(&1, tx)?.is_some()
         };
         if exists {
-            tx.push(task(TRIGGER, reference))?;
+            task(TRIGGER, reference).push_into(tx)?;
         }
         Ok(exists)
     })
@@ -141,7 +141,7 @@ fn a_closure_runs_again_if_its_target_expires_in_the_commit() {
         expire_in_plan(&db, |_| ());
         assert!(!work_under_lease(&db, by_query, Some(1)).unwrap());
         refused(
-            db.transact(|tx| tx.push(task(0, Some(1)))),
+            db.transact(|tx| Ok(task(0, Some(1)).push_into(tx)?)),
             "does not exist",
         );
     }
@@ -155,7 +155,7 @@ fn closures_see_an_expiry_in_their_commit_order() {
         expire_in_plan(&db, |db| {
             db.transact(|tx| {
                 assert!(!Lease::find(tx).exists()? && !Task::find(tx).exists()?);
-                tx.push(task(0, None))
+                Ok(task(0, None).push_into(tx)?)
             })
             .unwrap();
         });
@@ -169,7 +169,7 @@ fn the_queries_of_a_closure_omit_what_it_has_expired() {
     apply(&db, [put(1, &lease(1, future()))]).unwrap();
     let holders = db.transact(|tx| {
         tx.get_mut::<Lease>(&1)?.until = past();
-        tx.push(lease(2, future()))?;
+        lease(2, future()).push_into(tx)?;
         Lease::find(tx).select(|l| l.holder).rows()
     });
     assert_eq!(holders.unwrap(), [2]);

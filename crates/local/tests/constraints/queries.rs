@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bonsaidb_core::connection::{LowLevelConnection, StorageConnection};
 use bonsaidb_core::field::root;
+use bonsaidb_core::find::UpdateFields;
 use bonsaidb_core::internal::request::Request;
 use bonsaidb_core::internal::request::query::Query;
 use bonsaidb_core::internal::request::query::include::Include;
@@ -191,13 +192,14 @@ fn closures_and_writes_by_filter_obey_foreign_keys() {
         "does not exist",
     );
     refused(Bug::find(&db).limit(1).delete(), "cannot be deleted");
-    refused(db.transact(|tx| tx.delete::<Bug>(&1)), "cannot be deleted");
+    refused(db.transact(|tx| Bug::delete(&1, tx)), "cannot be deleted");
     let moved = db.transact(|tx| {
-        let new = tx.push(Team {
+        let new = Team {
             name: "new".to_owned(),
             charter: None,
-        })?;
-        tx.get_mut::<Bug>(&3)?.team = Ref::new(new);
+        }
+        .push_into(tx)?;
+        tx.get_mut::<Bug>(&3)?.team = Ref::new(new.header.id);
         Bug::find(tx).skip(2).include(|b| b.team).first()
     });
     assert_eq!(moved.unwrap().unwrap().1.unwrap().contents.name, "new");

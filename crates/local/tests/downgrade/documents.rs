@@ -81,7 +81,7 @@ fn every_write_path_refuses() {
         refusal(Old::update_fields(&1, &db, |n| n.text.set("x"))),
         refusal(Old::update_fields(&1, &db, |_| patch.into())),
         refusal(Old::find(&db).update(|n| n.text.set("x"))),
-        refusal(db.transact(|tx| tx.overwrite(&1, old(1)))),
+        refusal(db.transact(|tx| Ok(old(1).overwrite_into(&1, tx)?))),
     ] {
         assert_eq!(
             newer.to_string(),
@@ -128,7 +128,7 @@ fn every_row_format_shows_its_version() {
 fn an_explicit_deletion_frees_the_id() {
     let folder = folder_of_newer_program();
     let db = open::<Old>(&folder);
-    assert!(db.transact(|tx| tx.delete::<Old>(&1)).unwrap());
+    assert!(db.transact(|tx| Old::delete(&1, tx)).unwrap());
     old(1).push_into(&db).unwrap();
 }
 

@@ -4,7 +4,7 @@ use std::time::{Duration, SystemTime};
 
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::Connection;
-use bonsaidb_core::find::Findable;
+use bonsaidb_core::find::{Findable, UpdateFields};
 use bonsaidb_core::schema::Ref;
 use bonsaidb_core::schema::{Collection, Schema, SerializedCollection};
 use bonsaidb_core::transaction::Transact;
@@ -119,11 +119,11 @@ fn unknown(db: &Database) -> Vec<Kind> {
     kinds.filter(is_unknown).collect()
 }
 
-fn delete<C: SerializedCollection<PrimaryKey = u64>>(
+fn delete<C: SerializedCollection<PrimaryKey = u64> + 'static>(
     id: u64,
     db: &Database,
 ) -> Result<bool, Error> {
-    db.transact(|tx| tx.delete::<C>(&id))
+    db.transact(|tx| C::delete(&id, tx))
 }
 
 /// Returns a folder with three teams, a label and 600 indexed bugs. That is more than the sample which checks an index.

@@ -121,7 +121,8 @@ fn every_typed_write_keeps_the_fields_of_a_newer_release() {
     db.transact(|tx| tx.get_mut::<Old>(&1).map(|c| c.calls += 1))
         .unwrap();
     let whole = next().contents;
-    db.transact(|tx| tx.overwrite(&1, whole.clone())).unwrap();
+    db.transact(|tx| Ok(whole.clone().overwrite_into(&1, tx)?))
+        .unwrap();
 
     let host = Old::default().push_into(&db).unwrap();
     let mut guest = next();
@@ -145,8 +146,8 @@ fn raw_bytes_and_a_new_document_under_a_deleted_id_inherit_nothing() {
         },
         |db| {
             db.transact(|tx| {
-                tx.delete::<Old>(&1)?;
-                tx.insert(&1, Old::default())
+                Old::delete(&1, tx)?;
+                Ok(Old::default().insert_into(&1, tx)?)
             })
             .unwrap();
         },

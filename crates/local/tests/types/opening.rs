@@ -1,5 +1,6 @@
 //! The comparison of a program's types with those that wrote the data: what opening refuses, reports and passes in silence.
 
+use bonsaidb_core::find::UpdateFields;
 use bonsaidb_core::schema::{Collection, Schema, SerializedCollection};
 use bonsaidb_core::transaction::Transact;
 use bonsaidb_local::Consequence::{IndexBuilt, Information, Refused, Unreadable, Warning};
@@ -259,7 +260,7 @@ fn a_rollback_gets_no_advice_to_erase_or_to_rename() {
 fn a_type_that_has_not_written_is_not_held() {
     let folder = written_by::<Small>();
     let db = open::<Large>(&folder).unwrap();
-    assert!(db.transact(|tx| tx.delete::<Large>(&1)).unwrap());
+    assert!(db.transact(|tx| Large::delete(&1, tx)).unwrap());
     drop(db);
     write::<Small>(&folder);
     drop(open::<Large>(&folder).unwrap());
@@ -282,7 +283,7 @@ fn a_type_that_has_not_written_is_not_held() {
 fn an_empty_collection_holds_no_type() {
     let folder = written_by::<Tel>();
     let db = open::<Tel>(&folder).unwrap();
-    assert!(db.transact(|tx| tx.delete::<Tel>(&1)).unwrap());
+    assert!(db.transact(|tx| Tel::delete(&1, tx)).unwrap());
     drop(db);
     write::<Phone>(&folder);
     expect(&changes::<Phone>(&folder), &[]);

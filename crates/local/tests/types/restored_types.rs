@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use bonsaidb_core::connection::{Connection, StorageConnection};
+use bonsaidb_core::find::UpdateFields;
 use bonsaidb_core::schema::{Schema, SerializedCollection};
 use bonsaidb_core::transaction::Transact;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
@@ -95,7 +96,7 @@ fn an_earlier_state_holds_the_types_that_were_released_since() {
     add(&storage);
     Tel::default().push_into(&db).unwrap();
     let then = db.last_transaction_id().unwrap().unwrap();
-    db.transact(|tx| tx.delete::<Tel>(&1)).unwrap();
+    db.transact(|tx| Tel::delete(&1, tx)).unwrap();
     storage.close().unwrap();
 
     let storage = open::<AliasedPhone>(folder.path());

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::time::SystemTime;
 
 use bonsaidb_core::connection::{Connection, StorageConnection};
-use bonsaidb_core::find::Findable;
+use bonsaidb_core::find::{Findable, UpdateFields};
 use bonsaidb_core::permissions::Permissions;
 use bonsaidb_core::schema::{Collection, Schema, SerializedCollection};
 use bonsaidb_core::transaction::Steps;
@@ -101,7 +101,7 @@ fn kinds(db: &Database) -> Vec<SchemaChangeKind> {
 #[test]
 fn steps_run_once_in_order_and_report_their_progress() {
     release!(Seeding, |steps| {
-        steps.once("seed", |tx| Ok(tx.push(Note::default()).map(drop)?));
+        steps.once("seed", |tx| Ok(Note::default().push_into(tx).map(drop)?));
         count_visit(steps);
     });
     let (folder, seen) = (stored(500), Arc::new(Mutex::new(Vec::new())));
@@ -248,7 +248,8 @@ fn an_unreadable_or_refused_document_is_named() {
     struct Raw;
     release!(Tagging, |steps| steps.each::<Note>("tag", |note, tx| {
         let id = note.header.id;
-        Ok(tx.insert(&id.to_string(), Tag { number: id % 90 })?)
+        Tag { number: id % 90 }.insert_into(&id.to_string(), tx)?;
+        Ok(())
     }));
     let failed = failure(open::<Tagging>(&stored(100)));
     assert!(
@@ -275,12 +276,8 @@ fn a_step_does_not_visit_its_own_inserts() {
         let number = tag.contents.number;
         // One is far ahead within the range of ids, and one is beyond it.
         for (prefix, offset) in [("m", 1_000), ("zz", 2_000)] {
-            tx.insert(
-                &format!("{prefix}{}", tag.header.id),
-                Tag {
-                    number: number + offset,
-                },
-            )?;
+            let (id, number) = (format!("{prefix}{}", tag.header.id), number + offset);
+            Tag { number }.insert_into(&id, tx)?;
         }
         Ok(())
     }));
@@ -308,9 +305,9 @@ fn a_step_does_not_visit_its_own_inserts() {
 fn a_closure_queries_and_changes_other_documents() {
     release!(Merging, |steps| steps.each::<Note>("merge", |note, tx| {
         let id = note.header.id;
-        if let Some(next) = tx.get::<Note>(&(id + 1))? {
+        if let Some(next) = Note::get(&(id + 1), tx)? {
             note.contents.visits = 1 + next.contents.visits;
-            tx.delete::<Note>(&(id + 1))?;
+            Note::delete(&(id + 1), tx)?;
         }
         assert_eq!(
             Note::find(tx).filter(|one| one.visits.gt(1_u64)).count()?,
@@ -322,7 +319,7 @@ fn a_closure_queries_and_changes_other_documents() {
 }
 
 #[test]
-fn a_batch_with_too_many_queries_is_split() {
+fn a_batch_may_have_many_queries() {
     release!(Asking, |steps| steps.each::<Note>("ask", |note, tx| {
         for _ in 0..20 {
             note.contents.visits = 1 + Tag::find(tx).count()?;
@@ -424,8 +421,8 @@ fn each_runs_in_each_shard_and_reaches_no_other() {
     }
     fn peek(steps: &mut Steps) {
         steps.each::<Note>("peek", |_, tx| {
-            let of_all_shards: Vec<_> = (1..=30).collect();
-            Ok(tx.get_multiple::<Note>(&of_all_shards).map(drop)?)
+            let of_all_shards: Vec<u64> = (1..=30).collect();
+            Ok(Note::get_multiple(&of_all_shards, tx).map(drop)?)
         });
     }
     fn open<S: Schema>(folder: &TempDir) -> Result<Database, Error> {
