@@ -50,7 +50,7 @@ fn the_reads_of_a_closure_are_guarded() -> Result<()> {
             let has_seen = if by_query {
                 Job::find(tx).count()? == 2
             } else {
-                tx.get::<Job>(&2)?.is_some()
+                Job::get(&2, tx)?.is_some()
             };
             tx.get_mut::<Job>(&1)?.state = TRIGGER;
             Ok(has_seen)

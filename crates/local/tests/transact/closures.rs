@@ -7,8 +7,8 @@ fn queries_see_own_writes() -> Result<()> {
     let Fixture { db, .. } = &bank(&[1, 2, 3]);
     db.transact(|tx| {
         tx.get_mut::<Account>(&1)?.branch = 1;
-        tx.delete::<Account>(&2)?;
-        tx.overwrite(&9, account(0, 10))?;
+        Account::delete(&2, tx)?;
+        account(0, 10).overwrite_into(&9, tx)?;
         let branch = Account::find(tx).filter(|a| a.branch.eq(0));
         assert_eq!(branch.clone().sum(|a| &a.balance)?, 13);
         assert_eq!(branch.clone().update(|a| a.balance.increment(1))?, 2);
@@ -24,7 +24,7 @@ fn queries_see_own_writes() -> Result<()> {
             .limit(1)
             .delete_returning()?;
         assert_eq!(deleted[0].contents.balance, 11);
-        assert!(tx.get::<Account>(&9)?.is_none());
+        assert!(Account::get(&9, tx)?.is_none());
         assert_eq!(balances(db), [1, 2, 3]);
         Ok(())
     })?;
@@ -36,17 +36,17 @@ fn queries_see_own_writes() -> Result<()> {
 fn a_new_id_can_be_referred_to_and_is_never_shared() -> Result<()> {
     let Fixture { db, .. } = &bank(&[1]);
     let (id, header) = db.transact(|tx| {
-        tx.insert(&2, account(0, 2))?;
-        let id = tx.push(account(0, 3))?;
-        tx.push(card(7, id))?;
+        account(0, 2).insert_into(&2, tx)?;
+        let id = account(0, 3).push_into(tx)?.header.id;
+        card(7, id).push_into(tx)?;
         assert!(matches!(
-            tx.push(card(7, id)),
+            card(7, id).push_into(tx).map_err(Error::from),
             Err(Error::DocumentConflict(..))
         ));
         if tx.attempt() == 1 {
-            account(0, 4).insert_into(&id, db)?;
+            on_other_thread(|| account(0, 4).insert_into(&id, db).map_err(Error::from))?;
         }
-        Ok((id, tx.get::<Card>(&7)?.unwrap().header))
+        Ok((id, Card::get(&7, tx)?.unwrap().header))
     })?;
     let stored = Card::get(&7, db)?.unwrap();
     assert_eq!(
@@ -63,7 +63,7 @@ fn failures_and_reads_commit_nothing() -> Result<()> {
     Card::push_all([card(1, 1), card(2, 1)], db)?;
     let last = db.last_transaction_id()?;
     let own = db.try_transact(|tx| -> Result<(), Box<dyn std::error::Error>> {
-        tx.delete::<Account>(&1)?;
+        Account::delete(&1, tx)?;
         Err("mine".into())
     });
     assert_eq!(own.unwrap_err().to_string(), "mine");
@@ -77,17 +77,49 @@ fn failures_and_reads_commit_nothing() -> Result<()> {
 }
 
 #[test]
-fn retries_are_bounded() {
-    let Fixture { db, .. } = &bank(&[0]);
-    let result = db.transact(|tx| {
-        tx.get_mut::<Account>(&1)?.balance = -1;
-        deposit(db, 1, 1)
+fn a_nested_closure_joins_and_its_error_undoes_only_its_own_writes() -> Result<()> {
+    let Fixture { db, .. } = &bank(&[10, 0, 0]);
+    db.transact(|tx| {
+        transfer(tx, 1, 2, 3)?;
+        let failed = tx.transact(|inner| {
+            transfer(inner, 2, 3, 1)?;
+            Account::delete(&1, inner)?;
+            account(1, 9).push_into(inner)?;
+            assert_eq!(Account::find(inner).filter(|a| a.branch.eq(1)).count()?, 1);
+            transfer(inner, 2, 99, 1)
+        });
+        assert!(matches!(failed, Err(Error::DocumentNotFound(..))));
+        assert_eq!(balances(tx), [7, 3, 0]);
+        assert_eq!(Account::find(tx).filter(|a| a.branch.eq(0)).count()?, 3);
+        assert_eq!(Account::find(tx).filter(|a| a.branch.eq(1)).count()?, 0);
+        assert_eq!(balances(db), [10, 0, 0]);
+        Ok(())
+    })?;
+    assert_eq!(balances(db), [7, 3, 0]);
+
+    let failed = db.transact(|tx| {
+        transfer(tx, 1, 2, 3)?;
+        deposit(tx, 99, 1)
     });
-    assert!(matches!(
-        result,
-        Err(Error::TransactionConflict { attempts: 64, .. })
-    ));
-    assert_eq!(balances(db), [64]);
+    assert!(matches!(failed, Err(Error::DocumentNotFound(..))));
+    assert_eq!(balances(db), [7, 3, 0]);
+    Ok(())
+}
+
+#[test]
+fn the_reads_of_a_failed_nested_closure_are_validated() -> Result<()> {
+    let Fixture { db, .. } = &bank(&[0]);
+    db.transact(|tx| {
+        if transfer(tx, 1, 2, 5).is_err() {
+            deposit(tx, 1, 100)?;
+        }
+        if tx.attempt() == 1 {
+            on_other_thread(|| account(0, 0).insert_into(&2, db).map_err(Error::from))?;
+        }
+        Ok(())
+    })?;
+    assert_eq!(balances(db), [-5, 5]);
+    Ok(())
 }
 
 #[test]
@@ -113,15 +145,18 @@ fn contended_votes_take_few_attempts() -> Result<()> {
 #[cfg(feature = "async")]
 #[test]
 fn futures_are_send_and_need_no_time_driver() -> Result<()> {
+    use bonsaidb_core::transaction::AsyncTransact;
+    use tokio::sync::Notify;
+
     let Fixture { db, .. } = &bank(&[0]);
     let runtime = tokio::runtime::Builder::new_current_thread()
         .build()
         .unwrap();
     let handle = db.to_async_with_runtime(runtime.handle().clone());
     let task = runtime.spawn(async move {
-        use bonsaidb_core::transaction::AsyncTransact;
         let (db, note) = (&handle, String::from("borrowed"));
-        db.transact(async |tx| {
+        let (has_read, has_written) = (&Notify::new(), &Notify::new());
+        let closure = db.transact(async |tx| {
             tx.get_mut::<Account>(&1).await?.note.push_str(&note);
             let noted = Account::find_async(tx).filter(|a| a.note.eq(&note));
             let (count, updated) = tokio::join!(
@@ -130,11 +165,20 @@ fn futures_are_send_and_need_no_time_driver() -> Result<()> {
             );
             assert_eq!((count?, updated?), (1, 1));
             if tx.attempt() == 1 {
-                Account::update_fields_async(&1, db, |a| a.balance.set(10)).await?;
+                has_read.notify_one();
+                has_written.notified().await;
             }
             Ok(())
-        })
-        .await
+        });
+        // The same task polls both, so only the poll tells this write from one of the closure.
+        let other_writer = async {
+            has_read.notified().await;
+            let written = Account::update_fields_async(&1, db, |a| a.balance.set(10)).await;
+            has_written.notify_one();
+            written
+        };
+        let (committed, written) = tokio::join!(closure, other_writer);
+        written.and(committed)
     });
     runtime.block_on(task).unwrap()?;
     assert_eq!(balances(db), [11]);

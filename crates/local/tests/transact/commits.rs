@@ -115,7 +115,7 @@ fn no_result_depends_on_a_write_that_is_rolled_back() {
         });
         let reader = scope.spawn(|| {
             db.transact(|tx| {
-                let balance = tx.get::<Account>(&1)?.unwrap().contents.balance;
+                let balance = Account::get(&1, tx)?.unwrap().contents.balance;
                 seen.send(balance).unwrap();
                 Ok(balance)
             })

@@ -1,4 +1,4 @@
-//! The anomalies that serializability excludes. Each test forces one by writing from within the first attempt of a closure.
+//! The anomalies that serializability excludes. Each test forces one by another thread that writes during the first attempt.
 
 use bonsaidb_testkit::disk::Random;
 
@@ -10,7 +10,7 @@ fn no_lost_update() -> Result<()> {
     db.transact(|tx| {
         tx.get_mut::<Account>(&1)?.balance += 1;
         if tx.attempt() == 1 {
-            deposit(db, 1, 10)?;
+            on_other_thread(|| deposit(db, 1, 10))?;
         }
         Ok(())
     })?;
@@ -22,12 +22,12 @@ fn no_lost_update() -> Result<()> {
 fn no_write_skew() -> Result<()> {
     let Fixture { db, .. } = &bank(&[50, 50]);
     db.transact(|tx| {
-        let both = tx.get_multiple::<Account>(&[1, 2])?;
+        let both = Account::get_multiple(&[1, 2], tx)?;
         if both.iter().map(|one| one.contents.balance).sum::<i64>() >= 100 {
             tx.get_mut::<Account>(&1)?.balance -= 100;
         }
         if tx.attempt() == 1 {
-            deposit(db, 2, -100)?;
+            on_other_thread(|| deposit(db, 2, -100))?;
         }
         Ok(())
     })?;
@@ -39,11 +39,11 @@ fn no_write_skew() -> Result<()> {
 fn the_absence_of_a_document_is_validated() -> Result<()> {
     let Fixture { db, .. } = &bank(&[0]);
     db.transact(|tx| {
-        if tx.get::<Account>(&7)?.is_none() {
+        if Account::get(&7, tx)?.is_none() {
             tx.get_mut::<Account>(&1)?.balance = 1;
         }
         if tx.attempt() == 1 {
-            account(0, 7).insert_into(&7, db)?;
+            on_other_thread(|| account(0, 7).insert_into(&7, db).map_err(Error::from))?;
         }
         Ok(())
     })?;
@@ -53,25 +53,30 @@ fn the_absence_of_a_document_is_validated() -> Result<()> {
 
 #[test]
 fn only_a_write_that_changes_the_result_of_a_query_is_a_conflict() -> Result<()> {
+    type Write = fn(&Database) -> Result<u64>;
+
     let Fixture { db, .. } = &bank(&[1, 2]);
-    let writes: [(&dyn Fn() -> Result<u64>, u32); 5] = [
-        (&|| Ok(account(0, 3).push_into(db)?.header.id), 2),
-        (&|| Ok(account(1, 4).push_into(db)?.header.id), 1),
-        (&|| Account::find(db).update(|a| a.balance.increment(1)), 1),
+    let writes: [(Write, u32); 5] = [
+        (|db| Ok(account(0, 3).push_into(db)?.header.id), 2),
+        (|db| Ok(account(1, 4).push_into(db)?.header.id), 1),
+        (|db| Account::find(db).update(|a| a.balance.increment(1)), 1),
         (
-            &|| Account::find(db).limit(1).update(|a| a.branch.set(1)),
+            |db| Account::find(db).limit(1).update(|a| a.branch.set(1)),
             2,
         ),
-        (&|| Account::find(db).filter(|a| a.branch.eq(0)).delete(), 2),
+        (
+            |db| Account::find(db).filter(|a| a.branch.eq(0)).delete(),
+            2,
+        ),
     ];
     for (write, expected) in writes {
         let attempts = db.transact(|tx| {
             // The query is validated with the first of these writes, and without the second.
-            tx.push(account(0, 0))?;
+            account(0, 0).push_into(tx)?;
             Account::find(tx).filter(|a| a.branch.eq(0)).count()?;
-            tx.push(account(0, 0))?;
+            account(0, 0).push_into(tx)?;
             if tx.attempt() == 1 {
-                write()?;
+                on_other_thread(|| write(db))?;
             }
             Ok(tx.attempt())
         })?;
@@ -83,50 +88,22 @@ fn only_a_write_that_changes_the_result_of_a_query_is_a_conflict() -> Result<()>
 #[test]
 fn a_closure_never_sees_read_skew() -> Result<()> {
     let Fixture { db, .. } = &bank(&[50, 50]);
-    let read = |tx: &mut bonsaidb_core::transaction::Tx<'_>, id: u64, by_query| -> Result<i64> {
+    let read = |tx: &bonsaidb_core::transaction::Tx<'_>, id: u64, by_query| -> Result<i64> {
         let found = if by_query {
             Account::find(tx).skip(id - 1).first()?
         } else {
-            tx.get::<Account>(&id)?
+            Account::get(&id, tx)?
         };
         Ok(found.unwrap().contents.balance)
     };
     for by_query in [[false, false], [false, true], [true, false], [true, true]] {
         db.transact(|tx| {
             let first = read(tx, 1, by_query[0])?;
-            if tx.attempt() == 1 {
-                transfer(db, 1, 2, 10)?;
-            }
+            on_other_thread(|| transfer(db, 1, 2, 10))?;
             assert_eq!(first + read(tx, 2, by_query[1])?, 100);
             Ok(())
         })?;
     }
-    Ok(())
-}
-
-#[test]
-fn an_ignored_conflict_still_causes_another_attempt() -> Result<()> {
-    let Fixture { db, .. } = &bank(&[0, 0]);
-    let exists = db.transact(|tx| {
-        tx.get::<Account>(&1)?;
-        if tx.attempt() == 1 {
-            deposit(db, 1, 1)?;
-        }
-        Ok(tx.get::<Account>(&2).is_ok())
-    })?;
-    assert!(exists);
-    Ok(())
-}
-
-#[test]
-fn a_reader_does_not_conflict_with_later_writes() -> Result<()> {
-    let Fixture { db, .. } = &bank(&[0]);
-    let attempts = db.transact(|tx| {
-        tx.get::<Account>(&1)?;
-        deposit(db, 1, 1)?;
-        Ok(tx.attempt())
-    })?;
-    assert_eq!(attempts, 1);
     Ok(())
 }
 
@@ -159,7 +136,7 @@ fn concurrent_closures_keep_a_quota() {
         for branch in 0..40 {
             let opened = db.transact(|tx| {
                 if Account::find(tx).filter(|a| a.branch.eq(branch)).count()? < 2 {
-                    tx.push(account(branch, 0))?;
+                    account(branch, 0).push_into(tx)?;
                 }
                 Ok(())
             });
@@ -180,8 +157,8 @@ fn the_order_of_a_hash_map_is_no_conflict() -> Result<()> {
     db.transact(|tx| {
         assert_eq!(tx.attempt(), 1);
         Offer::find(tx).select(|o| (o.rate, o.fees)).first()?;
-        Offer::default().push_into(db)?;
-        tx.push(account(0, 0))
+        on_other_thread(|| Offer::default().push_into(db).map_err(Error::from))?;
+        Ok(account(0, 0).push_into(tx)?)
     })?;
     Ok(())
 }

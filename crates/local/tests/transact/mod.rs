@@ -1,12 +1,17 @@
 //! Tests of closure transactions, field updates, and deletions and updates by filter.
 
 mod admission;
+mod beside;
 mod closures;
 mod commits;
 mod hot_document;
 mod isolation;
 mod modifications;
+mod own_writes;
+mod parts;
 mod permissions;
+mod same_calls;
+mod snapshots;
 
 use std::sync::Arc;
 
@@ -108,7 +113,7 @@ fn card(number: u32, account: u64) -> Card {
     }
 }
 
-fn balances(db: &Database) -> Vec<i64> {
+fn balances(db: &impl Connection) -> Vec<i64> {
     Account::all(db)
         .query()
         .unwrap()
@@ -117,7 +122,7 @@ fn balances(db: &Database) -> Vec<i64> {
         .collect()
 }
 
-fn deposit(db: &Database, id: u64, amount: i64) -> Result<i64> {
+fn deposit(db: &impl Connection, id: u64, amount: i64) -> Result<i64> {
     Ok(
         Account::update_fields(&id, db, |a| a.balance.increment(amount))?
             .contents
@@ -125,13 +130,18 @@ fn deposit(db: &Database, id: u64, amount: i64) -> Result<i64> {
     )
 }
 
-fn transfer(db: &Database, a: u64, b: u64, n: i64) -> Result<()> {
+fn transfer(db: &impl Connection, a: u64, b: u64, n: i64) -> Result<()> {
     db.transact(|tx| {
         tx.get_mut::<Account>(&a)?.balance -= n;
         tx.get_mut::<Account>(&b)?.balance += n;
         Ok(())
     })?;
     Ok(())
+}
+
+/// Runs `work` as another writer does. A closure's own thread may write only through its transaction.
+fn on_other_thread<T: Send>(work: impl FnOnce() -> T + Send) -> T {
+    std::thread::scope(|scope| scope.spawn(work).join().unwrap())
 }
 
 fn threads<T: Send>(count: u64, work: impl Fn(u64) -> T + Sync) -> Vec<T> {

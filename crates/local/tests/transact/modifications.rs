@@ -252,7 +252,7 @@ fn an_expired_document_is_absent() -> Result<()> {
         Offer::update_fields(&1, db, |o| o.rate.set(1)),
         Err(Error::DocumentNotFound(..))
     ));
-    db.transact(|tx| tx.insert(&1, Offer::default()))?;
+    db.transact(|tx| Ok(Offer::default().insert_into(&1, tx)?))?;
     Ok(())
 }
 

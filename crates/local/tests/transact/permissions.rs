@@ -24,7 +24,7 @@ fn each_call_needs_exactly_its_actions() -> Result<()> {
         (&[Get, Update], |db| deposit(db, 1, 1).map(drop)),
         (&[Get, Update], |db| transfer(db, 1, 2, 1)),
         (&[Insert], |db| {
-            db.transact(|tx| tx.push(account(0, 0)).map(drop))
+            db.transact(|tx| Ok(account(0, 0).push_into(tx).map(drop)?))
         }),
         (&[List], |db| {
             db.transact(|tx| Account::find(tx).documents().map(drop))

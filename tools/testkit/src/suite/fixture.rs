@@ -12,6 +12,8 @@ use bonsaidb_core::permissions::Permissions;
 use bonsaidb_core::pubsub::{AsyncPubSub, PubSub};
 use bonsaidb_core::schema::{Schema, SerializedCollection};
 use bonsaidb_macros::twin;
+#[cfg(not(target_family = "wasm"))]
+use tokio::spawn;
 
 use super::schema::{Album, Basic, Evolved, Evolving, Folder, Issue, Keys, Label, Note, Other};
 
@@ -114,7 +116,6 @@ pub(crate) async fn tagged_notes_async<F: AsyncFixture>(fixture: &F) -> F::Datab
 }
 
 /// Runs `work` concurrently on a task for each number below `count`, and returns the results in that order.
-#[cfg(not(target_family = "wasm"))]
 pub(crate) async fn concurrently_async<D, T, Work, Running>(
     count: u32,
     on: &D,
@@ -127,7 +128,7 @@ where
     Running: Future<Output = T> + Send + 'static,
 {
     let tasks: Vec<_> = (0..count)
-        .map(|number| tokio::spawn(work(on.clone(), number)))
+        .map(|number| spawn(work(on.clone(), number)))
         .collect();
     let mut results = Vec::new();
     for task in tasks {
@@ -136,42 +137,12 @@ where
     results
 }
 
-/// The single-threaded form for browsers, which polls all futures in turn.
+/// Runs `work` as a task of the browser's event loop, and returns the receiver of its result.
 #[cfg(target_family = "wasm")]
-pub(crate) async fn concurrently_async<D, T, Work, Running>(
-    count: u32,
-    on: &D,
-    work: Work,
-) -> Vec<T>
-where
-    D: Clone,
-    T: Send + 'static,
-    Work: Fn(D, u32) -> Running,
-    Running: Future<Output = T> + Send + 'static,
-{
-    use std::task::Poll;
-
-    let running = (0..count).map(|number| (Box::pin(work(on.clone(), number)), None));
-    let mut running: Vec<_> = running.collect();
-    std::future::poll_fn(|context| {
-        for (running, result) in &mut running {
-            if result.is_none()
-                && let Poll::Ready(ready) = running.as_mut().poll(context)
-            {
-                *result = Some(ready);
-            }
-        }
-        if running.iter().all(|(_, result)| result.is_some()) {
-            Poll::Ready(())
-        } else {
-            Poll::Pending
-        }
-    })
-    .await;
-    running
-        .into_iter()
-        .filter_map(|(_, result)| result)
-        .collect()
+fn spawn<T: 'static>(work: impl Future<Output = T> + 'static) -> tokio::sync::oneshot::Receiver<T> {
+    let (sender, receiver) = tokio::sync::oneshot::channel();
+    bonsaidb_wire::runtime::Handle.spawn(async move { sender.send(work.await) });
+    receiver
 }
 
 /// Runs `work` concurrently on a thread for each number below `count`, and returns the results in that order.

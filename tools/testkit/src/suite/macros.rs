@@ -150,7 +150,8 @@ macro_rules! sample {
             upserts: a_get_or_insert_returns_the_stored_document;
             transactions: a_conflict_carries_the_stored_header many_operations_fit
                 compaction_keeps_everything;
-            transact: a_phantom_causes_another_attempt;
+            transact: a_phantom_causes_another_attempt a_write_beside_a_closure_is_refused
+                a_closure_without_writes_runs_once_on_one_snapshot;
             versions: a_migration_converts_each_document_once;
             ids: concurrent_pushes_never_share_an_id;
             key_order: tuples;
