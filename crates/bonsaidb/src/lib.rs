@@ -42,11 +42,12 @@
 //! | **Open** | [`StorageConfiguration`](prelude::StorageConfiguration) | The folder and the settings |
 //! | | [`Database`](prelude::Database) | The handle of an open database. Clone it, and share it between threads |
 //! | | [`Storage`](prelude::Storage) | Several databases in one folder, with their users and backups |
-//! | **Use** | [`SerializedCollection`](prelude::SerializedCollection) | Your type's `push_into`, `get` and `all` |
+//! | **Use** | [`SerializedCollection`](prelude::SerializedCollection) | Your type's `get`, `get_multiple`, `push_into`, `push_all` and `insert_into` |
 //! | | [`CollectionDocument`](prelude::CollectionDocument) | A stored value with its id and revision, and its `update` and `delete` |
+//! | | [`UpdateFields`](prelude::UpdateFields) | Your type's `update_fields`, `upsert`, `get_or_insert` and `delete` |
 //! | | [`Findable`](prelude::Findable) | `find`, whose [builder](core::find::Find) filters, sorts, pages, aggregates, updates and watches |
-//! | | [`Transact`](prelude::Transact) | `transact`: a closure whose reads and writes commit together |
-//! | | [`Connection`](prelude::Connection) | The trait of every database handle, embedded or remote, for functions that take either |
+//! | | [`Transact`](prelude::Transact) | `transact`: a closure whose reads and writes commit together. All calls above take its `tx` |
+//! | | [`Connection`](prelude::Connection) | The trait of every database handle, embedded or remote, and of `tx`, for functions that take any of them |
 //!
 //! Operations fail with [`core::Error`]. Each has an async twin, such as `find_async` on an `AsyncDatabase`.
 //!
@@ -74,7 +75,6 @@
 //! | filter, sort and aggregate documents | [`find`](core::find), [`field`](core::field) |
 //! | search their text | [`search`](core::search) |
 //! | stream or paginate them | [`Stream`](core::connection::Stream) |
-//! | find them by name | [`NamedCollection`](core::schema::NamedCollection) |
 //! | change the type of those that are stored already | [`versions`](core::schema::versions) |
 //! | compute an index by functions of your own | [`View`](trait@core::schema::View), [`schema::view`](core::schema::view) |
 //! | list committed changes | [`Executed`](core::transaction::Executed) |

@@ -35,6 +35,7 @@ use crate::{Error, Result};
 /// ```
 /// # fn main() -> Result<(), bonsaidb_local::Error> {
 /// # let folder = tempfile::tempdir()?;
+/// use bonsaidb_core::find::Findable;
 /// use bonsaidb_core::schema::{Collection, SerializedCollection};
 /// use bonsaidb_local::Database;
 /// use bonsaidb_local::config::{Builder, StorageConfiguration};
@@ -56,16 +57,16 @@ use crate::{Error, Result};
 /// shape.contents.sides = 6;
 /// shape.update(&db)?;
 ///
-/// // Read: one, some, all of a range.
+/// // Read: one, some, all that match.
 /// let read = Shape::get(&square.header.id, &db)?.expect("stored above");
 /// assert_eq!(read.contents, Shape { sides: 4 });
 /// assert_eq!(Shape::get_multiple([&1, &100], &db)?.len(), 2);
-/// for shape in Shape::list(50.., &db).descending().limit(10).query()? {
+/// for shape in Shape::find(&db).filter(|s| s.sides.gt(4)).limit(10).documents()? {
 ///     println!("{}: {} sides", shape.header.id, shape.contents.sides);
 /// }
 ///
 /// square.delete(&db)?;
-/// assert_eq!(Shape::all(&db).count()?, 1);
+/// assert_eq!(Shape::find(&db).count()?, 1);
 /// # Ok(())
 /// # }
 /// ```
