@@ -20,11 +20,9 @@ use bonsaidb::client::AsyncClient;
 use bonsaidb::client::fabruic::Certificate;
 use bonsaidb::client::url::Url;
 use bonsaidb::core::async_trait::async_trait;
-use bonsaidb::core::connection::AsyncStorageConnection;
 use bonsaidb::core::permissions::Permissions;
 use bonsaidb::core::pubsub::{AsyncPubSub, AsyncSubscriber};
-use bonsaidb::core::schema::{Collection, SerializedCollection};
-use bonsaidb::local::config::Builder;
+use bonsaidb::prelude::*;
 use bonsaidb::server::{NoBackend, ServerConfiguration};
 use serde::{Deserialize, Serialize};
 use tokio::time::{sleep, timeout};
@@ -257,7 +255,7 @@ async fn show(folder: &Path, time: Duration) -> Result<(), Failure> {
     };
     let count = async {
         while begin.elapsed() < time {
-            let count = Measurement::all_async(&database).count().await?;
+            let count = Measurement::find_async(&database).count().await?;
             read.store(count, Ordering::Relaxed);
             sleep(Duration::from_millis(100)).await;
         }
@@ -278,7 +276,7 @@ async fn show(folder: &Path, time: Duration) -> Result<(), Failure> {
         inject_faults(&mut servers, begin, time, [&read, &received])
     )?;
 
-    let there = Measurement::all_async(&database).await?;
+    let there = Measurement::find_async(&database).documents().await?;
     let there = there.iter().map(|one| one.contents.number);
     let there_count = there.len();
     let there = there.collect::<BTreeSet<_>>();

@@ -3,9 +3,7 @@
 use std::fmt::{self, Display};
 use std::time::Duration;
 
-use bonsaidb::core::connection::Connection;
-use bonsaidb::core::schema::SerializedCollection;
-use bonsaidb::core::transaction::Transaction;
+use bonsaidb::prelude::*;
 use indicatif::{ProgressBar, ProgressStyle};
 
 use crate::schema::Earthquake;
@@ -25,34 +23,33 @@ pub struct Imported {
 ///
 /// Seismic networks revise their reports for weeks, so a later feed may differ.
 pub fn import(
-    earthquakes: Vec<Earthquake>,
+    earthquakes: &[Earthquake],
     database: &impl Connection,
 ) -> Result<Imported, bonsaidb::core::Error> {
     let progress = progress_bar(earthquakes.len());
-    let mut imported = Imported::default();
-    let mut transaction = Transaction::new();
-    for earthquake in earthquakes {
-        progress.inc(1);
-        match Earthquake::get(&earthquake.id, database)? {
-            None => {
-                earthquake.push_in_transaction(&mut transaction)?;
+    // All changes commit together. The closure may run again, so it counts from zero.
+    let imported = database.transact(|tx| {
+        let mut imported = Imported::default();
+        progress.set_position(0);
+        for earthquake in earthquakes {
+            progress.inc(1);
+            let Some(mut stored) = Earthquake::get(&earthquake.id, tx)? else {
+                earthquake.clone().push_into(tx)?;
                 imported.new += 1;
-            }
-            Some(mut stored) => {
-                imported.already_there += 1;
-                if is_older(&earthquake, &stored.contents) {
-                    imported.kept += 1;
-                } else if earthquake != stored.contents {
-                    stored.contents = earthquake;
-                    stored.update_in_transaction(&mut transaction)?;
-                    imported.updated += 1;
-                }
+                continue;
+            };
+            imported.already_there += 1;
+            if is_older(earthquake, &stored.contents) {
+                imported.kept += 1;
+            } else if *earthquake != stored.contents {
+                stored.contents.clone_from(earthquake);
+                stored.update(tx)?;
+                imported.updated += 1;
             }
         }
-    }
-    progress.set_message("storing");
-    // This commits all changes atomically.
-    transaction.apply(database)?;
+        progress.set_message("storing");
+        Ok(imported)
+    })?;
     progress.finish_and_clear();
     Ok(imported)
 }

@@ -7,7 +7,7 @@
 //! It shows:
 //!
 //! - a collection with natural ids, an index and two views: `schema.rs`
-//! - an upsert of many documents in one transaction: `import.rs`
+//! - inserts and updates of many documents in one transaction: `import.rs`
 //! - counts, sums and rankings: `report.rs`
 //!
 //! `arguments.rs`, `feed.rs` and `calendar.rs` do not use the database.
@@ -23,8 +23,7 @@ use std::error::Error;
 use std::io::{self, Write};
 use std::process::ExitCode;
 
-use bonsaidb::local::Database;
-use bonsaidb::local::config::{Builder, StorageConfiguration};
+use bonsaidb::prelude::*;
 
 use crate::arguments::Arguments;
 use crate::schema::Earthquake;
@@ -50,7 +49,7 @@ fn run() -> Result<(), Box<dyn Error>> {
     let data = &arguments.data;
     let database = Database::open::<Earthquake>(StorageConfiguration::new(data))
         .map_err(|error| format!("cannot open the database {}: {error}", data.display()))?;
-    let imported = import::import(earthquakes, &database)?;
+    let imported = import::import(&earthquakes, &database)?;
 
     let mut out = io::stdout().lock();
     writeln!(out, "database: {}", data.display())?;

@@ -9,9 +9,7 @@ use axum::http::{StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use bonsaidb::core::Error;
-use bonsaidb::core::schema::{Collection, SerializedCollection};
-use bonsaidb::local::AsyncDatabase;
-use bonsaidb::local::config::{Builder, StorageConfiguration};
+use bonsaidb::prelude::*;
 use futures_util::TryStreamExt;
 use serde::{Deserialize, Serialize};
 use tokio::net::TcpListener;
@@ -24,7 +22,7 @@ struct Note {
 
 /// Streams all notes in constant memory. An error before the first note becomes an error response.
 async fn all(State(db): State<AsyncDatabase>) -> Result<Body, HttpError> {
-    let notes = Note::all_async(&db).stream().await?;
+    let notes = Note::find_async(&db).stream().await?;
     let lines = notes.map_ok(|note| note.contents.text + "\n");
     Ok(Body::from_stream(lines))
 }
@@ -33,15 +31,13 @@ async fn all(State(db): State<AsyncDatabase>) -> Result<Body, HttpError> {
 /// the pages.
 async fn page(State(db): State<AsyncDatabase>, uri: Uri) -> Result<String, HttpError> {
     let token = uri.query().and_then(|query| query.strip_prefix("after="));
-    let notes = Note::all_async(&db).descending().limit(10);
-    let notes = notes.after(token.unwrap_or_default());
-    let mut notes = notes.stream().await?;
-    let mut page = String::new();
-    while let Some(note) = notes.next().await {
-        page += &note?.contents.text;
-        page += "\n";
-    }
-    Ok(format!("{page}before: /page?after={}\n", notes.token()))
+    let newest = Note::find_async(&db).order_by(|n| n.id().desc());
+    let page = newest.page(10, token).await?;
+    let notes = page.items.into_iter().map(|note| note.contents.text + "\n");
+    let link = page
+        .next
+        .map(|next| format!("before: /page?after={next}\n"));
+    Ok(notes.chain(link).collect())
 }
 
 /// An error as an HTTP response.

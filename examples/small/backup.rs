@@ -5,10 +5,8 @@
 use std::error::Error;
 use std::path::Path;
 
-use bonsaidb::core::connection::StorageConnection;
-use bonsaidb::core::schema::{Collection, SerializedCollection};
-use bonsaidb::local::config::{Builder, StorageConfiguration};
-use bonsaidb::local::{RestoreOptions, Storage};
+use bonsaidb::local::RestoreOptions;
+use bonsaidb::prelude::*;
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Serialize, Deserialize, Collection)]
@@ -58,7 +56,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     // Or restore everything, for example on another machine.
     let other = open(&folder.path().join("other"))?;
     other.restore(&monday)?;
-    for recipe in Recipe::all(&other.database::<Recipe>("kitchen")?).query()? {
+    for recipe in Recipe::find(&other.database::<Recipe>("kitchen")?).documents()? {
         println!("{}", recipe.contents.title);
     }
     Ok(())

@@ -4,10 +4,8 @@ use std::time::Duration;
 
 use bonsaidb::client::url::Url;
 use bonsaidb::client::{AsyncClient, BlockingClient};
-use bonsaidb::core::connection::{AsyncStorageConnection, StorageConnection};
 use bonsaidb::core::permissions::Permissions;
-use bonsaidb::core::schema::{Collection, SerializedCollection};
-use bonsaidb::local::config::Builder;
+use bonsaidb::prelude::*;
 use bonsaidb::server::{Server, ServerConfiguration};
 use serde::{Deserialize, Serialize};
 
@@ -78,7 +76,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
         let database = client.database::<Greeting>("greetings")?;
         let from = String::from("a thread");
         Greeting { from }.push_into(&database)?;
-        Greeting::all(&database).query().map_err(Into::into)
+        Greeting::find(&database).documents().map_err(Into::into)
     });
     let greetings: Result<_, Box<dyn std::error::Error + Send + Sync>> =
         tokio::task::spawn_blocking(|| blocking.join().expect("it does not panic")).await?;

@@ -1,8 +1,6 @@
 //! An example of a unique index and a multi-valued index: bookmarks with unique URLs and counted tags.
 
-use bonsaidb::core::schema::{Collection, SerializedCollection};
-use bonsaidb::local::Database;
-use bonsaidb::local::config::{Builder, StorageConfiguration};
+use bonsaidb::prelude::*;
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
@@ -17,20 +15,19 @@ struct Bookmark {
 
 /// Stores a bookmark. If there is one with this address, it gets the new tags as well.
 fn save(db: &Database, url: &str, title: &str, tags: &[&str]) -> Result<(), bonsaidb::core::Error> {
-    let tags = tags.iter().map(ToString::to_string);
-    if let Some(mut known) = Bookmark::by_url(db).with_key(url).document()? {
-        let is_new = |tag: &String| !known.contents.tags.contains(tag);
-        let new = tags.filter(is_new).collect::<Vec<_>>();
-        known.contents.tags.extend(new);
-        return known.update(db);
-    }
-    Bookmark {
-        url: url.to_owned(),
-        title: title.to_owned(),
-        tags: tags.collect(),
-    }
-    .push_into(db)?;
-    Ok(())
+    db.transact(|tx| {
+        let new = Bookmark {
+            url: url.to_owned(),
+            title: title.to_owned(),
+            tags: Vec::new(),
+        };
+        let mut bookmark = Bookmark::get_or_insert(tx).by(|b| b.url).one(new)?.document;
+        let all = &mut bookmark.contents.tags;
+        all.extend(tags.iter().map(ToString::to_string));
+        all.sort();
+        all.dedup();
+        bookmark.update(tx)
+    })
 }
 
 fn main() -> Result<(), bonsaidb::core::Error> {
@@ -45,17 +42,16 @@ fn main() -> Result<(), bonsaidb::core::Error> {
     save(&db, "https://docs.rs", "Docs.rs", &["rust", "docs"])?;
     save(&db, "https://docs.rs", "Docs.rs", &["crates"])?;
 
-    for bookmark in Bookmark::by_tags(&db).with_key("rust").documents()? {
+    let rust = Bookmark::find(&db).filter(|b| b.tags.contains("rust"));
+    for bookmark in rust.clone().documents()? {
         println!("{}: {}", bookmark.contents.title, bookmark.contents.url);
     }
-    for tag in Bookmark::by_tags(&db)
-        .with_key_prefix("c")
-        .reduce_grouped()?
-    {
+    // `find` cannot group by the elements of a list, so this reads the index directly.
+    for tag in Bookmark::by_tags(&db).reduce_grouped()? {
         println!("#{} ({})", tag.key, tag.value);
     }
-    assert_eq!(Bookmark::by_url(&db).count()?, 2);
-    assert_eq!(Bookmark::by_tags(&db).with_key("rust").count()?, 2);
+    assert_eq!(Bookmark::find(&db).count()?, 2);
+    assert_eq!(rust.count()?, 2);
     Ok(())
 }
 

@@ -1,10 +1,6 @@
 //! An example of single-field, compound and multi-valued indexes: a bug tracker.
 
-use bonsaidb::core::connection::Connection;
-use bonsaidb::core::key::Key;
-use bonsaidb::core::schema::{Collection, SerializedCollection};
-use bonsaidb::local::Database;
-use bonsaidb::local::config::{Builder, StorageConfiguration};
+use bonsaidb::prelude::*;
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
@@ -46,22 +42,23 @@ fn main() -> Result<(), bonsaidb::core::Error> {
     report(&db, "Search forgets the last word", "ana", 2, &["search"]);
 
     println!("ana's next two:");
-    for bug in Bug::by_assignee_and_priority(&db)
-        .with_first_field("ana")
+    for bug in Bug::find(&db)
+        .filter(|b| b.assignee.eq("ana"))
+        .order_by(|b| b.priority)
         .limit(2)
         .documents()?
     {
         println!("  {}. {}", bug.contents.priority, bug.contents.title);
     }
 
-    for mut bug in Bug::by_labels(&db).with_key("search").documents()? {
-        bug.contents.status = Status::Fixed;
-        bug.update(&db)?;
+    Bug::find(&db)
+        .filter(|b| b.labels.contains("search"))
+        .update(|b| b.status.set(Status::Fixed))?;
+    for (status, count) in Bug::find(&db).group_by(|b| b.status).count()? {
+        println!("{status:?}: {count}");
     }
-    for group in Bug::by_status(&db).reduce_grouped()? {
-        println!("{:?}: {}", group.key, group.value);
-    }
-    assert_eq!(Bug::by_status(&db).with_key(&Status::Open).count()?, 2);
+    let open = Bug::find(&db).filter(|b| b.status.eq(Status::Open));
+    assert_eq!(open.count()?, 2);
     Ok(())
 }
 

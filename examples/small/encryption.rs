@@ -6,12 +6,9 @@ use std::error::Error;
 use std::fs;
 use std::path::Path;
 
-use bonsaidb::core::connection::{Connection, StorageConnection};
 use bonsaidb::core::document::KeyId;
-use bonsaidb::core::schema::{Collection, SerializedCollection};
-use bonsaidb::local::Storage;
-use bonsaidb::local::config::{Builder, StorageConfiguration};
 use bonsaidb::local::vault::LocalVaultKeyStorage;
+use bonsaidb::prelude::*;
 use serde::{Deserialize, Serialize};
 
 /// Without the feature `encryption`, nothing could be written to this collection.
@@ -72,7 +69,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         Err(error) => println!("Without its key: {error}"),
     }
     let diary = open(&data, &keys)?.database::<Entry>("diary")?;
-    for entry in Entry::all(&diary).query()? {
+    for entry in Entry::find(&diary).documents()? {
         println!("With it: {}", entry.contents.text);
     }
     Ok(())

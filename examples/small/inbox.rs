@@ -1,14 +1,12 @@
 //! An example of async index queries: the newest messages of a mail folder, and its unread count.
 
-use bonsaidb::core::schema::{Collection, SerializedCollection};
-use bonsaidb::local::AsyncDatabase;
-use bonsaidb::local::config::{Builder, StorageConfiguration};
+use bonsaidb::prelude::*;
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
 #[collection(name = "messages")]
 #[index(folder, received)]
-#[index(folder, is_read, name = by_state)]
+#[index(folder, where = |m| m.is_read.eq(false))]
 struct Message {
     folder: String,
     received: u64,
@@ -37,21 +35,15 @@ async fn main() -> Result<(), bonsaidb::core::Error> {
         });
     Message::push_all_async(messages, &db).await?;
 
-    let newest = Message::by_folder_and_received_async(&db)
-        .with_first_field("inbox")
-        .descending()
-        .limit(3);
+    let inbox = Message::find_async(&db).filter(|m| m.folder.eq("inbox"));
+    let newest = inbox.clone().order_by(|m| m.received.desc()).limit(3);
     for mut message in newest.documents().await? {
         println!("{}", message.contents.subject);
         message.contents.is_read = true;
         message.update_async(&db).await?;
     }
 
-    let unread = ("inbox".to_owned(), false);
-    let unread = Message::by_state_async(&db)
-        .with_key(&unread)
-        .count()
-        .await?;
+    let unread = inbox.filter(|m| m.is_read.eq(false)).count().await?;
     println!("{unread} unread");
     assert_eq!(unread, 1);
     Ok(())

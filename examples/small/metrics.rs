@@ -1,8 +1,7 @@
 //! An example of time-series aggregates: minimum, maximum and average over any time range, in logarithmic time.
 
-use bonsaidb::core::schema::{Collection, SerializedCollection};
-use bonsaidb::local::Database;
-use bonsaidb::local::config::{Builder, StorageConfiguration};
+use bonsaidb::core::find::{average, count, max, min};
+use bonsaidb::prelude::*;
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
@@ -24,18 +23,16 @@ fn main() -> Result<(), bonsaidb::core::Error> {
     });
     Sample::push_all(samples, &db)?;
 
-    let hour = ("Davos".to_owned(), 6_000)..("Davos".to_owned(), 6_060);
-    let (min, max, average) = Sample::by_station_and_minute(&db)
-        .with_key_range(hour)
-        .reduce()?;
-    println!("{min} to {max}, {average:.2} on average");
-    assert_eq!(
-        (min.get(), max.get(), average.count()),
-        (Some(&0.0), Some(&5.8), 30)
-    );
+    let (total, lowest, highest, mean) = Sample::find(&db)
+        .filter(|s| s.station.eq("Davos") & s.minute.in_range(6_000..6_060))
+        .aggregate(|s| (count(), min(s.celsius), max(s.celsius), average(s.celsius)))?;
+    if let (Some(lowest), Some(highest), Some(mean)) = (lowest, highest, mean) {
+        println!("{lowest} to {highest}, {mean:.2} on average");
+    }
+    assert_eq!((total, lowest, highest), (30, Some(0.0), Some(5.8)));
 
-    let basel = Sample::by_station_and_minute(&db).with_first_field("Basel");
-    let latest = basel.descending().document()?;
+    let basel = Sample::find(&db).filter(|s| s.station.eq("Basel"));
+    let latest = basel.order_by(|s| s.minute.desc()).first()?;
     assert_eq!(latest.map(|sample| sample.contents.minute), Some(9_999));
     Ok(())
 }

@@ -1,10 +1,8 @@
 //! An example of generated, natural and composite primary keys.
 
 use bonsaidb::core::Error;
-use bonsaidb::core::key::{Key, NextValueError};
-use bonsaidb::core::schema::{Collection, Schema, SerializedCollection};
-use bonsaidb::local::Database;
-use bonsaidb::local::config::{Builder, StorageConfiguration};
+use bonsaidb::core::key::NextValueError;
+use bonsaidb::prelude::*;
 use serde::{Deserialize, Serialize};
 
 /// By default, the primary key is a `u64` that the database assigns.
@@ -60,14 +58,11 @@ fn main() -> Result<(), bonsaidb::local::Error> {
         Score { points }.insert_into(&ScoreKey { player, level }, &db)?;
     }
     // Documents are in the order of their keys: by player, then by level.
-    for score in Score::all(&db).query()? {
+    for score in Score::find(&db).documents()? {
         println!("{:?}: {} points", score.header.id, score.contents.points);
     }
-    let first = Score::all(&db).limit(1).query()?;
-    assert_eq!(
-        (first[0].header.id.level, first[0].contents.points),
-        (1, 30)
-    );
+    let first = Score::find(&db).first()?.expect("just stored");
+    assert_eq!((first.header.id.level, first.contents.points), (1, 30));
 
     // A custom key has no next value, so the database cannot assign it.
     match (Score { points: 0 }).push_into(&db) {

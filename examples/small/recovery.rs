@@ -6,10 +6,7 @@ use std::error::Error;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use bonsaidb::core::connection::StorageConnection;
-use bonsaidb::core::schema::{Collection, SerializedCollection};
-use bonsaidb::local::Storage;
-use bonsaidb::local::config::{Builder, StorageConfiguration};
+use bonsaidb::prelude::*;
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Serialize, Deserialize, Collection)]
@@ -73,7 +70,7 @@ fn damage_and_recover(folder: &Path) -> Result<(), Box<dyn Error>> {
 
     let storage = Storage::open(configuration(folder)?)?;
     let kitchen = storage.database::<Recipe>("kitchen")?;
-    let (count, problems) = (Recipe::all(&kitchen).count()?, storage.verify()?.len());
+    let (count, problems) = (Recipe::find(&kitchen).count()?, storage.verify()?.len());
     println!("It opens again, with {count} recipes and {problems} problems.");
     Ok(())
 }

@@ -1,9 +1,6 @@
 //! An example of several databases and schemas in one storage, and of a function that is generic over the connection.
 
-use bonsaidb::core::connection::{Connection, StorageConnection};
-use bonsaidb::core::schema::{Collection, SerializedCollection};
-use bonsaidb::local::Storage;
-use bonsaidb::local::config::{Builder, StorageConfiguration};
+use bonsaidb::prelude::*;
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Serialize, Deserialize, Collection)]
@@ -54,7 +51,7 @@ fn main() -> Result<(), bonsaidb::local::Error> {
 
     storage.delete_database("work")?;
     assert!(storage.database::<Message>("work").is_err());
-    assert_eq!(Message::all(&home).count()?, 1);
+    assert_eq!(Message::find(&home).count()?, 1);
     Ok(())
 }
 

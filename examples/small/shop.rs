@@ -1,8 +1,7 @@
 //! An example of aggregating indexes: counts, sums and averages of a shop's orders.
 
-use bonsaidb::core::schema::{Collection, Schema, SerializedCollection};
-use bonsaidb::local::Database;
-use bonsaidb::local::config::{Builder, StorageConfiguration};
+use bonsaidb::core::find::{average, count, max, min, sum};
+use bonsaidb::prelude::*;
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Schema)]
@@ -21,7 +20,7 @@ struct Product {
 
 #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
 #[collection(name = "orders")]
-#[index(customer, reduce = (sum(cents), average(cents), last(product)))]
+#[index(customer, reduce = (sum(cents), average(cents)))]
 struct Order {
     customer: String,
     product: String,
@@ -56,13 +55,18 @@ fn main() -> Result<(), bonsaidb::core::Error> {
         .push_into(&db)?;
     }
 
-    for group in Product::by_category(&db).reduce_grouped()? {
-        let (count, min, max) = group.value;
-        println!("{}: {count}, from {min} to {max} cents", group.key);
+    let prices = Product::find(&db)
+        .group_by(|p| p.category)
+        .aggregate(|p| (count(), min(p.cents), max(p.cents)))?;
+    for (category, (products, lowest, highest)) in prices {
+        let (lowest, highest) = (lowest.unwrap_or_default(), highest.unwrap_or_default());
+        println!("{category}: {products}, from {lowest} to {highest} cents");
     }
-    let (revenue, average, last) = Order::by_customer(&db).with_key("ana").reduce()?;
-    println!("ana: {revenue} cents, {average} on average, a {last} last");
-    assert_eq!((revenue.get(), average.get()), (2300, Some(1150.0)));
+    let (revenue, mean) = Order::find(&db)
+        .filter(|o| o.customer.eq("ana"))
+        .aggregate(|o| (sum(o.cents), average(o.cents)))?;
+    println!("ana: {revenue} cents, {} on average", mean.unwrap_or(0.0));
+    assert_eq!((revenue, mean), (2300, Some(1150.0)));
     Ok(())
 }
 

@@ -3,11 +3,7 @@
 use std::thread;
 
 use bonsaidb::core::Error;
-use bonsaidb::core::connection::Connection;
-use bonsaidb::core::schema::{Collection, SerializedCollection};
-use bonsaidb::core::transaction::Transaction;
-use bonsaidb::local::Database;
-use bonsaidb::local::config::{Builder, StorageConfiguration};
+use bonsaidb::prelude::*;
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, Serialize, Deserialize, Collection)]
@@ -16,29 +12,17 @@ struct Account {
     balance: i64,
 }
 
-/// Moves money, trying again when another writer changed one of the accounts first.
-fn transfer(amount: i64, from: u64, to: u64, db: &Database) -> Result<(), Error> {
-    loop {
-        let mut payer = Account::get(&from, db)?.expect("accounts stay");
-        let mut receiver = Account::get(&to, db)?.expect("accounts stay");
-        payer.contents.balance -= amount;
-        receiver.contents.balance += amount;
-        let mut transaction = Transaction::new();
-        payer.update_in_transaction(&mut transaction)?;
-        receiver.update_in_transaction(&mut transaction)?;
-        match transaction.apply(db) {
-            Err(Error::DocumentConflict(..)) => {}
-            result => return result.map(|_| ()),
-        }
-    }
+/// Moves money. The closure runs again if another writer has changed one of the accounts first.
+fn transfer(amount: i64, from: u64, to: u64, db: &impl Connection) -> Result<(), Error> {
+    db.transact(|tx| {
+        tx.get_mut::<Account>(&from)?.balance -= amount;
+        tx.get_mut::<Account>(&to)?.balance += amount;
+        Ok(())
+    })
 }
 
-fn total(db: &Database) -> Result<i64, Error> {
-    let accounts = Account::all(db).query()?;
-    Ok(accounts
-        .iter()
-        .map(|account| account.contents.balance)
-        .sum())
+fn total(db: &impl Connection) -> Result<i128, Error> {
+    Account::find(db).sum(|a| a.balance)
 }
 
 fn main() -> Result<(), bonsaidb::local::Error> {

@@ -3,14 +3,9 @@
 use std::thread;
 
 use bonsaidb::core::Error;
-use bonsaidb::core::connection::Connection;
-use bonsaidb::core::document::{CollectionDocument, Emit};
-use bonsaidb::core::schema::{
-    Collection, CollectionMapReduce, NamedCollection, SerializedCollection, View, ViewMapResult,
-    ViewSchema,
-};
-use bonsaidb::local::Database;
-use bonsaidb::local::config::{Builder, StorageConfiguration};
+use bonsaidb::core::document::Emit;
+use bonsaidb::core::schema::{CollectionMapReduce, View, ViewMapResult, ViewSchema};
+use bonsaidb::prelude::*;
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, Serialize, Deserialize, Collection)]
@@ -29,11 +24,6 @@ impl CollectionMapReduce for UsersByName {
     fn map<'doc>(&self, user: CollectionDocument<User>) -> ViewMapResult<'doc, Self> {
         user.header.emit_key(user.contents.name)
     }
-}
-
-/// Documents with unique names can be loaded by them.
-impl NamedCollection for User {
-    type ByNameView = UsersByName;
 }
 
 fn register(name: &str, db: &Database) -> Result<u64, Error> {
@@ -61,20 +51,12 @@ fn main() -> Result<(), bonsaidb::local::Error> {
     println!("{error}");
     assert!(error.is_unique_key_error::<UsersByName, _>(&db));
 
-    // Upsert by name.
-    for name in ["ecton", "daxpedda"] {
-        let user = User::entry(name, &db)
-            .update_with(|user: &mut User| user.logins += 1)
-            .or_insert_with(|| User {
-                name: name.to_owned(),
-                logins: 1,
-            })
-            .execute()?
-            .expect("either found or inserted");
-        println!("{}: {} logins", user.contents.name, user.contents.logins);
-        assert_eq!(user.contents.logins, 1);
-    }
-    assert_eq!(db.view::<UsersByName>().query()?.len(), 2);
+    // The view also finds a user by name.
+    let ecton = db.view::<UsersByName>().with_key("ecton").document()?;
+    let id = ecton.expect("registered above").header.id;
+    let user = User::update_fields(&id, &db, |u| u.logins.increment(1))?;
+    println!("{}: {} logins", user.contents.name, user.contents.logins);
+    assert_eq!(user.contents.logins, 1);
     Ok(())
 }
 

@@ -4,20 +4,31 @@ use std::path::PathBuf;
 
 use bonsaidb::core::Error;
 use bonsaidb::core::admin::{PermissionGroup, Role};
-use bonsaidb::core::connection::StorageConnection;
 use bonsaidb::core::permissions::Statement;
 use bonsaidb::core::permissions::bonsai::{
     BonsaiAction, DatabaseAction, DocumentAction, collection_resource_name, database_resource_name,
 };
-use bonsaidb::core::schema::{Collection, NamedCollection, SerializedCollection};
-use bonsaidb::local::Storage;
-use bonsaidb::local::config::{Builder, StorageConfiguration};
+use bonsaidb::prelude::*;
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Serialize, Deserialize, Collection)]
 #[collection(name = "shapes")]
 struct Shape {
     sides: u32,
+}
+
+/// Returns the group of this name, and creates it on the first run.
+fn group(
+    name: &str,
+    statement: Statement,
+    admin: &impl Connection,
+) -> Result<CollectionDocument<PermissionGroup>, Error> {
+    let existing = PermissionGroup::find(admin).filter(|g| g.name.eq(name));
+    if let Some(group) = existing.first()? {
+        return Ok(group);
+    }
+    let (name, statements) = (name.to_owned(), vec![statement]);
+    Ok(PermissionGroup { name, statements }.push_into(admin)?)
 }
 
 fn run(folder: PathBuf) -> Result<(), Box<dyn std::error::Error>> {
@@ -32,18 +43,15 @@ fn run(folder: PathBuf) -> Result<(), Box<dyn std::error::Error>> {
         .allowing(&document(DocumentAction::List));
     let shapes = collection_resource_name("shapes", &Shape::collection_name()).to_owned();
     let writing = Statement::for_resource(shapes).allowing(&document(DocumentAction::Insert));
-    let readers = PermissionGroup::entry("readers", &admin)
-        .or_insert_with(|| PermissionGroup::named("readers").with_group_ids([reading]))
-        .execute()?
-        .expect("inserted if it was not there");
-    let writers = PermissionGroup::entry("writers", &admin)
-        .or_insert_with(|| PermissionGroup::named("writers").with_group_ids([writing]))
-        .execute()?
-        .expect("inserted if it was not there");
+    let readers = group("readers", reading, &admin)?;
+    let writers = group("writers", writing, &admin)?;
     // Roles hold groups.
-    Role::entry("editor", &admin)
-        .or_insert_with(|| Role::named("editor").with_group_ids([writers.header.id]))
-        .execute()?;
+    let editor = Role::find(&admin).filter(|r| r.name.eq("editor"));
+    if !editor.exists()? {
+        Role::named("editor")
+            .with_group_ids([writers.header.id])
+            .push_into(&admin)?;
+    }
 
     // Users are members of groups, and have roles.
     match storage.create_user("ana") {
@@ -57,7 +65,7 @@ fn run(folder: PathBuf) -> Result<(), Box<dyn std::error::Error>> {
     // A connection with Ana's permissions.
     let ana = storage.authenticate_with_password("ana", "a long secret".into())?;
     let db = ana.database::<Shape>("shapes")?;
-    println!("Ana sees {} shapes", Shape::all(&db).query()?.len());
+    println!("Ana sees {} shapes", Shape::find(&db).count()?);
     let denied = Shape { sides: 3 }
         .push_into(&db)
         .expect_err("she is no editor yet");

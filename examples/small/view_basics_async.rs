@@ -1,13 +1,11 @@
 //! The async version of the map/reduce example `view_basics`. Functions that take a connection end in `_async`.
 
-use bonsaidb::core::connection::AsyncConnection;
-use bonsaidb::core::document::{CollectionDocument, Emit};
+use bonsaidb::core::document::Emit;
 use bonsaidb::core::schema::{
-    Collection, CollectionMapReduce, ReduceResult, SerializedCollection, SerializedView, View,
-    ViewMapResult, ViewMappedValue, ViewSchema,
+    CollectionMapReduce, ReduceResult, SerializedView, View, ViewMapResult, ViewMappedValue,
+    ViewSchema,
 };
-use bonsaidb::local::AsyncDatabase;
-use bonsaidb::local::config::{Builder, StorageConfiguration};
+use bonsaidb::prelude::*;
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Serialize, Deserialize, Collection)]
@@ -64,9 +62,6 @@ async fn main() -> Result<(), bonsaidb::local::Error> {
     for group in db.view::<ShapesBySides>().reduce_grouped().await? {
         println!("{} shapes with {} sides", group.value, group.key);
     }
-    // A builder that lists documents is itself a future.
-    let first = Shape::all_async(&db).limit(2).await?;
-    assert_eq!(first.len(), 2);
     Ok(())
 }
 

@@ -75,7 +75,7 @@ struct Note {
 }
 
 async fn count(database: AsyncDatabase) -> Result<String, Problem> {
-    Ok(Note::all_async(&database).count().await?.to_string())
+    Ok(Note::find_async(&database).count().await?.to_string())
 }
 
 /// Adds a note for the user whose id is the body, or else for the caller.

@@ -8,10 +8,8 @@ use std::rc::Rc;
 use bonsaidb::client::url::Url;
 use bonsaidb::client::{AsyncClient, AsyncRemoteDatabase};
 use bonsaidb::core::Error;
-use bonsaidb::core::connection::{AsyncConnection, AsyncStorageConnection};
-use bonsaidb::core::document::CollectionDocument;
 use bonsaidb::core::pubsub::{AsyncPubSub, AsyncSubscriber};
-use bonsaidb::core::schema::SerializedCollection;
+use bonsaidb::prelude::*;
 use js_sys::Promise;
 use js_sys::futures::{JsFuture, spawn_local};
 
@@ -62,13 +60,13 @@ async fn follow(database: &AsyncRemoteDatabase, list: &List) -> Result<Infallibl
     // Nothing is published. The subscriber only detects a lost connection.
     let subscriber = database.create_subscriber().await?;
     let mut changes = database.changes().await?.of::<Task>();
-    list.show(&Task::all_async(database).await?);
+    list.show(&Task::find_async(database).documents().await?);
     list.set_status("");
     loop {
         tokio::select! {
             change = changes.next_change() => {
                 change?;
-                list.show(&Task::all_async(database).await?);
+                list.show(&Task::find_async(database).documents().await?);
             }
             _ = subscriber.receiver().receive_async() =>
                 return Err(Error::other("page", "the connection is lost")),
@@ -85,15 +83,11 @@ async fn execute(command: &Command, database: &AsyncRemoteDatabase) -> Result<()
             task.push_into_async(database).await?;
         }
         Command::Tick(id, done) => {
-            if let Some(mut task) = Task::get_async(id, database).await? {
-                let tick = |task: &mut CollectionDocument<Task>| task.contents.done = *done;
-                task.modify_async(database, tick).await?;
-            }
+            let task = Task::find_async(database).filter(|t| t.id().eq(*id));
+            task.update(|t| t.done.set(*done)).await?;
         }
         Command::Delete(id) => {
-            if let Some(task) = Task::get_async(id, database).await? {
-                task.delete_async(database).await?;
-            }
+            Task::delete_async(id, database).await?;
         }
     }
     Ok(())
