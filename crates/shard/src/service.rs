@@ -155,9 +155,8 @@ impl Sharded<'_> {
     async fn shard_of(&self, write: &Write) -> Result<u16> {
         let (count, mut numbers) = (self.0.count(), Vec::<u16>::new());
         for operation in &write.operations {
-<<<<<<< HEAD
-            match &operation.command {
-                Command::Modify(modification) => ids.extend(modification.target.ids()),
+            let modification = match &operation.command {
+                Command::Modify(modification) => modification,
                 Command::Upsert(upsert) if !upsert.by.is_empty() => {
                     return Err(Error::unsupported(format!(
                         "an upsert by fields needs a unique index, which the sharded database \
@@ -165,17 +164,15 @@ impl Sharded<'_> {
                         self.0.name()
                     )));
                 }
-                _ => ids.extend(operation.document_id()),
-=======
-            let Command::Modify(modification) = &operation.command else {
-                numbers.extend(operation.document_id().map(|id| id.shard(count)));
-                continue;
+                _ => {
+                    numbers.extend(operation.document_id().map(|id| id.shard(count)));
+                    continue;
+                }
             };
             numbers.extend(modification.target.ids().iter().map(|id| id.shard(count)));
             if let Target::Query(query) = &modification.target {
                 let number = prune::shard_of_query(self.0, &operation.collection, query).await?;
                 numbers.extend(number);
->>>>>>> f6e5af79 (Route a write by filter to the shard of its ids, and let batches replace the documents that they lose)
             }
         }
         let mut numbers = numbers.into_iter();

@@ -31,13 +31,10 @@ pub struct EagerUpdates<'a> {
     pub(crate) views: &'a [Arc<ViewIndex>],
     /// For each unique view, the emissions of the written documents. Uniqueness is checked on the end state.
     unique: Vec<Vec<Replacement>>,
-<<<<<<< HEAD
     /// For each unique view, those emissions by key. Only a search for a [holder](Self::holder) fills it.
     planned_keys: Vec<PlannedKeys>,
-=======
     /// Set if one of those replaces a stored document, whose fields may then be in its keys.
     has_updates: bool,
->>>>>>> 6133f3e9 (Name the fields and the value of a duplicate, where the session may see it)
     /// Set if the writes change no value, so that they cannot take the key of an unreadable document.
     pub(crate) keeps_keys: bool,
 }
@@ -59,11 +56,8 @@ impl<'a> EagerUpdates<'a> {
         Self {
             views,
             unique: Vec::new(),
-<<<<<<< HEAD
             planned_keys: Vec::new(),
-=======
             has_updates: false,
->>>>>>> 6133f3e9 (Name the fields and the value of a duplicate, where the session may see it)
             keeps_keys: false,
         }
     }
@@ -71,11 +65,8 @@ impl<'a> EagerUpdates<'a> {
     /// Discards the updates of an earlier attempt.
     pub fn clear(&mut self) {
         self.unique.clear();
-<<<<<<< HEAD
         self.planned_keys.clear();
-=======
         self.has_updates = false;
->>>>>>> 6133f3e9 (Name the fields and the value of a duplicate, where the session may see it)
     }
 
     /// Plans the entries of a written document, or their removal.

@@ -246,7 +246,6 @@ impl<'a> TransactionPlanner<'a> {
         }
         let mut results = Vec::with_capacity(steps.len());
         for (step, operation) in steps.iter_mut().zip(operations) {
-<<<<<<< HEAD
             let result = if let Some(modifier) = &mut step.modifier {
                 modifier.plan(self, plan, step.collection)
             } else if let Command::Upsert(upsert) = &operation.command {
@@ -255,31 +254,6 @@ impl<'a> TransactionPlanner<'a> {
                 self.plan_step(plan, step, operation)
             };
             results.push(result.map_err(|error| locate(error, results.len()))?);
-=======
-            if let Some(modifier) = &mut step.modifier {
-                let result = modifier.plan(self, plan, step.collection);
-                results.push(result.map_err(|error| locate(error, results.len()))?);
-                continue;
-            }
-            if let Some(deferred) = &mut self.collections[step.collection as usize].deferred {
-                deferred.record_command(&operation.command, self.changed + 1, false);
-            }
-            if let Some(Some(result)) = self
-                .with_hook(|hook, planner| hook.plan_operation(planner, plan, step, operation))
-                .map_err(|error| locate(error, results.len()))?
-            {
-                results.push(result);
-                continue;
-            }
-            let result = self.plan_command(
-                plan,
-                step.collection,
-                &operation.command,
-                step.revision,
-                step.natural_id.as_deref(),
-            )?;
-            results.push(result);
->>>>>>> f3ea641d (Apply the actions of foreign keys to a target that one transaction deletes and stores again)
         }
         if !self.writer.constraints.is_empty() {
             fence_reads(plan, &self.writer.context, write)?;
@@ -295,6 +269,9 @@ impl<'a> TransactionPlanner<'a> {
         step: &Step<'_>,
         operation: &Operation,
     ) -> Result<OperationResult> {
+        if let Some(deferred) = &mut self.collections[step.collection as usize].deferred {
+            deferred.record_command(&operation.command, self.changed + 1, false);
+        }
         if let Some(Some(result)) =
             self.with_hook(|hook, planner| hook.plan_operation(planner, plan, step, operation))?
         {

@@ -7,11 +7,8 @@ mod expiry;
 mod expiry_races;
 mod foreign_keys;
 mod queries;
-<<<<<<< HEAD
 mod upserts;
-=======
 mod recreated;
->>>>>>> f3ea641d (Apply the actions of foreign keys to a target that one transaction deletes and stores again)
 
 use std::fmt::{Debug, Display};
 use std::path::Path;

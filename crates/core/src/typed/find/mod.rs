@@ -42,11 +42,8 @@ mod live;
 mod modify;
 pub(crate) mod non_atomic;
 pub(crate) mod select;
-<<<<<<< HEAD
 mod upsert;
-=======
 pub(crate) mod serialization;
->>>>>>> e918e910 (Serialize documents, headers, pages and hits to the JSON of the HTTP API)
 
 pub use self::aggregate::Grouped;
 pub use self::builder::{Find, Findable};
