@@ -32,7 +32,7 @@ pub fn table_name(collection: &CollectionName) -> String {
 
 /// The name of the overflow table, which holds long contents.
 pub fn overflow_table(collection: &CollectionName) -> String {
-    format!("contents/{}", collection.encoded())
+    ["contents/", &collection.encoded()].concat()
 }
 
 /// The name of the table with the [change log](crate::documents::change_log).

@@ -38,8 +38,11 @@ enum Step {
 impl Error {
     #[cold]
     pub(crate) fn new(message: &dyn Display) -> Self {
+        // The trace of a type causes an error for each of its parts, so the text is allocated once.
+        let mut text = String::with_capacity(96);
+        let _ = write!(text, "{message}");
         Self(Box::new(Details {
-            message: shortened(&message.to_string(), MESSAGE_MAX),
+            message: shortened(text, MESSAGE_MAX),
             path: Vec::new(),
             fault: Fault::Other,
             parts: Vec::new(),
@@ -58,7 +61,9 @@ impl Error {
 
     #[cold]
     pub(crate) fn in_field(mut self, name: &str) -> Self {
-        self.0.path.push(Step::Name(shortened(name, NAME_MAX)));
+        self.0
+            .path
+            .push(Step::Name(shortened(name.to_owned(), NAME_MAX)));
         self
     }
 
@@ -148,11 +153,13 @@ impl Error {
     }
 }
 
-fn shortened(text: &str, characters: usize) -> String {
-    match text.char_indices().nth(characters) {
-        Some((end, _)) => format!("{}…", &text[..end]),
-        None => text.to_owned(),
+fn shortened(mut text: String, characters: usize) -> String {
+    if text.len() > characters
+        && let Some((end, _)) = text.char_indices().nth(characters)
+    {
+        text.replace_range(end.., "…");
     }
+    text
 }
 
 impl Display for Error {

@@ -136,7 +136,7 @@ fn count_parts(ty: &Type, path_bytes: usize) -> Result<usize> {
         return Err(Error::limit_exceeded("the path of a field may have 4 KiB"));
     }
     let mut count = 1;
-    for (position, child) in ty.children().into_iter().enumerate() {
+    for (position, child) in ty.children().enumerate() {
         let name = match ty {
             Type::Struct(one) => one.fields[position].name.len(),
             Type::Enum(one) => one.variants[position].name.len(),

@@ -60,7 +60,7 @@ fn reads(node: Node<'_>, path: &str) -> bool {
             Type::Enum(one) => one.variant(name).map(|variant| &variant.ty),
             Type::Tuple(all) => name.parse().ok().and_then(|index: usize| all.get(index)),
             ty => {
-                let inner = ty.children().pop().filter(|_| unnamed_steps > 0);
+                let inner = ty.children().next_back().filter(|_| unnamed_steps > 0);
                 return inner.is_some_and(|ty| below(node.child(ty), path, unnamed_steps - 1));
             }
         };

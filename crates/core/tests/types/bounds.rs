@@ -15,7 +15,7 @@ fn lists(levels: usize, innermost: Type) -> Type {
 }
 
 fn size(ty: &Type) -> usize {
-    1 + ty.children().into_iter().map(size).sum::<usize>()
+    1 + ty.children().map(size).sum::<usize>()
 }
 
 #[test]

@@ -207,7 +207,14 @@ fn each_kind_of_type_is_described_as_far_as_serde_shows_it() {
         }
     }
     assert!(wrong.is_empty(), "{wrong:#?}");
-    let decimal = field(&direct, "map").ty.children()[1].children()[0];
+    let decimal = field(&direct, "map")
+        .ty
+        .children()
+        .nth(1)
+        .unwrap()
+        .children()
+        .next()
+        .unwrap();
     assert_eq!(
         *decimal,
         Type::Known(Known::Decimal, Type::Custom(Kind::Text).into())

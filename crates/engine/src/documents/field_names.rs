@@ -20,7 +20,7 @@ use crate::{Error, Result};
 
 /// The name of the table with the second copy, and the key of both.
 pub(super) fn field_names_table(collection: &CollectionName) -> String {
-    format!("names/{}", collection.encoded())
+    ["names/", &collection.encoded()].concat()
 }
 
 #[derive(Debug, Default)]
@@ -159,6 +159,11 @@ impl FieldNames {
 
     /// Replaces a copy that a salvage has lost by the other one.
     pub fn repair(&self, plan: &mut Plan<'_>) {
+        let mut copies = self.tables.iter().map(|table| plan.get(*table, &self.key));
+        if matches!((copies.next(), copies.next()), (Some(Ok(one)), Some(Ok(other))) if one == other)
+        {
+            return;
+        }
         let Ok(dictionary) = self.load(plan) else {
             return;
         };

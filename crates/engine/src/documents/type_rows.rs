@@ -31,7 +31,7 @@ pub struct TypeRows {
 impl TypeRows {
     /// Returns the rows of a collection. `meta` may be [`ABSENT`].
     pub fn new(meta: TableId, collection: &CollectionName) -> Self {
-        let key = format!("{KEY_PREFIX}{}", collection.encoded()).into_bytes();
+        let key = [KEY_PREFIX, &collection.encoded()].concat().into_bytes();
         Self { meta, key }
     }
 

@@ -117,7 +117,7 @@ impl Locations {
         if let Type::Option(inner) | Type::Known(_, inner) = ty {
             self.fill(index, inner, above);
         } else {
-            for (position, child) in ty.children().into_iter().enumerate() {
+            for (position, child) in ty.children().enumerate() {
                 let part = self.add(child, above);
                 let is_needed =
                     matches!(ty, Type::Struct(one) if one.fields[position].absent == Absent::Error);

@@ -337,7 +337,7 @@ impl Mismatch {
 
 /// Calls `visit` with the path of each field that has a computed default.
 fn each_computed(ty: &Type, path: &mut Vec<Step>, visit: &mut dyn FnMut(&[Step])) {
-    for (position, child) in ty.children().into_iter().enumerate() {
+    for (position, child) in ty.children().enumerate() {
         let length = path.len();
         path.extend(match ty {
             Type::Struct(one) => Some(Step::Field(one.fields[position].name.clone())),

@@ -11,7 +11,7 @@ use crate::Result;
 use crate::catalog::description::{Description, view_row};
 use crate::context::Context;
 use crate::index::{Index, IndexKind, StoredIndex, TableUpdate};
-use crate::tables::{ABSENT, has_rows};
+use crate::tables::ABSENT;
 use crate::views::index::Tables;
 use crate::views::table_setup::{self, ViewDefinition};
 use crate::views::{EAGER_VIEWS_TABLE, LAZY_VIEWS_TABLE, State, ViewIndex, stored_views};
@@ -49,9 +49,13 @@ impl IndexKind for MapReduce {
             };
             let (states, key) = (states.unwrap_or(ABSENT), State::key(&name));
             let state = State::read(snapshot, states, &key)?;
+            // The marks tell it without a page of documents.
+            let is_unwritten = || {
+                let types = collection.recorded_types(snapshot);
+                types.is_ok_and(|types| types.held().next().is_none())
+            };
             let is_new = state.as_ref().is_some_and(|state| {
-                state.cursor.scan_from.as_ref().is_some_and(Vec::is_empty)
-                    || has_rows(snapshot, collection.documents).is_ok_and(|any| !any)
+                state.cursor.scan_from.as_ref().is_some_and(Vec::is_empty) || is_unwritten()
             });
             let expiry = schematic.expiry_index(&name.collection);
             let derives_keys = state.as_ref().is_some_and(|state| state.derives_keys);

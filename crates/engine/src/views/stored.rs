@@ -42,8 +42,10 @@ pub fn stored_views(snapshot: &Snapshot) -> Result<Vec<StoredView>> {
         };
         for row in scan(snapshot, states)? {
             let (key, _) = row?;
-            let name = std::str::from_utf8(&key).ok();
             // The other rows are descriptions.
+            let name = std::str::from_utf8(&key)
+                .ok()
+                .filter(|key| !key.contains('/'));
             let Some(name) = name.and_then(|name| name.parse::<ViewName>().ok()) else {
                 continue;
             };

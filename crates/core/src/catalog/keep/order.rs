@@ -66,6 +66,6 @@ pub fn may_reorder(ty: &Type) -> bool {
     match ty {
         Type::Opaque | Type::Map(_) | Type::Set(_) | Type::Custom(Kind::List | Kind::Map) => true,
         Type::Struct(one) if one.others == Others::Hidden => true,
-        _ => ty.children().into_iter().any(may_reorder),
+        _ => ty.children().any(may_reorder),
     }
 }

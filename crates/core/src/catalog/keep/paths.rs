@@ -46,7 +46,7 @@ pub fn hides(ty: &Type, path: &str) -> bool {
         Type::Struct(one) => one.field(name).map(|field| &field.ty),
         Type::Enum(one) => one.variant(name).map(|variant| &variant.ty),
         Type::Tuple(all) => name.parse().ok().and_then(|index: usize| all.get(index)),
-        _ => return hides_names(ty) || ty.children().pop().is_some_and(|ty| hides(ty, path)),
+        _ => return hides_names(ty) || ty.children().next_back().is_some_and(|ty| hides(ty, path)),
     };
     hides_names(ty) && named.is_none()
         || named.is_some_and(|ty| !rest.is_empty() && hides(ty, rest))
@@ -54,8 +54,7 @@ pub fn hides(ty: &Type, path: &str) -> bool {
 
 /// Whether any part of a type has names that it does not list, so that it can change without another description.
 pub fn has_hidden_names(ty: &Type) -> bool {
-    hides_names(ty)
-        || !matches!(ty, Type::Known(..)) && ty.children().into_iter().any(has_hidden_names)
+    hides_names(ty) || !matches!(ty, Type::Known(..)) && ty.children().any(has_hidden_names)
 }
 
 /// Whether a type may read names of its own that it does not list.

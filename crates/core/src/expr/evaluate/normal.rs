@@ -65,7 +65,7 @@ impl Meaning {
 
 /// Returns whether a type has a part that passes a test. Well-known types have no parts.
 pub(super) fn has_part(ty: &Type, test: &dyn Fn(&Type) -> bool) -> bool {
-    let has_below = || ty.children().into_iter().any(|one| has_part(one, test));
+    let has_below = || ty.children().any(|one| has_part(one, test));
     test(ty) || (!matches!(ty, Type::Known(..)) && has_below())
 }
 

@@ -62,7 +62,7 @@ impl Type {
 
     fn is_bounded(&self, nesting: Nesting, left: &mut usize) -> bool {
         self.admit(nesting, left).is_some_and(|below| {
-            let mut children = self.children().into_iter();
+            let mut children = self.children();
             children.all(|child| child.is_bounded(below, left))
         })
     }
@@ -96,7 +96,7 @@ impl Type {
                 (names.len(), is_inline)
             }
             Self::Known(..) | Self::Option(_) => (1, true),
-            other => (other.children().len(), false),
+            other => (other.children().count(), false),
         };
         if (size > 0 && nesting.depth == DEPTH_MAX) || !names.into_iter().all(is_short) {
             return None;

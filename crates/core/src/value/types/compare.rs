@@ -367,5 +367,5 @@ fn may_replace(gone: &Field, new: &Field) -> bool {
 
 /// Whether a type has a [`Type::Recursive`]. Without the types above it, that would agree with everything.
 fn is_recursive(ty: &Type) -> bool {
-    matches!(ty, Type::Recursive(_)) || ty.children().into_iter().any(is_recursive)
+    matches!(ty, Type::Recursive(_)) || ty.children().any(is_recursive)
 }

@@ -229,19 +229,24 @@ impl Type {
     pub fn has_computed(&self) -> bool {
         let is_computed = |field: &Field| field.absent == Absent::Computed;
         matches!(self, Self::Struct(one) if one.fields.iter().any(is_computed))
-            || self.children().into_iter().any(Self::has_computed)
+            || self.children().any(Self::has_computed)
     }
 
     /// Returns the types one level below.
-    pub fn children(&self) -> Vec<&Self> {
-        match self {
-            Self::Known(_, one) | Self::Option(one) | Self::List(one) | Self::Set(one) => vec![one],
-            Self::Map(both) => both.iter().collect(),
-            Self::Tuple(all) => all.iter().collect(),
-            Self::Struct(one) => one.fields.iter().map(|field| &field.ty).collect(),
-            Self::Enum(one) => one.variants.iter().map(|variant| &variant.ty).collect(),
-            _ => Vec::new(),
-        }
+    pub fn children(&self) -> impl DoubleEndedIterator<Item = &Self> {
+        let (types, fields, variants): (&[Self], &[Field], &[Variant]) = match self {
+            Self::Known(_, one) | Self::Option(one) | Self::List(one) | Self::Set(one) => {
+                (std::slice::from_ref(one), &[], &[])
+            }
+            Self::Map(both) => (&**both, &[], &[]),
+            Self::Tuple(all) => (all, &[], &[]),
+            Self::Struct(one) => (&[], &one.fields, &[]),
+            Self::Enum(one) => (&[], &[], &one.variants),
+            _ => (&[], &[], &[]),
+        };
+        let named = fields.iter().map(|field| &field.ty);
+        let named = named.chain(variants.iter().map(|variant| &variant.ty));
+        types.iter().chain(named)
     }
 
     pub(crate) fn children_mut(&mut self) -> Vec<&mut Self> {

@@ -233,10 +233,11 @@ impl Slot {
 
 #[allow(clippy::ptr_arg)] // A child of a borrowed type is borrowed.
 fn child_of(ty: &Cow<'static, Type>, index: usize) -> Cow<'static, Type> {
-    match ty {
-        Cow::Borrowed(ty) => Cow::Borrowed(ty.children()[index]),
-        Cow::Owned(ty) => Cow::Owned(ty.children()[index].clone()),
-    }
+    let child = match ty {
+        Cow::Borrowed(ty) => ty.children().nth(index).map(Cow::Borrowed),
+        Cow::Owned(ty) => ty.children().nth(index).cloned().map(Cow::Owned),
+    };
+    child.unwrap_or_default()
 }
 
 fn field_step(name: &str) -> Step {

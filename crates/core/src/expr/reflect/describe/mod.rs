@@ -69,7 +69,7 @@ fn parts(ty: &Type) -> Option<usize> {
     if matches!(ty, Type::Recursive(_)) {
         return None;
     }
-    let children = ty.children().into_iter();
+    let children = ty.children();
     children.map(|child| Some(1 + parts(child)?)).sum()
 }
 

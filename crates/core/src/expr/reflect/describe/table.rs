@@ -71,6 +71,11 @@ impl Members {
     /// Returns whether serde's derive would ask for this.
     fn would_ask(self, request: Request) -> bool {
         let are_read = |asked: &[&str]| {
+            // Usually no member has another name.
+            let names = self.read().map(|one| self.table.members[one].name());
+            if self.table.attributes.is_empty() && names.eq(asked.iter().copied()) {
+                return true;
+            }
             let mut own: Vec<_> = self
                 .read()
                 .flat_map(|one| self.table.read_names(one))
