@@ -89,6 +89,10 @@ impl<B: Backend> AsyncService for AnyDatabase<B> {
         either!(self, database => database.scan(selection, page_bytes).await)
     }
 
+    fn identity(&self) -> Option<u64> {
+        either!(self, database => database.identity())
+    }
+
     fn clone_handle(&self) -> Option<Self> {
         Some(self.clone())
     }

@@ -176,6 +176,10 @@ impl Service for BlockingRemoteDatabase {
         Ok(Box::new(BlockingPages(pages)))
     }
 
+    fn identity(&self) -> Option<u64> {
+        AsyncService::identity(&self.0)
+    }
+
     fn clone_handle(&self) -> Option<Self> {
         Some(self.clone())
     }

@@ -38,7 +38,7 @@ impl TestDatabase {
     /// Closes the engine, and opens another one on the same tables.
     pub fn reopen<S: Schema>(self) -> Self {
         self.options.jobs.stop();
-        self.indexes.close();
+        self.release_snapshots();
         Self::open_in::<S>(self.storage, |_| {})
     }
 

@@ -80,6 +80,10 @@ impl<B: Backend> AsyncService for ServerDatabase<B> {
         self.database.scan(selection, page_bytes).await
     }
 
+    fn identity(&self) -> Option<u64> {
+        AsyncService::identity(&self.database)
+    }
+
     fn clone_handle(&self) -> Option<Self> {
         Some(self.clone())
     }

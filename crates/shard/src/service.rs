@@ -106,7 +106,7 @@ impl Sharded<'_> {
                  cannot commit together: query the view, and delete the documents that it returns"
             )));
         }
-        if !write.reads.is_empty() {
+        if write.reads.is_some() {
             return Err(self.refuse_closure());
         }
         if write.operations.is_empty() && write.keys.is_none() && !write.id_counters.is_empty() {

@@ -57,6 +57,31 @@ impl Database {
         Ok(Snapshot::new(published, Arc::clone(&self.store)))
     }
 
+    /// Returns a snapshot of the *head*, which includes the commits that wait for their sync. What it reads is speculative: a
+    /// [rollback](Self::rollbacks) removes rows from it.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Closed`] or [`Error::DatabaseDeleted`].
+    pub fn head_snapshot(&self) -> Result<Snapshot> {
+        loop {
+            if let Some((version, is_committed)) = self.inner.pipeline.head_version()? {
+                let mut snapshot = Snapshot::new(version, Arc::clone(&self.store));
+                snapshot.is_committed = is_committed;
+                return Ok(snapshot);
+            }
+            self.inner.file.published()?; // It opens the file.
+        }
+    }
+
+    /// Takes priority over the other transactions that write to `tables`, when the earlier priorities there have ended. Those then
+    /// wait until it is dropped, or for `lease`. A later [head](Self::head_snapshot) has all that were admitted before.
+    pub fn take_priority(&self, tables: &[TableId], lease: std::time::Duration) -> crate::Priority {
+        let priority = self.inner.pipeline.priorities.take(tables, lease);
+        drop(self.inner.pipeline.admission_lock());
+        priority
+    }
+
     /// Returns a snapshot, or `None` while the file is suspended. Does not count as a use, so periodic tasks keep no
     /// file open.
     ///

@@ -8,7 +8,7 @@ use bonsaidb::core::internal::request::page::{Binding, Page};
 use bonsaidb::core::internal::request::query::{Aggregate, GroupLevel, Projection, Query};
 use bonsaidb::core::internal::request::write::Write;
 use bonsaidb::core::internal::request::write::reads::{
-    ClosureRead, Output, QueryRead, Read, ReadSet, ReadSets,
+    ClosureRead, Found, Output, QueryRead, Read, Reads,
 };
 use bonsaidb::core::internal::request::{Request, Response, Service};
 use bonsaidb::core::serialization::from_slice;
@@ -133,43 +133,17 @@ impl World<'_> {
     /// Speaks the protocol of `transact`. Noise between the read and the commit must cause no conflict.
     fn run_closure(&mut self, kind: Kind) {
         let read = self.generate().read(kind);
-        let Ok(Response::ClosureRead(result)) = self.call(&first_read(kind, read.clone())) else {
+        let Ok(Response::ClosureRead(result)) = self.call(&first_read(read)) else {
             return;
         };
-        let mut reads = ReadSet {
-            version: result.version,
-            ..ReadSet::default()
-        };
-        match read {
-            Read::Documents(ids) => {
-                reads.documents.extend(ids.into_iter().map(|id| (id, None)));
-                reads.documents.extend(
-                    result
-                        .documents
-                        .iter()
-                        .map(|one| (one.header.id.clone(), Some(one.header.revision))),
-                );
-            }
-            Read::Query(query) => reads.queries.push((*query, result.digest)),
-            Read::NewIds(_) => {}
-        }
-        // A false claim must not tell whether the database has skipped its check.
-        if self.generate().chance(20) {
-            reads
-                .documents
-                .values_mut()
-                .for_each(|revision| *revision = None);
-            reads
-                .queries
-                .iter_mut()
-                .for_each(|(_, digest)| digest[0] ^= 1);
-        }
         (0..4).for_each(|_| self.make_noise());
         if self.generate().chance(30) {
             self.write_shared(kind);
         }
         let commit = Write {
-            reads: ReadSets::of(kind.name(), reads),
+            reads: result
+                .attempt
+                .map(|id| Box::new(Reads::Attempt(kind.name(), id))),
             operations: Vec::from_iter(self.generate().maybe(50, Generator::operation)),
             ..Write::default()
         };
@@ -259,13 +233,12 @@ impl World<'_> {
                 output: Output::Rows(Projection::Documents),
                 writes: Vec::new(),
             };
-            let response = call(first_read(kind, Read::Query(Box::new(read))));
+            let response = call(first_read(Read::Query(Box::new(read))));
             let Response::ClosureRead(result) = response else {
                 panic!("{response:?}")
             };
-            assert_eq!(
-                from_slice::<Page>(&result.output).unwrap().documents.len(),
-                visible.len()
+            assert!(
+                matches!(result.found, Found::Page(page) if page.documents.len() == visible.len())
             );
         }
 
@@ -294,6 +267,6 @@ impl World<'_> {
     }
 }
 
-fn first_read(kind: Kind, read: Read) -> Request {
-    Request::ClosureRead(Box::new(ClosureRead::first(kind.name(), read)))
+fn first_read(read: Read) -> Request {
+    Request::ClosureRead(Box::new(ClosureRead::first(read)))
 }

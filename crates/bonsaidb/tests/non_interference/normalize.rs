@@ -8,7 +8,7 @@ use bonsaidb::core::Error;
 use bonsaidb::core::document::DocumentId;
 use bonsaidb::core::internal::request::Response;
 use bonsaidb::core::internal::request::page::Page;
-use bonsaidb::core::internal::request::write::reads::ReadResult;
+use bonsaidb::core::internal::request::write::reads::{Found, ReadResult};
 use bonsaidb::core::serialization::from_slice;
 
 pub fn describe(response: &Response) -> String {
@@ -47,10 +47,10 @@ pub fn describe_page(page: &Page) -> String {
 }
 
 fn describe_read(read: &ReadResult) -> String {
-    let mut read = read.clone();
-    if let Ok(page) = from_slice::<Page>(&read.output) {
-        read.output = describe_page(&page).into_bytes().into();
-    }
-    read.ids.fill(DocumentId::default());
-    format!("{read:?}")
+    let found = match &read.found {
+        Found::Page(page) => describe_page(page),
+        Found::Ids(ids) => ids.len().to_string(),
+        other => format!("{other:?}"),
+    };
+    format!("{found} {}", read.is_confirmed)
 }

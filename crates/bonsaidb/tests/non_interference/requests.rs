@@ -10,7 +10,7 @@ use bonsaidb::core::internal::request::migration::MigrationStep;
 use bonsaidb::core::internal::request::query::GroupLevel;
 use bonsaidb::core::internal::request::query::include::Include;
 use bonsaidb::core::internal::request::write::reads::{
-    ClosureRead, Output, QueryRead, Read, ReadSet, ReadSets,
+    Attempt, AttemptId, ClosureRead, Output, OwnWrite, QueryRead, Read, Reads,
 };
 use bonsaidb::core::internal::request::write::{
     Modification, Mutation, Target, UpsertCommand, Write,
@@ -33,9 +33,12 @@ impl Generator<'_> {
             R::Migrate(_) => R::Write(self.write()),
             R::Write(_) if self.chance(75) => R::Write(self.write()),
             R::Write(_) => R::ClosureRead(Box::new(ClosureRead {
-                earlier: self.maybe(30, Self::guessed_reads).unwrap_or_default(),
-                collection: name,
-                read: self.read(kind),
+                attempt: match self.below(8) {
+                    0 => Attempt::Continue(AttemptId::default(), 1),
+                    1 | 2 => Attempt::BeginReadOnly,
+                    _ => Attempt::Begin(None),
+                },
+                ..ClosureRead::first(self.read(kind))
             })),
             R::ClosureRead(_) => R::GetKey(None, key),
             R::GetKey(..) => R::Publish(vec![vec![1]], Bytes::default()),
@@ -107,23 +110,14 @@ impl Generator<'_> {
         let kind = self.kind();
         let is_modification = matches!(operations[0].command, Command::Modify(_));
         Write {
-            reads: self.maybe(10, Self::guessed_reads).unwrap_or_default(),
+            reads: self.maybe(10, |_| {
+                Box::new(Reads::Attempt(kind.name(), AttemptId::default()))
+            }),
             id_counters: Vec::from_iter(self.maybe(5, |g| (kind.name(), g.id(kind)))),
             unchecked_references: Vec::from_iter(self.maybe(5, |_| kind.name())),
             dry_run: is_modification && self.chance(20),
             ..Transaction { operations }.into()
         }
-    }
-
-    /// Returns the claim that a document was read.
-    fn guessed_reads(&mut self) -> ReadSets {
-        let kind = self.kind();
-        let Header { id, revision } = self.document(kind).header;
-        let reads = ReadSet {
-            documents: [(id, self.maybe(30, |_| revision))].into(),
-            ..ReadSet::default()
-        };
-        ReadSets::of(kind.name(), reads)
     }
 
     pub fn operation(&mut self) -> Operation {
@@ -242,14 +236,23 @@ impl Generator<'_> {
 
     pub fn read(&mut self, kind: Kind) -> Read {
         let output = match self.below(8) {
-            0 => return Read::NewIds(2),
-            1..=3 => return Read::Documents(self.ids(kind)),
+            0 => return Read::NewIds(kind.name(), 2),
+            1..=3 => {
+                let keys = self.ids(kind).into_iter().map(|id| (kind.name(), id));
+                return Read::Documents(keys.collect());
+            }
             4 | 5 => Output::Groups(self.aggregation(kind)),
             _ => Output::Rows(self.projection(kind)),
         };
         let writes = self.several(2, |g| {
             let document = g.document(kind);
-            (document.header.id.clone(), g.maybe(60, |_| document))
+            OwnWrite {
+                new: g.maybe(60, |_| {
+                    (document.header.revision, document.contents.clone())
+                }),
+                id: document.header.id,
+                is_stored: g.chance(80),
+            }
         });
         Read::Query(Box::new(QueryRead {
             query: self.query(kind),

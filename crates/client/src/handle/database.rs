@@ -1,5 +1,6 @@
 //! [`AsyncRemoteDatabase`]: the async handle to one database on a server, which sends each read and write as an RPC.
 
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
@@ -164,6 +165,11 @@ impl AsyncService for AsyncRemoteDatabase {
 
     async fn scan(&self, selection: Selection, _: usize) -> Result<Box<dyn AsyncPages>> {
         Ok(Box::new(RemotePages::begin(self, selection).await?))
+    }
+
+    fn identity(&self) -> Option<u64> {
+        let hasher = BuildHasherDefault::<DefaultHasher>::new();
+        Some(hasher.hash_one((Arc::as_ptr(&self.client.link.options).addr(), &self.name)))
     }
 
     fn clone_handle(&self) -> Option<Self> {

@@ -169,7 +169,8 @@ async fn commit_write(
     let foreign_writes = replica.access().engine.store.foreign_writes();
     let is_quick = replica.is_quick_to_plan(&write.write);
     let (planned, refused) = (Arc::clone(write), Arc::clone(write));
-    let committed = replica.commit(is_quick, move |access| {
+    let is_urgent = replica.access().engine.writer.has_priority(&write.write);
+    let committed = replica.commit_with(is_quick, is_urgent, move |access| {
         let (writer, write) = (
             &access.engine.writer,
             planned.submission(access.wait, access.caller),
@@ -214,12 +215,14 @@ async fn read_head(
 ) -> core::Result<Response> {
     let foreign_writes = replica.access().engine.store.foreign_writes();
     let (is_quick, routed) = (replica.is_quick_to_read(&routed.read), Arc::clone(routed));
-    let read = replica.commit(is_quick, move |access| {
+    let read = replica.commit_with(is_quick, true, move |access| {
         let (engine, RoutedRead { read, actor }) = (access.engine, &*routed);
         engine.housekeeper.repairer.retry_write(access.wait, || {
             let result = match actor {
-                Some(actor) => engine.writer.read_as(actor, read, access.caller),
-                None => engine.writer.read(read, access.caller),
+                Some(actor) => engine
+                    .writer
+                    .read_as(actor, read, access.caller, access.wait),
+                None => engine.writer.read(read, access.caller, access.wait),
             };
             Ok(PendingWrite::Done(Some(Box::new(result?))))
         })

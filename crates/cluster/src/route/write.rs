@@ -91,7 +91,7 @@ impl Writer<'_> {
 
     async fn read(&self, read: ClosureRead) -> Result<Response> {
         let bytes = serialized_size(&read).map_err(Error::protocol)?;
-        let _kept = (read.count_queries() > 0).then(keep_worker);
+        let _kept = read.is_query().then(keep_worker);
         let send = async {
             let _permit = self.peers.admission().enter(self.local.name(), bytes).await;
             let actor = self.local.actor_for_peer();

@@ -18,7 +18,7 @@ use crate::request::page::Selection;
 use crate::request::query::ViewQuery;
 use crate::request::query::include::Include;
 use crate::request::query::{Aggregate, Aggregation, GroupLevel, Projection, Query, Sort};
-use crate::request::write::reads::ClosureRead;
+use crate::request::write::reads::{ClosureRead, Read};
 use crate::request::write::{Operation, Write};
 use crate::value::document::DocumentId;
 use crate::value::key::range::Range;
@@ -166,6 +166,13 @@ impl Request {
         self.class().2
     }
 
+    /// Whether it may change documents or keys.
+    #[inline]
+    pub const fn changes_data(&self) -> bool {
+        matches!(self, Self::Migrate(_))
+            || matches!(self, Self::Write(write) if !write.is_confirmation() && !write.dry_run)
+    }
+
     /// Whether the request may wait for a change.
     #[inline]
     pub const fn is_long_poll(&self) -> bool {
@@ -231,7 +238,10 @@ impl Request {
             return vec![query];
         }
         if let Self::ClosureRead(read) = self {
-            return read.queries_mut();
+            let Read::Query(read) = &mut read.read else {
+                return Vec::new();
+            };
+            return vec![&mut read.query];
         }
         if let Self::Write(write) = self {
             return write.queries_mut();

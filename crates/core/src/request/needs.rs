@@ -11,7 +11,7 @@ use crate::auth::builtin::{
 use crate::auth::login::Session;
 use crate::auth::statements::{Identifier, ResourceName};
 use crate::request::query::include::Include;
-use crate::request::write::reads::{ClosureRead, Read, ReadSets};
+use crate::request::write::reads::{ClosureRead, Read};
 use crate::request::write::{Command, Mutation, Operation, Target, Write};
 use crate::value::document::{DocumentId, NamedReference};
 use crate::value::names::{CollectionName, ViewName};
@@ -253,7 +253,10 @@ type CheckAction<'a> = &'a dyn Fn(DatabaseAction, Resource<'_>) -> Result<()>;
 /// Passes each permission that a write needs to `check`.
 fn check_write(write: &Write, check: CheckAction<'_>) -> Result<()> {
     use DatabaseAction::{Compact, Document, KeyValue, View};
-    check_read_sets(&write.reads, check)?;
+    // Its validation reveals what the read would. The reads of an attempt were checked when they ran.
+    if let Some(referrers) = write.referrers() {
+        check(View(ViewAction::Query), Resource::View(&referrers.index))?;
+    }
     for (collection, _) in &write.id_counters {
         check(
             Document(DocumentAction::Insert),
@@ -282,40 +285,13 @@ fn check_write(write: &Write, check: CheckAction<'_>) -> Result<()> {
 fn check_closure_read(read: &ClosureRead, check: CheckAction<'_>) -> Result<()> {
     use DatabaseAction::Document;
     use DocumentAction::{Get, Insert, List};
-    check_read_sets(&read.earlier, check)?;
-    let collection = &read.collection;
     match &read.read {
-        Read::NewIds(_) => check(Document(Insert), Resource::Collection(collection)),
-        Read::Documents(ids) if !ids.is_empty() => ids
-            .iter()
-            .try_for_each(|id| check(Document(Get), Resource::Document(collection, id))),
-        Read::Documents(_) | Read::Query(_) => {
-            check(Document(List), Resource::Collection(collection))
-        }
+        Read::NewIds(collection, _) => check(Document(Insert), Resource::Collection(collection)),
+        Read::Documents(keys) => keys.iter().try_for_each(|(collection, id)| {
+            check(Document(Get), Resource::Document(collection, id))
+        }),
+        Read::Query(read) => check(Document(List), Resource::Collection(&read.query.collection)),
     }
-}
-
-/// Passes the permissions of the reads to `check`: their validation reveals what they would.
-fn check_read_sets(reads: &ReadSets, check: CheckAction<'_>) -> Result<()> {
-    use DatabaseAction::{Document, View};
-    for (collection, reads) in &reads.0 {
-        if let Some(referrers) = &reads.referrers {
-            check(View(ViewAction::Query), Resource::View(&referrers.index))?;
-        }
-        if !reads.queries.is_empty() || reads.documents.is_empty() && reads.referrers.is_none() {
-            check(
-                Document(DocumentAction::List),
-                Resource::Collection(collection),
-            )?;
-        }
-        for id in reads.documents.keys() {
-            check(
-                Document(DocumentAction::Get),
-                Resource::Document(collection, id),
-            )?;
-        }
-    }
-    Ok(())
 }
 
 /// Passes each permission that an operation needs to `check_any`.

@@ -60,9 +60,14 @@ impl Request {
                     visit(&operation.collection, depends);
                 }
             }
-            Self::ClosureRead(read) => match read.read {
-                Read::Query(_) => visit(&read.collection, Depends::Fields),
-                Read::Documents(_) | Read::NewIds(_) => visit(&read.collection, Depends::Documents),
+            Self::ClosureRead(read) => match &read.read {
+                Read::Query(read) => visit(&read.query.collection, depends(&read.query)),
+                Read::NewIds(name, _) => visit(name, Depends::Documents),
+                Read::Documents(keys) => {
+                    for (name, _) in keys {
+                        visit(name, Depends::Documents);
+                    }
+                }
             },
             Self::Select(Selection::Find { query, .. })
             | Self::Aggregate(query, _)

@@ -34,6 +34,11 @@ pub trait AsyncService: Send + Sync {
     /// The errors of the list or query.
     async fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn AsyncPages>>;
 
+    /// Returns a number that all handles of one database have in common, if this is such a handle.
+    fn identity(&self) -> Option<u64> {
+        None
+    }
+
     /// Returns a clone, if this is the handle of a database. A live query or a change feed owns it.
     fn clone_handle(&self) -> Option<Self>
     where

@@ -17,13 +17,14 @@ use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::internal::catalog::CallerTypes;
 use bonsaidb_core::internal::catalog::reference_field::ForeignKey;
 use bonsaidb_core::internal::request::change::Subject;
-use bonsaidb_core::internal::request::page::{Page, Selection};
+use bonsaidb_core::internal::request::page::Selection;
 use bonsaidb_core::internal::request::query::{GroupLevel, Projection, Query, ViewQuery};
-use bonsaidb_core::internal::request::write::reads::{ClosureRead, Output, Read, ReadResult};
+use bonsaidb_core::internal::request::write::reads::{
+    ClosureRead, Found, Output, Read, ReadResult,
+};
 use bonsaidb_core::internal::request::write::{Command, Mutation, OperationResult, Write};
 use bonsaidb_core::internal::request::{Request, Response};
 use bonsaidb_core::schema::CollectionName;
-use bonsaidb_core::serialization;
 use bonsaidb_store::Plan;
 
 pub(crate) use self::caller::Caller;
@@ -149,20 +150,32 @@ impl<'a> TypeCheck<'a> {
         read: &ClosureRead,
         execute: &dyn Fn() -> Result<ReadResult>,
     ) -> Result<ReadResult> {
-        let (caller, mut has_page) = (self.caller(&read.collection)?, false);
-        if let Read::Query(read) = &read.read {
-            caller.check_query(&read.query, &self.context.schematic)?;
-            match &read.output {
-                Output::Rows(Projection::Documents) => has_page = true,
-                Output::Rows(projection) => caller.check_projection(projection)?,
-                Output::Groups(aggregation) => caller.check_aggregation(aggregation)?,
+        let query = match &read.read {
+            Read::Query(query) => query,
+            Read::NewIds(collection, _) => return self.caller(collection).and_then(|_| execute()),
+            Read::Documents(keys) => {
+                let runs = keys.chunk_by(|one, next| one.0 == next.0);
+                let callers = runs.map(|run| Ok((self.caller(&run[0].0)?, run.len())));
+                let (callers, result) = (callers.collect::<Result<Vec<_>>>()?, execute()?);
+                if let Found::Documents(found) = &result.found {
+                    let mut found = found.iter();
+                    for (caller, count) in callers {
+                        caller.check_read(found.by_ref().take(count).flatten())?;
+                    }
+                }
+                return Ok(result);
             }
+        };
+        let caller = self.query(&query.query)?;
+        match &query.output {
+            Output::Rows(projection) => caller.check_projection(projection)?,
+            Output::Groups(aggregation) => caller.check_aggregation(aggregation)?,
         }
         let result = execute()?;
-        caller.check_read(&result.documents)?;
-        if has_page && caller.may_miss_fields() {
-            let page = serialization::from_slice::<Page>(&result.output);
-            caller.check_read(&page.map_err(bonsaidb_core::Error::from)?.documents)?;
+        if let (Output::Rows(Projection::Documents), Found::Page(page)) =
+            (&query.output, &result.found)
+        {
+            caller.check_read(&page.documents)?;
         }
         Ok(result)
     }

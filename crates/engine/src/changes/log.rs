@@ -11,7 +11,7 @@ use bonsaidb_core::limits::{
 };
 use bonsaidb_core::schema::{CollectionName, Schematic};
 use bonsaidb_core::transaction::{Changes, Executed};
-use bonsaidb_store::{Plan, Read, Snapshot, TableId};
+use bonsaidb_store::{Read, Sequence, Snapshot, TableId};
 
 use super::record::{
     KEYS, OVERHEAD_BYTES, TRANSACTIONS_TABLE, changes, collections, damaged, decode_documents,
@@ -97,22 +97,21 @@ impl TransactionLog {
         self.epoch.wrapping_mul(0x9e37_79b9_7f4a_7c15)
     }
 
-    /// Returns the ids in a table of documents that transactions after `id` have changed, up to those that `plan` sees. Returns
-    /// `None` if the log no longer has them all, or if they changed more than `limit` documents.
-    pub(crate) fn changed_since(
+    /// Calls `each` with the table and the id of each document that the transactions after one, and up to another, have changed.
+    /// Returns false if the log no longer has them all, or if they changed more than `limit` documents.
+    pub(crate) fn visit_changes(
         &self,
-        plan: &Plan<'_>,
-        mut id: u64,
-        documents: TableId,
+        reader: &impl Read,
+        [after, last]: [Sequence; 2],
         mut limit: usize,
-    ) -> Result<Option<BTreeSet<DocumentId>>> {
-        let (newest, mut ids) = (plan.sequence().as_u64(), BTreeSet::new());
-        if id < newest {
-            let mut rows = plan
-                .range_from(self.table, &(id + 1).to_be_bytes())?
-                .peekable();
-            while let Some((next, record)) = next_record(&mut rows)?
-                && (next == id + 1 || gaps::next_id(plan, self.meta, id)? == Some(next))
+        each: &mut dyn FnMut(TableId, DocumentId),
+    ) -> Result<bool> {
+        let (mut id, last) = (after.as_u64(), last.as_u64());
+        if id < last {
+            let mut rows = (reader.range_from(self.table, &(id + 1).to_be_bytes())?).peekable();
+            while id < last
+                && let Some((next, record)) = next_record(&mut rows)?
+                && (next == id + 1 || gaps::next_id(reader, self.meta, id)? == Some(next))
             {
                 let (tables, changed) = match record.first() {
                     Some(&KEYS) => Default::default(),
@@ -123,13 +122,37 @@ impl TransactionLog {
                 };
                 (id, limit) = (next, rest);
                 for one in changed {
-                    if tables.get(usize::from(one.collection)) == Some(&documents) {
-                        ids.insert(one.id);
+                    if let Some(table) = tables.get(usize::from(one.collection)) {
+                        each(*table, one.id);
                     }
                 }
             }
         }
-        Ok((id == newest).then_some(ids))
+        Ok(id == last)
+    }
+
+    /// Returns the ids in a table of documents that a range of transactions has changed, if the log has them all.
+    pub(crate) fn changed(
+        &self,
+        reader: &impl Read,
+        range: [Sequence; 2],
+        documents: TableId,
+    ) -> Result<Option<BTreeSet<DocumentId>>> {
+        let mut ids = BTreeSet::new();
+        let is_complete = self.visit_changes(reader, range, usize::MAX, &mut |table, id| {
+            ids.extend((table == documents).then_some(id));
+        })?;
+        Ok(is_complete.then_some(ids))
+    }
+
+    /// Like [`changed`](Self::changed), between two snapshots in any order.
+    pub(crate) fn changed_between(
+        &self,
+        mut both: [&Snapshot; 2],
+        documents: TableId,
+    ) -> Result<Option<BTreeSet<DocumentId>>> {
+        both.sort_by_key(|snapshot| snapshot.sequence());
+        self.changed(both[1], both.map(Snapshot::sequence), documents)
     }
 
     /// Returns the id of the newest transaction, or 0 if there has been none.

@@ -192,7 +192,7 @@ impl Engine {
         let previous = match outdated {
             // A Raft snapshot has replaced all tables.
             Some(old) if old.store.is_replaced() => {
-                old.indexes.close();
+                old.release_snapshots();
                 None
             }
             old => old.map(|old| &old.indexes),
@@ -317,6 +317,12 @@ impl Engine {
             return Err(crate::query::search_disabled(&query));
         }
         Prepared::new(&self.context, &self.views, query, aggregation)
+    }
+
+    /// Drops the snapshots of its indexes and of the closures of clients, which keep the files open.
+    pub fn release_snapshots(&self) {
+        self.indexes.close();
+        self.writer.close();
     }
 
     /// Returns all views, by name.

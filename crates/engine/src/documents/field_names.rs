@@ -67,6 +67,11 @@ impl FieldNames {
         Ok(dictionary)
     }
 
+    /// Whether any name is cached.
+    pub fn is_cached(&self) -> bool {
+        !read(&self.cached).as_bytes().is_empty()
+    }
+
     /// Returns a dictionary with the names of all documents of `snapshot`, for a scan that takes no lock.
     pub fn covering(&self, snapshot: &Snapshot) -> Result<Arc<Dictionary>> {
         let (cached, mut is_complete) = (Arc::clone(&read(&self.cached)), false);

@@ -85,9 +85,12 @@ impl Access<'_> {
         let execute = || {
             #[cfg(feature = "access")]
             if let Some(actor) = self.actor() {
-                return self.engine.writer.read_as(&actor, read, self.caller);
+                return self
+                    .engine
+                    .writer
+                    .read_as(&actor, read, self.caller, self.wait);
             }
-            self.engine.writer.read(read, self.caller)
+            self.engine.writer.read(read, self.caller, self.wait)
         };
         self.engine.housekeeper.repairer.retry_write(self.wait, || {
             Ok(PendingWrite::Done(Some(Box::new(execute()?))))

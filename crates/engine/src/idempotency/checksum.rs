@@ -5,7 +5,7 @@
 
 use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::document::{DocumentId, Revision};
-use bonsaidb_core::internal::request::write::reads::ReadSet;
+use bonsaidb_core::internal::request::write::reads::Reads;
 use bonsaidb_core::internal::request::write::{KeyWrite, Modification, Target, Write};
 use bonsaidb_core::keyvalue::{self, KeyCheck, SetCommand, Timestamp, Value};
 use bonsaidb_core::schema::{CollectionName, Qualified};
@@ -17,9 +17,10 @@ use crate::kv::Entry;
 /// The CRC-32 of a write, as `docs/internals/format.md` specifies.
 pub(super) fn checksum(write: &Write) -> u32 {
     let mut hasher = Hasher::new();
-    for (collection, reads) in &write.reads.0 {
+    if let Some(Reads::Attempt(collection, _) | Reads::Referrers(collection, _)) =
+        write.reads.as_deref()
+    {
         add_item(&mut hasher, collection, (13, None, None, None));
-        add_reads(&mut hasher, reads);
     }
     for (collection, id) in &write.id_counters {
         add_item(&mut hasher, collection, (15, Some(id), None, None));
@@ -84,18 +85,6 @@ fn add_item(hasher: &mut Hasher, collection: &CollectionName, item: Item<'_>) {
     let id = id.map_or(&[][..], |id| id);
     let contents = contents.map_or(&[][..], |contents| contents);
     add_parts(hasher, [collection.as_bytes(), id, contents]);
-}
-
-fn add_reads(hasher: &mut Hasher, reads: &ReadSet) {
-    for (id, revision) in &reads.documents {
-        add_parts(
-            hasher,
-            [id, revision.as_ref().map_or(&[], |one| &one.sha256), &[]],
-        );
-    }
-    for (_, digest) in &reads.queries {
-        hasher.update(digest);
-    }
 }
 
 /// Omits the scan budget, which the node that receives an attempt sets.

@@ -17,6 +17,7 @@ use bonsaidb_store::{Snapshot, TableId};
 
 use super::access_path::{AccessPath, IndexInfo};
 use super::bind::BoundQuery;
+use super::pinned::Pinned;
 use super::plan::{Plan, candidates};
 use super::scope::ScopeTest;
 use super::suggest::suggestion;
@@ -43,6 +44,8 @@ pub(super) struct Sources {
     pub tables: Vec<Table>,
     /// The documents whose entries may be wrong or missing. The query evaluates them directly.
     pub unindexed: BTreeSet<DocumentId>,
+    /// The number of those that are there only because an index is not of the [pinned](Pinned) snapshot.
+    pub changed: usize,
     /// The search, whose plan has no access paths.
     #[cfg(feature = "search")]
     pub search: Option<Box<super::search::Search>>,
@@ -70,14 +73,17 @@ struct Chooser<'a> {
     collection: &'a Collection,
     views: Vec<&'a Arc<ViewIndex>>,
     indexes: Vec<IndexInfo<'a>>,
+    pinned: Option<&'a Pinned>,
 }
 
 pub(super) fn choose(
     context: &Arc<Context>,
     views: &Views,
     bound: &BoundQuery,
+    pinned: Option<&Pinned>,
 ) -> Result<(Plan, Sources)> {
     let (mut chooser, mut unusable) = (Chooser::new(context, views, bound)?, None);
+    chooser.pinned = pinned;
     loop {
         let mut plans = candidates(bound, &chooser.indexes);
         plans.retain(|plan| !(bound.query.require_index && plan.is_scan(bound)));
@@ -140,6 +146,7 @@ impl<'a> Chooser<'a> {
             collection: context.collection(collection)?,
             views,
             indexes,
+            pinned: None,
         })
     }
 
@@ -201,7 +208,10 @@ impl<'a> Chooser<'a> {
         };
         let view = self.views[number];
         let count = || {
-            let index = view.caught_up(self.context)?.index;
+            let index = match self.pinned {
+                Some(pinned) => pinned.index(self.context, view)?.snapshot.index.clone(),
+                None => view.caught_up(self.context)?.index,
+            };
             let limit = if path.ids.is_some() {
                 COUNTED_IDS_MAX
             } else {
@@ -247,6 +257,9 @@ impl<'a> Chooser<'a> {
 
     /// Brings the indexes of a plan up to date, and takes its snapshot.
     fn open(&self, plan: &Plan) -> Result<Sources, Failure> {
+        if let Some(pinned) = self.pinned {
+            return self.open_pinned(plan, pinned);
+        }
         let mut opened = Vec::<(usize, ViewSnapshot)>::new();
         for number in plan.paths.iter().filter_map(|path| path.index) {
             if opened.iter().all(|(other, _)| *other != number) {
@@ -292,6 +305,42 @@ impl<'a> Chooser<'a> {
             documents: snapshot.documents.clone(),
             tables,
             unindexed,
+            changed: 0,
+            #[cfg(feature = "search")]
+            search: None,
+        })
+    }
+
+    fn open_pinned(&self, plan: &Plan, pinned: &Pinned) -> Result<Sources, Failure> {
+        let (mut tables, mut unindexed, mut changed) = (Vec::new(), BTreeSet::new(), 0);
+        let scope = ScopeTest {
+            bound: self.bound,
+            collection: self.collection,
+            snapshot: &pinned.documents,
+        };
+        for path in &plan.paths {
+            let view = path.index.map(|number| Arc::clone(self.views[number]));
+            let mut open = |view: &Arc<ViewIndex>| {
+                let index = pinned.index(self.context, view)?;
+                let is_visible = &|id: &[u8]| scope.admits_id(id);
+                view.list_unindexed(self.context, &index.snapshot, is_visible, &mut unindexed)?;
+                let before = unindexed.len();
+                unindexed.extend(index.changed.iter().cloned());
+                changed += unindexed.len() - before;
+                let snapshot = index.snapshot.index.clone();
+                Ok::<_, Error>((view.entries_at(&snapshot)?, snapshot))
+            };
+            let (id, snapshot) = match &view {
+                Some(view) => open(view).map_err(|error| Failure(path.index, error))?,
+                None => (self.collection.documents, pinned.documents.clone()),
+            };
+            tables.push(Table { view, snapshot, id });
+        }
+        Ok(Sources {
+            documents: pinned.documents.clone(),
+            tables,
+            unindexed,
+            changed,
             #[cfg(feature = "search")]
             search: None,
         })

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
-use bonsaidb_core::internal::request::page::Page;
+use bonsaidb_core::internal::request::page::{Page, Token};
 use bonsaidb_core::internal::request::query::HitDetails;
 use bonsaidb_core::internal::request::query::{Aggregation, Group, Projection, Query};
 use bonsaidb_store::Snapshot;
@@ -12,6 +12,7 @@ use bonsaidb_store::Snapshot;
 use super::aggregate::aggregate;
 use super::bind::{BoundAggregation, BoundQuery};
 use super::choose::{Sources, Views, choose};
+use super::pinned::Pinned;
 use super::plan::Plan;
 use super::rows::Stored;
 use super::scanner::Scanner;
@@ -58,15 +59,32 @@ impl Prepared {
         aggregation: Option<Aggregation>,
     ) -> Result<Self> {
         query.refuse_search()?;
-        Self::planned(context, query, aggregation, &|bound| {
-            choose(context, views, bound)
+        Self::planned(context, (query, aggregation), None, &|bound| {
+            choose(context, views, bound, None)
         })
+    }
+
+    /// Like [`new`](Self::new), on a pinned snapshot.
+    pub(crate) fn at(
+        context: &Arc<Context>,
+        views: &Views,
+        pinned: &Pinned,
+        query: Query,
+        aggregation: Option<Aggregation>,
+    ) -> Result<Self> {
+        query.refuse_search()?;
+        Self::planned(
+            context,
+            (query, aggregation),
+            Some(&pinned.documents),
+            &|bound| choose(context, views, bound, Some(pinned)),
+        )
     }
 
     pub(super) fn planned(
         context: &Context,
-        query: Query,
-        aggregation: Option<Aggregation>,
+        (query, aggregation): (Query, Option<Aggregation>),
+        pinned: Option<&Snapshot>,
         planner: &Planner<'_>,
     ) -> Result<Self> {
         let collection = context.collection(&query.collection)?;
@@ -77,7 +95,16 @@ impl Prepared {
                 all_match().unwrap_or(false)
             })
         })?;
-        if let Some(token) = context.check_token(&bound.query.after, bound.binding)? {
+        let (after, binding) = (&bound.query.after, bound.binding);
+        // The head is not among the durable states yet.
+        let is_of_head = |token: &Token| {
+            pinned.is_some_and(|head| context.transaction_log.snapshot_id(head) == token.snapshot)
+        };
+        let token = match pinned.map(|_| Token::parse_for(after, binding)) {
+            Some(Ok(Some(token))) if is_of_head(&token) => Some(token),
+            _ => context.check_token(after, binding)?,
+        };
+        if let Some(token) = token {
             bound.resume(token)?;
         }
         let (plan, sources) = planner(&bound)?;

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use bonsaidb_core as core;
 use bonsaidb_core::internal::catalog::index::{IndexReduction, ReductionKind};
 use bonsaidb_core::internal::expr::evaluate::Column;
-use bonsaidb_core::internal::request::query::{Aggregate, Group, Partial};
+use bonsaidb_core::internal::expr::syntax::Order;
+use bonsaidb_core::internal::request::query::{Aggregate, Group, Partial, Query};
 use bonsaidb_core::serialization::Value;
 
 use super::access_path::AccessPath;
@@ -98,17 +99,48 @@ pub(super) fn computes(stored: &IndexReduction, aggregate: &Aggregate, column: &
     stored.kind == kind && stored.path == column.path() && column.is_key()
 }
 
+/// Whether it is a minimum or a maximum that has found a value.
+pub(crate) const fn has_extreme(result: &Partial) -> bool {
+    matches!(result, Partial::Min(Some(_)) | Partial::Max(Some(_)))
+}
+
 impl Prepared {
     /// Returns the groups from the reduce tree, or `None` if the documents have to be read.
     pub(super) fn reduce(&self, context: &Arc<Context>) -> Result<Option<(Vec<Group>, Counters)>> {
+        if self.sources.unindexed.is_empty() {
+            self.read_tree(context)
+        } else {
+            Ok(None)
+        }
+    }
+
+    /// Returns the query for the one row that has its only aggregate, if that is a minimum or maximum at an end of an index.
+    pub(crate) fn edge_query(&self) -> Option<Query> {
+        let (plan, aggregation) = (self.plan.reduce.as_ref()?, self.bound.aggregation.as_ref()?);
+        let ([Origin::Edge], [], [(aggregate, Some(column))]) = (
+            &plan.origins[..],
+            &plan.group_slots[..],
+            &aggregation.aggregates[..],
+        ) else {
+            return None;
+        };
+        let mut query = self.bound.query.clone();
+        query.order = vec![Order {
+            path: column.path().to_vec(),
+            descending: matches!(aggregate, Aggregate::Max(_)),
+        }];
+        query.limit = Some(1);
+        Some(query)
+    }
+
+    /// Like [`reduce`](Self::reduce), even if documents are not indexed.
+    pub(super) fn read_tree(
+        &self,
+        context: &Arc<Context>,
+    ) -> Result<Option<(Vec<Group>, Counters)>> {
         let execution = &self.execution(context, &NO_OVERLAY)?;
-        let view = self
-            .sources
-            .tables
-            .first()
-            .and_then(|table| table.view.as_ref());
-        let (Some(plan), Some(view), false) = (&self.plan.reduce, view, execution.has_unindexed())
-        else {
+        let view = (self.sources.tables.first()).and_then(|table| table.view.as_ref());
+        let (Some(plan), Some(view)) = (&self.plan.reduce, view) else {
             return Ok(None);
         };
         let path = &self.plan.paths[0];

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use bonsaidb_core as core;
 use bonsaidb_core::connection::{Bound, Range, Sort};
-use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::document::{DocumentId, OwnedDocument};
 use bonsaidb_core::internal::catalog::steps::{Step, StepAction};
 use bonsaidb_core::internal::request::write::Write;
 use bonsaidb_core::internal::request::write::reads::{ClosureRead, Read, ReadResult};
@@ -27,7 +27,7 @@ use crate::views::Expired;
 use crate::write::{StepCommit, Submission};
 use crate::{Access, Error, Result, user_code, with_sources};
 
-/// A batch ends when its closures have taken this long. The cost of a query grows with the earlier ones of its transaction.
+/// A batch ends when its closures have taken this long. Its snapshot pins memtables.
 const BATCH_TIME: Duration = Duration::from_millis(200);
 
 /// The reason why an attempt has not committed.
@@ -119,8 +119,6 @@ impl<'a> Attempt<'a> {
             after: self.records.encode()?,
             marks,
         };
-        // Reads alone would only be confirmed.
-        let write = Some(write).filter(Write::has_documents).unwrap_or_default();
         let submission = Submission {
             step: Some(&commit),
             ..Submission::new(&write)
@@ -172,7 +170,7 @@ impl<'a> Attempt<'a> {
         Ok((write, record, inserts.marks))
     }
 
-    /// Reads the next documents into the transaction. The snapshot ends before the closure runs, since it pins memtables.
+    /// Reads the next documents into the transaction.
     fn read_batch(
         &mut self,
         tx: &mut StepTx<'_>,
@@ -180,8 +178,27 @@ impl<'a> Attempt<'a> {
         inserts: &Inserts,
         limit: usize,
     ) -> Result<Batch, Setback> {
+        let (engine, mut batch) = (self.engine, None);
+        let (attempt, documents) =
+            engine
+                .writer
+                .begin_with(engine.collection(name)?, |reader| {
+                    let (listed, documents) = self.list_batch(reader, name, inserts, limit)?;
+                    batch = Some(listed);
+                    Ok::<_, Setback>(documents)
+                })?;
+        tx.add_batch(attempt, name, documents);
+        Ok(batch.ok_or(Error::InternalCommunication)?)
+    }
+
+    fn list_batch(
+        &mut self,
+        reader: &Snapshot,
+        name: &CollectionName,
+        inserts: &Inserts,
+        limit: usize,
+    ) -> Result<(Batch, Vec<OwnedDocument>), Setback> {
         let collection = self.engine.collection(name)?;
-        let reader = &self.engine.store.snapshot().map_err(Error::from)?;
         if inserts.are_lost(reader)? {
             let text = "the database is restored from a backup that was made during this step, \
                         and lacks the list of the documents that it had inserted, so restore an \
@@ -219,9 +236,8 @@ impl<'a> Attempt<'a> {
         for id in page.documents.iter().map(|document| &document.header.id) {
             ids.push((id.clone(), inserts.contain(reader, id)?));
         }
-        tx.add_batch(name, page.documents);
         let is_last = !capacity.is_full && ids.len() < limit;
-        Ok(Batch { ids, end, is_last })
+        Ok((Batch { ids, end, is_last }, page.documents))
     }
 }
 
@@ -255,9 +271,9 @@ fn last_key(snapshot: &Snapshot, table: bonsaidb_store::TableId) -> Result<Vec<u
 fn execute_read(engine: &Arc<Engine>, read: &ClosureRead) -> core::Result<Box<ReadResult>> {
     if let Some(is_own) = &engine.options.id_filter
         && match &read.read {
-            Read::Documents(ids) => !ids.iter().all(|id| is_own(id)),
+            Read::Documents(ids) => !ids.iter().all(|(_, id)| is_own(id)),
             Read::Query(_) => true,
-            Read::NewIds(_) => false,
+            Read::NewIds(..) => false,
         }
     {
         return Err(core::Error::unsupported(

@@ -1,7 +1,8 @@
 //! Operations on ranges of rows, for scans that seek and resume.
 
-use std::ops::Bound::{Excluded, Included, Unbounded};
+use std::ops::Bound::{self, Excluded, Included, Unbounded};
 
+use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::internal::expr::evaluate::KeyRange;
 use bonsaidb_store::{Direction, Read, TableId};
 
@@ -22,6 +23,16 @@ impl EntryRange {
             start: row.to_vec(),
             end: Some([row, &[0]].concat()),
         }
+    }
+
+    /// Returns its bounds as ids. One that is too long for an id is left open.
+    pub fn id_bounds(&self) -> (Bound<DocumentId>, Bound<DocumentId>) {
+        let id = |bytes: &[u8]| DocumentId::try_from(bytes).ok();
+        let end = self.end.as_deref().and_then(id);
+        (
+            id(&self.start).map_or(Unbounded, Included),
+            end.map_or(Unbounded, Excluded),
+        )
     }
 
     /// Narrows the entries of one key, which is not unique, to a range of ids. A reduce tree cannot take such bounds.

@@ -23,8 +23,33 @@ use crate::views::{State, ViewIndex, ViewSnapshot, emitted, map};
 use crate::{Error, Result, alarm};
 
 thread_local! {
-    /// Whether this thread reads or writes for a step, for which nothing has expired.
-    static IS_SUSPENDED: Cell<bool> = const { Cell::new(false) };
+    static CLOCK: Cell<Clock> = const { Cell::new(Clock::Running) };
+}
+
+/// The time by which documents expire for the work of a thread.
+#[derive(Clone, Copy)]
+enum Clock {
+    Running,
+    /// That of a closure, whose reads must agree with each other.
+    Stopped(Duration),
+    /// That of a step, for which nothing has expired.
+    Suspended,
+}
+
+impl Clock {
+    fn run<T>(self, work: impl FnOnce() -> T) -> T {
+        /// Restores the clock, even after a panic.
+        struct RestoreOnDrop(Clock);
+
+        impl Drop for RestoreOnDrop {
+            fn drop(&mut self) {
+                CLOCK.set(self.0);
+            }
+        }
+
+        let _former = RestoreOnDrop(CLOCK.replace(self));
+        work()
+    }
 }
 
 /// The expired documents of a collection at one moment. All methods take the snapshot or plan that it was made for.
@@ -37,6 +62,21 @@ pub struct Expired {
     is_indexed: bool,
     /// Whether deleted documents count as expired.
     includes_deleted: bool,
+}
+
+impl Collection {
+    /// Reads a document, unless it has expired.
+    pub(crate) fn read_live(
+        &self,
+        reader: &impl Read,
+        id: &DocumentId,
+    ) -> Result<Option<OwnedDocument>> {
+        if Expired::is_expired(self, reader, id)? {
+            return Ok(None);
+        }
+        let collection = self;
+        crate::documents::Documents { reader, collection }.get(id)
+    }
 }
 
 /// An entry of the expiry index.
@@ -97,17 +137,15 @@ impl Expired {
 
     /// Runs a read or a write of a step, for which nothing has expired.
     pub(crate) fn suspend<T>(work: impl FnOnce() -> T) -> T {
-        /// Restores the state, even after a panic.
-        struct RestoreOnDrop(bool);
+        Clock::Suspended.run(work)
+    }
 
-        impl Drop for RestoreOnDrop {
-            fn drop(&mut self) {
-                IS_SUSPENDED.set(self.0);
-            }
+    /// Runs reads at a time since the Unix epoch, unless expiry is suspended.
+    pub(crate) fn as_of<T>(time: Duration, work: impl FnOnce() -> T) -> T {
+        match CLOCK.get() {
+            Clock::Suspended => work(),
+            _ => Clock::Stopped(time).run(work),
         }
-
-        let _former = RestoreOnDrop(IS_SUSPENDED.replace(true));
-        work()
     }
 
     fn has_passed(&self, time: Duration) -> bool {
@@ -118,7 +156,11 @@ impl Expired {
         let state = State::read(reader, index.state.0, &index.state.1)?;
         Ok(Self {
             index: Arc::clone(index),
-            now: (!IS_SUSPENDED.get()).then(alarm::now),
+            now: match CLOCK.get() {
+                Clock::Running => Some(alarm::now()),
+                Clock::Stopped(time) => Some(time),
+                Clock::Suspended => None,
+            },
             is_indexed: index.entries != ABSENT
                 && state.is_some_and(|state| state.cursor.scan_from.is_none()),
             includes_deleted: false,

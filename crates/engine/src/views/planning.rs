@@ -5,15 +5,18 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bonsaidb_core::connection::AccessPolicy;
-use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::document::{BorrowedDocument, DocumentId, OwnedDocument};
 use bonsaidb_core::internal::request::query::ViewQuery;
 use bonsaidb_store::{Snapshot, TableId};
 
+use super::State;
+use super::entry::Layout;
 use super::reduce::Reduction;
 use super::{EntryRange, Reads, TreeReader, ViewIndex, ViewSnapshot};
 use crate::context::Context;
 use crate::documents::change_log;
 use crate::index::CHANGES_MAX;
+use crate::tables::has_rows;
 use crate::tables::{ABSENT, continue_if, scan};
 use crate::{Error, Result};
 
@@ -54,6 +57,72 @@ impl ViewIndex {
             return self.stale_snapshot(context);
         }
         self.snapshot(context, AccessPolicy::UpdateBefore, Reads::Documents)
+    }
+
+    /// Returns the documents that the index has yet to follow in a snapshot, if it is usable there and lags by at most `limit` changes.
+    pub(crate) fn lag(
+        &self,
+        context: &Context,
+        snapshot: &Snapshot,
+        mut limit: usize,
+    ) -> Result<Option<BTreeSet<DocumentId>>> {
+        let is_ready = if self.policy.is_eager() {
+            self.is_complete()
+        } else {
+            self.is_map_checked
+                .load(std::sync::atomic::Ordering::Acquire)
+                && !self.skipped.needs_retry(self, context, snapshot)?
+        };
+        let version = context.schematic.view_by_name(&self.name)?.version();
+        let is_built = |state: &State| state.version == version && state.cursor.scan_from.is_none();
+        let Some(state) = self
+            .state(snapshot)?
+            .filter(|state| is_ready && is_built(state))
+        else {
+            return Ok(None);
+        };
+        if self.policy.is_eager() {
+            let rivals = self.tables_at(snapshot)?.rivals;
+            return Ok((rivals == ABSENT || !has_rows(snapshot, rivals)?).then(BTreeSet::new));
+        }
+        let (log, mut ids) = (
+            context.collection(&self.name.collection)?.changes,
+            Some(BTreeSet::new()),
+        );
+        change_log::visit(snapshot, log, state.cursor.next_change, |_, change| {
+            match (limit.checked_sub(1), &mut ids) {
+                (Some(left), Some(ids)) => {
+                    limit = left;
+                    if self.fields.is_affected_by(change.fields) {
+                        ids.insert(change.id.try_into()?);
+                    }
+                }
+                _ => ids = None,
+            }
+            Ok(continue_if(ids.is_some()))
+        })?;
+        Ok(ids)
+    }
+
+    /// Returns the row key of each entry of a document, with its id even if the index is unique.
+    pub(crate) fn entry_keys(
+        &self,
+        context: &Context,
+        document: &OwnedDocument,
+    ) -> Result<Vec<Vec<u8>>> {
+        let (view, id) = (
+            context.schematic.view_by_name(&self.name)?,
+            &document.header.id,
+        );
+        let borrowed = BorrowedDocument {
+            header: document.header.clone(),
+            contents: document.contents[..].into(),
+        };
+        let emissions = super::map(view, &self.name, &borrowed)?;
+        Ok(emissions
+            .keys()
+            .map(|key| Layout::NonUnique.entry_key(key, id))
+            .collect())
     }
 
     /// Returns the table of the entries.

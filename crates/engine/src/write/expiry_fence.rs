@@ -5,6 +5,7 @@
 //! conflict). The first is then planned again, and reads the clock again.
 
 use bonsaidb_core::internal::request::write::{Target, Write};
+use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::transaction::Command;
 use bonsaidb_store::Plan;
 
@@ -27,7 +28,12 @@ pub(super) fn write(plan: &mut Plan<'_>, collection: &Collection) {
 }
 
 /// Fences the read sets and the filters of a write, after they were evaluated.
-pub(super) fn fence_reads(plan: &mut Plan<'_>, context: &Context, request: &Write) -> Result<()> {
+pub(super) fn fence_reads<'a>(
+    plan: &mut Plan<'_>,
+    context: &Context,
+    request: &'a Write,
+    read: impl Iterator<Item = &'a CollectionName>,
+) -> Result<()> {
     let filters = request.operations.iter().filter(|one| match &one.command {
         Command::Modify(modification) => match &modification.target {
             Target::Id(_) => false,
@@ -36,8 +42,7 @@ pub(super) fn fence_reads(plan: &mut Plan<'_>, context: &Context, request: &Writ
         },
         _ => false,
     });
-    let read_sets = request.reads.0.iter().map(|(name, _)| name);
-    for name in read_sets.chain(filters.map(|one| &one.collection)) {
+    for name in read.chain(filters.map(|one| &one.collection)) {
         let collection = context.collection(name)?;
         if collection.expiry.get().is_some() {
             guard(plan, collection);

@@ -8,7 +8,7 @@ use bonsaidb_core::document::{DocumentId, OwnedDocument, Revision};
 use bonsaidb_core::internal::error::display;
 use bonsaidb_core::internal::expr::evaluate::{Contents, Evaluator, Predicate};
 use bonsaidb_core::internal::expr::syntax::Filter;
-use bonsaidb_core::internal::request::query::{Aggregation, Query};
+use bonsaidb_core::internal::request::query::Query;
 use bonsaidb_store::{ALL_KEYS, Plan};
 
 use super::Writer;
@@ -16,10 +16,9 @@ use super::work::Work;
 use crate::context::Context;
 use crate::documents::{Collection, Documents};
 use crate::query::{Overlay, Prepared, STEP_ROWS_MIN};
-use crate::views::Expired;
 use crate::{Error, Result, user_code};
 
-/// The most queries of one transaction. Each holds a snapshot and a plan.
+/// The most modifications by filter in one write. Each holds a snapshot and a plan.
 const QUERIES_MAX: usize = 1_024;
 /// The bytes of contents whose reading or copying counts as one step.
 const STEP_BYTES: u64 = 64;
@@ -38,12 +37,7 @@ pub(super) struct HeadQuery<'a, T> {
 
 impl<'a, T> HeadQuery<'a, T> {
     /// Plans the query, and takes its snapshot. It may update an index, so it must not be called within a plan.
-    pub fn new(
-        writer: &'a Writer,
-        collection: &'a Collection,
-        query: &Query,
-        aggregation: Option<Aggregation>,
-    ) -> Result<Self> {
+    pub fn new(writer: &'a Writer, collection: &'a Collection, query: &Query) -> Result<Self> {
         check_collection(query, collection)?;
         let (context, mut query) = (&writer.context, query.clone());
         query.pauses_at_budget = false;
@@ -51,31 +45,23 @@ impl<'a, T> HeadQuery<'a, T> {
             context,
             matcher: Matcher::new(context, collection, &query.filter)?,
             has_budget: query.scan_budget.is_some(),
-            prepared: Prepared::new(context, &writer.views, query, aggregation)?,
+            prepared: Prepared::new(context, &writer.views, query, None)?,
             overlaid: Vec::new(),
             result: None,
         })
     }
 
-    /// Returns the result on the state of `plan`, with `own` on top, which must be the same in each call.
+    /// Returns the result on the state of `plan`.
     ///
     /// Any concurrent write to the collection causes another attempt. That executes the query again only if the write matters to it.
     pub fn run(
         &mut self,
         plan: &mut Plan<'_>,
-        own: &Overlay,
         work: &mut Work,
         execute: impl FnOnce(&mut Prepared, &Overlay) -> Result<T>,
     ) -> Result<&T> {
-        let own_bytes = own
-            .values()
-            .flatten()
-            .map(|new| new.contents.len() as u64)
-            .sum::<u64>();
-        work.spend_steps(self.context, own_bytes / STEP_BYTES)?;
-        work.spend_rows(self.context, own.len() as u64)?;
         plan.guard_range(self.matcher.collection.documents, ALL_KEYS);
-        let mut overlay = self.changes(plan, work)?;
+        let overlay = self.changes(plan, work)?;
         let revisions = overlay
             .iter()
             .map(|(id, new)| (id.clone(), new.as_ref().map(|new| new.header.revision)));
@@ -83,10 +69,7 @@ impl<'a, T> HeadQuery<'a, T> {
         let has_expired = self.prepared.refresh_expiry(self.matcher.collection)?;
         let result = match self.result.take() {
             Some(result) if !has_expired && overlaid == self.overlaid => result,
-            _ => {
-                overlay.extend(without_expired(plan, self.matcher.collection, own)?);
-                execute(&mut self.prepared, &overlay)?
-            }
+            _ => execute(&mut self.prepared, &overlay)?,
         };
         self.overlaid = overlaid;
         if self.has_budget {
@@ -100,9 +83,9 @@ impl<'a, T> HeadQuery<'a, T> {
     /// Returns the changes from the snapshot to `plan` that can affect the result.
     fn changes(&mut self, plan: &Plan<'_>, work: &mut Work) -> Result<Overlay> {
         let (snapshot, collection) = (self.prepared.snapshot(), self.matcher.collection);
-        let (log, since) = (&self.context.transaction_log, snapshot.sequence().as_u64());
-        let mut ids = log
-            .changed_since(plan, since, collection.documents, usize::MAX)?
+        let range = [snapshot.sequence(), plan.sequence()];
+        let mut ids = (self.context.transaction_log)
+            .changed(plan, range, collection.documents)?
             .ok_or_else(|| conflict(self.context, collection))?;
         for id in plan.written_keys(collection.documents) {
             ids.insert(id.try_into()?);
@@ -121,7 +104,7 @@ impl<'a, T> HeadQuery<'a, T> {
                 self.prepared.admits(collection, document).unwrap_or(true)
                     && self.matcher.matches(document).unwrap_or(true)
             };
-            let new = read_live(plan, collection, &id)?.filter(&mut may_match);
+            let new = collection.read_live(plan, &id)?.filter(&mut may_match);
             if new.is_some()
                 || before
                     .get(&id)
@@ -173,37 +156,6 @@ impl<'a> Matcher<'a> {
     }
 }
 
-/// Reads a document, unless it has expired.
-pub(super) fn read_live(
-    plan: &Plan<'_>,
-    collection: &Collection,
-    id: &DocumentId,
-) -> Result<Option<OwnedDocument>> {
-    if Expired::is_expired(collection, plan, id)? {
-        return Ok(None);
-    }
-    Documents {
-        reader: plan,
-        collection,
-    }
-    .get(id)
-}
-
-/// Returns the writes of a closure, with its expired documents as deletions.
-fn without_expired(plan: &Plan<'_>, collection: &Collection, own: &Overlay) -> Result<Overlay> {
-    let mut own = own.clone();
-    if let Some(expired) = Expired::now(collection, plan)? {
-        for written in own.values_mut() {
-            if let Some(document) = written
-                && expired.covers(document)?
-            {
-                *written = None;
-            }
-        }
-    }
-    Ok(own)
-}
-
 /// Counts a conflict, and returns its error.
 pub(super) fn conflict(context: &Context, collection: &Collection) -> Error {
     context.store.count_conflict();
@@ -220,7 +172,7 @@ pub(super) fn check_query_count(count: usize) -> Result<()> {
         return Ok(());
     }
     Err(core::Error::limit_exceeded(format!(
-        "a transaction may have {QUERIES_MAX} queries: combine them, or use several transactions"
+        "a write may have {QUERIES_MAX} filters: combine them, or use `transact`"
     ))
     .into())
 }

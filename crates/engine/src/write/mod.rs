@@ -4,6 +4,7 @@
 //! token is idempotent: a retry gets the recorded result of the first attempt. [`steps`] has the order of the planning, and access
 //! rules enter it through a [`Hook`].
 
+mod closures;
 mod collection;
 mod constraints;
 mod contents;
@@ -22,7 +23,6 @@ mod integrity;
 mod migration;
 mod modify;
 mod pending;
-mod reads;
 mod recreated;
 mod referrers;
 #[cfg(feature = "replication")]
@@ -81,6 +81,8 @@ pub struct Writer {
     views: BTreeMap<ViewName, Arc<ViewIndex>>,
     /// A random number, which distinguishes this engine from others of the database.
     first_incarnation: u64,
+    /// The attempts of closures.
+    attempts: closures::Registry,
     /// Only collections with eager views have an entry.
     eager: BTreeMap<CollectionName, Vec<Arc<ViewIndex>>>,
     /// Only collections with expiry or foreign keys have an entry.
@@ -111,6 +113,7 @@ impl Writer {
         Self {
             memberships: MembershipViews::new(&context.schematic, views),
             expiry_alarm: Alarm::new(Arc::clone(&context.options.jobs)),
+            attempts: closures::Registry::new(Arc::clone(&context.options.jobs)),
             context,
             key_value,
             views: views.clone(),
@@ -134,6 +137,11 @@ impl Writer {
         self.memberships.are_complete()
     }
 
+    /// Ends the attempts of clients, whose snapshots keep the files open.
+    pub fn close(&self) {
+        self.attempts.clear();
+    }
+
     /// Returns the eager and unique views of a collection.
     pub fn eager_views(&self, collection: &CollectionName) -> &[Arc<ViewIndex>] {
         self.eager.get(collection).map_or(&[], Vec::as_slice)
@@ -155,7 +163,7 @@ impl Writer {
     ) -> Result<Submitted> {
         let Submission { write, wait, .. } = submission;
         if write.is_confirmation() {
-            let confirmed = self.confirm(&write.reads, hook.as_deref(), wait)?;
+            let confirmed = self.confirm(write, wait)?;
             return Ok(confirmed.map(|()| Some(Applied::default())));
         }
         if wait != WaitPolicy::Inline {
@@ -167,8 +175,17 @@ impl Writer {
             idempotent.is_rewritten |= hook.is_some();
         }
         let enqueued = self.enqueue(submission, hook, idempotent.as_mut());
+        let is_postponed = matches!(enqueued, Err(Error::KeyLocked | Error::Store(WouldBlock)));
+        if let Some(id) = write.attempt().filter(|_| !is_postponed) {
+            let error = enqueued.as_ref().map_or_else(Some, PendingWrite::error);
+            match error {
+                Some(Error::Core(core::Error::TransactionConflict { .. })) => {
+                    self.attempts.fail(id);
+                }
+                _ => _ = self.attempts.remove(id),
+            }
+        }
         enqueued.or_else(|error| {
-            let is_postponed = matches!(error, Error::KeyLocked | Error::Store(WouldBlock));
             let Some(mut idempotent) = idempotent.filter(|_| !is_postponed) else {
                 return Err(error);
             };

@@ -22,7 +22,6 @@ use super::head_query::{HeadQuery, Matcher, check_collection};
 use super::transaction::{TransactionPlanner, check_natural_id};
 use crate::documents::{Collection, packed};
 use crate::limits::Budget;
-use crate::query::Overlay;
 use crate::{Error, Result, user_code};
 
 /// The approximate memory of one changed document in a transaction, beyond its contents.
@@ -88,9 +87,7 @@ impl<'a> Modifier<'a> {
                     );
                     query.limit = Some(query.limit.map_or(excess, |limit| limit.min(excess)));
                     (
-                        Candidates::Query(Box::new(HeadQuery::new(
-                            writer, collection, &query, None,
-                        )?)),
+                        Candidates::Query(Box::new(HeadQuery::new(writer, collection, &query)?)),
                         None,
                     )
                 }
@@ -117,17 +114,14 @@ impl<'a> Modifier<'a> {
         );
         let ids = match &mut self.candidates {
             Candidates::Ids(ids) => &*ids,
-            Candidates::Query(query) => query.run(
-                plan,
-                &Overlay::new(),
-                &mut writes.work,
-                |prepared, overlay| {
+            Candidates::Query(query) => {
+                query.run(plan, &mut writes.work, |prepared, overlay| {
                     let rows = prepared
                         .rows(context, &Projection::Headers, overlay, Budget::RESPONSE)?
                         .documents;
                     Ok(rows.into_iter().map(|row| row.header.id).collect())
-                },
-            )?,
+                })?
+            }
         };
         let (returning, is_single) = (
             self.modification.returning,

@@ -48,7 +48,7 @@ impl Writer {
         mut idempotent: Option<&mut IdempotentWrite<'_>>,
     ) -> Result<Submitted> {
         let Submission { write, wait, .. } = submission;
-        if !write.reads.is_empty() && submission.is_read_only() {
+        if write.reads.is_some() && submission.is_read_only() {
             // A reader could otherwise scan under the planning lease.
             let text = "a write that has the reads of a closure must change something, or have \
                         no operations";
@@ -70,12 +70,12 @@ impl Writer {
             planner.hook = hook.as_mut().map(|hook| &mut **hook as &mut dyn Hook);
             let mut prepared = PreparedWrite {
                 submission,
-                steps: planner.prepare(write)?,
+                steps: planner.prepare(write, wait)?,
                 idempotent: idempotent.as_deref_mut(),
                 foreign_writes,
             };
             let may_restart =
-                planner.has_modifications && write.reads.is_empty() && restarts < RESTARTS_MAX;
+                planner.has_modifications && write.reads.is_none() && restarts < RESTARTS_MAX;
             let pending = planner.submit(wait, |planner, plan| {
                 self.plan(&mut prepared, planner, plan)
             })?;

@@ -10,12 +10,12 @@ use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::transaction::{Command, Operation, OperationResult};
 use bonsaidb_store::{Pending, Plan, Snapshot};
 
+use super::closures::Validator;
 use super::collection::CollectionPlanner;
 use super::expiry_fence::fence_reads;
 use super::head_query::check_query_count;
 use super::hook::Hook;
 use super::modify::Modifier;
-use super::reads::Validator;
 use super::restored::record_versions;
 use super::work::Work;
 use super::{Restored, StepCommit, Writer};
@@ -90,12 +90,11 @@ impl<'a> TransactionPlanner<'a> {
     }
 
     /// Prepares the queries of a write, finds its collections, and hashes its contents.
-    pub fn prepare(&mut self, write: &'a Write) -> Result<Vec<Step<'a>>> {
+    pub fn prepare(&mut self, write: &'a Write, wait: WaitPolicy) -> Result<Vec<Step<'a>>> {
         check_query_count(write.count_queries())?;
         self.has_keys = write.keys.is_some();
-        if !write.reads.is_empty() {
-            let validator = Box::new(Validator::new(self.writer, &write.reads)?);
-            self.validator.insert(validator).prepare()?;
+        if let Some(reads) = &write.reads {
+            self.validator = Some(Box::new(Validator::new(self.writer, reads, wait)?));
         }
         for name in write.collections_of_options() {
             self.position(name)?;
@@ -256,7 +255,8 @@ impl<'a> TransactionPlanner<'a> {
             results.push(result.map_err(|error| locate(error, results.len()))?);
         }
         if !self.writer.constraints.is_empty() {
-            fence_reads(plan, &self.writer.context, write)?;
+            let read = self.validator.iter().flat_map(|one| one.collections());
+            fence_reads(plan, &self.writer.context, write, read)?;
         }
         Ok(results)
     }

@@ -13,7 +13,7 @@ use bonsaidb_core::connection::{AsyncConnection, Connection};
 use bonsaidb_core::document::{DocumentId, Header};
 use bonsaidb_core::internal::request::Request;
 use bonsaidb_core::internal::request::write::Write;
-use bonsaidb_core::internal::request::write::reads::{ReadSet, ReadSets, Referrers};
+use bonsaidb_core::internal::request::write::reads::{Reads, Referrers};
 use bonsaidb_core::key::time::TimestampAsNanoseconds;
 use bonsaidb_core::transaction::{Operation, OperationResult, Transaction};
 use bonsaidb_core::{Error, Result};
@@ -110,12 +110,8 @@ impl Attached {
                 .collect(),
             others_max: room,
         };
-        let reads = ReadSet {
-            referrers: Some(Box::new(referrers)),
-            ..ReadSet::default()
-        };
         Ok(Write {
-            reads: ReadSets::of(entries.clone(), reads),
+            reads: Some(Box::new(Reads::Referrers(entries.clone(), referrers))),
             ..Operation::insert(entries.clone(), None, entry.encode()?).into()
         })
     }
@@ -240,7 +236,7 @@ fn first_header(results: Vec<OperationResult>) -> Result<Header> {
 mod tests {
     use std::thread;
 
-    use bonsaidb_core::internal::request::write::reads::{ClosureRead, Read};
+    use bonsaidb_core::internal::request::write::reads::{ClosureRead, Found, Read};
     use bonsaidb_core::internal::request::{Response, Service};
     use bonsaidb_core::schema::{Collection, Schema, SerializedCollection};
     use bonsaidb_core::transaction::Command;
@@ -277,14 +273,16 @@ mod tests {
         let mut write = files
             .insertion(&entry, &files.entries(db).unwrap())
             .unwrap();
-        let reserve = ClosureRead::first(files.definition.entries.clone(), Read::NewIds(1));
+        let reserve = ClosureRead::first(Read::NewIds(files.definition.entries.clone(), 1));
         let reserved = db.call(Request::ClosureRead(Box::new(reserve))).unwrap();
-        let (Response::ClosureRead(mut reserved), Command::Insert { id, .. }) =
+        let (Response::ClosureRead(reserved), Command::Insert { id, .. }) =
             (reserved, &mut write.operations[0].command)
         else {
             panic!("no id was reserved");
         };
-        *id = reserved.ids.pop();
+        if let Found::Ids(mut ids) = reserved.found {
+            *id = ids.pop();
+        }
         Request::Write(write)
     }
 

@@ -149,6 +149,10 @@ impl AsyncService for AsyncDatabase {
         pages.map_err(|error| self.database.explain(error))
     }
 
+    fn identity(&self) -> Option<u64> {
+        bonsaidb_core::internal::request::Service::identity(&self.database)
+    }
+
     fn clone_handle(&self) -> Option<Self> {
         Some(self.clone())
     }

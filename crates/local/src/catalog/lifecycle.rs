@@ -156,7 +156,7 @@ impl<H: Host> Catalog<'_, H> {
                 open.supersede();
             }
             open.key_value.abandon();
-            open.indexes.close();
+            open.release_snapshots();
             open.waiters.wake_all(); // Change feeds and live queries end, or wait for the restore.
         }
         Ok(())

@@ -63,7 +63,7 @@ impl OpenDatabase {
     /// Disconnects the subscribers, and releases the snapshots of the engine.
     pub fn close(&self) {
         self.relay.close();
-        self.engine.indexes.close();
+        self.engine.release_snapshots();
     }
 }
 

@@ -165,13 +165,18 @@ fn check_comparison(database: &Database, operation: &Operation) -> Result<()> {
     Ok(())
 }
 
-/// Charges a live query to the identity of the session. All anonymous sessions share one quota.
+/// Charges a live query or a closure to the identity of the session. All anonymous sessions share one quota.
 fn with_owner(database: &Database, mut request: Request) -> Request {
+    let owner = || {
+        let identity = database.session().and_then(Session::identity);
+        Some(BuildHasherDefault::<DefaultHasher>::new().hash_one(identity))
+    };
     if let Request::Change(change) = &mut request
         && let Subject::Documents(documents) = &mut change.subject
     {
-        let identity = database.session().and_then(Session::identity);
-        documents.owner = Some(BuildHasherDefault::<DefaultHasher>::new().hash_one(identity));
+        documents.owner = owner();
+    } else if let Request::ClosureRead(read) = &mut request {
+        read.owner = owner();
     }
     request
 }

@@ -133,6 +133,16 @@ impl LocalService {
         is_quick: bool,
         submit: impl Fn(Access<'_>) -> Result<PendingWrite<T>> + Send + 'static,
     ) -> Result<T> {
+        self.commit_with(is_quick, false, submit).await
+    }
+
+    /// Like [`commit`](Self::commit). What `is_urgent` does not queue behind other writes: they may be waiting for its priority.
+    pub async fn commit_with<T: Unpin + Send + 'static>(
+        &self,
+        is_quick: bool,
+        is_urgent: bool,
+        submit: impl Fn(Access<'_>) -> Result<PendingWrite<T>> + Send + 'static,
+    ) -> Result<T> {
         let scheduler = &self.state.scheduler;
         let pending = if self.runtime.is_none() {
             return submit(self.access())?.wait();
@@ -143,7 +153,11 @@ impl LocalService {
         {
             submitted?
         } else {
-            let permit = scheduler.planner_permit().await;
+            let permit = if is_urgent {
+                None
+            } else {
+                scheduler.planner_permit().await
+            };
             let plan = move |database: &Database| {
                 let _permit = permit;
                 submit(database.access())
@@ -159,7 +173,9 @@ impl LocalService {
         let mut retries = DeletionRetries::default();
         loop {
             let planned = Arc::clone(&write);
-            let committed = self.commit(is_quick, move |access| access.submit(&planned));
+            let is_urgent = self.state.writer.has_priority(&write);
+            let committed =
+                self.commit_with(is_quick, is_urgent, move |access| access.submit(&planned));
             match committed.await {
                 Err(error) if self.has_joined_cluster(&error) => {
                     let request = Request::Write(Arc::unwrap_or_clone(write));
@@ -197,7 +213,8 @@ impl AsyncService for LocalService {
             Request::Write(write) if write.keys.is_none() => return self.write(write).await,
             Request::ClosureRead(read) => {
                 let is_quick = self.is_quick_to_read(&read);
-                let result = self.commit(is_quick, move |access| access.submit_read(&read));
+                let result =
+                    self.commit_with(is_quick, true, move |access| access.submit_read(&read));
                 return Ok(Box::pin(result).await?.into());
             }
             Request::Publish(..) | Request::CountShards => return Direct(self).call(request),

@@ -28,6 +28,8 @@ mod stack;
 mod successor;
 mod validate;
 
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+
 use bonsaidb_core::Result;
 use bonsaidb_core::connection::HasSession;
 use bonsaidb_core::internal::request::page::{Pages, Selection};
@@ -118,6 +120,11 @@ impl Service for Database {
             .latest()
             .and_then(|latest| latest.open_pages(selection, page_bytes));
         pages.map_err(|error| self.explain(error))
+    }
+
+    fn identity(&self) -> Option<u64> {
+        let storage = std::ptr::from_ref(self.storage.registry()).addr();
+        Some(BuildHasherDefault::<DefaultHasher>::new().hash_one((storage, &self.state.name)))
     }
 
     fn clone_handle(&self) -> Option<Self> {

@@ -10,7 +10,7 @@ use crate::Database;
 pub(super) const INLINE_ITEMS_MAX: usize = 16;
 /// The limit on its document bytes. The validation of a longer document calls `map` functions.
 const INLINE_BYTES_MAX: usize = 64 << 10;
-/// The most documents that it reads or validates for a closure.
+/// The most documents that it reads for a closure.
 const INLINE_READS_MAX: usize = 4 * INLINE_ITEMS_MAX;
 
 /// Whether planning a write is short, and calls no `map` function.
@@ -20,8 +20,7 @@ pub(super) fn is_quick_to_plan(database: &Database, write: &Write) -> bool {
     is_small(&write.operations)
         && write.view_deletion.is_none()
         && keys.is_none_or(|keys| keys.names().count() <= INLINE_ITEMS_MAX)
-        && write.reads.count_queries() == 0
-        && write.reads.count_items() <= INLINE_READS_MAX
+        && write.referrers().is_none()
         && write.collections_of_options().count() <= INLINE_ITEMS_MAX
         && is_ready(database)
         && !collections
@@ -31,7 +30,7 @@ pub(super) fn is_quick_to_plan(database: &Database, write: &Write) -> bool {
 
 /// Whether the read of a closure is short.
 pub(super) fn is_quick_to_read(database: &Database, read: &ClosureRead) -> bool {
-    read.count_queries() == 0 && read.count_items() <= INLINE_READS_MAX && is_ready(database)
+    !read.is_query() && read.count_items() <= INLINE_READS_MAX && is_ready(database)
 }
 
 fn is_ready(database: &Database) -> bool {

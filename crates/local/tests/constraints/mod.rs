@@ -7,8 +7,8 @@ mod expiry;
 mod expiry_races;
 mod foreign_keys;
 mod queries;
-mod upserts;
 mod recreated;
+mod upserts;
 
 use std::fmt::{Debug, Display};
 use std::path::Path;

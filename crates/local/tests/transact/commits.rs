@@ -5,7 +5,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use bonsaidb_core::document::DocumentId;
-use bonsaidb_core::internal::request::write::reads::{ClosureRead, Read, ReadSet, ReadSets};
+use bonsaidb_core::internal::request::write::reads::{AttemptId, ClosureRead, Found, Read, Reads};
 use bonsaidb_core::internal::request::write::{Write, WriteToken};
 use bonsaidb_core::internal::request::{Request, Response, Service};
 use bonsaidb_core::transaction::{Operation, Transaction};
@@ -14,24 +14,36 @@ use bonsaidb_testkit::disk::Faults;
 use super::*;
 
 /// Returns the commit of a closure that has read accounts.
-fn commit(reads: ReadSet, operation: Operation) -> Request {
+fn commit(attempt: AttemptId, operation: Operation) -> Request {
     Request::Write(Write {
-        reads: ReadSets::of(Account::collection_name(), reads),
+        reads: Some(Box::new(Reads::Attempt(
+            Account::collection_name(),
+            attempt,
+        ))),
         ..operation.into()
     })
+}
+
+/// Begins an attempt, and returns the balance that it reads.
+fn begin(db: &Database, id: u64) -> (AttemptId, Option<i64>) {
+    let read = Read::Documents(vec![(Account::collection_name(), DocumentId::from_u64(id))]);
+    let response = db.call(Request::ClosureRead(Box::new(ClosureRead::first(read))));
+    let Ok(Response::ClosureRead(result)) = response else {
+        panic!("{response:?}")
+    };
+    let Found::Documents(found) = &result.found else {
+        panic!("{result:?}")
+    };
+    let balance = found[0]
+        .as_ref()
+        .map(|one| Account::document_contents(one).unwrap().balance);
+    (result.attempt.unwrap(), balance)
 }
 
 /// Waits until the queued writes give an account this balance.
 fn await_queued(db: &Database, id: u64, balance: i64) {
     let deadline = Instant::now() + Duration::from_secs(60);
-    let read = Read::Documents(vec![DocumentId::from_u64(id)]);
-    let read = Box::new(ClosureRead::first(Account::collection_name(), read));
-    while let Response::ClosureRead(found) = db.call(Request::ClosureRead(read.clone())).unwrap()
-        && Account::document_contents(&found.documents[0])
-            .unwrap()
-            .balance
-            != balance
-    {
+    while begin(db, id).1 != Some(balance) {
         assert!(
             Instant::now() < deadline,
             "a write waits for another's sync"
@@ -156,20 +168,20 @@ fn a_retry_returns_the_first_result() -> Result<()> {
 
 #[test]
 fn a_copy_of_a_commit_has_the_outcome_of_the_first() -> Result<()> {
-    let Fixture { db, .. } = &bank(&[0]);
-    let mut reads = ReadSet::default();
-    reads.documents.insert(DocumentId::from_u64(1), None);
+    let Fixture { db, .. } = &bank(&[]);
     let insert = Operation::insert_serialized::<Account>(Some(&1), &account(0, 7))?;
-    let commit = commit(reads, insert);
+    let outdated = commit(begin(db, 1).0, insert.clone());
+    account(0, 0).insert_into(&1, db)?;
     for _ in 0..2 {
         assert!(matches!(
-            with_token(db, 0).call(commit.clone()),
+            with_token(db, 0).call(outdated.clone()),
             Err(Error::TransactionConflict { .. })
         ));
         Account::find(db).delete()?;
     }
+    let current = commit(begin(db, 1).0, insert);
     for _ in 0..2 {
-        with_token(db, 1).call(commit.clone())?;
+        with_token(db, 1).call(current.clone())?;
     }
     assert_eq!(balances(db), [7]);
     Ok(())
@@ -179,7 +191,7 @@ fn a_copy_of_a_commit_has_the_outcome_of_the_first() -> Result<()> {
 fn a_validation_without_writes_cannot_commit() -> Result<()> {
     let Fixture { db, .. } = &bank(&[0]);
     let check = Operation::check_document_exists::<Account>(&1)?;
-    let checks = commit(ReadSet::default(), check);
+    let checks = commit(begin(db, 1).0, check);
     assert!(matches!(db.call(checks), Err(Error::InvalidRequest(_))));
     Ok(())
 }

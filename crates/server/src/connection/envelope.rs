@@ -50,7 +50,7 @@ pub(super) fn needs_worker(request: &Request) -> bool {
     match request {
         Request::Write(write) if write.is_of_documents() => write.count_queries() > 0,
         Request::Write(write) => !write.is_single_key(),
-        Request::ClosureRead(read) => read.count_queries() > 0,
+        Request::ClosureRead(read) => read.is_query(),
         Request::GetKey(..) => false,
         _ => true,
     }

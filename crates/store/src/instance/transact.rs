@@ -106,7 +106,7 @@ impl Instance {
             commit: PendingCommit::new(self, entry),
         };
         let mut attempts = Attempts::new(&self.leases);
-        let mut deadline = None;
+        let (mut deadline, mut resumed) = (None, None);
         loop {
             match policy {
                 LeasePolicy::Growing => attempts.next(),
@@ -157,6 +157,14 @@ impl Instance {
                 }
                 Admission::Unchanged(entry) => pending(Ok(None), entry),
                 Admission::Refused(entry, error) => pending(Err(error), entry),
+                Admission::Delayed(_) if !may_block => return Err(Error::WouldBlock),
+                Admission::Delayed(number) => {
+                    // The holder's commit would wait for a lease of this transaction.
+                    drop((head, resumed.take()));
+                    attempts = Attempts::new(&self.leases);
+                    resumed = self.pipeline.priorities.wait_for(number);
+                    continue;
+                }
                 Admission::Conflict => {
                     self.counters.add_conflict();
                     continue;

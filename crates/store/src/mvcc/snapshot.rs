@@ -8,13 +8,14 @@ use crate::ids::{LogIndex, Scope, Sequence, TableId};
 use crate::memory::{PREFETCH_KEYS, Reuse};
 use crate::rows::{Direction, KeyRange};
 
-/// One committed, durable state of a database.
+/// One state of a database. It is committed and durable, unless it is of the [head](crate::Database::head_snapshot).
 ///
 /// It is immutable, and neither blocks writers nor waits for them. Creating and cloning it copies no data. It keeps
 /// overwritten pages from being reused, and the store open unless that is closed explicitly.
 #[derive(Clone)]
 pub struct Snapshot {
     published: Arc<Version>,
+    pub(crate) is_committed: bool,
     _store: Arc<dyn Send + Sync>,
 }
 
@@ -22,6 +23,7 @@ impl Snapshot {
     pub(crate) fn new(published: Arc<Version>, store: Arc<impl Send + Sync + 'static>) -> Self {
         Self {
             published,
+            is_committed: true,
             _store: store,
         }
     }
@@ -100,7 +102,7 @@ impl Snapshot {
 
 impl Read for Snapshot {
     fn is_committed(&self) -> bool {
-        true
+        self.is_committed
     }
 
     fn get(&self, table: TableId, key: &[u8]) -> Result<Option<Vec<u8>>> {

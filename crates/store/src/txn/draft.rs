@@ -48,6 +48,8 @@ pub(crate) struct Draft {
     pub(crate) gaps: Option<(TableId, &'static [u8])>,
     /// Whether it [frees space or repairs damage](super::Plan::use_reserve).
     pub(crate) uses_reserve: bool,
+    /// Whether its transaction holds a [priority](super::Priority).
+    pub(crate) has_priority: bool,
 }
 
 /// An entry whose key begins with a number that is not known yet.
@@ -99,6 +101,7 @@ impl Draft {
             sequence_min: Sequence::default(),
             gaps: None,
             uses_reserve: false,
+            has_priority: false,
         }
     }
 

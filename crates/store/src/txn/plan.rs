@@ -61,6 +61,11 @@ impl<'a> Plan<'a> {
         self.draft.uses_reserve = true;
     }
 
+    /// Declares that this transaction holds a priority, so that none delays it.
+    pub fn use_priority(&mut self, priority: &super::Priority) {
+        self.draft.has_priority = priority.is_held();
+    }
+
     /// Forgets all writes and guards so far.
     pub fn discard(&mut self) {
         self.draft = Draft::internal(self.draft.kind, Writes::default(), None);

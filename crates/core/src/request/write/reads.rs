@@ -1,59 +1,71 @@
-//! The protocol of [closure transactions](crate::transaction). The caller keeps the read set, so the database keeps no state.
+//! The protocol of [closure transactions](crate::transaction). The database keeps the snapshot and the read set of each *attempt*,
+//! and the caller its writes.
 //!
 //! | request | meaning |
 //! |---|---|
-//! | a [`ClosureRead`] | Reads a state in which all earlier reads still hold. That state may not be durable yet. |
-//! | a [`Write`](super::Write) with reads and operations | Commits them if all reads still hold. |
-//! | a `Write` with reads alone | Confirms that the reads are those of a durable state. |
+//! | a [`ClosureRead`] | Reads the snapshot of an attempt, which the first read begins. That state may not be durable yet. |
+//! | a [`Write`](super::Write) with [`Reads`] and operations | Commits them if all reads still hold, and ends the attempt. |
+//! | a `Write` with `Reads` alone | Confirms that the snapshot is durable, and ends the attempt. |
+//!
+//! A request for an attempt that the database has lost fails with [`Error::TransactionConflict`](crate::Error::TransactionConflict).
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::any::Any;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use arc_bytes::serde::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::request::query::{Aggregation, Projection, Query};
+use crate::request::page::Page;
+use crate::request::query::{Aggregation, Group, Projection, Query};
 use crate::value::document::{DocumentId, OwnedDocument, Revision};
 use crate::value::names::{CollectionName, ViewName};
 
 /// The most ids that one request may reserve.
 pub const NEW_IDS_MAX: usize = 1_024;
 
-/// One state of a database. It lets validation skip the reads that no later transaction has touched.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ReadVersion {
-    /// A number that differs after a restart, a rollback or a failover, each of which may reuse transaction ids.
-    pub incarnation: u64,
-    /// The id of the last transaction.
-    pub sequence: u64,
+/// The identity of an attempt, which the database assigns.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct AttemptId {
+    /// Numbers that only the database can interpret, and nobody can guess.
+    pub key: [u64; 3],
+    /// The attempt itself, if its caller is in the same process. Dropping it ends the attempt, so it needs no lease.
+    #[serde(skip)]
+    pub state: Option<Arc<dyn Any + Send + Sync>>,
+}
+
+/// The attempt to which a read belongs.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum Attempt {
+    /// A new one, which may follow one whose commit has failed.
+    Begin(Option<AttemptId>),
+    /// A new one that will write nothing. Its snapshot is durable, and its reads are not recorded.
+    BeginReadOnly,
+    /// A running one, and the number of this read in it. A delayed copy of an earlier read is refused.
+    Continue(AttemptId, u64),
 }
 
 /// The next read of a closure.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ClosureRead {
-    /// The earlier reads, which must still hold.
-    pub earlier: ReadSets,
-    /// The collection to read.
-    pub collection: CollectionName,
+    /// The attempt. Ids are reserved without one.
+    pub attempt: Attempt,
     /// The read.
     pub read: Read,
+    /// The user whose limits apply. The layer that authorizes the request sets it.
+    pub owner: Option<u64>,
+    /// Whether the request has not left the process of its caller.
+    #[serde(skip)]
+    pub is_local: bool,
 }
 
-/// The reads of a transaction, by collection.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct ReadSets(pub Vec<(CollectionName, Arc<ReadSet>)>);
-
-/// The reads of a transaction in one collection.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct ReadSet {
-    /// The last state in which they all held.
-    pub version: ReadVersion,
-    /// The revision of each document that was read by id, or `None` if it was absent.
-    pub documents: BTreeMap<DocumentId, Option<Revision>>,
-    /// The queries in order, each with the SHA-256 digest of its result.
-    pub queries: Vec<(QueryRead, [u8; 32])>,
-    /// The documents of this collection that were found by one of their references.
-    pub referrers: Option<Box<Referrers>>,
+/// The reads that a [`Write`](super::Write) depends on, each kind with the collection that its conflict names.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum Reads {
+    /// Those of an attempt.
+    Attempt(CollectionName, AttemptId),
+    /// The documents of the collection that were found by one of their references.
+    Referrers(CollectionName, Referrers),
 }
 
 /// The documents that refer to one target. The read holds until too many others refer to it, so it can keep a limit on their number.
@@ -69,6 +81,17 @@ pub struct Referrers {
     pub others_max: u32,
 }
 
+/// One read of a transaction.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum Read {
+    /// Reads documents by id.
+    Documents(Vec<(CollectionName, DocumentId)>),
+    /// Executes a query.
+    Query(Box<QueryRead>),
+    /// Reserves this many ids for new documents.
+    NewIds(CollectionName, usize),
+}
+
 /// A query within a transaction.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct QueryRead {
@@ -76,8 +99,19 @@ pub struct QueryRead {
     pub query: Query,
     /// The form of the result.
     pub output: Output,
-    /// The transaction's writes to the collection since its previous query there. `None` is a deletion.
-    pub writes: Vec<(DocumentId, Option<OwnedDocument>)>,
+    /// The transaction's writes to the collection since its previous query there.
+    pub writes: Vec<OwnWrite>,
+}
+
+/// A write that the queries of its transaction must see.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct OwnWrite {
+    /// The document.
+    pub id: DocumentId,
+    /// Its new state, or `None` if it is deleted.
+    pub new: Option<(Revision, Bytes)>,
+    /// Whether the snapshot has the document.
+    pub is_stored: bool,
 }
 
 /// The form of a query's result.
@@ -89,103 +123,64 @@ pub enum Output {
     Groups(Aggregation),
 }
 
-/// One read of a transaction.
+/// The result of a [`ClosureRead`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub enum Read {
-    /// Reads documents by id.
-    Documents(Vec<DocumentId>),
-    /// Executes a query.
-    Query(Box<QueryRead>),
-    /// Reserves this many ids for new documents.
-    NewIds(usize),
+pub struct ReadResult {
+    /// The attempt, if the read has begun it.
+    pub attempt: Option<AttemptId>,
+    /// Whether the snapshot of that attempt needs no confirmation: it is durable, and no other node can lead.
+    pub is_confirmed: bool,
+    /// What was read.
+    pub found: Found,
 }
 
-/// The result of a [`Read`]. The fields of the other kinds of read are empty.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct ReadResult {
-    /// The state that was read.
-    pub version: ReadVersion,
-    /// The documents that exist.
-    pub documents: Vec<OwnedDocument>,
-    /// The [`Output`] of the query, in Pot.
-    pub output: Bytes,
-    /// The digest of that output.
-    pub digest: [u8; 32],
+/// The answer to a [`Read`].
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum Found {
+    /// The document of each id, if there is one.
+    Documents(Vec<Option<OwnedDocument>>),
+    /// The rows of a query.
+    Page(Page),
+    /// The groups of a query.
+    Groups(Vec<Group>),
     /// The reserved ids.
-    pub ids: Vec<DocumentId>,
+    Ids(Vec<DocumentId>),
 }
 
 impl ClosureRead {
-    /// Returns a read that depends on no earlier one.
-    pub const fn first(collection: CollectionName, read: Read) -> Self {
+    /// Returns the first read of a transaction in this process.
+    pub const fn first(read: Read) -> Self {
         Self {
-            earlier: ReadSets(Vec::new()),
-            collection,
+            attempt: Attempt::Begin(None),
             read,
+            owner: None,
+            is_local: true,
         }
     }
 
-    /// Returns the number of queries that it may execute.
-    pub fn count_queries(&self) -> usize {
-        self.earlier.count_queries() + usize::from(matches!(self.read, Read::Query(_)))
+    /// Whether it executes a query.
+    pub const fn is_query(&self) -> bool {
+        matches!(self.read, Read::Query(_))
     }
 
-    /// Returns the number of documents and queries that it names, and at least 1.
+    /// Returns the number of documents that it names, and at least 1.
     pub fn count_items(&self) -> usize {
-        let own = match &self.read {
+        let count = match &self.read {
             Read::Documents(ids) => ids.len(),
-            Read::NewIds(count) => NEW_IDS_MAX.min(*count),
-            Read::Query(_) => 1,
+            Read::NewIds(_, count) => NEW_IDS_MAX.min(*count),
+            Read::Query(read) => read.writes.len(),
         };
-        self.earlier.count_items() + own.max(1)
-    }
-
-    /// Returns its queries, and the earlier ones.
-    pub fn queries_mut(&mut self) -> Vec<&mut Query> {
-        let mut queries = self.earlier.queries_mut();
-        if let Read::Query(read) = &mut self.read {
-            queries.push(&mut read.query);
-        }
-        queries
+        count.max(1)
     }
 }
 
-impl ReadSets {
-    /// Returns the reads of one collection.
-    pub fn of(collection: CollectionName, reads: ReadSet) -> Self {
-        Self(vec![(collection, Arc::new(reads))])
-    }
-
-    /// Whether no collection was read.
-    #[inline]
-    pub const fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-
-    /// Returns the number of documents and queries, with at least 1 for each collection.
-    pub fn count_items(&self) -> usize {
-        let count = |reads: &ReadSet| {
-            let referrers = reads.referrers.as_ref().map_or(0, |read| read.ids.len());
-            reads.documents.len() + reads.queries.len() + referrers
-        };
-        self.0.iter().map(|(_, reads)| count(reads).max(1)).sum()
-    }
-
-    /// Returns the number of queries, by filter or by reference.
-    pub fn count_queries(&self) -> usize {
-        let count = |reads: &ReadSet| reads.queries.len() + usize::from(reads.referrers.is_some());
-        self.0.iter().map(|(_, reads)| count(reads)).sum()
-    }
-
-    pub(super) fn queries_mut(&mut self) -> Vec<&mut Query> {
-        let mut queries = Vec::new();
-        for (_, reads) in &mut self.0 {
-            if !reads.queries.is_empty() {
-                for (read, _) in &mut Arc::make_mut(reads).queries {
-                    queries.push(&mut read.query);
-                }
-            }
+impl Read {
+    /// Returns its first collection, unless it reads no document.
+    pub fn collection(&self) -> Option<&CollectionName> {
+        match self {
+            Self::Documents(ids) => ids.first().map(|(collection, _)| collection),
+            Self::Query(read) => Some(&read.query.collection),
+            Self::NewIds(collection, _) => Some(collection),
         }
-        queries
     }
 }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Deserializer, Serialize};
 
-use super::reads::ReadSets;
+use super::reads::{AttemptId, Reads, Referrers};
 use super::{Command, Modified, Operation, OperationResult, Target, Transaction};
 use crate::request::Effect;
 use crate::request::keyvalue::{KeyCondition, KeyOperation, KeyTransaction, Output};
@@ -23,7 +23,7 @@ pub struct Write {
     /// The mappings whose documents are deleted. The write can have nothing else, and its result is a [count](Applied::count).
     pub view_deletion: Option<Box<ViewQuery>>,
     /// The reads that must still hold. Without anything else, the write only confirms that they are durable.
-    pub reads: ReadSets,
+    pub reads: Option<Box<Reads>>,
     /// The id counters to raise, as if these ids had been inserted. Without operations and keys, this applies to every shard.
     pub id_counters: Vec<(CollectionName, DocumentId)>,
     /// The collections whose new references need no target yet.
@@ -97,7 +97,7 @@ impl Write {
             (None, [one]) => matches!(one.command, Command::Modify(_)),
             _ => false,
         };
-        if is_alone && self.keys.is_none() && self.reads.is_empty() && self.id_counters.is_empty() {
+        if is_alone && self.keys.is_none() && self.reads.is_none() && self.id_counters.is_empty() {
             return Ok(());
         }
         Err(Error::invalid_request(
@@ -120,13 +120,13 @@ impl Write {
     /// Whether it has nothing to validate or commit.
     #[inline]
     pub const fn is_empty(&self) -> bool {
-        !self.has_documents() && self.is_of_documents() && self.reads.is_empty()
+        !self.has_documents() && self.is_of_documents() && self.reads.is_none()
     }
 
     /// Whether it only confirms reads.
     #[inline]
     pub const fn is_confirmation(&self) -> bool {
-        !self.reads.is_empty() && !self.has_documents() && self.is_of_documents()
+        self.reads.is_some() && !self.has_documents() && self.is_of_documents()
     }
 
     /// Whether it has only keys, and may be acknowledged without a commit.
@@ -135,7 +135,7 @@ impl Write {
         self.may_buffer
             && self.keys.is_some()
             && self.view_deletion.is_none()
-            && self.reads.is_empty()
+            && self.reads.is_none()
             && !self.has_documents()
             && !self.dry_run
     }
@@ -158,7 +158,7 @@ impl Write {
         let by_filter = self.operations.iter().filter(|one| {
             matches!(&one.command, Command::Modify(how) if matches!(how.target, Target::Query(_)))
         });
-        by_filter.count() + self.reads.count_queries()
+        by_filter.count() + usize::from(self.referrers().is_some())
     }
 
     /// Returns the number of documents, queries and keys that it names.
@@ -170,14 +170,32 @@ impl Write {
         documents.sum::<usize>()
             + self.keys.as_ref().map_or(0, |keys| keys.names().count())
             + usize::from(self.view_deletion.is_some())
-            + self.reads.count_items()
+            + self.referrers().map_or(0, |read| read.ids.len())
+            + usize::from(self.reads.is_some())
             + self.id_counters.len()
             + self.unchecked_references.len()
     }
 
+    /// Returns the referrers that it has read.
+    pub fn referrers(&self) -> Option<&Referrers> {
+        match self.reads.as_deref()? {
+            Reads::Referrers(_, referrers) => Some(referrers),
+            Reads::Attempt(..) => None,
+        }
+    }
+
+    /// Returns the attempt of the closure that it ends.
+    #[inline]
+    pub fn attempt(&self) -> Option<&AttemptId> {
+        match self.reads.as_deref()? {
+            Reads::Attempt(_, id) => Some(id),
+            Reads::Referrers(..) => None,
+        }
+    }
+
     /// Returns its queries by filter.
     pub fn queries_mut(&mut self) -> Vec<&mut Query> {
-        let mut queries = self.reads.queries_mut();
+        let mut queries = Vec::new();
         for operation in &mut self.operations {
             if let Command::Modify(modification) = &mut operation.command
                 && let Target::Query(query) = &mut modification.target

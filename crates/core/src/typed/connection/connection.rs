@@ -15,6 +15,9 @@ use crate::typed::connection::{
 };
 use crate::typed::schema;
 use crate::typed::schema::SerializedView;
+#[cfg(feature = "async")]
+use crate::typed::transaction::AsyncTx;
+use crate::typed::transaction::Tx;
 
 /// A connection to one database.
 ///
@@ -112,6 +115,12 @@ pub trait AsyncConnection: AsyncLowLevelConnection + Sized + Send + Sync {
     #[doc(hidden)]
     #[only(async)]
     async fn pause_before_retry(&self, _: std::time::Duration) {}
+
+    /// Returns itself, if it is the handle of a transaction.
+    #[doc(hidden)]
+    fn as_transaction(&self) -> Option<&AsyncTx<'_>> {
+        None
+    }
 
     /// Returns the changes from now on.
     ///

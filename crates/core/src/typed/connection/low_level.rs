@@ -264,6 +264,12 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
         )))
     }
 
+    /// Returns a number that all handles of the database have in common.
+    #[doc(hidden)]
+    fn database_identity(&self) -> Option<u64> {
+        None
+    }
+
     /// Returns a clone for a live query or a change feed to own. Without one, these fail.
     #[doc(hidden)]
     fn clone_connection(&self) -> Option<Arc<Self>> {

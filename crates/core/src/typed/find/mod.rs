@@ -42,8 +42,8 @@ mod live;
 mod modify;
 pub(crate) mod non_atomic;
 pub(crate) mod select;
-mod upsert;
 pub(crate) mod serialization;
+mod upsert;
 
 pub use self::aggregate::Grouped;
 pub use self::builder::{Find, Findable};

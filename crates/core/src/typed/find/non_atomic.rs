@@ -80,7 +80,7 @@ impl<Cn: AsyncConnection, C: SerializedCollection + 'static> AsyncNonAtomic<'_, 
     /// Those of [`update_returning`](Self::update_returning).
     pub async fn delete_returning(self) -> Result<Vec<CollectionDocument<C>>> {
         let progress = Progress::new(self.0.query?, Mutation::Delete, true);
-        decode(&apply_batches_async(self.0.connection, progress).await?)
+        decode(&apply_batches_async(&*self.0.connection, progress).await?)
     }
 
     /// Like [`update`](Self::update), and returns the new documents in the order in which they were selected.
@@ -94,7 +94,7 @@ impl<Cn: AsyncConnection, C: SerializedCollection + 'static> AsyncNonAtomic<'_, 
         changes: impl FnOnce(&Root<C>) -> FieldUpdate<C>,
     ) -> Result<Vec<CollectionDocument<C>>> {
         let progress = Progress::new(self.0.query?, mutation(changes), true);
-        decode(&apply_batches_async(self.0.connection, progress).await?)
+        decode(&apply_batches_async(&*self.0.connection, progress).await?)
     }
 }
 

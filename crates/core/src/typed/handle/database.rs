@@ -38,6 +38,10 @@ use crate::typed::schema::view::map::{
     MappedSerializedDocuments, MappedSerializedValue, Serialized,
 };
 use crate::typed::schema::{CollectionName, ViewName};
+#[cfg(feature = "async")]
+use crate::typed::transaction::AsyncTx;
+use crate::typed::transaction::Tx;
+use crate::typed::transaction::beside::check_write;
 use crate::{Error, Result};
 
 /// A service that belongs to a storage. It is an [`AsyncConnection`].
@@ -52,6 +56,11 @@ pub trait AsyncDatabaseHandle: AsyncService + HasSchema + HasSession + Sized {
     /// Waits without blocking a thread.
     #[only(async)]
     fn sleep(&self, time: std::time::Duration) -> impl Future<Output = ()> + Send;
+
+    /// Returns itself, if it is the handle of a transaction.
+    fn transaction(&self) -> Option<&AsyncTx<'_>> {
+        None
+    }
 }
 
 /// A service that has subscribers. It is an [`AsyncPubSub`].
@@ -74,6 +83,7 @@ pub trait AsyncPubSubHandle: AsyncService {
 #[diagnostic::do_not_recommend]
 impl<S: AsyncService + HasSchema + HasSession> AsyncLowLevelConnection for S {
     async fn apply_transaction(&self, transaction: Transaction) -> Result<Vec<OperationResult>> {
+        check_write(|| self.identity())?;
         let response = self.call(Request::write(transaction)).await?;
         Ok(response.into_applied()?.documents)
     }
@@ -181,6 +191,7 @@ impl<S: AsyncService + HasSchema + HasSession> AsyncLowLevelConnection for S {
     }
 
     async fn delete_selected(&self, query: ViewQuery) -> Result<u64> {
+        check_write(|| self.identity())?;
         let request = Request::Write(Write::delete_selected(query));
         Ok(self.call(request).await?.into_applied()?.count())
     }
@@ -201,7 +212,14 @@ impl<S: AsyncService + HasSchema + HasSession> AsyncLowLevelConnection for S {
     }
 
     async fn execute_request(&self, request: Request) -> Result<Response> {
+        if request.changes_data() {
+            check_write(|| self.identity())?;
+        }
         self.call(request).await
+    }
+
+    fn database_identity(&self) -> Option<u64> {
+        self.identity()
     }
 
     fn clone_connection(&self) -> Option<Arc<Self>> {
@@ -252,6 +270,10 @@ impl<S: AsyncDatabaseHandle> AsyncConnection for S {
         self.sleep(time).await;
     }
 
+    fn as_transaction(&self) -> Option<&AsyncTx<'_>> {
+        self.transaction()
+    }
+
     async fn compact(&self) -> Result<()> {
         let request = Request::Compact(CompactionTarget::Database);
         self.call(request).await?.try_into()
@@ -272,6 +294,7 @@ impl<S: AsyncService> AsyncKeyValue for S {
             let response = self.call(Request::GetKey(op.namespace, op.key)).await?;
             return Ok(Output::Value(response.try_into()?));
         }
+        check_write(|| self.identity())?;
         let outputs = self.call(Request::write(op)).await?.into_applied()?.keys;
         outputs
             .into_last()
@@ -279,6 +302,10 @@ impl<S: AsyncService> AsyncKeyValue for S {
     }
 
     async fn execute_key_transaction(&self, keys: KeyTransaction) -> Result<Option<Vec<Output>>> {
+        let is_get = |one: &KeyOperation| matches!(one.command, Command::Get { delete: false });
+        if !keys.operations.iter().all(is_get) {
+            check_write(|| self.identity())?;
+        }
         let applied = Option::<Applied>::try_from(self.call(Request::write(keys)).await?)?;
         Ok(applied.map(|applied| applied.keys.into_vec()))
     }
@@ -288,6 +315,7 @@ impl<S: AsyncService> AsyncKeyValue for S {
         transaction: Transaction,
         keys: KeyTransaction,
     ) -> Result<Option<AppliedWithKeys>> {
+        check_write(|| self.identity())?;
         let request = Request::Write(Write::with_keys(transaction, keys));
         let applied = Option::<Applied>::try_from(self.call(request).await?)?;
         Ok(applied.map(|Applied { documents, keys }| AppliedWithKeys {

@@ -3,6 +3,7 @@
 use std::any::Any;
 use std::sync::Arc;
 
+use super::workspace::{Source, Workspace};
 use crate::Result;
 use crate::catalog::keep::Keeper;
 use crate::expr::evaluate::{Before, Edited};
@@ -27,6 +28,24 @@ pub(super) struct Read {
     written: Vec<u8>,
     ty: Option<Arc<DocumentType>>,
     round_trip: RoundTrip,
+}
+
+impl Lent {
+    /// Buffers its write.
+    pub fn put(self, schematic: &Schematic, workspace: &mut Workspace) -> Result<()> {
+        let (place, stored) = (
+            (&self.collection, &self.id),
+            workspace.get(&self.collection, &self.id),
+        );
+        let after = (self.serialize)(&self.id, &*self.contents)?;
+        let contents = match self.before.zip(stored) {
+            Some((read, stored)) => read.keep(&stored.contents, after),
+            None => after,
+        };
+        workspace
+            .put(schematic, place, contents, Source::Typed)
+            .map(drop)
+    }
 }
 
 impl Read {

@@ -1,18 +1,22 @@
 //! Transactions: closures that read and write ([`Transact`]), batches of operations ([`Transaction`]), and the records of
 //! committed ones ([`Executed`]). The [`Steps`] of a schema are closures that run once in each database.
 //!
-//! Closures are serializable, by optimistic concurrency control: their writes are buffered, and the commit validates their reads.
+//! Closures are serializable, by optimistic concurrency control: they read a snapshot, their writes are buffered, and the commit
+//! validates their reads.
 
 mod backoff;
-mod documents;
+pub(crate) mod beside;
 mod lent;
-mod queries;
+mod reads;
 mod retry;
+mod service;
+mod shared;
 #[doc(hidden)]
 pub mod step_tx;
 mod steps;
 mod tx;
 mod workspace;
+mod writes;
 
 pub use self::steps::{FormerName, StepResult, Steps};
 #[cfg(feature = "async")]

@@ -1,13 +1,14 @@
 //! [`StepTx`]: one attempt at a transaction of a step. The engine answers its reads, commits its write and retries.
 
 use std::any::Any;
-use std::mem;
 use std::time::Duration;
 
+use super::shared::Shared;
 use super::steps::{EachBody, OnceBody, StepResult};
-use super::tx::{Database, Tx};
+use super::tx::{Database, Mode, Tx};
+use super::workspace::Source;
 use crate::request::write::Write;
-use crate::request::write::reads::{ClosureRead, Read, ReadResult};
+use crate::request::write::reads::{AttemptId, ClosureRead, Found, ReadResult};
 use crate::request::{Request, Response};
 use crate::typed::connection::Session;
 use crate::typed::document::{DocumentId, OwnedDocument};
@@ -38,28 +39,49 @@ impl Database for StepReader<'_> {
         }
     }
 
-    fn sleep(&self, _: Duration) {}
+    fn outer(&self) -> Option<&Tx<'_>> {
+        None
+    }
+
+    fn pause(&self, _: Duration) {}
 }
 
 /// The transaction of a step, or of one of its batches.
-pub struct StepTx<'a>(Tx<'a>);
+pub struct StepTx<'a> {
+    reader: &'a StepReader<'a>,
+    shared: Shared,
+}
 
 #[allow(clippy::missing_errors_doc)] // those of the closure
 impl<'a> StepTx<'a> {
     /// Begins an attempt.
     pub fn new(reader: &'a StepReader<'a>) -> Self {
-        Self(Tx::new(reader))
+        let shared = Shared::default();
+        Self { reader, shared }
     }
 
-    /// Adds the documents of a batch to the read set, before any other read.
-    pub fn add_batch(&mut self, collection: &CollectionName, documents: Vec<OwnedDocument>) {
-        let ids = documents.iter().map(|one| one.header.id.clone()).collect();
-        let result = ReadResult {
-            documents,
-            ..ReadResult::default()
+    /// Continues an attempt that has read the documents of a batch, before any other read.
+    pub fn add_batch(
+        &mut self,
+        attempt: AttemptId,
+        collection: &CollectionName,
+        documents: Vec<OwnedDocument>,
+    ) {
+        let mut workspace = self.shared.workspace();
+        let mut begun = ReadResult {
+            attempt: Some(attempt),
+            is_confirmed: false,
+            found: Found::Documents(Vec::new()),
         };
-        let workspace = self.0.workspace_mut();
-        workspace.record(collection, Read::Documents(ids), result);
+        workspace.begin(collection, &mut begun);
+        for document in documents {
+            let key = (collection.clone(), document.header.id.clone());
+            workspace.cache_fetched(key, Some(document));
+        }
+    }
+
+    fn tx(&self) -> Tx<'_> {
+        Tx::new(self.reader, &self.shared, Mode::ReadWrite)
     }
 
     /// Calls the closure of `Steps::each` for a document of the batch, as earlier calls have left it.
@@ -70,21 +92,26 @@ impl<'a> StepTx<'a> {
         id: &DocumentId,
     ) -> StepResult {
         let EachBody(change) = body.downcast_ref().ok_or_else(wrong_body)?;
-        let part = self.0.workspace_mut().collection(collection);
-        let Some(before) = part.get(id).cloned() else {
+        let Some(before) = self.shared.workspace().get(collection, id).cloned() else {
             return Ok(());
         };
-        let changed = change(&before, &mut self.0)?;
-        let mut workspace = self.0.workspace()?;
-        let part = workspace.collection(collection);
+        let mut tx = self.tx();
+        let changed = change(&before, &mut tx)?;
+        tx.flush()?;
+        let mut workspace = self.shared.workspace();
         // A deletion wins.
-        if let (Some(contents), Some(now)) = (changed, part.get(id)) {
+        if let (Some(contents), Some(now)) = (changed, workspace.get(collection, id)) {
             if now.header != before.header {
                 let text = "the closure has changed its document both directly and through the \
                             transaction: choose one way";
                 return Err(text.into());
             }
-            part.put(id.clone(), contents);
+            workspace.put(
+                self.reader.schematic,
+                (collection, id),
+                contents,
+                Source::Typed,
+            )?;
         }
         Ok(())
     }
@@ -92,14 +119,16 @@ impl<'a> StepTx<'a> {
     /// Calls the closure of `Steps::once`.
     pub fn run(&mut self, body: &dyn Any) -> StepResult {
         let OnceBody(change) = body.downcast_ref().ok_or_else(wrong_body)?;
-        change(&mut self.0)
+        let mut tx = self.tx();
+        change(&mut tx)?;
+        Ok(tx.flush()?)
     }
 
-    /// Returns the write that commits the attempt.
-    pub fn into_write(mut self) -> Result<Write> {
-        let mut workspace = mem::take(self.0.workspace_mut());
-        workspace.flush()?;
-        Ok(workspace.into_commit())
+    /// Returns the write that commits the attempt. It is empty if nothing has changed.
+    pub fn into_write(self) -> Result<Write> {
+        let mut workspace = self.shared.workspace();
+        workspace.check()?;
+        Ok(workspace.take_commit().unwrap_or_default())
     }
 }
 

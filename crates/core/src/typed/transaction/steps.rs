@@ -46,7 +46,7 @@ type ChangeDatabase = dyn Fn(&mut Tx<'_>) -> StepResult + Send + Sync;
 /// fn steps(steps: &mut Steps) {
 ///     steps.rename_collection("memos-to-notes", "memos", Note::collection_name());
 ///     steps.once("welcome", |tx| {
-///         tx.push(Note { text: " Welcome! ".to_owned() })?;
+///         Note { text: " Welcome! ".to_owned() }.push_into(tx)?;
 ///         Ok(())
 ///     });
 ///     steps.each::<Note>("trim", |note, _tx| {

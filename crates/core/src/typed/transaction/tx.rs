@@ -1,6 +1,7 @@
-//! [`Tx`]: the handle of a running transaction. It sends the reads and the commit of its workspace.
+//! [`Tx`]: the handle of a running transaction, with the beginning and the end of each attempt.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::any::Any;
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use std::{fmt, mem};
 
@@ -9,28 +10,51 @@ use async_trait::async_trait;
 use bonsaidb_macros::twin;
 
 use super::backoff::Backoff;
-use super::workspace::Workspace;
-use crate::request::write::reads::{ClosureRead, NEW_IDS_MAX, Read, ReadResult};
+use super::lent::{Lent, Read};
+use super::shared::{Savepoint, Shared};
+use crate::catalog::other_types::typed_name;
 use crate::request::{Request, Response};
 #[cfg(feature = "async")]
 use crate::typed::connection::AsyncConnection;
 use crate::typed::connection::{Connection, HasSchema, HasSession, Session};
-use crate::typed::document::DocumentId;
-use crate::typed::schema::{CollectionName, Schematic};
+use crate::typed::document::{CollectionDocument, DocumentId};
+use crate::typed::schema::natural_id::serialize_for;
+use crate::typed::schema::{Schematic, SerializedCollection};
+use crate::value::key::KeyEncoding;
 use crate::{Error, Result};
 
 /// The handle of a running [transaction](super::AsyncTransact::transact).
 ///
-/// Its methods read and write documents by id. `Bug::find_async(tx)` queries, deletes and updates by filter. Every read sees the
-/// transaction's own writes. Unique indexes and references are checked, and deletions cascade, at the commit.
+/// It is an [`AsyncConnection`], so the calls that read and write documents take it in place of the database:
+/// `Bug::get_async(&id, tx)`, `bug.push_into_async(tx)`, `Bug::find_async(tx)`. Each read sees one snapshot, and the transaction's own
+/// writes. Unique indexes and references are checked, validators run, and deletions cascade, at the commit. Views, search, live
+/// queries, keys and messages fail with [`Error::Unsupported`].
 ///
-/// Any read can fail with [`Error::TransactionConflict`]. Pass it on with `?`: the closure then runs again.
+/// A read fails with [`Error::TransactionConflict`] if the database has lost the snapshot, as in a failover. Pass it on with `?`: the
+/// closure then runs again.
 #[twin(optional)]
 pub struct AsyncTx<'a> {
-    database: &'a dyn AsyncDatabase,
-    /// The `find` builder has only a shared reference.
-    workspace: Mutex<Workspace>,
+    pub(super) database: &'a dyn AsyncDatabase,
+    pub(super) shared: &'a Shared,
+    pub(super) mode: Mode,
+    /// The document of the last `get_mut`, until the next call.
+    lent: Mutex<Option<Lent>>,
+    /// The number of transactions around this one.
+    depth: usize,
+    /// Set while it runs within another transaction.
+    savepoint: Option<Savepoint<'a>>,
     backoff: Backoff,
+}
+
+/// What a handle may do.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Mode {
+    ReadWrite,
+    /// It is read-only, within a transaction that may write.
+    NestedReadOnly,
+    ReadOnly,
+    /// It stands for another database, which is no part of the transaction.
+    Detached,
 }
 
 /// The part of a connection that a transaction uses, as a trait object.
@@ -39,8 +63,10 @@ pub struct AsyncTx<'a> {
 pub(super) trait AsyncDatabase: Sync {
     fn schema(&self) -> &Schematic;
     fn caller(&self) -> Option<&Session>;
+    /// Returns itself, if it is a transaction.
+    fn outer(&self) -> Option<&AsyncTx<'_>>;
     async fn send(&self, request: Request) -> Result<Response>;
-    async fn sleep(&self, time: Duration);
+    async fn pause(&self, time: Duration);
 }
 
 #[twin(optional)]
@@ -54,11 +80,15 @@ impl<Cn: AsyncConnection> AsyncDatabase for Cn {
         self.session()
     }
 
+    fn outer(&self) -> Option<&AsyncTx<'_>> {
+        self.as_transaction()
+    }
+
     async fn send(&self, request: Request) -> Result<Response> {
         self.execute_request(request).await
     }
 
-    async fn sleep(&self, time: Duration) {
+    async fn pause(&self, time: Duration) {
         #[only(blocking)]
         std::thread::sleep(time);
         #[only(async)]
@@ -68,12 +98,37 @@ impl<Cn: AsyncConnection> AsyncDatabase for Cn {
 
 #[twin(optional)]
 impl<'a> AsyncTx<'a> {
-    pub(super) fn new(database: &'a dyn AsyncDatabase) -> Self {
+    pub(super) fn new(database: &'a dyn AsyncDatabase, shared: &'a Shared, mode: Mode) -> Self {
         Self {
             database,
-            workspace: Mutex::default(),
+            shared,
+            mode,
+            lent: Mutex::new(None),
+            depth: 0,
+            savepoint: None,
             backoff: Backoff::new(),
         }
+    }
+
+    /// Begins a transaction in `shared`, or joins the one that `database` is.
+    pub(super) fn open(
+        database: &'a dyn AsyncDatabase,
+        shared: &'a Shared,
+        mode: Mode,
+    ) -> Result<Self> {
+        let Some(outer) = database.outer() else {
+            return Ok(Self::new(database, shared, mode));
+        };
+        outer.flush()?;
+        let mode = outer.mode.max(mode.min(Mode::NestedReadOnly));
+        let mut nested = Self::new(outer.database, outer.shared, mode);
+        (nested.depth, nested.backoff.failures) = (outer.depth + 1, outer.backoff.failures);
+        if mode == Mode::ReadWrite {
+            outer.check_writable()?;
+            nested.savepoint = Some(Savepoint::new(outer.shared));
+            outer.shared.workspace().depth = nested.depth;
+        }
+        Ok(nested)
     }
 
     /// Returns the number of this attempt, from 1.
@@ -81,18 +136,89 @@ impl<'a> AsyncTx<'a> {
         self.backoff.failures + 1
     }
 
-    /// Ends an attempt: commits it, or only confirms its reads. After a conflict, pauses and returns false.
+    /// Returns the contents of a document to change in place. The commit stores what has changed, and keeps the stored fields that
+    /// `C` lacks.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::DocumentNotFound`], and those of [`SerializedCollection::get`].
+    pub async fn get_mut<C: SerializedCollection<Contents: 'static>>(
+        &mut self,
+        id: &(impl KeyEncoding<C::PrimaryKey> + ?Sized),
+    ) -> Result<&mut C::Contents> {
+        let (collection, id) = (typed_name::<C>(), DocumentId::new(id)?);
+        let document = self.read_to_change(&collection, &id).await?;
+        let contents = Box::new(CollectionDocument::<C>::try_from(&document)?.contents);
+        let written = C::serialize(&contents)?;
+        let is_stored = written[..] == document.contents[..];
+        let before = (!is_stored).then(|| {
+            let round_trip = |contents: &[u8]| C::serialize(&C::deserialize(contents)?);
+            Read::new(self.schematic(), &collection, written, round_trip)
+        });
+        let serialize = |id: &_, contents: &dyn Any| {
+            serialize_for::<C>(id, contents.downcast_ref().ok_or_else(wrong_type)?)
+        };
+        let lent = self.lent.get_mut().unwrap_or_else(PoisonError::into_inner);
+        let lent = lent.insert(Lent {
+            collection,
+            id,
+            contents,
+            serialize,
+            before,
+        });
+        lent.contents.downcast_mut().ok_or_else(wrong_type)
+    }
+
+    /// Buffers the write of the lent document, and fails if the attempt has failed.
+    pub(super) fn flush(&self) -> Result<()> {
+        if self.mode == Mode::Detached {
+            return Err(other_database());
+        }
+        let lent = (self.lent.lock().unwrap_or_else(PoisonError::into_inner)).take();
+        let mut workspace = self.shared.workspace();
+        if let Some(Err(error)) = lent.map(|lent| lent.put(self.schematic(), &mut workspace)) {
+            workspace.failure.get_or_insert(error);
+        }
+        workspace.check()
+    }
+
+    pub(super) fn check_writable(&self) -> Result<()> {
+        let text = if self.mode != Mode::ReadWrite {
+            "a closure of `transact_read_only` cannot write: use `transact`"
+        } else if self.shared.workspace().depth != self.depth {
+            "a transaction cannot write while one that is nested in it runs: use the `tx` of the \
+             inner closure, and run nested transactions one after another"
+        } else {
+            return Ok(());
+        };
+        Err(Error::invalid_request(text))
+    }
+
+    /// Ends an attempt: commits it, or only confirms its reads. After a conflict, prepares the next attempt and returns false.
     pub(super) async fn finish(&mut self, commits: bool) -> Result<bool> {
-        let mut workspace = mem::take(self.workspace_mut());
-        let outcome = match workspace.flush() {
-            Err(conflict @ Error::TransactionConflict { .. }) => Err(conflict),
-            Ok(()) if commits => {
-                let commit = Request::Write(workspace.into_commit());
-                self.database.send(commit).await.map(drop)
+        let flushed = self.flush();
+        if self.depth > 0 {
+            if let Some(savepoint) = self.savepoint.take().filter(|_| commits) {
+                savepoint.release();
             }
-            flushed => {
-                let confirmation = Request::Write(workspace.confirmation());
-                let confirmed = self.database.send(confirmation).await;
+            return flushed.map(|()| true);
+        }
+        let mut workspace = mem::take(&mut *self.shared.workspace());
+        let commit = (commits && flushed.is_ok()).then(|| workspace.take_commit());
+        let outcome = match (flushed, commit.flatten()) {
+            (Err(lost @ Error::TransactionConflict { .. }), _) => Err(lost),
+            (_, Some(commit)) => self.database.send(Request::Write(commit)).await.map(drop),
+            (flushed, None) => {
+                let confirmed = match workspace.confirmation() {
+                    Some(write) => self.database.send(Request::Write(write)).await.map(drop),
+                    None => Ok(()),
+                };
+                // Otherwise the request only saves the wait for the end of a lease.
+                let confirmed = if workspace.is_confirmed() {
+                    Ok(())
+                } else {
+                    confirmed
+                };
                 confirmed.and(if commits { flushed } else { Ok(()) })
             }
         };
@@ -105,95 +231,22 @@ impl<'a> AsyncTx<'a> {
         else {
             return outcome.map(|()| true);
         };
+        if self.mode == Mode::ReadOnly {
+            return Err(Error::expired(
+                "the read-only transaction has lost its snapshot, by a failover, a restart or a \
+                 minute without a read: run it again",
+            ));
+        }
         let attempts = self.attempt();
         let pause = self.backoff.fail().ok_or(Error::TransactionConflict {
             collection,
             attempts,
         })?;
-        self.database.sleep(pause).await;
-        self.backoff.begin();
+        *self.shared.workspace() = workspace.into_next();
+        if !pause.is_zero() {
+            self.database.pause(pause).await;
+        }
         Ok(false)
-    }
-
-    pub(super) fn workspace_mut(&mut self) -> &mut Workspace {
-        self.workspace
-            .get_mut()
-            .unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Returns the workspace with all writes so far, unless the attempt has failed.
-    pub(super) fn workspace(&self) -> Result<MutexGuard<'_, Workspace>> {
-        let mut workspace = self
-            .workspace
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
-        workspace.flush()?;
-        Ok(workspace)
-    }
-
-    /// Caches these documents, or their absence.
-    pub(super) async fn load(&self, collection: &CollectionName, ids: &[DocumentId]) -> Result<()> {
-        let mut missing = ids.to_vec();
-        {
-            let mut workspace = self.workspace()?;
-            let part = workspace.collection(collection);
-            part.hide_expired(self.database.schema(), collection, ids);
-            missing.retain(|id| !part.is_cached(id));
-        }
-        if missing.is_empty() {
-            return Ok(());
-        }
-        self.read(collection, Read::Documents(missing))
-            .await
-            .map(drop)
-    }
-
-    /// Executes a read, and adds it to the read set. Returns the output of a query, and the workspace that it is consistent with.
-    pub(super) async fn read(
-        &self,
-        collection: &CollectionName,
-        mut read: Read,
-    ) -> Result<(Vec<u8>, MutexGuard<'_, Workspace>)> {
-        loop {
-            let (request, reads) = {
-                let mut workspace = self.workspace()?;
-                (workspace.request(collection, &mut read), workspace.reads)
-            };
-            let result = self.send_read(request).await;
-            let mut workspace = self.workspace()?;
-            if let Err(conflict @ Error::TransactionConflict { .. }) = &result {
-                workspace.failure = Some(conflict.clone());
-            }
-            // If a concurrent query of the closure has ended meanwhile, this request has not validated it.
-            if workspace.reads == reads {
-                return Ok((workspace.record(collection, read, result?), workspace));
-            }
-        }
-    }
-
-    /// Reserves an id that no document has, in the database or in this transaction.
-    pub(super) async fn new_id(&self, collection: &CollectionName) -> Result<DocumentId> {
-        let mut count = 1;
-        while count <= NEW_IDS_MAX {
-            let request = ClosureRead::first(collection.clone(), Read::NewIds(count));
-            let reserved = self.send_read(request).await?.ids;
-            let mut workspace = self.workspace()?;
-            let part = workspace.collection(collection);
-            if let Some(id) = reserved.into_iter().find(|id| part.get(id).is_none()) {
-                return Ok(id);
-            }
-            count *= 2;
-        }
-        Err(Error::limit_exceeded(format!(
-            "the transaction has itself used the next {NEW_IDS_MAX} ids of `{collection}`: store \
-             the document with `insert`"
-        )))
-    }
-
-    async fn send_read(&self, read: ClosureRead) -> Result<ReadResult> {
-        let request = Request::ClosureRead(Box::new(read));
-        let result: Box<ReadResult> = self.database.send(request).await?.try_into()?;
-        Ok(*result)
     }
 }
 
@@ -216,4 +269,15 @@ impl fmt::Debug for AsyncTx<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Tx(attempt {})", self.attempt())
     }
+}
+
+pub(super) fn other_database() -> Error {
+    Error::unsupported(
+        "a transaction belongs to one database: reach the storage through the handle of that \
+         database, and not through `tx`",
+    )
+}
+
+fn wrong_type() -> Error {
+    Error::internal("a transaction holds contents of another type")
 }

@@ -1,278 +1,419 @@
-//! The private workspace of one attempt at a transaction: its read set, its cached documents and its buffered writes. It does no I/O.
+//! The private workspace of one attempt at a transaction: its cached documents and its buffered writes. It does no I/O.
 //!
 //! Invariants:
-//! 1. The read set covers the stored revision of each cached document, by its id or by a query, unless its id was reserved.
+//! 1. The read set of the attempt covers the stored revision of each cached document, by its id or by a query, unless its id was
+//!    reserved.
 //! 2. A document is cached before it is written.
 //! 3. An attempt that has failed stays failed, even if the closure ignores the error.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::collections::{BTreeMap, VecDeque};
 
-use super::lent::Lent;
-use crate::request::write::reads::{ClosureRead, QueryRead, Read, ReadResult, ReadSet, ReadSets};
-use crate::request::write::{Operation, Write};
+use crate::request::write::reads::{Attempt, AttemptId, OwnWrite, ReadResult, Reads};
+use crate::request::write::{Command, Operation, Write};
 use crate::typed::document::{DocumentId, Header, OwnedDocument, Revision};
 use crate::typed::schema::{CollectionName, Schematic};
 use crate::value::names::RustType;
 use crate::{Error, Result};
 
+/// The most documents that a repeated attempt fetches in advance.
+const PREFETCHED_MAX: usize = 256;
+
+/// A document's place: its collection, with the type of the caller, and its id.
+pub(super) type Key = (CollectionName, DocumentId);
+
 #[derive(Default)]
 pub(super) struct Workspace {
-    collections: BTreeMap<CollectionName, CollectionWorkspace>,
-    /// The number of reads so far.
-    pub reads: u64,
-    /// The document of the last `get_mut`, until the next operation.
-    pub lent: Option<Lent>,
+    parts: Vec<Part>,
+    /// The attempt, once a read has begun it.
+    running: Option<Running>,
+    /// The attempt before this one.
+    failed: Option<AttemptId>,
+    /// The documents that it has read by id, if each read is a round trip.
+    pub prefetch: Vec<Key>,
     /// The error that has ended this attempt.
     pub failure: Option<Error>,
+    /// The number of writes so far.
+    writes: u64,
+    /// The former state of each write since the oldest open savepoint, with the position of its part.
+    undo: Vec<(usize, DocumentId, Cached)>,
+    savepoints: usize,
+    /// The number of nested transactions that are running.
+    pub depth: usize,
+}
+
+struct Running {
+    id: AttemptId,
+    /// The collection of its first read.
+    collection: CollectionName,
+    is_confirmed: bool,
+    reads: u64,
 }
 
 /// The part of a workspace that is in one collection.
-#[derive(Default)]
-pub(super) struct CollectionWorkspace {
-    reads: Arc<ReadSet>,
+struct Part {
+    name: CollectionName,
     documents: BTreeMap<DocumentId, Cached>,
     /// The documents written since the last query.
-    unsent: BTreeSet<DocumentId>,
-    /// The type of the call that is using the collection.
-    user: Option<&'static RustType>,
+    unsent: Vec<DocumentId>,
+    /// The reserved ids that are not used yet.
+    new_ids: VecDeque<DocumentId>,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Cached {
     /// The revision in the database.
     stored: Option<Revision>,
     /// The document as the transaction sees it.
     current: Option<OwnedDocument>,
-    /// Whether it was written with a time that has passed. The commit still stores it, so that the database's clock decides.
-    has_expired: bool,
-    /// Whether it was deleted. A new document under its id inherits nothing.
-    was_deleted: bool,
+    /// Whether it was read by its id.
+    was_fetched: bool,
+    /// The number of its last write, or 0.
+    written_at: u64,
+    /// The number of the write that first deleted the stored document, or 0. A new document under its id inherits nothing.
+    deleted_at: u64,
+    is_unsent: bool,
+    source: Source,
     /// The type that has written `current`.
     writer: Option<&'static RustType>,
 }
 
-impl Workspace {
-    pub fn collection(&mut self, name: &CollectionName) -> &mut CollectionWorkspace {
-        let part = self.collections.entry(name.clone()).or_default();
-        part.user = name.rust_type();
-        part
-    }
+/// The origin of written contents, which decides whether the commit keeps the stored fields that they lack.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum Source {
+    #[default]
+    Typed,
+    /// A typed value in an operation that was serialized.
+    Relayed,
+    Bytes,
+}
 
-    /// Buffers the write of the lent document, and fails if the attempt has failed.
-    pub fn flush(&mut self) -> Result<()> {
-        if let Some(lent) = self.lent.take() {
-            match (lent.serialize)(&lent.id, &*lent.contents) {
-                Ok(after) => {
-                    let part = self.collection(&lent.collection);
-                    let stored = lent
-                        .before
-                        .and_then(|read| Some((read, part.get(&lent.id)?)));
-                    let contents = match stored {
-                        Some((read, stored)) => read.keep(&stored.contents, after),
-                        None => after,
-                    };
-                    part.put(lent.id, contents);
-                }
-                Err(error) => self.failure = Some(error),
-            }
-        }
+impl Workspace {
+    /// Fails if the attempt has failed.
+    pub fn check(&self) -> Result<()> {
         self.failure.clone().map_or(Ok(()), Err)
     }
 
-    /// Returns all reads so far.
-    fn read_sets(&self) -> ReadSets {
-        let mut sets = Vec::new();
-        for (collection, CollectionWorkspace { reads, .. }) in &self.collections {
-            if !(reads.documents.is_empty() && reads.queries.is_empty()) {
-                sets.push((collection.clone(), Arc::clone(reads)));
+    /// Returns the attempt for the next read.
+    pub fn next_read(&mut self, is_read_only: bool) -> Attempt {
+        match &mut self.running {
+            Some(running) => {
+                running.reads += 1;
+                Attempt::Continue(running.id.clone(), running.reads)
             }
+            None if is_read_only => Attempt::BeginReadOnly,
+            None => Attempt::Begin(self.failed.clone()),
         }
-        ReadSets(sets)
     }
 
-    /// Returns the write that only confirms the reads.
-    pub fn confirmation(&self) -> Write {
+    /// Takes the attempt that a read of `collection` has begun.
+    pub fn begin(&mut self, collection: &CollectionName, result: &mut ReadResult) {
+        if let Some(id) = result.attempt.take() {
+            self.running = Some(Running {
+                id,
+                collection: collection.clone(),
+                is_confirmed: result.is_confirmed,
+                reads: 0,
+            });
+        }
+    }
+
+    /// Whether the snapshot, if there is one, is known to be durable and current.
+    pub fn is_confirmed(&self) -> bool {
+        (self.running.as_ref()).is_none_or(|running| running.is_confirmed)
+    }
+
+    /// Returns the write that ends the attempt without a change, unless dropping the workspace does that.
+    pub fn confirmation(&self) -> Option<Write> {
+        let running = self.running.as_ref()?;
+        (!running.is_confirmed || running.id.state.is_none()).then(|| self.write(Vec::new()))
+    }
+
+    /// Returns the write that commits the attempt, if it has changed anything. Only what the next attempt needs stays.
+    pub fn take_commit(&mut self) -> Option<Write> {
+        let mut operations = Vec::new();
+        let mut has_recreated = false;
+        for part in self.parts.iter_mut().filter(|_| self.writes > 0) {
+            for (id, cached) in &mut part.documents {
+                has_recreated |= cached.deleted_at > 0 && cached.current.is_some();
+                cached.take_operations(&part.name, id, &mut operations);
+            }
+        }
+        // A deletion cascades to the documents that referred to its id before it.
+        if has_recreated {
+            operations.sort_by_key(|(number, _)| *number);
+        }
+        let operations = operations
+            .into_iter()
+            .map(|(_, operation)| operation)
+            .collect::<Vec<_>>();
+        (!operations.is_empty()).then(|| self.write(operations))
+    }
+
+    fn write(&self, operations: Vec<Operation>) -> Write {
+        let reads =
+            |one: &Running| Box::new(Reads::Attempt(one.collection.clone(), one.id.clone()));
         Write {
-            reads: self.read_sets(),
+            operations,
+            reads: self.running.as_ref().map(reads),
             ..Write::default()
         }
     }
 
-    /// Returns the request for a read. A query gets the writes that it must see.
-    pub fn request(&mut self, collection: &CollectionName, read: &mut Read) -> ClosureRead {
-        if let Read::Query(query) = read {
-            let part = self.collection(collection);
-            query.writes = part
-                .unsent
-                .iter()
-                .map(|id| (id.clone(), part.get(id).cloned()))
-                .collect();
-        }
-        ClosureRead {
-            earlier: self.read_sets(),
-            collection: collection.clone(),
-            read: read.clone(),
-        }
-    }
-
-    /// Adds a read to the read set, and returns the output of a query.
-    pub fn record(
-        &mut self,
-        collection: &CollectionName,
-        read: Read,
-        result: ReadResult,
-    ) -> Vec<u8> {
-        let part = self.collection(collection);
-        match read {
-            Read::Documents(ids) => part.record_documents(ids, result.documents),
-            Read::Query(query) => part.record_query(*query, result.digest),
-            Read::NewIds(_) => {}
-        }
-        for part in self.collections.values_mut() {
-            Arc::make_mut(&mut part.reads).version = result.version;
-        }
-        self.reads += 1;
-        result.output.into_vec()
-    }
-
-    /// Returns the write with the reads, and one operation for each document that differs from the stored one.
-    pub fn into_commit(self) -> Write {
-        let mut write = self.confirmation();
-        for (collection, part) in self.collections {
-            for (
-                id,
-                Cached {
-                    stored,
-                    current,
-                    was_deleted,
-                    writer,
-                    ..
-                },
-            ) in part.documents
-            {
-                let collection = collection.clone().with_type(writer);
-                write.operations.push(match (stored, current) {
-                    (None, Some(new)) => Operation::insert(collection, Some(id), new.contents),
-                    (Some(revision), None) => {
-                        Operation::delete(collection, Header { id, revision })
-                    }
-                    (Some(revision), Some(new)) if new.header.revision == revision => continue,
-                    (Some(revision), Some(new)) if was_deleted => {
-                        Operation::update(collection, Header { id, revision }, new.contents)
-                    }
-                    (Some(revision), Some(new)) => {
-                        Operation::save(collection, id, Some(revision), new.contents)
-                    }
-                    (None, None) => continue,
-                });
-            }
-        }
-        write
-    }
-}
-
-impl CollectionWorkspace {
-    /// Whether the document, or its absence, is cached.
-    pub fn is_cached(&self, id: &DocumentId) -> bool {
-        self.documents.contains_key(id)
-    }
-
-    pub fn get(&self, id: &DocumentId) -> Option<&OwnedDocument> {
-        self.documents.get(id)?.current.as_ref()
-    }
-
-    /// Like [`visible`](Self::visible), for a change in place. The commit has one type for each document.
-    pub fn to_change(
-        &self,
-        collection: &CollectionName,
-        id: &DocumentId,
-    ) -> Result<&OwnedDocument> {
-        let writer = self.documents.get(id).and_then(|cached| cached.writer);
-        if (writer.zip(self.user)).is_some_and(|(one, other)| (one.id)() != (other.id)()) {
-            return Err(Error::invalid_request(format!(
-                "one transaction changes a document of `{collection}` through two types"
-            )));
-        }
-        let not_found = || Error::DocumentNotFound(collection.clone(), Box::new(id.clone()));
-        self.visible(id).ok_or_else(not_found)
-    }
-
-    /// Like [`get`](Self::get), without the writes that have expired.
-    pub fn visible(&self, id: &DocumentId) -> Option<&OwnedDocument> {
-        self.documents
-            .get(id)
-            .filter(|cached| !cached.has_expired)?
-            .current
-            .as_ref()
-    }
-
-    /// Hides the written documents among `ids` that have expired. The database hides the stored ones.
-    pub fn hide_expired(
-        &mut self,
-        schematic: &Schematic,
-        collection: &CollectionName,
-        ids: &[DocumentId],
-    ) {
-        for id in ids {
-            if let Some(cached) = self.documents.get_mut(id)
-                && let Some(written) = &cached.current
-                && cached.stored != Some(written.header.revision)
-            {
-                cached.has_expired = schematic.has_expired(collection, written);
-            }
+    /// Returns the workspace of the attempt that follows this one.
+    pub fn into_next(self) -> Self {
+        let failed = self.running.map(|running| running.id);
+        let is_remote = failed.as_ref().is_some_and(|id| id.state.is_none());
+        let parts = self.parts.iter().filter(|_| is_remote);
+        let fetched = parts.flat_map(|part| {
+            let fetched = part.documents.iter().filter(|(_, one)| one.was_fetched);
+            fetched.map(|(id, _)| (part.name.clone(), id.clone()))
+        });
+        Self {
+            prefetch: fetched.take(PREFETCHED_MAX).collect(),
+            failed,
+            ..Self::default()
         }
     }
 
-    /// Caches a stored document, unless its id is cached.
-    pub fn cache(&mut self, document: OwnedDocument) {
-        self.documents
-            .entry(document.header.id.clone())
-            .or_insert(Cached {
-                stored: Some(document.header.revision),
-                current: Some(document),
-                ..Cached::default()
+    fn position(&mut self, name: &CollectionName) -> usize {
+        let found = self.parts.iter().rposition(|part| part.name == *name);
+        found.unwrap_or_else(|| {
+            self.parts.push(Part {
+                name: name.clone(),
+                documents: BTreeMap::new(),
+                unsent: Vec::new(),
+                new_ids: VecDeque::new(),
             });
-    }
-
-    /// Buffers a write, and returns the document with the revision that the commit will give it.
-    pub fn put(&mut self, id: DocumentId, contents: Vec<u8>) -> &OwnedDocument {
-        self.unsent.insert(id.clone());
-        let cached = self.documents.entry(id.clone()).or_default();
-        (cached.has_expired, cached.writer) = (false, self.user);
-        let mut revision = Revision::new(&contents);
-        if let Some(stored) = cached.stored {
-            revision.id = stored
-                .id
-                .saturating_add((stored.sha256 != revision.sha256).into());
-        }
-        cached.current.insert(OwnedDocument {
-            header: Header { id, revision },
-            contents: contents.into(),
+            self.parts.len() - 1
         })
     }
 
-    /// Buffers a deletion, and returns the document.
-    pub fn delete(&mut self, id: &DocumentId) -> Option<OwnedDocument> {
-        let cached = self.documents.get_mut(id)?;
-        let document = cached.current.take()?;
-        cached.was_deleted = true;
-        self.unsent.insert(id.clone());
-        Some(document)
+    fn part(&mut self, name: &CollectionName) -> &mut Part {
+        let position = self.position(name);
+        &mut self.parts[position]
     }
 
-    fn record_documents(&mut self, ids: Vec<DocumentId>, found: Vec<OwnedDocument>) {
-        for document in found {
-            self.cache(document);
+    fn cached(&self, name: &CollectionName, id: &DocumentId) -> Option<&Cached> {
+        let part = self.parts.iter().rfind(|part| part.name == *name)?;
+        part.documents.get(id)
+    }
+
+    /// Whether the document, or its absence, is cached.
+    pub fn is_cached(&self, name: &CollectionName, id: &DocumentId) -> bool {
+        self.cached(name, id).is_some()
+    }
+
+    /// Returns a cached document, even if the transaction has given it a time that has passed.
+    pub fn get(&self, name: &CollectionName, id: &DocumentId) -> Option<&OwnedDocument> {
+        self.cached(name, id)?.current.as_ref()
+    }
+
+    /// Like [`get`](Self::get), without the writes that have expired. The commit still stores those, so that the database's clock
+    /// decides.
+    pub fn visible(
+        &self,
+        schematic: &Schematic,
+        name: &CollectionName,
+        id: &DocumentId,
+    ) -> Option<&OwnedDocument> {
+        let cached = self.cached(name, id)?;
+        let is_live =
+            |written: &&_| cached.written_at == 0 || !schematic.has_expired(name, written);
+        cached.current.as_ref().filter(is_live)
+    }
+
+    /// Like [`visible`](Self::visible), for a change. The commit has one type for each document.
+    pub fn to_change(
+        &self,
+        schematic: &Schematic,
+        name: &CollectionName,
+        id: &DocumentId,
+    ) -> Result<&OwnedDocument> {
+        let writer = self.cached(name, id).and_then(|cached| cached.writer);
+        if (writer.zip(name.rust_type())).is_some_and(|(one, other)| (one.id)() != (other.id)()) {
+            return Err(Error::invalid_request(format!(
+                "one transaction changes a document of `{name}` through two types"
+            )));
         }
-        for id in ids {
-            let stored = self.documents.entry(id.clone()).or_default().stored;
-            Arc::make_mut(&mut self.reads).documents.insert(id, stored);
+        let not_found = || Error::DocumentNotFound(name.clone(), Box::new(id.clone()));
+        self.visible(schematic, name, id).ok_or_else(not_found)
+    }
+
+    /// Caches what a read by id has found.
+    pub fn cache_fetched(&mut self, (name, id): Key, document: Option<OwnedDocument>) {
+        let cached = self.part(&name).documents.entry(id);
+        cached.or_insert_with(|| Cached::of(document)).was_fetched = true;
+    }
+
+    /// Caches the rows of a query, unless their ids are cached.
+    pub fn cache_rows(&mut self, name: &CollectionName, rows: &[OwnedDocument]) {
+        let part = self.part(name);
+        for row in rows {
+            let cached = part.documents.entry(row.header.id.clone());
+            cached.or_insert_with(|| Cached::of(Some(row.clone())));
         }
     }
 
-    fn record_query(&mut self, query: QueryRead, digest: [u8; 32]) {
-        self.unsent.clear();
-        Arc::make_mut(&mut self.reads).queries.push((query, digest));
+    /// Buffers a write, and returns the header that the commit will give the document.
+    pub fn put(
+        &mut self,
+        schematic: &Schematic,
+        (name, id): (&CollectionName, &DocumentId),
+        contents: Vec<u8>,
+        source: Source,
+    ) -> Result<Header> {
+        let contents = match schematic.collection(name) {
+            Ok(definition) => definition.with_id(id, contents)?,
+            Err(_) => contents, // The database may know the collection.
+        };
+        let mut revision = Revision::new(&contents);
+        let cached = self.change(name, id);
+        if let Some(stored) = cached.stored.filter(|_| cached.deleted_at == 0) {
+            let has_changed = stored.sha256 != revision.sha256;
+            revision.id = stored.id.saturating_add(has_changed.into());
+        }
+        let (id, contents) = (id.clone(), contents.into());
+        let header = Header { id, revision };
+        (cached.source, cached.writer) = (source, name.rust_type());
+        cached.current = Some(OwnedDocument {
+            header: header.clone(),
+            contents,
+        });
+        Ok(header)
+    }
+
+    /// Buffers a deletion.
+    pub fn delete(&mut self, name: &CollectionName, id: &DocumentId) {
+        let cached = self.change(name, id);
+        (cached.current, cached.writer) = (None, None);
+        if cached.stored.is_some() && cached.deleted_at == 0 {
+            cached.deleted_at = cached.written_at;
+        }
+    }
+
+    fn change(&mut self, name: &CollectionName, id: &DocumentId) -> &mut Cached {
+        let position = self.position(name);
+        let part = &mut self.parts[position];
+        let cached = part.documents.entry(id.clone()).or_default();
+        if self.savepoints > 0 {
+            self.undo.push((position, id.clone(), cached.clone()));
+        }
+        if !std::mem::replace(&mut cached.is_unsent, true) {
+            part.unsent.push(id.clone());
+        }
+        self.writes += 1;
+        cached.written_at = self.writes;
+        cached
+    }
+
+    /// Returns the writes that the next query of a collection must bring.
+    pub fn unsent(&mut self, name: &CollectionName) -> Vec<OwnWrite> {
+        let part = self.part(name);
+        let write = |id: &DocumentId| {
+            let cached = part.documents.get(id)?;
+            let current = cached.current.as_ref();
+            Some(OwnWrite {
+                id: id.clone(),
+                new: current.map(|new| (new.header.revision, new.contents.clone())),
+                is_stored: cached.stored.is_some(),
+            })
+        };
+        part.unsent.iter().filter_map(write).collect()
+    }
+
+    /// Records that a query has brought those writes.
+    pub fn mark_sent(&mut self, name: &CollectionName) {
+        let part = self.part(name);
+        for id in part.unsent.drain(..) {
+            if let Some(cached) = part.documents.get_mut(&id) {
+                cached.is_unsent = false;
+            }
+        }
+    }
+
+    /// Adds reserved ids, and takes the first one that no document of the transaction has.
+    pub fn new_id(&mut self, name: &CollectionName, more: Vec<DocumentId>) -> Option<DocumentId> {
+        let part = self.part(name);
+        part.new_ids.extend(more);
+        let is_free = |id: &DocumentId| {
+            let cached = part.documents.get(id);
+            cached.is_none_or(|cached| cached.written_at == 0 && cached.current.is_none())
+        };
+        std::iter::from_fn(|| part.new_ids.pop_front()).find(is_free)
+    }
+
+    /// Opens a savepoint, and returns its place.
+    pub const fn open_savepoint(&mut self) -> usize {
+        self.savepoints += 1;
+        self.undo.len()
+    }
+
+    /// Closes the newest savepoint. Unless it `keeps` the writes since then, they are undone. The reads stay.
+    pub fn close_savepoint(&mut self, place: usize, keeps: bool) {
+        while !keeps
+            && self.undo.len() > place
+            && let Some((position, id, mut former)) = self.undo.pop()
+        {
+            let part = &mut self.parts[position];
+            let cached = part.documents.entry(id.clone()).or_default();
+            if !cached.is_unsent {
+                part.unsent.push(id);
+            }
+            former.is_unsent = true;
+            *cached = former;
+        }
+        self.savepoints = self.savepoints.saturating_sub(1);
+        if self.savepoints == 0 {
+            self.undo.clear();
+        }
+    }
+}
+
+impl Cached {
+    fn of(document: Option<OwnedDocument>) -> Self {
+        Self {
+            stored: document.as_ref().map(|stored| stored.header.revision),
+            current: document,
+            ..Self::default()
+        }
+    }
+
+    /// Adds the operations that turn the stored document into the current one, each with the number of its write.
+    fn take_operations(
+        &mut self,
+        name: &CollectionName,
+        id: &DocumentId,
+        operations: &mut Vec<(u64, Operation)>,
+    ) {
+        if self.written_at == 0 {
+            return;
+        }
+        let (name, id) = (name.clone().with_type(self.writer), id.clone());
+        let mut stored = self.stored;
+        if let Some(revision) = stored.take_if(|_| self.deleted_at > 0) {
+            let id = id.clone();
+            let deletion = Operation::delete(name.clone(), Header { id, revision });
+            operations.push((self.deleted_at, deletion));
+        }
+        let Some(OwnedDocument { header, contents }) = self.current.take() else {
+            return;
+        };
+        let operation = match (stored, self.source) {
+            (None, _) => Operation::insert(name, Some(id), contents),
+            (Some(revision), _) if revision == header.revision => return,
+            (Some(revision), Source::Bytes) => {
+                Operation::update(name, Header { id, revision }, contents)
+            }
+            (revision, source) => Operation {
+                collection: name,
+                command: Command::Save {
+                    id,
+                    revision,
+                    contents,
+                    is_relayed: source == Source::Relayed,
+                },
+            },
+        };
+        operations.push((self.written_at, operation));
     }
 }

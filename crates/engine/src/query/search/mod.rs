@@ -67,7 +67,7 @@ impl Prepared {
         query: Query,
         aggregation: Option<Aggregation>,
     ) -> Result<Self> {
-        Self::planned(context, query, aggregation, &|bound| {
+        Self::planned(context, (query, aggregation), None, &|bound| {
             let index = find_index(indexes, &bound.query)?;
             check_within(&bound.query, index.columns().1)?;
             let (covered, partitions) = partitions(bound, index.columns().1).unzip();
@@ -81,6 +81,7 @@ impl Prepared {
                 reduce: None,
             };
             let sources = Sources {
+                changed: 0,
                 documents: search.snapshot.documents.clone(),
                 tables: Vec::new(),
                 unindexed: BTreeSet::new(),

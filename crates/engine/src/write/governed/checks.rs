@@ -18,7 +18,6 @@ use crate::rules::{Actor, MEMBERSHIPS_MAX, Rights};
 use crate::views::ViewIndex;
 use crate::write::Writer;
 use crate::write::constraints::Link;
-use crate::write::head_query::read_live;
 use crate::{Error, Result, user_code};
 
 /// The checks of one transaction.
@@ -155,7 +154,7 @@ impl<'a> Checks<'a> {
                 return Ok(true); // It is the scope itself, which the rule has allowed.
             }
             let scope = |name, id| -> Result<_> {
-                let found = read_live(plan, self.writer.context.collection(name)?, id)?;
+                let found = self.writer.context.collection(name)?.read_live(plan, id)?;
                 Ok(found.and_then(|found| rights.scope_of(name, (id, &found.contents))))
             };
             if scope(source, id)? != scope(target, target_id)? {
@@ -188,7 +187,7 @@ impl<'a> Checks<'a> {
     ) -> Result<Option<OwnedDocument>> {
         let collection = self.writer.context.collection(collection)?;
         plan.guard(collection.documents, id);
-        read_live(plan, collection, id)
+        collection.read_live(plan, id)
     }
 
     fn require(

@@ -6,7 +6,7 @@ use bonsaidb_core::document::{DocumentId, OwnedDocument};
 use bonsaidb_core::internal::request::query::Scopes;
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::transaction::{Operation, OperationResult};
-use bonsaidb_store::Plan;
+use bonsaidb_store::{Plan, Snapshot};
 
 use super::Checks;
 use super::commands::admit;
@@ -20,6 +20,22 @@ impl Checks<'_> {
     /// Returns the rights for the reads of a closure. They remember no membership, so each decision is on the state of its plan.
     fn current_rights(&self) -> Rights<'_> {
         self.writer.rights_of(self.rights.actor)
+    }
+}
+
+impl crate::write::closures::ReadRules for Checks<'_> {
+    fn may_read(
+        &self,
+        snapshot: &Snapshot,
+        collection: &CollectionName,
+        document: &OwnedDocument,
+    ) -> Result<bool> {
+        self.current_rights()
+            .is_visible(snapshot, collection, document)
+    }
+
+    fn scopes_at(&self, snapshot: &Snapshot, name: &CollectionName) -> Result<Option<Box<Scopes>>> {
+        self.current_rights().scopes(snapshot, name)
     }
 }
 

@@ -18,9 +18,7 @@ use std::sync::Arc;
 use bonsaidb_core::internal::catalog::CallerTypes;
 use bonsaidb_core::internal::request::query::Query;
 use bonsaidb_core::internal::request::write::Write;
-use bonsaidb_core::internal::request::write::reads::{
-    ClosureRead, ReadResult, ReadSets, ReadVersion,
-};
+use bonsaidb_core::internal::request::write::reads::{ClosureRead, ReadResult};
 use bonsaidb_core::permissions::bonsai::DocumentAction;
 use bonsaidb_core::schema::{CollectionName, Schematic, ViewName};
 use bonsaidb_core::transaction::{Command, Operation};
@@ -30,6 +28,7 @@ use super::head_query::check_query_count;
 use super::{Submission, Submitted, Writer};
 use crate::Result;
 use crate::rules::{Actor, MembershipIndex, MembershipView, Rights};
+use crate::sync::WaitPolicy;
 use crate::views::ViewIndex;
 
 /// The indexes of the membership collections.
@@ -66,7 +65,7 @@ impl Writer {
         }
         let is_concerned = |one: &Operation| self.concerns(actor, &one.collection);
         let has_checks = write.operations.iter().any(is_concerned);
-        if !has_checks && (actor.is_operator || write.reads.is_empty()) {
+        if !has_checks && (actor.is_operator || write.reads.is_none()) {
             return self.submit(submission);
         }
         let rights = self.rights(actor)?;
@@ -95,15 +94,14 @@ impl Writer {
         actor: &Actor,
         read: &ClosureRead,
         caller: Option<&CallerTypes>,
+        wait: WaitPolicy,
     ) -> Result<ReadResult> {
         actor.check_program(&self.context.schematic, &[])?;
         if actor.is_operator {
-            return self.read(read, caller);
+            return self.read(read, caller, wait);
         }
-        let (rights, mut read) = (self.rights(actor)?, read.clone());
-        forget_versions(&mut read.earlier);
-        self.confine(&rights, read.queries_mut())?;
-        self.read_with(&read, caller, Some(&Checks::new(self, actor)))
+        let rights = self.rights(actor)?;
+        self.read_with(read, caller, wait, Some(&Checks::new(self, actor)))
             .or_else(|error| Err(rights.redact(&self.context.store.snapshot()?, error)))
     }
 
@@ -152,19 +150,18 @@ impl Writer {
         let ([one], schematic) = (&write.operations[..], &self.context.schematic) else {
             return false;
         };
-        write.reads.is_empty()
+        write.reads.is_none()
             && !matches!(one.command, Command::Modify(_))
             && schematic.membership(&one.collection).is_none()
             && schematic.validators(&one.collection).is_none()
     }
 
-    /// Returns the write with its queries and read sets confined to the actor's scopes.
+    /// Returns the write with its queries confined to the actor's scopes.
     fn confined<'w>(&self, rights: &Rights<'_>, write: &'w Write) -> Result<Cow<'w, Write>> {
-        if rights.actor.is_operator || write.reads.is_empty() && write.count_queries() == 0 {
+        if rights.actor.is_operator || write.count_queries() == 0 {
             return Ok(Cow::Borrowed(write));
         }
         let mut write = write.clone();
-        forget_versions(&mut write.reads);
         self.confine(rights, write.queries_mut())?;
         Ok(Cow::Owned(write))
     }
@@ -176,12 +173,5 @@ impl Writer {
             query.scopes = rights.scopes(&snapshot, &query.collection)?;
         }
         Ok(())
-    }
-}
-
-/// A version would skip the validation of unchanged documents, and so tell which hidden ones have changed.
-fn forget_versions(reads: &mut ReadSets) {
-    for (_, reads) in &mut reads.0 {
-        Arc::make_mut(reads).version = ReadVersion::default();
     }
 }

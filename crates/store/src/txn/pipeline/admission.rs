@@ -20,6 +20,8 @@ pub(crate) enum Admission {
     Unchanged(Arc<CommitQueueEntry>),
     /// It must be planned again.
     Conflict,
+    /// It must wait for the end of the priority with this number, and be planned again.
+    Delayed(u64),
     /// The draft is invalid as of this entry.
     Refused(Arc<CommitQueueEntry>, Error),
 }
@@ -51,6 +53,11 @@ impl Pipeline {
         draft.resolve_max_merges();
         if draft.is_empty() {
             return Ok(Admission::Unchanged(tail));
+        }
+        if draft.kind == WriteKind::Transaction
+            && let Some(number) = self.priorities.delaying(&draft)
+        {
+            return Ok(Admission::Delayed(number));
         }
         let is_replicated = draft.is_replicated();
         if let Err(error) = self.check_draft(&draft, &tail, is_replicated) {

@@ -32,10 +32,10 @@ use crate::encryption::MasterKeys;
 use crate::environment::yield_while;
 use crate::error::{Error, Result};
 use crate::ids::{LogIndex, StreamId};
-use crate::mvcc::{FileVersion, SpillTree, Version};
+use crate::mvcc::{FileVersion, FrozenMemtable, SpillTree, Version};
 use crate::sync::lock;
 use crate::txn::timeline::Timeline;
-use crate::txn::{CommitQueueEntry, Quorum, commit_queue};
+use crate::txn::{CommitQueueEntry, Priorities, Quorum, commit_queue};
 use crate::wal::Wal;
 
 /// The size limits of a pipeline, in bytes.
@@ -74,6 +74,7 @@ pub(crate) struct Pipeline {
     on_commit: OnceLock<Box<dyn Fn() + Send + Sync>>,
     /// The number of rollbacks. Changes under the `state` lock.
     rollbacks: AtomicU64,
+    pub(crate) priorities: Arc<Priorities>,
     /// Held while a write set is admitted. Taken before `state`, never the other way around.
     admission_lock: Mutex<Timeline>,
     state: Mutex<State>,
@@ -120,6 +121,7 @@ impl Pipeline {
             committed: AtomicU64::new(origin.position),
             on_commit: OnceLock::new(),
             rollbacks: AtomicU64::new(0),
+            priorities: Arc::default(),
             admission_lock: Mutex::default(),
             state: Mutex::new(State {
                 writable: Arc::clone(&published.active),
@@ -246,6 +248,34 @@ impl Pipeline {
             queued,
             tail,
         }))
+    }
+
+    /// Returns that state as a version, and whether it is committed.
+    pub(crate) fn head_version(&self) -> Result<Option<(Arc<Version>, bool)>> {
+        let mut state = lock(&self.state);
+        self.check_stop(&state)?;
+        state.was_used = true;
+        if state.is_suspended {
+            return Ok(None);
+        } else if state.tail.progress.index == state.published.progress.index
+            || state.poison.is_some()
+        {
+            return Ok(Some((Arc::clone(&state.published), true)));
+        }
+        let (inserted, tail) = (state.last_in_active(), Arc::clone(&state.tail));
+        let mut version = Version::clone(&state.published);
+        if let Some(freeze_point) = &state.freeze_point {
+            let memtable = std::mem::replace(&mut version.active, Arc::clone(&state.writable));
+            let progress = freeze_point.progress;
+            version.frozen = Some(FrozenMemtable { memtable, progress });
+        }
+        drop(state);
+        for entry in commit_queue::between(&inserted, &tail) {
+            entry.insert_into_memtable();
+        }
+        (version.position, version.progress) = (tail.position, tail.progress);
+        version.catalog = Arc::clone(&tail.catalog);
+        Ok(Some((Arc::new(version), false)))
     }
 
     /// Returns whether the database was used since this was last called.

@@ -1,0 +1,203 @@
+//! The reads of a transaction. Documents come from its workspace, or join it. Queries go to the database, with the writes that they
+//! must see.
+
+use bonsaidb_macros::twin;
+
+#[cfg(feature = "async")]
+use super::AsyncTx;
+use super::Tx;
+use super::tx::Mode;
+use super::workspace::Key;
+use crate::request::page::Page;
+use crate::request::query::include::{BoundIncludes, Include};
+use crate::request::query::{Projection, Query};
+use crate::request::write::reads::{
+    Attempt, ClosureRead, Found, NEW_IDS_MAX, Output, QueryRead, Read, ReadResult,
+};
+use crate::request::{Request, Response};
+use crate::typed::connection::HasSchema;
+use crate::typed::document::{DocumentId, OwnedDocument};
+use crate::typed::schema::CollectionName;
+use crate::{Error, Result};
+
+#[twin(optional)]
+impl AsyncTx<'_> {
+    /// Returns those documents of `ids` that exist, in that order.
+    pub(super) async fn documents(
+        &self,
+        collection: &CollectionName,
+        ids: &[DocumentId],
+    ) -> Result<Vec<OwnedDocument>> {
+        let keys = ids.iter().map(|id| (collection.clone(), id.clone()));
+        if self.mode == Mode::ReadOnly && !ids.is_empty() {
+            // Without a cache, a report takes no memory for what it has read.
+            let found = self.fetch(keys.collect()).await?;
+            return Ok(found.into_iter().flatten().collect());
+        }
+        self.load(keys.collect()).await?;
+        let workspace = self.shared.workspace();
+        let visible = |id| workspace.visible(self.schematic(), collection, id).cloned();
+        Ok(ids.iter().filter_map(visible).collect())
+    }
+
+    /// Returns a document for `get_mut`.
+    pub(super) async fn read_to_change(
+        &self,
+        collection: &CollectionName,
+        id: &DocumentId,
+    ) -> Result<OwnedDocument> {
+        let _turn = self.shared.turn_async().await;
+        self.flush()?;
+        self.check_writable()?;
+        self.load_one(collection, id).await?;
+        let workspace = self.shared.workspace();
+        (workspace.to_change(self.schematic(), collection, id)).cloned()
+    }
+
+    pub(super) async fn load_one(&self, name: &CollectionName, id: &DocumentId) -> Result<()> {
+        if self.shared.workspace().is_cached(name, id) {
+            return Ok(());
+        }
+        self.load(vec![(name.clone(), id.clone())]).await
+    }
+
+    /// Caches these documents, or their absence, with at most one request.
+    pub(super) async fn load(&self, mut keys: Vec<Key>) -> Result<()> {
+        self.prefetch().await?;
+        {
+            let workspace = self.shared.workspace();
+            keys.retain(|(name, id)| !workspace.is_cached(name, id));
+        }
+        self.fetch_into_cache(keys).await
+    }
+
+    /// Fetches the documents of the last attempt, which this one will probably read too. It is then too short to conflict often.
+    async fn prefetch(&self) -> Result<()> {
+        let keys = std::mem::take(&mut self.shared.workspace().prefetch);
+        if keys.is_empty() {
+            return Ok(());
+        }
+        // The read that needs a document reports its error.
+        let _ = self.fetch_into_cache(keys).await;
+        self.shared.workspace().check()
+    }
+
+    async fn fetch_into_cache(&self, keys: Vec<Key>) -> Result<()> {
+        if keys.is_empty() {
+            return Ok(());
+        }
+        let found = self.fetch(keys.clone()).await?;
+        let mut workspace = self.shared.workspace();
+        for (key, document) in keys.into_iter().zip(found) {
+            workspace.cache_fetched(key, document);
+        }
+        Ok(())
+    }
+
+    async fn fetch(&self, keys: Vec<Key>) -> Result<Vec<Option<OwnedDocument>>> {
+        let count = keys.len();
+        match self.read(Read::Documents(keys)).await? {
+            Found::Documents(found) if found.len() == count => Ok(found),
+            _ => Err(other_answer()),
+        }
+    }
+
+    pub(super) async fn query(&self, query: Query, output: Output) -> Result<Found> {
+        let collection = query.collection.clone();
+        if !query.is_list {
+            self.schematic().check_own_type(&collection)?;
+        }
+        self.prefetch().await?;
+        let writes = self.shared.workspace().unsent(&collection);
+        let are_whole = matches!(output, Output::Rows(Projection::Documents));
+        let read = QueryRead {
+            query,
+            output,
+            writes,
+        };
+        let found = self.read(Read::Query(Box::new(read))).await?;
+        let mut workspace = self.shared.workspace();
+        workspace.mark_sent(&collection);
+        // Changing them then takes no further request.
+        if let Found::Page(page) = &found
+            && are_whole
+            && self.mode != Mode::ReadOnly
+        {
+            workspace.cache_rows(&collection, &page.documents);
+        }
+        Ok(found)
+    }
+
+    pub(super) async fn rows(&self, query: Query, projection: Projection) -> Result<Page> {
+        match self.query(query, Output::Rows(projection)).await? {
+            Found::Page(page) => Ok(page),
+            _ => Err(other_answer()),
+        }
+    }
+
+    /// Reads rows, and then their targets.
+    pub(super) async fn include(&self, query: Query, includes: Vec<Include>) -> Result<Response> {
+        let bound = BoundIncludes::new(self.schematic(), &query, includes)?;
+        let page = self.rows(query, Projection::Documents).await?;
+        let mut result = bound.collect_ids(page)?;
+        for field in &mut result.fields {
+            let targets = self.documents(&field.target, &field.distinct_ids()).await?;
+            field.documents.extend(targets);
+        }
+        Ok(Box::new(result).into())
+    }
+
+    /// Returns an id that no document has, in the database or in this transaction. If none is left, it reserves `count`.
+    pub(super) async fn new_id(
+        &self,
+        collection: &CollectionName,
+        mut count: usize,
+    ) -> Result<DocumentId> {
+        let mut reserved = Vec::new();
+        loop {
+            let id = self.shared.workspace().new_id(collection, reserved);
+            if let Some(id) = id {
+                return Ok(id);
+            } else if count > NEW_IDS_MAX {
+                return Err(Error::limit_exceeded(format!(
+                    "the transaction has itself used the next {NEW_IDS_MAX} ids of \
+                     `{collection}`: store the document with `insert_into`"
+                )));
+            }
+            let read = ClosureRead::first(Read::NewIds(collection.clone(), count));
+            let Found::Ids(ids) = self.send(read).await?.found else {
+                return Err(other_answer());
+            };
+            (reserved, count) = (ids, count * 2);
+        }
+    }
+
+    /// Executes a read on the snapshot of the attempt.
+    async fn read(&self, read: Read) -> Result<Found> {
+        let attempt = (self.shared.workspace()).next_read(self.mode == Mode::ReadOnly);
+        let is_first = !matches!(attempt, Attempt::Continue(..));
+        let first = read.collection().filter(|_| is_first).cloned();
+        let read = ClosureRead {
+            attempt,
+            ..ClosureRead::first(read)
+        };
+        let mut result = self.send(read).await;
+        match (&mut result, first) {
+            (Err(lost @ Error::TransactionConflict { .. }), _) => {
+                self.shared.workspace().failure = Some(lost.clone());
+            }
+            (Ok(result), Some(collection)) => self.shared.workspace().begin(&collection, result),
+            _ => {}
+        }
+        Ok(result?.found)
+    }
+
+    async fn send(&self, read: ClosureRead) -> Result<Box<ReadResult>> {
+        let request = Request::ClosureRead(Box::new(read));
+        self.database.send(request).await?.try_into()
+    }
+}
+
+pub(super) fn other_answer() -> Error {
+    Error::protocol("the response does not belong to the read of the transaction")
+}

@@ -1,0 +1,67 @@
+//! [`Pinned`]: one snapshot for many queries, with the state of each index that they have used.
+//!
+//! A lazy index lags behind the snapshot, and cannot catch up within it. If it lags by much, a newer state of the index is pinned
+//! instead. Either way, the queries evaluate the documents directly that have changed between the two.
+
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use bonsaidb_core::document::DocumentId;
+use bonsaidb_store::Snapshot;
+
+use crate::context::Context;
+use crate::views::{ViewIndex, ViewSnapshot};
+use crate::{Error, Result};
+
+/// The most changes by which an index may lag. Evaluating their documents costs less than catching up.
+const LAG_MAX: usize = 24;
+
+pub struct Pinned {
+    /// The snapshot of the documents.
+    pub documents: Snapshot,
+    indexes: RefCell<Vec<(Arc<ViewIndex>, Arc<PinnedIndex>)>>,
+}
+
+/// A state of an index.
+pub(super) struct PinnedIndex {
+    pub snapshot: ViewSnapshot,
+    /// The documents whose entries there may not be those of the pinned documents.
+    pub changed: BTreeSet<DocumentId>,
+}
+
+impl Pinned {
+    pub const fn new(documents: Snapshot) -> Self {
+        Self {
+            documents,
+            indexes: RefCell::new(Vec::new()),
+        }
+    }
+
+    /// Returns the state of an index. The first call may update it.
+    pub(super) fn index(
+        &self,
+        context: &Context,
+        view: &Arc<ViewIndex>,
+    ) -> Result<Arc<PinnedIndex>> {
+        let all = self.indexes.borrow();
+        if let Some((_, known)) = all.iter().find(|(one, _)| Arc::ptr_eq(one, view)) {
+            return Ok(Arc::clone(known));
+        }
+        drop(all);
+        let lag = view.lag(context, &self.documents, LAG_MAX)?;
+        let (snapshot, changed) = if let Some(changed) = lag {
+            (ViewSnapshot::of(self.documents.clone(), true), changed)
+        } else {
+            let snapshot = view.caught_up(context)?;
+            let table = context.collection(&view.name.collection)?.documents;
+            let log = &context.transaction_log;
+            let changed = log.changed_between([&self.documents, &snapshot.documents], table)?;
+            let view = view.name.clone();
+            (snapshot, changed.ok_or(Error::OutdatedView { view })?)
+        };
+        let index = Arc::new(PinnedIndex { snapshot, changed });
+        (self.indexes.borrow_mut()).push((Arc::clone(view), Arc::clone(&index)));
+        Ok(index)
+    }
+}

@@ -1,0 +1,385 @@
+//! [`Attempt`]: one run of a closure, with its snapshot, its reads, and the writes that its queries have brought.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::time::Duration;
+
+use bonsaidb_core as core;
+use bonsaidb_core::document::{DocumentId, Header, OwnedDocument, Revision};
+use bonsaidb_core::internal::request::query::{Aggregation, Group, Query};
+use bonsaidb_core::internal::request::write::reads::{AttemptId, Found, Output, QueryRead, Read};
+use bonsaidb_core::schema::CollectionName;
+use bonsaidb_store::{Priority, Read as _, Snapshot, TableId, environment};
+
+use super::ReadRules;
+use super::priority::{Caller, Failures};
+use crate::documents::Collection;
+use crate::limits::Budget;
+use crate::query::{Base, Delta, Pinned, Prepared};
+use crate::views::{EntryRange, Expired, ViewIndex};
+use crate::write::Writer;
+use crate::write::head_query::conflict;
+use crate::write::modify::memory_bytes;
+use crate::{Result, alarm};
+
+/// The memory that the attempt of another process gets however much the others take.
+const BYTES_MIN: usize = 256 << 10;
+
+pub(super) struct Attempt {
+    key: [u64; 3],
+    pub caller: Caller,
+    pub pinned: Pinned,
+    /// The time since the Unix epoch. Documents expire by it in all reads.
+    pub began: Duration,
+    /// False if it writes nothing.
+    records_reads: bool,
+    pub parts: Vec<Part>,
+    /// The number of the last read.
+    last_read: u64,
+    failures: Failures,
+    priority: Option<Priority>,
+    /// The memory of the reads, without the own writes.
+    read_bytes: usize,
+    /// The memory that it has added to that of all attempts of other processes.
+    counted: Option<(Arc<AtomicUsize>, usize)>,
+}
+
+/// The part of an attempt that is in one collection.
+pub(super) struct Part {
+    pub name: CollectionName,
+    pub table: TableId,
+    /// The revision of each document that was read by id, or `None` if it was absent.
+    pub documents: Vec<(DocumentId, Option<Revision>)>,
+    /// The ids and unique keys that queries have looked up. Any change there changes their result.
+    pub lookups: Vec<(Option<Arc<ViewIndex>>, EntryRange)>,
+    /// The other queries, each with the number of own writes before it.
+    pub queries: Vec<(Prepared, usize)>,
+    pub own: Delta,
+}
+
+impl Attempt {
+    /// Begins on the head: the state that includes the commits which wait for their sync. The last durable one would be outdated for
+    /// the whole sync of each write to a contended document.
+    pub fn begin(writer: &Writer, caller: Caller, failures: Failures) -> Result<Box<Self>> {
+        let store = &writer.context.store;
+        // A simulation has no real time to wait in.
+        let lease = (failures.lease(caller)).filter(|lease| {
+            environment::simulator().is_none() && writer.attempts.allows_priority(caller, *lease)
+        });
+        let priority = lease.map(|lease| store.take_priority(&failures.tables, lease));
+        let mut attempt = Self::new(
+            writer,
+            caller,
+            writer.new_key(caller),
+            store.head_snapshot()?,
+        );
+        (attempt.failures, attempt.priority) = (failures, priority);
+        Ok(attempt)
+    }
+
+    /// Begins on the last durable state.
+    pub fn on_durable(writer: &Writer, caller: Caller, records_reads: bool) -> Result<Box<Self>> {
+        let key = writer.new_key(caller);
+        let mut attempt = Self::new(writer, caller, key, writer.context.store.snapshot()?);
+        attempt.records_reads = records_reads;
+        Ok(attempt)
+    }
+
+    /// The key is older than the snapshot, so that it notices a rollback between the two.
+    fn new(writer: &Writer, caller: Caller, key: [u64; 3], snapshot: Snapshot) -> Box<Self> {
+        Box::new(Self {
+            key,
+            caller,
+            pinned: Pinned::new(snapshot),
+            began: alarm::now(),
+            records_reads: true,
+            parts: Vec::new(),
+            last_read: 0,
+            failures: Failures::default(),
+            priority: None,
+            read_bytes: 0,
+            counted: (!caller.is_local).then(|| (Arc::clone(&writer.attempts.bytes), 0)),
+        })
+    }
+
+    pub const fn id(&self) -> AttemptId {
+        AttemptId {
+            key: self.key,
+            state: None,
+        }
+    }
+
+    pub const fn snapshot(&self) -> &Snapshot {
+        &self.pinned.documents
+    }
+
+    pub fn is_durable(&self) -> bool {
+        self.snapshot().is_committed()
+    }
+
+    /// Returns its priority, until that expires.
+    pub fn priority(&self) -> Option<&Priority> {
+        self.priority.as_ref().filter(|priority| priority.is_held())
+    }
+
+    pub const fn records_reads(&self) -> bool {
+        self.records_reads
+    }
+
+    /// Whether it takes the read with this number from this caller.
+    pub fn admits(&mut self, caller: Caller, number: u64) -> bool {
+        let is_same = (caller.owner, caller.is_restricted);
+        let admits =
+            is_same == (self.caller.owner, self.caller.is_restricted) && number >= self.last_read;
+        if admits {
+            self.last_read = number;
+        }
+        admits
+    }
+
+    /// Returns the failures of its transaction, with this one.
+    pub fn into_failures(mut self: Box<Self>) -> Failures {
+        let mut failures = std::mem::take(&mut self.failures);
+        let tables = self.parts.iter().map(|part| part.table);
+        failures.add(alarm::now().saturating_sub(self.began), tables);
+        failures
+    }
+
+    /// Executes a read, and records it.
+    pub fn read(
+        &mut self,
+        writer: &Writer,
+        read: &Read,
+        rules: Option<&dyn ReadRules>,
+    ) -> Result<Found> {
+        self.check_memory(writer)?;
+        Expired::as_of(self.began, || match read {
+            Read::Documents(keys) => self.documents(writer, keys, rules),
+            Read::Query(read) => self.query(writer, read, rules),
+            Read::NewIds(..) => Err(crate::Error::InternalCommunication),
+        })
+    }
+
+    const fn response_budget(&self) -> Budget {
+        if self.caller.is_local {
+            Budget::UNLIMITED
+        } else {
+            Budget::RESPONSE
+        }
+    }
+
+    fn documents(
+        &mut self,
+        writer: &Writer,
+        keys: &[(CollectionName, DocumentId)],
+        rules: Option<&dyn ReadRules>,
+    ) -> Result<Found> {
+        let (context, mut budget) = (&writer.context, self.response_budget());
+        let mut found = Vec::with_capacity(keys.len());
+        for (name, id) in keys {
+            let collection = context.collection(name)?;
+            self.part(context, collection)?;
+            let mut document = collection.read_live(self.snapshot(), id)?;
+            if let (Some(rules), Some(stored)) = (rules, &document) {
+                if !rules.may_read(self.snapshot(), name, stored)? {
+                    document = None;
+                } else if !rules.may_read(&context.store.snapshot()?, name, stored)? {
+                    return Err(conflict(context, collection)); // A snapshot outlasts no membership.
+                }
+            }
+            budget.spend(document.as_ref().map_or(0, |found| found.contents.len()))?;
+            self.record(
+                collection,
+                id,
+                document.as_ref().map(|one| one.header.revision),
+            );
+            found.push(document);
+        }
+        Ok(Found::Documents(found))
+    }
+
+    /// Adds a document to the read set.
+    pub fn record(&mut self, collection: &Collection, id: &DocumentId, revision: Option<Revision>) {
+        if self.records_reads {
+            self.read_bytes += size_of::<(DocumentId, Option<Revision>)>() + id.len();
+            let position = self.position(collection);
+            self.parts[position].documents.push((id.clone(), revision));
+        }
+    }
+
+    /// Returns the position of a collection that is about to be read.
+    fn part(
+        &mut self,
+        context: &crate::context::Context,
+        collection: &Collection,
+    ) -> Result<usize> {
+        let names = &collection.packing.names;
+        // Only a durable state fills the cache.
+        if !self.is_durable() && !names.is_cached() {
+            names.covering(&context.store.snapshot()?)?;
+        }
+        Ok(self.position(collection))
+    }
+
+    fn position(&mut self, collection: &Collection) -> usize {
+        let found = (self.parts.iter()).rposition(|part| part.table == collection.documents);
+        found.unwrap_or_else(|| {
+            self.parts.push(Part {
+                name: collection.name.clone(),
+                table: collection.documents,
+                documents: Vec::new(),
+                lookups: Vec::new(),
+                queries: Vec::new(),
+                own: Delta::default(),
+            });
+            self.parts.len() - 1
+        })
+    }
+
+    fn query(
+        &mut self,
+        writer: &Writer,
+        read: &QueryRead,
+        rules: Option<&dyn ReadRules>,
+    ) -> Result<Found> {
+        let (context, mut query) = (&writer.context, read.query.clone());
+        let collection = context.collection(&query.collection)?;
+        (query.pauses_at_budget, query.scopes) = (false, None);
+        if let Some(rules) = rules {
+            query.scopes = rules.scopes_at(self.snapshot(), &collection.name)?;
+            let now = rules.scopes_at(&context.store.snapshot()?, &collection.name)?;
+            if let (Some(then), Some(now)) = (&query.scopes, now)
+                && !then.keys.iter().all(|key| now.keys.contains(key))
+            {
+                return Err(conflict(context, collection));
+            }
+        }
+        let position = self.part(context, collection)?;
+        for write in &read.writes {
+            let document = write.new.clone().map(|(revision, contents)| {
+                let id = write.id.clone();
+                let header = Header { id, revision };
+                OwnedDocument { header, contents }
+            });
+            (self.parts[position].own).push(write.id.clone(), document, write.is_stored);
+        }
+        let projection = match &read.output {
+            Output::Rows(projection) => projection,
+            Output::Groups(aggregation) => {
+                let groups = self.groups(writer, position, query, aggregation);
+                return groups.map(Found::Groups);
+            }
+        };
+        let mut prepared = Prepared::at(context, &writer.views, &self.pinned, query, None)?;
+        let budget = self.response_budget();
+        let page = self.run(writer, position, &mut prepared, |prepared, overlay| {
+            prepared.rows(context, projection, overlay, budget)
+        });
+        self.record_query(collection, position, prepared);
+        page.map(Found::Page)
+    }
+
+    fn groups(
+        &mut self,
+        writer: &Writer,
+        position: usize,
+        query: Query,
+        aggregation: &Aggregation,
+    ) -> Result<Vec<Group>> {
+        let (context, views) = (&writer.context, &writer.views);
+        let collection = context.collection(&query.collection)?;
+        let prepare = |pinned: &Pinned, query| {
+            Prepared::at(context, views, pinned, query, Some(aggregation.clone()))
+        };
+        let mut prepared = prepare(&self.pinned, query)?;
+        if let Some(query) = prepared.edge_query() {
+            let mut edge = prepare(&self.pinned, query)?;
+            let groups = self.run(writer, position, &mut edge, |edge, own| {
+                edge.groups(context, own)
+            });
+            // The first row may have no value.
+            if let Ok(groups) = groups
+                && groups
+                    .iter()
+                    .flat_map(|one| &one.results)
+                    .all(crate::query::has_extreme)
+            {
+                self.record_query(collection, position, edge);
+                return Ok(groups);
+            }
+        }
+        let groups = self.run(writer, position, &mut prepared, |prepared, overlay| {
+            prepared.pinned_groups(context, overlay)
+        });
+        self.record_query(collection, position, prepared);
+        groups
+    }
+
+    /// Calls `execute` with the own writes that the query must see.
+    fn run<T>(
+        &mut self,
+        writer: &Writer,
+        position: usize,
+        prepared: &mut Prepared,
+        execute: impl FnOnce(&mut Prepared, &crate::query::Overlay) -> Result<T>,
+    ) -> Result<T> {
+        let part = &mut self.parts[position];
+        let base = Base {
+            context: &writer.context,
+            collection: writer.context.collection(&part.name)?,
+            snapshot: &self.pinned.documents,
+        };
+        let count = part.own.len();
+        let overlay = prepared.overlay(base, (&mut part.own, count), true)?;
+        execute(prepared, &overlay)
+    }
+
+    fn record_query(&mut self, collection: &Collection, position: usize, prepared: Prepared) {
+        let part = &mut self.parts[position];
+        if !self.records_reads {
+        } else if prepared.is_lookup() && collection.expiry.get().is_none() {
+            for (view, range) in prepared.ranges() {
+                self.read_bytes += size_of::<EntryRange>() + 64 + 2 * range.start.len();
+                part.lookups.push((view.cloned(), range));
+            }
+        } else {
+            self.read_bytes += prepared.bytes();
+            if !self.caller.is_local {
+                self.read_bytes += prepared.filter_bytes();
+            }
+            part.queries.push((prepared, part.own.len()));
+        }
+    }
+
+    fn check_memory(&mut self, writer: &Writer) -> Result<()> {
+        let own = self.parts.iter().map(|part| part.own.bytes());
+        let (bytes, limit) = (self.read_bytes + own.sum::<usize>(), memory_bytes(writer));
+        let mut total = bytes;
+        if let Some((all, counted)) = &mut self.counted {
+            let more = bytes - std::mem::replace(counted, bytes);
+            total = all.fetch_add(more, Relaxed) + more;
+        }
+        if bytes <= BYTES_MIN || total <= limit {
+            return Ok(());
+        }
+        let others = if bytes > limit {
+            ""
+        } else {
+            ", with those of other clients,"
+        };
+        Err(core::Error::limit_exceeded(format!(
+            "the reads of the transaction{others} need more than {} MiB: use several \
+             transactions, or `transact_read_only`, or raise `memory_bytes`",
+            limit >> 20
+        ))
+        .into())
+    }
+}
+
+impl Drop for Attempt {
+    fn drop(&mut self) {
+        if let Some((all, counted)) = &self.counted {
+            all.fetch_sub(*counted, Relaxed);
+        }
+    }
+}
