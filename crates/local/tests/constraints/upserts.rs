@@ -68,7 +68,7 @@ fn command(seat: &Seat, replaces: bool) -> UpsertCommand {
     UpsertCommand {
         id: None,
         by: vec![vec!["name".into()], vec!["row".into()]],
-        contents: Seat::serialize(seat).unwrap().into(),
+        contents: <Seat as SerializedCollection>::serialize(seat).unwrap().into(),
         replaces,
     }
 }
