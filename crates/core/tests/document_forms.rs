@@ -59,3 +59,29 @@ fn other_formats_read_what_they_write() {
         assert_eq!(pot::from_slice(&compact).ok().as_ref(), Some(&value));
     }
 }
+
+/// An earlier release must read them.
+#[test]
+fn stored_documents_and_headers_keep_their_fields() {
+    #[derive(Debug, PartialEq, Deserialize)]
+    struct FormerHeader {
+        id: u64,
+        revision: Revision,
+    }
+    #[derive(Debug, Deserialize)]
+    struct FormerDocument {
+        header: FormerHeader,
+        contents: Memo,
+    }
+
+    let stored = to_vec(&(memo().header, memo())).unwrap();
+    let (header, document): (FormerHeader, FormerDocument) = from_slice(&stored).unwrap();
+    assert_eq!(
+        (header.id, header.revision),
+        (u64::MAX, memo().header.revision)
+    );
+    assert_eq!(
+        (document.header, document.contents),
+        (header, memo().contents)
+    );
+}

@@ -46,6 +46,8 @@ use self::error::Result;
 #[doc(hidden)]
 pub use self::fault::{Fault, Part, Request};
 use self::reader::Reader;
+#[doc(hidden)]
+pub use self::ser::is_text;
 pub use self::stripped::{Extractor, FieldCursor, Scalar};
 pub use self::tree::Tree;
 pub use self::value::Value;

@@ -5,6 +5,18 @@ use serde::ser::{self, Serialize, Serializer};
 use crate::writer::{OpenContainer, Writer};
 use crate::{Error, Result, atom};
 
+thread_local! {
+    /// Whether the last serializer to answer `is_human_readable` was ours.
+    static WAS_ASKED: std::cell::Cell<bool> = const { std::cell::Cell::new(false) };
+}
+
+/// Whether a serializer is human-readable, and does not write Pot. A type with a form for JSON keeps its stored form by asking this.
+#[doc(hidden)]
+pub fn is_text(serializer: &impl serde::Serializer) -> bool {
+    WAS_ASKED.set(false);
+    serializer.is_human_readable() && !WAS_ASKED.get()
+}
+
 macro_rules! scalars {
     ($($serialize:ident($type:ty) => $write:ident,)*) => {$(
         #[inline]
@@ -47,6 +59,7 @@ impl<'a> Serializer for &'a mut Writer {
     #[inline]
     fn is_human_readable(&self) -> bool {
         self.needs_marks.set(true);
+        WAS_ASKED.set(true);
         true
     }
 

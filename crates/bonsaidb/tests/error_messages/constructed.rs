@@ -87,7 +87,7 @@ pub fn rare_errors(page: &mut Page) {
             "A closure transaction conflicts in every attempt.",
             Error::TransactionConflict {
                 collection: Plant::collection_name(),
-                attempts: 64,
+                attempts: 32,
             },
         ),
         (

@@ -8,10 +8,9 @@ use bonsaidb::core::internal::request::page::{Binding, Page};
 use bonsaidb::core::internal::request::query::{Aggregate, GroupLevel, Projection, Query};
 use bonsaidb::core::internal::request::write::Write;
 use bonsaidb::core::internal::request::write::reads::{
-    ClosureRead, Found, Output, QueryRead, Read, Reads,
+    ClosureRead, Output, QueryRead, Read, ReadValue, Reads,
 };
 use bonsaidb::core::internal::request::{Request, Response, Service};
-use bonsaidb::core::serialization::from_slice;
 use bonsaidb::core::transaction::Operation;
 use bonsaidb_testkit::seeds::effort;
 
@@ -238,7 +237,7 @@ impl World<'_> {
                 panic!("{response:?}")
             };
             assert!(
-                matches!(result.found, Found::Page(page) if page.documents.len() == visible.len())
+                matches!(result.found, ReadValue::Page(page) if page.documents.len() == visible.len())
             );
         }
 

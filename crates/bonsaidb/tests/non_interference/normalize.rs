@@ -5,11 +5,9 @@
 //! - Sequential ids, which count the documents of all teams.
 
 use bonsaidb::core::Error;
-use bonsaidb::core::document::DocumentId;
 use bonsaidb::core::internal::request::Response;
 use bonsaidb::core::internal::request::page::Page;
-use bonsaidb::core::internal::request::write::reads::{Found, ReadResult};
-use bonsaidb::core::serialization::from_slice;
+use bonsaidb::core::internal::request::write::reads::{ReadResult, ReadValue};
 
 pub fn describe(response: &Response) -> String {
     match response {
@@ -48,8 +46,8 @@ pub fn describe_page(page: &Page) -> String {
 
 fn describe_read(read: &ReadResult) -> String {
     let found = match &read.found {
-        Found::Page(page) => describe_page(page),
-        Found::Ids(ids) => ids.len().to_string(),
+        ReadValue::Page(page) => describe_page(page),
+        ReadValue::Ids(ids) => ids.len().to_string(),
         other => format!("{other:?}"),
     };
     format!("{found} {}", read.is_confirmed)

@@ -28,6 +28,9 @@ pub trait ExpiryTime {
     /// A part of the version of the expiry index.
     #[doc(hidden)]
     const INDEX_VERSION: u64 = 0;
+    /// Whether its `Default` never expires.
+    #[doc(hidden)]
+    const IS_OPTIONAL: bool = false;
 
     /// Returns the nanoseconds since the Unix epoch, negative before it. `None` never expires.
     fn unix_nanos(&self) -> Option<i128>;
@@ -35,6 +38,7 @@ pub trait ExpiryTime {
 
 impl<T: ExpiryTime> ExpiryTime for Option<T> {
     const INDEX_VERSION: u64 = T::INDEX_VERSION;
+    const IS_OPTIONAL: bool = true;
 
     fn unix_nanos(&self) -> Option<i128> {
         self.as_ref()?.unix_nanos()

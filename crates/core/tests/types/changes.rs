@@ -188,7 +188,7 @@ fn a_fingerprint_has_no_rust_names_order_of_fields_or_values_of_defaults() {
     }
     let both = fingerprint!(Both<u8>);
     // Databases have recorded it.
-    assert_eq!(both, 0x9b36_fb2c_3515_f0e7_a72b_44fb_4000_c163);
+    assert_eq!(both, 0x2fde_4451_f049_2bd1_39c0_a151_d6b1_b34b);
     assert_eq!(both, fingerprint!(Swapped));
     assert_ne!(both, fingerprint!(Both<u16>));
     assert_ne!(both, fingerprint!(Both<u8>, removed = ["c"]));

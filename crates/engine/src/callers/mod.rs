@@ -20,7 +20,7 @@ use bonsaidb_core::internal::request::change::Subject;
 use bonsaidb_core::internal::request::page::Selection;
 use bonsaidb_core::internal::request::query::{GroupLevel, Projection, Query, ViewQuery};
 use bonsaidb_core::internal::request::write::reads::{
-    ClosureRead, Found, Output, Read, ReadResult,
+    ClosureRead, Output, Read, ReadResult, ReadValue,
 };
 use bonsaidb_core::internal::request::write::{Command, Mutation, OperationResult, Write};
 use bonsaidb_core::internal::request::{Request, Response};
@@ -157,7 +157,7 @@ impl<'a> TypeCheck<'a> {
                 let runs = keys.chunk_by(|one, next| one.0 == next.0);
                 let callers = runs.map(|run| Ok((self.caller(&run[0].0)?, run.len())));
                 let (callers, result) = (callers.collect::<Result<Vec<_>>>()?, execute()?);
-                if let Found::Documents(found) = &result.found {
+                if let ReadValue::Documents(found) = &result.found {
                     let mut found = found.iter();
                     for (caller, count) in callers {
                         caller.check_read(found.by_ref().take(count).flatten())?;
@@ -172,7 +172,7 @@ impl<'a> TypeCheck<'a> {
             Output::Groups(aggregation) => caller.check_aggregation(aggregation)?,
         }
         let result = execute()?;
-        if let (Output::Rows(Projection::Documents), Found::Page(page)) =
+        if let (Output::Rows(Projection::Documents), ReadValue::Page(page)) =
             (&query.output, &result.found)
         {
             caller.check_read(&page.documents)?;

@@ -165,8 +165,8 @@ impl FieldNames {
     /// Replaces a copy that a salvage has lost by the other one.
     pub fn repair(&self, plan: &mut Plan<'_>) {
         let mut copies = self.tables.iter().map(|table| plan.get(*table, &self.key));
-        if matches!((copies.next(), copies.next()), (Some(Ok(one)), Some(Ok(other))) if one == other)
-        {
+        let mut next = || copies.next().and_then(Result::ok);
+        if next().is_some_and(|one| Some(one) == next()) {
             return;
         }
         let Ok(dictionary) = self.load(plan) else {

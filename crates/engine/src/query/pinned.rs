@@ -38,6 +38,13 @@ impl Pinned {
         }
     }
 
+    /// Returns its approximate memory.
+    pub fn bytes(&self) -> usize {
+        let indexes = self.indexes.borrow();
+        let changed = indexes.iter().map(|(_, index)| index.changed.len());
+        changed.sum::<usize>() * 2 * size_of::<DocumentId>()
+    }
+
     /// Returns the state of an index. The first call may update it.
     pub(super) fn index(
         &self,

@@ -53,8 +53,8 @@ fn rules_and_validators_apply_and_the_result_is_what_is_stored() {
 fn a_key_that_is_taken_during_the_plan_is_found() {
     let [db, ann, bob, _] = open();
     DURING_VALIDATION.set(Some(Box::new(move || {
-        let other = std::thread::spawn(move || issue(1, "new").push_into(&bob).map(drop));
-        other.join().unwrap().unwrap();
+        let other = std::thread::spawn(move || issue(1, "new").push_into(&bob).is_ok());
+        assert!(other.join().unwrap());
     })));
     let get = Issue::get_or_insert(&ann).by(|i| i.title);
     let found = get.one(issue(1, "new")).unwrap();

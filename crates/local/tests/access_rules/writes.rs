@@ -74,10 +74,9 @@ fn conflicts_do_not_describe_hidden_documents() {
             ),
             "{error}"
         );
-        // A validator might have computed the title.
         let text = error.to_string();
         assert!(text.contains("`title"), "{text}");
-        assert_eq!(text.contains("first of 1"), !id.is_empty(), "{text}");
+        assert!(text.contains("first of 1"), "{text}");
     }
 }
 
@@ -208,4 +207,17 @@ fn all_roles_last_until_the_end_of_the_transaction_that_removes_them() {
     as_owner.delete_in_transaction(&mut leaving).unwrap();
     stored(&db, 1).delete_in_transaction(&mut leaving).unwrap();
     leaving.apply(&bob).unwrap();
+}
+
+#[test]
+fn the_rules_see_the_writes_of_a_closure_in_their_order() {
+    use bonsaidb_core::transaction::Transact;
+
+    let [db, ann, ..] = open();
+    let created = ann.transact(|tx| {
+        Issue::get(&1, tx)?;
+        let team = super::fixture::Team::default().push_into(tx)?.header.id;
+        Ok(issue(team, "in a new team").push_into(tx)?.header.id)
+    });
+    assert_eq!(stored(&db, created.unwrap()).contents.author, ANN);
 }

@@ -138,3 +138,19 @@ fn a_successor_cannot_refer_to_what_the_deletion_removes() {
     );
     assert_eq!(ids::<Bug>(&db), [1, 2, 3, 4]);
 }
+
+#[test]
+fn a_closure_keeps_the_referrers_that_it_upserts() {
+    use bonsaidb_core::find::UpdateFields;
+    use bonsaidb_core::transaction::Transact;
+
+    let db = filled();
+    let (same, old) = (stored_bug(1, &db), Team::get(&1, &db).unwrap().unwrap());
+    let replaced = db.transact(|tx| {
+        Team::delete(&1, tx)?;
+        Team::insert(&1, old.contents.clone(), tx)?;
+        Bug::upsert(tx).by_id(&1).one(same.clone()).map(drop)
+    });
+    replaced.unwrap();
+    assert_eq!(ids::<Bug>(&db), [1, 3, 4]);
+}

@@ -68,7 +68,9 @@ fn command(seat: &Seat, replaces: bool) -> UpsertCommand {
     UpsertCommand {
         id: None,
         by: vec![vec!["name".into()], vec!["row".into()]],
-        contents: <Seat as SerializedCollection>::serialize(seat).unwrap().into(),
+        contents: <Seat as SerializedCollection>::serialize(seat)
+            .unwrap()
+            .into(),
         replaces,
     }
 }
@@ -255,4 +257,23 @@ fn upserts_race_with_deletions_without_a_conflict() {
         threads.into_iter().map(|one| one.join().unwrap()).sum()
     });
     assert_eq!(usize::try_from(balance), Ok(stored::<Seat>(&db)));
+}
+
+#[test]
+fn the_result_has_its_generated_id_as_a_field() {
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "rooms")]
+    #[index(number, unique)]
+    struct Room {
+        #[generated_id]
+        id: u64,
+        number: u32,
+    }
+
+    let db = open::<Room>(in_memory());
+    for number in [7, 8, 7] {
+        let upsert = Room::upsert(&db).by(|r| r.number);
+        let room = upsert.one(Room { id: 0, number }).unwrap().document;
+        assert_eq!(room.contents.id, room.header.id);
+    }
 }

@@ -5,7 +5,9 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use bonsaidb_core::document::DocumentId;
-use bonsaidb_core::internal::request::write::reads::{AttemptId, ClosureRead, Found, Read, Reads};
+use bonsaidb_core::internal::request::write::reads::{
+    AttemptId, ClosureRead, Read, ReadValue, Reads,
+};
 use bonsaidb_core::internal::request::write::{Write, WriteToken};
 use bonsaidb_core::internal::request::{Request, Response, Service};
 use bonsaidb_core::transaction::{Operation, Transaction};
@@ -31,7 +33,7 @@ fn begin(db: &Database, id: u64) -> (AttemptId, Option<i64>) {
     let Ok(Response::ClosureRead(result)) = response else {
         panic!("{response:?}")
     };
-    let Found::Documents(found) = &result.found else {
+    let ReadValue::Documents(found) = &result.found else {
         panic!("{result:?}")
     };
     let balance = found[0]

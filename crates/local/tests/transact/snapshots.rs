@@ -142,3 +142,21 @@ fn priority_ends_with_its_lease() -> Result<()> {
     assert_eq!((attempts, balances(db)), (5, vec![104]));
     Ok(())
 }
+
+#[test]
+fn a_first_read_that_fails_takes_the_snapshot() -> Result<()> {
+    let Fixture { db, .. } = &bank(&[0]);
+    let offer = |rate| Offer {
+        rate,
+        ..Offer::default()
+    };
+    Offer::push_all((0..60).map(offer), db)?;
+    let seen = db.transact_read_only(|tx| {
+        // It exceeds the scan budget.
+        assert!(Offer::find(tx).filter(|o| o.rate.eq(99)).count().is_err());
+        on_other_thread(|| deposit(db, 1, 1))?;
+        Ok(balances(tx))
+    })?;
+    assert_eq!(seen, [0]);
+    Ok(())
+}

@@ -40,7 +40,8 @@ pub fn check_converted(input: &DeriveInput, core: &Path) -> Option<TokenStream> 
     Some(quote! {
         #core::internal::catalog::versions::check_expiry(
             #field,
-            <#ty as #core::schema::ExpiryTime>::unix_nanos(&converted.#name),
+            <#ty as #core::schema::ExpiryTime>::unix_nanos(&converted.#name)
+                .filter(|_| !<#ty as #core::schema::ExpiryTime>::IS_OPTIONAL),
         )
     })
 }

@@ -131,12 +131,12 @@ pub struct ReadResult {
     /// Whether the snapshot of that attempt needs no confirmation: it is durable, and no other node can lead.
     pub is_confirmed: bool,
     /// What was read.
-    pub found: Found,
+    pub found: ReadValue,
 }
 
 /// The answer to a [`Read`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub enum Found {
+pub enum ReadValue {
     /// The document of each id, if there is one.
     Documents(Vec<Option<OwnedDocument>>),
     /// The rows of a query.

@@ -7,6 +7,9 @@ use bonsaidb_macros::twin;
 use crate::Result;
 use crate::request::change::Executed;
 #[cfg(feature = "async")]
+use crate::typed::connection::erased::AsyncOuter;
+use crate::typed::connection::erased::Outer;
+#[cfg(feature = "async")]
 use crate::typed::connection::{
     AsyncChangeFeed, AsyncCollection, AsyncLowLevelConnection, AsyncStorageConnection, AsyncView,
 };
@@ -15,9 +18,6 @@ use crate::typed::connection::{
 };
 use crate::typed::schema;
 use crate::typed::schema::SerializedView;
-#[cfg(feature = "async")]
-use crate::typed::transaction::AsyncTx;
-use crate::typed::transaction::Tx;
 
 /// A connection to one database.
 ///
@@ -118,8 +118,8 @@ pub trait AsyncConnection: AsyncLowLevelConnection + Sized + Send + Sync {
 
     /// Returns itself, if it is the handle of a transaction.
     #[doc(hidden)]
-    fn as_transaction(&self) -> Option<&AsyncTx<'_>> {
-        None
+    fn as_transaction(&self) -> Result<Option<AsyncOuter<'_>>> {
+        Ok(None)
     }
 
     /// Returns the changes from now on.

@@ -7,6 +7,7 @@ mod change_feed;
 mod collection;
 #[allow(clippy::module_inception)] // named after its main trait
 mod connection;
+pub(crate) mod erased;
 mod list;
 mod low_level;
 mod storage;

@@ -57,7 +57,7 @@ where
 {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         let (id, revision, contents) = (&self.header.id, self.header.revision, &self.contents);
-        if !to.is_human_readable() {
+        if !bonsaidb_pot::is_text(&to) {
             let header = CompactHeader { id, revision };
             return CompactDocument { header, contents }.serialize(to);
         }

@@ -159,10 +159,7 @@ fn decode<C: SerializedCollection>(
         let is_new = result.is_new;
         let document = match &result.contents {
             Some(stored) => CollectionDocument::decode(&result.header, stored)?,
-            None => CollectionDocument {
-                header: result.header.try_into()?,
-                contents,
-            },
+            None => CollectionDocument::new(result.header.try_into()?, contents),
         };
         all.push(Upserted { document, is_new });
     }

@@ -21,6 +21,9 @@ use crate::request::page::{Page, Pages, Selection};
 use crate::request::query::{GroupLevel, ViewQuery};
 use crate::request::write::{Applied, OperationResult, Transaction, Write};
 use crate::request::{CompactionTarget, PAGE_BYTES, Request, Response, Service};
+#[cfg(feature = "async")]
+use crate::typed::connection::erased::AsyncOuter;
+use crate::typed::connection::erased::Outer;
 use crate::typed::connection::{
     AccessPolicy, Connection, HasSchema, HasSession, LowLevelConnection, Range, SerializedQueryKey,
     Sort, StorageConnection,
@@ -38,9 +41,6 @@ use crate::typed::schema::view::map::{
     MappedSerializedDocuments, MappedSerializedValue, Serialized,
 };
 use crate::typed::schema::{CollectionName, ViewName};
-#[cfg(feature = "async")]
-use crate::typed::transaction::AsyncTx;
-use crate::typed::transaction::Tx;
 use crate::typed::transaction::beside::check_write;
 use crate::{Error, Result};
 
@@ -58,8 +58,12 @@ pub trait AsyncDatabaseHandle: AsyncService + HasSchema + HasSession + Sized {
     fn sleep(&self, time: std::time::Duration) -> impl Future<Output = ()> + Send;
 
     /// Returns itself, if it is the handle of a transaction.
-    fn transaction(&self) -> Option<&AsyncTx<'_>> {
-        None
+    ///
+    /// # Errors
+    ///
+    /// The error that has ended its attempt.
+    fn transaction(&self) -> Result<Option<AsyncOuter<'_>>> {
+        Ok(None)
     }
 }
 
@@ -270,7 +274,7 @@ impl<S: AsyncDatabaseHandle> AsyncConnection for S {
         self.sleep(time).await;
     }
 
-    fn as_transaction(&self) -> Option<&AsyncTx<'_>> {
+    fn as_transaction(&self) -> Result<Option<AsyncOuter<'_>>> {
         self.transaction()
     }
 

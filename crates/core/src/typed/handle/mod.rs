@@ -6,6 +6,7 @@
 
 mod database;
 mod storage;
+mod transaction;
 
 #[cfg(feature = "async")]
 pub use database::{AsyncDatabaseHandle, AsyncPubSubHandle};

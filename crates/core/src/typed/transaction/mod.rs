@@ -10,7 +10,7 @@ mod lent;
 mod reads;
 mod retry;
 mod service;
-mod shared;
+mod state;
 #[doc(hidden)]
 pub mod step_tx;
 mod steps;
@@ -19,6 +19,7 @@ mod workspace;
 mod writes;
 
 pub use self::steps::{FormerName, StepResult, Steps};
+pub(crate) use self::tx::other_database;
 #[cfg(feature = "async")]
 pub use self::{retry::AsyncTransact, tx::AsyncTx};
 pub use self::{retry::Transact, tx::Tx};

@@ -6,16 +6,16 @@ use bonsaidb_macros::twin;
 #[cfg(feature = "async")]
 use super::AsyncTx;
 use super::Tx;
-use super::tx::Mode;
 use super::workspace::Key;
 use crate::request::page::Page;
 use crate::request::query::include::{BoundIncludes, Include};
 use crate::request::query::{Projection, Query};
 use crate::request::write::reads::{
-    Attempt, ClosureRead, Found, NEW_IDS_MAX, Output, QueryRead, Read, ReadResult,
+    Attempt, ClosureRead, NEW_IDS_MAX, Output, QueryRead, Read, ReadResult, ReadValue,
 };
 use crate::request::{Request, Response};
 use crate::typed::connection::HasSchema;
+use crate::typed::connection::erased::Mode;
 use crate::typed::document::{DocumentId, OwnedDocument};
 use crate::typed::schema::CollectionName;
 use crate::{Error, Result};
@@ -35,7 +35,7 @@ impl AsyncTx<'_> {
             return Ok(found.into_iter().flatten().collect());
         }
         self.load(keys.collect()).await?;
-        let workspace = self.shared.workspace();
+        let workspace = self.state.workspace();
         let visible = |id| workspace.visible(self.schematic(), collection, id).cloned();
         Ok(ids.iter().filter_map(visible).collect())
     }
@@ -46,16 +46,16 @@ impl AsyncTx<'_> {
         collection: &CollectionName,
         id: &DocumentId,
     ) -> Result<OwnedDocument> {
-        let _turn = self.shared.turn_async().await;
+        let _turn = self.state.turn_async().await;
         self.flush()?;
         self.check_writable()?;
         self.load_one(collection, id).await?;
-        let workspace = self.shared.workspace();
+        let workspace = self.state.workspace();
         (workspace.to_change(self.schematic(), collection, id)).cloned()
     }
 
     pub(super) async fn load_one(&self, name: &CollectionName, id: &DocumentId) -> Result<()> {
-        if self.shared.workspace().is_cached(name, id) {
+        if self.state.workspace().is_cached(name, id) {
             return Ok(());
         }
         self.load(vec![(name.clone(), id.clone())]).await
@@ -65,7 +65,7 @@ impl AsyncTx<'_> {
     pub(super) async fn load(&self, mut keys: Vec<Key>) -> Result<()> {
         self.prefetch().await?;
         {
-            let workspace = self.shared.workspace();
+            let workspace = self.state.workspace();
             keys.retain(|(name, id)| !workspace.is_cached(name, id));
         }
         self.fetch_into_cache(keys).await
@@ -73,13 +73,13 @@ impl AsyncTx<'_> {
 
     /// Fetches the documents of the last attempt, which this one will probably read too. It is then too short to conflict often.
     async fn prefetch(&self) -> Result<()> {
-        let keys = std::mem::take(&mut self.shared.workspace().prefetch);
+        let keys = std::mem::take(&mut self.state.workspace().prefetch);
         if keys.is_empty() {
             return Ok(());
         }
         // The read that needs a document reports its error.
         let _ = self.fetch_into_cache(keys).await;
-        self.shared.workspace().check()
+        self.state.workspace().check()
     }
 
     async fn fetch_into_cache(&self, keys: Vec<Key>) -> Result<()> {
@@ -87,7 +87,7 @@ impl AsyncTx<'_> {
             return Ok(());
         }
         let found = self.fetch(keys.clone()).await?;
-        let mut workspace = self.shared.workspace();
+        let mut workspace = self.state.workspace();
         for (key, document) in keys.into_iter().zip(found) {
             workspace.cache_fetched(key, document);
         }
@@ -97,18 +97,18 @@ impl AsyncTx<'_> {
     async fn fetch(&self, keys: Vec<Key>) -> Result<Vec<Option<OwnedDocument>>> {
         let count = keys.len();
         match self.read(Read::Documents(keys)).await? {
-            Found::Documents(found) if found.len() == count => Ok(found),
+            ReadValue::Documents(found) if found.len() == count => Ok(found),
             _ => Err(other_answer()),
         }
     }
 
-    pub(super) async fn query(&self, query: Query, output: Output) -> Result<Found> {
+    pub(super) async fn query(&self, query: Query, output: Output) -> Result<ReadValue> {
         let collection = query.collection.clone();
         if !query.is_list {
             self.schematic().check_own_type(&collection)?;
         }
         self.prefetch().await?;
-        let writes = self.shared.workspace().unsent(&collection);
+        let writes = self.state.workspace().unsent(&collection);
         let are_whole = matches!(output, Output::Rows(Projection::Documents));
         let read = QueryRead {
             query,
@@ -116,10 +116,10 @@ impl AsyncTx<'_> {
             writes,
         };
         let found = self.read(Read::Query(Box::new(read))).await?;
-        let mut workspace = self.shared.workspace();
+        let mut workspace = self.state.workspace();
         workspace.mark_sent(&collection);
         // Changing them then takes no further request.
-        if let Found::Page(page) = &found
+        if let ReadValue::Page(page) = &found
             && are_whole
             && self.mode != Mode::ReadOnly
         {
@@ -130,7 +130,7 @@ impl AsyncTx<'_> {
 
     pub(super) async fn rows(&self, query: Query, projection: Projection) -> Result<Page> {
         match self.query(query, Output::Rows(projection)).await? {
-            Found::Page(page) => Ok(page),
+            ReadValue::Page(page) => Ok(page),
             _ => Err(other_answer()),
         }
     }
@@ -155,7 +155,7 @@ impl AsyncTx<'_> {
     ) -> Result<DocumentId> {
         let mut reserved = Vec::new();
         loop {
-            let id = self.shared.workspace().new_id(collection, reserved);
+            let id = self.state.workspace().new_id(collection, reserved);
             if let Some(id) = id {
                 return Ok(id);
             } else if count > NEW_IDS_MAX {
@@ -165,7 +165,7 @@ impl AsyncTx<'_> {
                 )));
             }
             let read = ClosureRead::first(Read::NewIds(collection.clone(), count));
-            let Found::Ids(ids) = self.send(read).await?.found else {
+            let ReadValue::Ids(ids) = self.send(read).await?.found else {
                 return Err(other_answer());
             };
             (reserved, count) = (ids, count * 2);
@@ -173,8 +173,33 @@ impl AsyncTx<'_> {
     }
 
     /// Executes a read on the snapshot of the attempt.
-    async fn read(&self, read: Read) -> Result<Found> {
-        let attempt = (self.shared.workspace()).next_read(self.mode == Mode::ReadOnly);
+    async fn read(&self, read: Read) -> Result<ReadValue> {
+        if self.state.workspace().has_begun() {
+            return self.read_once(read).await;
+        }
+        let result = self.read_once(read.clone()).await;
+        let (Err(error), Some(collection)) = (&result, read.collection()) else {
+            return result;
+        };
+        if error.is_unavailable() || matches!(error, Error::TransactionConflict { .. }) {
+            return result;
+        }
+        // A failed read begins no attempt, but the closure may act on its error. So it is repeated within one.
+        let mut query = Query::new(collection.clone());
+        query.limit = Some(0);
+        let nothing = Read::Query(Box::new(QueryRead {
+            query,
+            output: Output::Rows(Projection::Documents),
+            writes: Vec::new(),
+        }));
+        match self.read_once(nothing).await {
+            Ok(_) => self.read_once(read).await,
+            Err(_) => result,
+        }
+    }
+
+    async fn read_once(&self, read: Read) -> Result<ReadValue> {
+        let attempt = (self.state.workspace()).next_read(self.mode == Mode::ReadOnly);
         let is_first = !matches!(attempt, Attempt::Continue(..));
         let first = read.collection().filter(|_| is_first).cloned();
         let read = ClosureRead {
@@ -184,9 +209,9 @@ impl AsyncTx<'_> {
         let mut result = self.send(read).await;
         match (&mut result, first) {
             (Err(lost @ Error::TransactionConflict { .. }), _) => {
-                self.shared.workspace().failure = Some(lost.clone());
+                self.state.workspace().failure = Some(lost.clone());
             }
-            (Ok(result), Some(collection)) => self.shared.workspace().begin(&collection, result),
+            (Ok(result), Some(collection)) => self.state.workspace().begin(&collection, result),
             _ => {}
         }
         Ok(result?.found)

@@ -6,11 +6,11 @@ use bonsaidb_macros::twin;
 use super::AsyncTx;
 use super::Tx;
 use super::beside::InClosure;
-use super::shared::Shared;
-use super::tx::Mode;
+use super::state::TxState;
 #[cfg(feature = "async")]
 use crate::typed::connection::AsyncConnection;
 use crate::typed::connection::Connection;
+use crate::typed::connection::erased::Mode;
 use crate::{Error, Result};
 
 /// Serializable transactions as closures, on every connection.
@@ -25,7 +25,10 @@ pub trait AsyncTransact {
     ///
     /// From the fourth attempt on it has *priority*: other writes to the collections that it has read wait until it commits, or until
     /// its lease ends. The lease is three times its shortest attempt, plus 50 ms for each attempt with priority. Across a network it
-    /// is at most 30 seconds. Under access rules it is at most 100 ms, and a user has priority for at most a fifth of the time.
+    /// is at most 30 seconds, and so is the sum of one user's leases. Under access rules it is at most 100 ms, and a user has priority for
+    /// at most a fifth of the time.
+    ///
+    /// Under access rules, its queries search the scopes that the user had when it began. A membership that it adds counts at its commit.
     ///
     /// On a transaction, `body` joins that one. Its error then undoes only its own writes.
     ///
@@ -38,7 +41,7 @@ pub trait AsyncTransact {
     ///
     /// The error of `body`. [`Error::TransactionConflict`] after the last attempt, [`Error::Unsupported`] in a sharded database, and
     /// the errors of a commit, such as [`Error::UniqueKeyViolation`]. Within `body`, a write through another handle of the database
-    /// fails with [`Error::InvalidRequest`], and a read with [`Error::LimitExceeded`] if all reads take over half of the memory budget.
+    /// fails with [`Error::InvalidRequest`], and a read with [`Error::LimitExceeded`] if all reads take over 3/8 of the memory budget.
     async fn transact<T>(
         &self,
         #[only(blocking)] body: impl FnMut(&mut Tx<'_>) -> Result<T>,
@@ -97,8 +100,8 @@ impl<Cn: AsyncConnection> AsyncTransact for Cn {
     ) -> Result<T, E> {
         #[only(blocking)]
         let mut body = body;
-        let (shared, database) = (Shared::default(), self.database_identity());
-        let mut tx = AsyncTx::open(self, &shared, Mode::ReadWrite)?;
+        let (state, database) = (TxState::default(), self.database_identity());
+        let mut tx = AsyncTx::open(self, &state, Mode::ReadWrite)?;
         loop {
             #[only(blocking)]
             let result = within(database, || body(&mut tx));
@@ -125,8 +128,8 @@ impl<Cn: AsyncConnection> AsyncTransact for Cn {
         #[only(blocking)] body: impl FnOnce(&mut Tx<'_>) -> Result<T, E>,
         #[only(async)] body: impl AsyncFnOnce(&mut AsyncTx<'_>) -> Result<T, E>,
     ) -> Result<T, E> {
-        let (shared, database) = (Shared::default(), self.database_identity());
-        let mut tx = AsyncTx::open(self, &shared, Mode::ReadOnly)?;
+        let (state, database) = (TxState::default(), self.database_identity());
+        let mut tx = AsyncTx::open(self, &state, Mode::ReadOnly)?;
         #[only(blocking)]
         let result = within(database, || body(&mut tx));
         #[only(async)]

@@ -3,14 +3,15 @@
 use std::any::Any;
 use std::time::Duration;
 
-use super::shared::Shared;
+use super::state::TxState;
 use super::steps::{EachBody, OnceBody, StepResult};
-use super::tx::{Database, Mode, Tx};
+use super::tx::Tx;
 use super::workspace::Source;
 use crate::request::write::Write;
-use crate::request::write::reads::{AttemptId, ClosureRead, Found, ReadResult};
+use crate::request::write::reads::{AttemptId, ClosureRead, ReadResult, ReadValue};
 use crate::request::{Request, Response};
 use crate::typed::connection::Session;
+use crate::typed::connection::erased::{Database, Mode, Outer};
 use crate::typed::document::{DocumentId, OwnedDocument};
 use crate::typed::schema::{CollectionName, Schematic};
 use crate::{Error, Result};
@@ -39,8 +40,8 @@ impl Database for StepReader<'_> {
         }
     }
 
-    fn outer(&self) -> Option<&Tx<'_>> {
-        None
+    fn outer(&self) -> Result<Option<Outer<'_>>> {
+        Ok(None)
     }
 
     fn pause(&self, _: Duration) {}
@@ -49,15 +50,15 @@ impl Database for StepReader<'_> {
 /// The transaction of a step, or of one of its batches.
 pub struct StepTx<'a> {
     reader: &'a StepReader<'a>,
-    shared: Shared,
+    state: TxState,
 }
 
 #[allow(clippy::missing_errors_doc)] // those of the closure
 impl<'a> StepTx<'a> {
     /// Begins an attempt.
     pub fn new(reader: &'a StepReader<'a>) -> Self {
-        let shared = Shared::default();
-        Self { reader, shared }
+        let state = TxState::default();
+        Self { reader, state }
     }
 
     /// Continues an attempt that has read the documents of a batch, before any other read.
@@ -67,11 +68,11 @@ impl<'a> StepTx<'a> {
         collection: &CollectionName,
         documents: Vec<OwnedDocument>,
     ) {
-        let mut workspace = self.shared.workspace();
+        let mut workspace = self.state.workspace();
         let mut begun = ReadResult {
             attempt: Some(attempt),
             is_confirmed: false,
-            found: Found::Documents(Vec::new()),
+            found: ReadValue::Documents(Vec::new()),
         };
         workspace.begin(collection, &mut begun);
         for document in documents {
@@ -81,7 +82,7 @@ impl<'a> StepTx<'a> {
     }
 
     fn tx(&self) -> Tx<'_> {
-        Tx::new(self.reader, &self.shared, Mode::ReadWrite)
+        Tx::new(self.reader, &self.state, Mode::ReadWrite)
     }
 
     /// Calls the closure of `Steps::each` for a document of the batch, as earlier calls have left it.
@@ -92,13 +93,13 @@ impl<'a> StepTx<'a> {
         id: &DocumentId,
     ) -> StepResult {
         let EachBody(change) = body.downcast_ref().ok_or_else(wrong_body)?;
-        let Some(before) = self.shared.workspace().get(collection, id).cloned() else {
+        let Some(before) = self.state.workspace().get(collection, id).cloned() else {
             return Ok(());
         };
         let mut tx = self.tx();
         let changed = change(&before, &mut tx)?;
         tx.flush()?;
-        let mut workspace = self.shared.workspace();
+        let mut workspace = self.state.workspace();
         // A deletion wins.
         if let (Some(contents), Some(now)) = (changed, workspace.get(collection, id)) {
             if now.header != before.header {
@@ -126,7 +127,7 @@ impl<'a> StepTx<'a> {
 
     /// Returns the write that commits the attempt. It is empty if nothing has changed.
     pub fn into_write(self) -> Result<Write> {
-        let mut workspace = self.shared.workspace();
+        let mut workspace = self.state.workspace();
         workspace.check()?;
         Ok(workspace.take_commit().unwrap_or_default())
     }

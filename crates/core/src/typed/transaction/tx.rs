@@ -2,21 +2,19 @@
 
 use std::any::Any;
 use std::sync::{Mutex, PoisonError};
-use std::time::Duration;
 use std::{fmt, mem};
 
-#[cfg(feature = "async")]
-use async_trait::async_trait;
 use bonsaidb_macros::twin;
 
 use super::backoff::Backoff;
 use super::lent::{Lent, Read};
-use super::shared::{Savepoint, Shared};
+use super::state::{Savepoint, TxState};
 use crate::catalog::other_types::typed_name;
-use crate::request::{Request, Response};
+use crate::request::Request;
 #[cfg(feature = "async")]
-use crate::typed::connection::AsyncConnection;
-use crate::typed::connection::{Connection, HasSchema, HasSession, Session};
+use crate::typed::connection::erased::{AsyncDatabase, AsyncOuter};
+use crate::typed::connection::erased::{Database, Mode, Outer};
+use crate::typed::connection::{HasSchema, HasSession, Session};
 use crate::typed::document::{CollectionDocument, DocumentId};
 use crate::typed::schema::natural_id::serialize_for;
 use crate::typed::schema::{Schematic, SerializedCollection};
@@ -25,17 +23,19 @@ use crate::{Error, Result};
 
 /// The handle of a running [transaction](super::AsyncTransact::transact).
 ///
-/// It is an [`AsyncConnection`], so the calls that read and write documents take it in place of the database:
-/// `Bug::get_async(&id, tx)`, `bug.push_into_async(tx)`, `Bug::find_async(tx)`. Each read sees one snapshot, and the transaction's own
-/// writes. Unique indexes and references are checked, validators run, and deletions cascade, at the commit. Views, search, live
+/// It is an [`AsyncConnection`](crate::connection::AsyncConnection), so the calls that read and write documents take it in place of
+/// the database: `Bug::get_async(&id, tx)`, `bug.push_into_async(tx)`, `Bug::find_async(tx)`.
+///
+/// Each read sees one snapshot, and the transaction's own writes.
+/// Unique indexes and references are checked, validators run, and deletions cascade, at the commit. Views, search, live
 /// queries, keys and messages fail with [`Error::Unsupported`].
 ///
 /// A read fails with [`Error::TransactionConflict`] if the database has lost the snapshot, as in a failover. Pass it on with `?`: the
 /// closure then runs again.
 #[twin(optional)]
 pub struct AsyncTx<'a> {
-    pub(super) database: &'a dyn AsyncDatabase,
-    pub(super) shared: &'a Shared,
+    pub(crate) database: &'a dyn AsyncDatabase,
+    pub(super) state: &'a TxState,
     pub(super) mode: Mode,
     /// The document of the last `get_mut`, until the next call.
     lent: Mutex<Option<Lent>>,
@@ -46,62 +46,12 @@ pub struct AsyncTx<'a> {
     backoff: Backoff,
 }
 
-/// What a handle may do.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Mode {
-    ReadWrite,
-    /// It is read-only, within a transaction that may write.
-    NestedReadOnly,
-    ReadOnly,
-    /// It stands for another database, which is no part of the transaction.
-    Detached,
-}
-
-/// The part of a connection that a transaction uses, as a trait object.
-#[twin(optional)]
-#[async_trait]
-pub(super) trait AsyncDatabase: Sync {
-    fn schema(&self) -> &Schematic;
-    fn caller(&self) -> Option<&Session>;
-    /// Returns itself, if it is a transaction.
-    fn outer(&self) -> Option<&AsyncTx<'_>>;
-    async fn send(&self, request: Request) -> Result<Response>;
-    async fn pause(&self, time: Duration);
-}
-
-#[twin(optional)]
-#[async_trait]
-impl<Cn: AsyncConnection> AsyncDatabase for Cn {
-    fn schema(&self) -> &Schematic {
-        self.schematic()
-    }
-
-    fn caller(&self) -> Option<&Session> {
-        self.session()
-    }
-
-    fn outer(&self) -> Option<&AsyncTx<'_>> {
-        self.as_transaction()
-    }
-
-    async fn send(&self, request: Request) -> Result<Response> {
-        self.execute_request(request).await
-    }
-
-    async fn pause(&self, time: Duration) {
-        #[only(blocking)]
-        std::thread::sleep(time);
-        #[only(async)]
-        self.pause_before_retry(time).await;
-    }
-}
-
 #[twin(optional)]
 impl<'a> AsyncTx<'a> {
-    pub(super) fn new(database: &'a dyn AsyncDatabase, shared: &'a Shared, mode: Mode) -> Self {
+    pub(super) fn new(database: &'a dyn AsyncDatabase, state: &'a TxState, mode: Mode) -> Self {
         Self {
             database,
-            shared,
+            state,
             mode,
             lent: Mutex::new(None),
             depth: 0,
@@ -110,25 +60,43 @@ impl<'a> AsyncTx<'a> {
         }
     }
 
-    /// Begins a transaction in `shared`, or joins the one that `database` is.
+    /// Begins a transaction in `state`, or joins the one that `database` is.
     pub(super) fn open(
         database: &'a dyn AsyncDatabase,
-        shared: &'a Shared,
+        state: &'a TxState,
         mode: Mode,
     ) -> Result<Self> {
-        let Some(outer) = database.outer() else {
-            return Ok(Self::new(database, shared, mode));
+        let Some(outer) = database.outer()? else {
+            return Ok(Self::new(database, state, mode));
         };
-        outer.flush()?;
+        let state = outer.state.downcast_ref().ok_or_else(wrong_type)?;
         let mode = outer.mode.max(mode.min(Mode::NestedReadOnly));
-        let mut nested = Self::new(outer.database, outer.shared, mode);
-        (nested.depth, nested.backoff.failures) = (outer.depth + 1, outer.backoff.failures);
+        let mut nested = Self::new(outer.database, state, mode);
+        (nested.depth, nested.backoff.failures) = (outer.depth, outer.failures);
         if mode == Mode::ReadWrite {
-            outer.check_writable()?;
-            nested.savepoint = Some(Savepoint::new(outer.shared));
-            outer.shared.workspace().depth = nested.depth;
+            nested.check_writable()?;
+            nested.savepoint = Some(Savepoint::new(state));
+            state.workspace().depth = outer.depth + 1;
         }
+        nested.depth += 1;
         Ok(nested)
+    }
+
+    /// Returns itself, for a nested transaction.
+    pub(crate) fn as_outer(&self) -> Result<AsyncOuter<'_>> {
+        self.flush()?;
+        Ok(AsyncOuter {
+            database: self.database,
+            state: self.state,
+            mode: self.mode,
+            depth: self.depth,
+            failures: self.backoff.failures,
+        })
+    }
+
+    /// Returns a handle that refuses every request.
+    pub(crate) fn detached(&self) -> Self {
+        Self::new(self.database, self.state, Mode::Detached)
     }
 
     /// Returns the number of this attempt, from 1.
@@ -175,7 +143,7 @@ impl<'a> AsyncTx<'a> {
             return Err(other_database());
         }
         let lent = (self.lent.lock().unwrap_or_else(PoisonError::into_inner)).take();
-        let mut workspace = self.shared.workspace();
+        let mut workspace = self.state.workspace();
         if let Some(Err(error)) = lent.map(|lent| lent.put(self.schematic(), &mut workspace)) {
             workspace.failure.get_or_insert(error);
         }
@@ -185,7 +153,7 @@ impl<'a> AsyncTx<'a> {
     pub(super) fn check_writable(&self) -> Result<()> {
         let text = if self.mode != Mode::ReadWrite {
             "a closure of `transact_read_only` cannot write: use `transact`"
-        } else if self.shared.workspace().depth != self.depth {
+        } else if self.state.workspace().depth != self.depth {
             "a transaction cannot write while one that is nested in it runs: use the `tx` of the \
              inner closure, and run nested transactions one after another"
         } else {
@@ -203,7 +171,7 @@ impl<'a> AsyncTx<'a> {
             }
             return flushed.map(|()| true);
         }
-        let mut workspace = mem::take(&mut *self.shared.workspace());
+        let mut workspace = mem::take(&mut *self.state.workspace());
         let commit = (commits && flushed.is_ok()).then(|| workspace.take_commit());
         let outcome = match (flushed, commit.flatten()) {
             (Err(lost @ Error::TransactionConflict { .. }), _) => Err(lost),
@@ -242,7 +210,7 @@ impl<'a> AsyncTx<'a> {
             collection,
             attempts,
         })?;
-        *self.shared.workspace() = workspace.into_next();
+        *self.state.workspace() = workspace.into_next();
         if !pause.is_zero() {
             self.database.pause(pause).await;
         }
@@ -271,7 +239,7 @@ impl fmt::Debug for AsyncTx<'_> {
     }
 }
 
-pub(super) fn other_database() -> Error {
+pub(crate) fn other_database() -> Error {
     Error::unsupported(
         "a transaction belongs to one database: reach the storage through the handle of that \
          database, and not through `tx`",

@@ -69,6 +69,10 @@ struct Cached {
     was_fetched: bool,
     /// The number of its last write, or 0.
     written_at: u64,
+    /// The number of its first write, or 0.
+    first_written_at: u64,
+    /// Whether a write has replaced it without requiring it. That states its references anew.
+    is_overwritten: bool,
     /// The number of the write that first deleted the stored document, or 0. A new document under its id inherits nothing.
     deleted_at: u64,
     is_unsent: bool,
@@ -117,6 +121,11 @@ impl Workspace {
         }
     }
 
+    /// Whether a read has begun the attempt.
+    pub const fn has_begun(&self) -> bool {
+        self.running.is_some()
+    }
+
     /// Whether the snapshot, if there is one, is known to be durable and current.
     pub fn is_confirmed(&self) -> bool {
         (self.running.as_ref()).is_none_or(|running| running.is_confirmed)
@@ -130,18 +139,19 @@ impl Workspace {
 
     /// Returns the write that commits the attempt, if it has changed anything. Only what the next attempt needs stays.
     pub fn take_commit(&mut self) -> Option<Write> {
+        if self.writes == 0 {
+            return None;
+        }
+        let mut all = self.parts.iter().flat_map(|part| part.documents.values());
+        let has_recreated = all.any(|cached| cached.deleted_at > 0 && cached.current.is_some());
         let mut operations = Vec::new();
-        let mut has_recreated = false;
-        for part in self.parts.iter_mut().filter(|_| self.writes > 0) {
+        for part in &mut self.parts {
             for (id, cached) in &mut part.documents {
-                has_recreated |= cached.deleted_at > 0 && cached.current.is_some();
-                cached.take_operations(&part.name, id, &mut operations);
+                cached.take_operations((&part.name, id), has_recreated, &mut operations);
             }
         }
-        // A deletion cascades to the documents that referred to its id before it.
-        if has_recreated {
-            operations.sort_by_key(|(number, _)| *number);
-        }
+        // Rules and validators see the operations before each, and a deletion cascades to what referred to its id before it.
+        operations.sort_by_key(|(number, _)| *number);
         let operations = operations
             .into_iter()
             .map(|(_, operation)| operation)
@@ -282,6 +292,13 @@ impl Workspace {
         Ok(header)
     }
 
+    /// Records that the last write of a document did not require it.
+    pub fn mark_overwritten(&mut self, name: &CollectionName, id: &DocumentId) {
+        if let Some(cached) = self.part(name).documents.get_mut(id) {
+            cached.is_overwritten = true;
+        }
+    }
+
     /// Buffers a deletion.
     pub fn delete(&mut self, name: &CollectionName, id: &DocumentId) {
         let cached = self.change(name, id);
@@ -303,6 +320,9 @@ impl Workspace {
         }
         self.writes += 1;
         cached.written_at = self.writes;
+        if cached.first_written_at == 0 {
+            cached.first_written_at = self.writes;
+        }
         cached
     }
 
@@ -381,8 +401,8 @@ impl Cached {
     /// Adds the operations that turn the stored document into the current one, each with the number of its write.
     fn take_operations(
         &mut self,
-        name: &CollectionName,
-        id: &DocumentId,
+        (name, id): (&CollectionName, &DocumentId),
+        has_recreated: bool,
         operations: &mut Vec<(u64, Operation)>,
     ) {
         if self.written_at == 0 {
@@ -398,13 +418,16 @@ impl Cached {
         let Some(OwnedDocument { header, contents }) = self.current.take() else {
             return;
         };
-        let operation = match (stored, self.source) {
-            (None, _) => Operation::insert(name, Some(id), contents),
-            (Some(revision), _) if revision == header.revision => return,
-            (Some(revision), Source::Bytes) => {
+        // Only an overwrite keeps a document from the cascade of a recreated target. Its revision is in the read set.
+        let required = stored.filter(|_| !(has_recreated && self.is_overwritten));
+        let operation = match (stored, required, self.source) {
+            (None, ..) => Operation::insert(name, Some(id), contents),
+            (_, Some(revision), _) if revision == header.revision => return,
+            (_, Some(revision), Source::Bytes) => {
                 Operation::update(name, Header { id, revision }, contents)
             }
-            (revision, source) => Operation {
+            (_, None, Source::Bytes) => Operation::overwrite(name, id, contents),
+            (_, revision, source) => Operation {
                 collection: name,
                 command: Command::Save {
                     id,
@@ -414,6 +437,11 @@ impl Cached {
                 },
             },
         };
-        operations.push((self.written_at, operation));
+        // The writes after an insert may depend on it, also if the document is changed again.
+        let number = match stored {
+            None if !has_recreated => self.first_written_at,
+            _ => self.written_at,
+        };
+        operations.push((number, operation));
     }
 }

@@ -5,7 +5,7 @@ use bonsaidb_macros::twin;
 #[cfg(feature = "async")]
 use super::AsyncTx;
 use super::Tx;
-use super::shared::Savepoint;
+use super::state::Savepoint;
 use super::workspace::Source;
 use crate::expr::evaluate::Contents;
 use crate::expr::syntax::Filter;
@@ -34,7 +34,7 @@ impl AsyncTx<'_> {
         self.check_writable()?;
         let is_simple =
             matches!(&operations[..], [one] if !matches!(one.command, Command::Modify(_)));
-        let savepoint = (!is_simple).then(|| Savepoint::new(self.shared));
+        let savepoint = (!is_simple).then(|| Savepoint::new(self.state));
         let mut results = Vec::with_capacity(operations.len());
         let mut rest = operations.into_iter();
         // The number of operations whose documents are loaded, and of pushes to one collection that follow each other.
@@ -96,7 +96,7 @@ impl AsyncTx<'_> {
             } => {
                 let expected = Expected::Present(Some(revision));
                 self.require(&collection, &id, expected).await?;
-                self.shared.workspace().delete(&collection, &id);
+                self.state.workspace().delete(&collection, &id);
                 return Ok(OperationResult::DocumentDeleted { collection, id });
             }
             Command::Check { id, revision } => {
@@ -129,7 +129,7 @@ impl AsyncTx<'_> {
         expected: Expected,
     ) -> Result<()> {
         self.load_one(collection, id).await?;
-        let workspace = self.shared.workspace();
+        let workspace = self.state.workspace();
         let found = workspace.visible(self.schematic(), collection, id);
         match (expected, found.map(|found| &found.header)) {
             (Expected::Present(_), None) => Err(not_found(collection, id)),
@@ -151,13 +151,17 @@ impl AsyncTx<'_> {
         contents: Vec<u8>,
         source: Source,
     ) -> Result<Header> {
-        let (schematic, mut workspace) = (self.schematic(), self.shared.workspace());
+        let (schematic, mut workspace) = (self.schematic(), self.state.workspace());
         match (expected, source) {
             (Expected::Absent, _) | (_, Source::Bytes) => {}
             (Expected::Anything, _) => schematic.check_own_type(collection)?,
             (Expected::Present(_), _) => _ = workspace.to_change(schematic, collection, id)?,
         }
-        workspace.put(schematic, (collection, id), contents, source)
+        let header = workspace.put(schematic, (collection, id), contents, source)?;
+        if matches!(expected, Expected::Anything) {
+            workspace.mark_overwritten(collection, id);
+        }
+        Ok(header)
     }
 
     async fn upsert(
@@ -224,7 +228,7 @@ impl AsyncTx<'_> {
         if let Some(id) = required.filter(|_| documents.is_empty()) {
             return Err(not_found(collection, &id));
         }
-        let mut workspace = self.shared.workspace();
+        let mut workspace = self.state.workspace();
         for document in &mut documents {
             let id = document.header.id.clone();
             let Some(updater) = &updater else {

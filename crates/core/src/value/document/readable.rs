@@ -9,7 +9,7 @@ use super::{CollectionHeader, Revision};
 use crate::support::hex;
 use crate::value::serialization::Value;
 
-/// A header in a format that is not human-readable.
+/// A header in Pot, and in a format that is not human-readable.
 #[derive(Serialize, Deserialize)]
 #[serde(rename = "CollectionHeader")]
 pub(crate) struct CompactHeader<PrimaryKey> {
@@ -39,7 +39,7 @@ struct ReadableHeader<PrimaryKey> {
 impl<PrimaryKey: Serialize> Serialize for CollectionHeader<PrimaryKey> {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         let (id, revision) = (&self.id, self.revision);
-        if !to.is_human_readable() {
+        if !bonsaidb_pot::is_text(&to) {
             return CompactHeader { id, revision }.serialize(to);
         }
         let rev = RevisionText(revision);

@@ -7,12 +7,14 @@ use std::time::Duration;
 use bonsaidb_core as core;
 use bonsaidb_core::document::{DocumentId, Header, OwnedDocument, Revision};
 use bonsaidb_core::internal::request::query::{Aggregation, Group, Query};
-use bonsaidb_core::internal::request::write::reads::{AttemptId, Found, Output, QueryRead, Read};
+use bonsaidb_core::internal::request::write::reads::{
+    AttemptId, Output, QueryRead, Read, ReadValue,
+};
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_store::{Priority, Read as _, Snapshot, TableId, environment};
 
 use super::ReadRules;
-use super::priority::{Caller, Failures};
+use super::priority::{Caller, Failures, Share};
 use crate::documents::Collection;
 use crate::limits::Budget;
 use crate::query::{Base, Delta, Pinned, Prepared};
@@ -37,7 +39,7 @@ pub(super) struct Attempt {
     /// The number of the last read.
     last_read: u64,
     failures: Failures,
-    priority: Option<Priority>,
+    priority: Option<(Priority, Share)>,
     /// The memory of the reads, without the own writes.
     read_bytes: usize,
     /// The memory that it has added to that of all attempts of other processes.
@@ -63,10 +65,11 @@ impl Attempt {
     pub fn begin(writer: &Writer, caller: Caller, failures: Failures) -> Result<Box<Self>> {
         let store = &writer.context.store;
         // A simulation has no real time to wait in.
-        let lease = (failures.lease(caller)).filter(|lease| {
-            environment::simulator().is_none() && writer.attempts.allows_priority(caller, *lease)
+        let lease = (failures.lease(caller)).filter(|_| environment::simulator().is_none());
+        let priority = lease.and_then(|lease| {
+            let share = writer.attempts.shares.claim(caller, lease)?;
+            Some((store.take_priority(&failures.tables, lease), share))
         });
-        let priority = lease.map(|lease| store.take_priority(&failures.tables, lease));
         let mut attempt = Self::new(
             writer,
             caller,
@@ -119,7 +122,8 @@ impl Attempt {
 
     /// Returns its priority, until that expires.
     pub fn priority(&self) -> Option<&Priority> {
-        self.priority.as_ref().filter(|priority| priority.is_held())
+        let (priority, _) = self.priority.as_ref()?;
+        priority.is_held().then_some(priority)
     }
 
     pub const fn records_reads(&self) -> bool {
@@ -151,13 +155,19 @@ impl Attempt {
         writer: &Writer,
         read: &Read,
         rules: Option<&dyn ReadRules>,
-    ) -> Result<Found> {
+    ) -> Result<ReadValue> {
         self.check_memory(writer)?;
-        Expired::as_of(self.began, || match read {
+        let found = Expired::as_of(self.began, || match read {
             Read::Documents(keys) => self.documents(writer, keys, rules),
             Read::Query(read) => self.query(writer, read, rules),
             Read::NewIds(..) => Err(crate::Error::InternalCommunication),
-        })
+        });
+        self.check_memory(writer)?;
+        match found {
+            // The log no longer tells the snapshot from a newer state of the index.
+            Err(crate::Error::OutdatedView { view }) => Err(writer.lost(&view.collection)),
+            found => found,
+        }
     }
 
     const fn response_budget(&self) -> Budget {
@@ -173,7 +183,7 @@ impl Attempt {
         writer: &Writer,
         keys: &[(CollectionName, DocumentId)],
         rules: Option<&dyn ReadRules>,
-    ) -> Result<Found> {
+    ) -> Result<ReadValue> {
         let (context, mut budget) = (&writer.context, self.response_budget());
         let mut found = Vec::with_capacity(keys.len());
         for (name, id) in keys {
@@ -195,7 +205,7 @@ impl Attempt {
             );
             found.push(document);
         }
-        Ok(Found::Documents(found))
+        Ok(ReadValue::Documents(found))
     }
 
     /// Adds a document to the read set.
@@ -241,7 +251,7 @@ impl Attempt {
         writer: &Writer,
         read: &QueryRead,
         rules: Option<&dyn ReadRules>,
-    ) -> Result<Found> {
+    ) -> Result<ReadValue> {
         let (context, mut query) = (&writer.context, read.query.clone());
         let collection = context.collection(&query.collection)?;
         (query.pauses_at_budget, query.scopes) = (false, None);
@@ -267,7 +277,7 @@ impl Attempt {
             Output::Rows(projection) => projection,
             Output::Groups(aggregation) => {
                 let groups = self.groups(writer, position, query, aggregation);
-                return groups.map(Found::Groups);
+                return groups.map(ReadValue::Groups);
             }
         };
         let mut prepared = Prepared::at(context, &writer.views, &self.pinned, query, None)?;
@@ -276,7 +286,7 @@ impl Attempt {
             prepared.rows(context, projection, overlay, budget)
         });
         self.record_query(collection, position, prepared);
-        page.map(Found::Page)
+        page.map(ReadValue::Page)
     }
 
     fn groups(
@@ -353,7 +363,8 @@ impl Attempt {
 
     fn check_memory(&mut self, writer: &Writer) -> Result<()> {
         let own = self.parts.iter().map(|part| part.own.bytes());
-        let (bytes, limit) = (self.read_bytes + own.sum::<usize>(), memory_bytes(writer));
+        let bytes = self.read_bytes + self.pinned.bytes() + own.sum::<usize>();
+        let limit = memory_bytes(writer);
         let mut total = bytes;
         if let Some((all, counted)) = &mut self.counted {
             let more = bytes - std::mem::replace(counted, bytes);

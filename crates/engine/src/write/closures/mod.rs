@@ -21,7 +21,7 @@ use bonsaidb_core::internal::catalog::CallerTypes;
 use bonsaidb_core::internal::request::query::Scopes;
 use bonsaidb_core::internal::request::write::Write;
 use bonsaidb_core::internal::request::write::reads::{
-    self as protocol, AttemptId, ClosureRead, Found, NEW_IDS_MAX, Read, ReadResult, Reads,
+    self as protocol, AttemptId, ClosureRead, NEW_IDS_MAX, Read, ReadResult, ReadValue, Reads,
 };
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_store::{Snapshot, environment};
@@ -151,8 +151,8 @@ impl Writer {
         &self,
         id: &AttemptId,
         name: &CollectionName,
-        found: Result<Found>,
-    ) -> Result<Found> {
+        found: Result<ReadValue>,
+    ) -> Result<ReadValue> {
         if self.is_current(id) {
             found
         } else {
@@ -167,7 +167,7 @@ impl Writer {
         }
     }
 
-    fn reserve_ids(&self, name: &CollectionName, count: usize) -> Result<Found> {
+    fn reserve_ids(&self, name: &CollectionName, count: usize) -> Result<ReadValue> {
         if count > NEW_IDS_MAX {
             let text = format!("a request may reserve {NEW_IDS_MAX} ids");
             return Err(core::Error::limit_exceeded(text).into());
@@ -176,7 +176,10 @@ impl Writer {
         context.store.speculate(|plan| {
             let mut ids = IdAssigner::default();
             let next = |_| ids.next(plan, collection, context.id_share(collection));
-            (0..count).map(next).collect::<Result<_>>().map(Found::Ids)
+            (0..count)
+                .map(next)
+                .collect::<Result<_>>()
+                .map(ReadValue::Ids)
         })?
     }
 
@@ -188,7 +191,7 @@ impl Writer {
         };
         let is_durable = self.attempts.remove(id) && !self.context.store.is_replicated();
         let check = || {
-            self.if_current(id, name, Ok(Found::Ids(Vec::new())))
+            self.if_current(id, name, Ok(ReadValue::Ids(Vec::new())))
                 .map(drop)
         };
         if is_durable || self.context.options.read_only {

@@ -12,7 +12,7 @@ use std::time::Duration;
 use bonsaidb_core::internal::request::write::reads::AttemptId;
 
 use super::attempt::Attempt;
-use super::priority::{Caller, Failures, RESTRICTED_PERIOD};
+use super::priority::{Caller, Failures, Shares};
 use crate::alarm::{Alarm, now};
 use crate::jobs::Jobs;
 use crate::sync::Latch;
@@ -50,8 +50,7 @@ pub(in crate::write) struct Registry {
     leased: Arc<Leases>,
     /// The memory of all of these.
     pub(super) bytes: Arc<AtomicUsize>,
-    /// The time from which each user under access rules may have priority again.
-    next_priority: Latch<BTreeMap<Option<u64>, Duration>>,
+    pub(super) shares: Shares,
     alarm: Arc<Alarm>,
     alarm_start: Once,
 }
@@ -67,7 +66,7 @@ impl Registry {
         Self {
             leased: Arc::default(),
             bytes: Arc::default(),
-            next_priority: Latch::default(),
+            shares: Shares::default(),
             alarm: Alarm::new(jobs),
             alarm_start: Once::new(),
         }
@@ -167,20 +166,6 @@ impl Registry {
         Some(failures)
     }
 
-    /// Whether a caller may have priority for so long now. If so, that counts against its share.
-    pub(super) fn allows_priority(&self, caller: Caller, lease: Duration) -> bool {
-        if !caller.is_restricted {
-            return true;
-        }
-        let (mut next, now) = (self.next_priority.lock(), now());
-        next.retain(|_, time| *time > now);
-        let is_allowed = !next.contains_key(&caller.owner);
-        if is_allowed {
-            next.insert(caller.owner, now + lease * RESTRICTED_PERIOD);
-        }
-        is_allowed
-    }
-
     /// Drops all attempts of other processes. Their snapshots would keep the files open.
     pub fn clear(&self) {
         let all = std::mem::take(&mut *self.leased.lock());
@@ -239,7 +224,11 @@ mod tests {
     struct Note(u32);
 
     /// Reads as a user in another process.
-    fn read(db: &TestDatabase, owner: u64, attempt: reads::Attempt) -> Option<Option<AttemptId>> {
+    fn read(
+        db: &TestDatabase,
+        owner: u64,
+        attempt: reads::Attempt,
+    ) -> crate::Result<Option<AttemptId>> {
         let read = ClosureRead {
             attempt,
             read: Read::Documents(vec![(Note::collection_name(), DocumentId::from_u64(1))]),
@@ -247,7 +236,7 @@ mod tests {
             is_local: false,
         };
         let result = db.writer.read(&read, None, WaitPolicy::Block);
-        result.ok().map(|result| result.attempt)
+        result.map(|result| result.attempt)
     }
 
     fn begin(db: &TestDatabase, owner: u64) -> AttemptId {
@@ -257,7 +246,7 @@ mod tests {
     }
 
     fn goes_on(db: &TestDatabase, owner: u64, id: &AttemptId, number: u64) -> bool {
-        read(db, owner, reads::Attempt::Continue(id.clone(), number)).is_some()
+        read(db, owner, reads::Attempt::Continue(id.clone(), number)).is_ok()
     }
 
     #[test]
@@ -289,19 +278,5 @@ mod tests {
             OWN_MAX
         );
         assert!(goes_on(&db, 2, &other, 1));
-    }
-
-    #[test]
-    fn a_user_under_rules_has_priority_for_a_part_of_the_time() {
-        let db = TestDatabase::open::<Note>();
-        let allows = |owner| {
-            let caller = Caller {
-                owner: Some(owner),
-                is_local: false,
-                is_restricted: true,
-            };
-            db.writer.attempts.allows_priority(caller, IDLE_MAX)
-        };
-        assert_eq!([1, 1, 2].map(allows), [true, false, true]);
     }
 }

@@ -1,11 +1,11 @@
-//! [`Shared`]: the state of a transaction that its handle and those of nested transactions have in common.
+//! [`TxState`]: the state of a transaction that its handle and those of nested transactions have in common.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use super::workspace::Workspace;
 
 #[derive(Default)]
-pub(super) struct Shared {
+pub(super) struct TxState {
     workspace: Mutex<Workspace>,
     /// Held during each call, so that the calls of a closure run one after another.
     turn: Mutex<()>,
@@ -14,7 +14,7 @@ pub(super) struct Shared {
     async_turn: std::sync::OnceLock<(flume::Sender<()>, flume::Receiver<()>)>,
 }
 
-impl Shared {
+impl TxState {
     pub fn workspace(&self) -> MutexGuard<'_, Workspace> {
         (self.workspace.lock()).unwrap_or_else(PoisonError::into_inner)
     }
@@ -50,7 +50,7 @@ impl Drop for AsyncTurn<'_> {
 
 /// A guard that undoes the writes since its creation, unless it is [released](Self::release). So a cancelled call leaves nothing.
 pub(super) struct Savepoint<'a> {
-    shared: &'a Shared,
+    state: &'a TxState,
     place: usize,
     /// The depth of nesting before it.
     depth: usize,
@@ -58,10 +58,10 @@ pub(super) struct Savepoint<'a> {
 }
 
 impl<'a> Savepoint<'a> {
-    pub fn new(shared: &'a Shared) -> Self {
-        let mut workspace = shared.workspace();
+    pub fn new(state: &'a TxState) -> Self {
+        let mut workspace = state.workspace();
         Self {
-            shared,
+            state,
             place: workspace.open_savepoint(),
             depth: workspace.depth,
             keeps: false,
@@ -76,7 +76,7 @@ impl<'a> Savepoint<'a> {
 
 impl Drop for Savepoint<'_> {
     fn drop(&mut self) {
-        let mut workspace = self.shared.workspace();
+        let mut workspace = self.state.workspace();
         workspace.close_savepoint(self.place, self.keeps);
         workspace.depth = self.depth;
     }
