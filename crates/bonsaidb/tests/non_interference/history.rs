@@ -237,7 +237,7 @@ impl World<'_> {
                 panic!("{response:?}")
             };
             assert!(
-                matches!(result.found, ReadValue::Page(page) if page.documents.len() == visible.len())
+                matches!(result.found, ReadValue::Page(p) if p.documents.len() == visible.len())
             );
         }
 

@@ -211,12 +211,10 @@ fn all_roles_last_until_the_end_of_the_transaction_that_removes_them() {
 
 #[test]
 fn the_rules_see_the_writes_of_a_closure_in_their_order() {
-    use bonsaidb_core::transaction::Transact;
-
     let [db, ann, ..] = open();
     let created = ann.transact(|tx| {
         Issue::get(&1, tx)?;
-        let team = super::fixture::Team::default().push_into(tx)?.header.id;
+        let team = Team::default().push_into(tx)?.header.id;
         Ok(issue(team, "in a new team").push_into(tx)?.header.id)
     });
     assert_eq!(stored(&db, created.unwrap()).contents.author, ANN);

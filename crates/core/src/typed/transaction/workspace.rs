@@ -71,7 +71,7 @@ struct Cached {
     written_at: u64,
     /// The number of its first write, or 0.
     first_written_at: u64,
-    /// Whether a write has replaced it without requiring it. That states its references anew.
+    /// Whether a write has replaced it without requiring it. That states its references again.
     is_overwritten: bool,
     /// The number of the write that first deleted the stored document, or 0. A new document under its id inherits nothing.
     deleted_at: u64,
