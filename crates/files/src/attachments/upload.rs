@@ -236,7 +236,7 @@ fn first_header(results: Vec<OperationResult>) -> Result<Header> {
 mod tests {
     use std::thread;
 
-    use bonsaidb_core::internal::request::write::reads::{ClosureRead, Found, Read};
+    use bonsaidb_core::internal::request::write::reads::{ClosureRead, ReadValue, Read};
     use bonsaidb_core::internal::request::{Response, Service};
     use bonsaidb_core::schema::{Collection, Schema, SerializedCollection};
     use bonsaidb_core::transaction::Command;
@@ -280,7 +280,7 @@ mod tests {
         else {
             panic!("no id was reserved");
         };
-        if let Found::Ids(mut ids) = reserved.found {
+        if let ReadValue::Ids(mut ids) = reserved.found {
             *id = ids.pop();
         }
         Request::Write(write)
