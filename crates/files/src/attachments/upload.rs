@@ -236,7 +236,7 @@ fn first_header(results: Vec<OperationResult>) -> Result<Header> {
 mod tests {
     use std::thread;
 
-    use bonsaidb_core::internal::request::write::reads::{ClosureRead, ReadValue, Read};
+    use bonsaidb_core::internal::request::write::reads::{ClosureRead, Read, ReadValue};
     use bonsaidb_core::internal::request::{Response, Service};
     use bonsaidb_core::schema::{Collection, Schema, SerializedCollection};
     use bonsaidb_core::transaction::Command;

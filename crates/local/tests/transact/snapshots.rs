@@ -152,8 +152,8 @@ fn a_first_read_that_fails_takes_the_snapshot() -> Result<()> {
     };
     Offer::push_all((0..60).map(offer), db)?;
     let seen = db.transact_read_only(|tx| {
-        // It exceeds the scan budget.
-        assert!(Offer::find(tx).filter(|o| o.rate.eq(99)).count().is_err());
+        let scan = Offer::find(tx).filter(|o| o.rate.eq(99)).scan_budget(5);
+        assert!(scan.count().is_err());
         on_other_thread(|| deposit(db, 1, 1))?;
         Ok(balances(tx))
     })?;
