@@ -216,11 +216,12 @@ impl Schematic {
         }
     }
 
-    /// Returns whether a document has expired by this machine's clock.
+    /// Returns whether a document has expired at a time, by default now.
     pub(crate) fn has_expired(
         &self,
         collection: &CollectionName,
         document: &OwnedDocument,
+        time: Option<Timestamp>,
     ) -> bool {
         let Some(index) = self.expiry_index(collection) else {
             return false;
@@ -229,14 +230,14 @@ impl Schematic {
             header: document.header.clone(),
             contents: document.contents[..].into(),
         };
-        let now = index_key(nanos(Timestamp::now().into()));
+        let now = index_key(nanos(time.unwrap_or_else(Timestamp::now).into()));
         matches!(index.map(&document).as_deref(), Ok([time]) if time.key[..] <= now[..])
     }
 
     /// Returns the index by expiry time, if the documents of `collection` expire.
     #[doc(hidden)]
     pub fn expiry_index(&self, collection: &CollectionName) -> Option<&dyn Serialized> {
-        self.view_by_name(&index_name(collection.clone())).ok()
+        self.find_view(&index_name(collection.clone()))
     }
 }
 

@@ -383,10 +383,11 @@ impl Schematic {
     ///
     /// [`Error::ViewNotFound`].
     pub fn view_by_name(&self, name: &ViewName) -> Result<&dyn Serialized> {
-        self.views
-            .get(name)
-            .map(|view| &**view)
-            .ok_or_else(|| self.not_found(&name.collection, Error::ViewNotFound))
+        (self.find_view(name)).ok_or_else(|| self.not_found(&name.collection, Error::ViewNotFound))
+    }
+
+    pub(super) fn find_view(&self, name: &ViewName) -> Option<&dyn Serialized> {
+        self.views.get(name).map(|view| &**view)
     }
 
     /// Returns the view of this type.

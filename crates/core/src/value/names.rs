@@ -7,7 +7,9 @@
 
 use std::any::{Any, TypeId};
 use std::borrow::Cow;
+use std::cmp::Ordering;
 use std::fmt::{self, Debug, Display, Write};
+use std::hash::{Hash, Hasher};
 use std::ops::Deref;
 use std::str::FromStr;
 use std::sync::Arc;
@@ -103,6 +105,7 @@ const fn is_plain(byte: u8) -> bool {
 }
 
 impl AsRef<str> for Name {
+    #[inline]
     fn as_ref(&self) -> &str {
         match &self.0 {
             Text::Static(text) => text,
@@ -127,7 +130,40 @@ impl Debug for Name {
     }
 }
 
-crate::support::by_key::ord_by!([] Name, |this| this.as_ref());
+// Each request looks up several names. Those of a program mostly have one address, or differ in their first bytes.
+impl Ord for Name {
+    #[inline]
+    fn cmp(&self, other: &Self) -> Ordering {
+        let (one, other) = (self.as_ref().as_bytes(), other.as_ref().as_bytes());
+        if std::ptr::eq(one, other) {
+            return Ordering::Equal;
+        }
+        (one.first().cmp(&other.first())).then_with(|| one.cmp(other))
+    }
+}
+
+impl PartialOrd for Name {
+    #[inline]
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl PartialEq for Name {
+    #[inline]
+    fn eq(&self, other: &Self) -> bool {
+        let (one, other) = (self.as_ref(), other.as_ref());
+        std::ptr::eq(one, other) || one == other
+    }
+}
+
+impl Eq for Name {}
+
+impl Hash for Name {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.as_ref().hash(state);
+    }
+}
 
 impl Serialize for Name {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {

@@ -226,9 +226,13 @@ pub(crate) fn contents_length(bytes: &[u8], id: &[u8]) -> Result<usize> {
     Ok(split(bytes, id)?.length)
 }
 
+/// Returns the counter of a row's revision.
+pub(crate) fn counter(bytes: &[u8]) -> Option<u32> {
+    Some(try_split(bytes)?.revision.id)
+}
+
 /// Whether the second of two stored values is a later revision of a document, or a later state of a dictionary.
 pub fn is_newer(one: &[u8], other: &[u8]) -> bool {
-    let counter = |bytes| try_split(bytes).map(|parts| parts.revision.id);
     counter(one) < counter(other)
         || (other.starts_with(one) && bonsaidb_pot::Dictionary::from_bytes(other).is_some())
 }

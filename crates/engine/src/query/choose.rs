@@ -186,7 +186,11 @@ impl<'a> Chooser<'a> {
 
     fn is_warm(&self, plan: &Plan) -> bool {
         let mut numbers = plan.paths.iter().filter_map(|path| path.index);
-        self.bound.is_scoped() || numbers.all(|number| self.views[number].is_warm(self.context))
+        let is_warm = |view| {
+            let ready = (self.pinned).map(|pinned| pinned.ready_index(self.context, view));
+            matches!(ready, Some(Ok(Some(_)))) || view.is_warm(self.context)
+        };
+        self.bound.is_scoped() || numbers.all(|number| is_warm(self.views[number]))
     }
 
     /// Returns the number of entries in the ranges of a plan, if it has ranges and counting them is cheap.

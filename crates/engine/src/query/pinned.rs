@@ -45,30 +45,49 @@ impl Pinned {
         changed.sum::<usize>() * 2 * size_of::<DocumentId>()
     }
 
+    /// Returns the state of an index, if that takes no update.
+    pub(super) fn ready_index(
+        &self,
+        context: &Context,
+        view: &Arc<ViewIndex>,
+    ) -> Result<Option<Arc<PinnedIndex>>> {
+        let all = self.indexes.borrow();
+        if let Some((_, known)) = all.iter().find(|(one, _)| Arc::ptr_eq(one, view)) {
+            return Ok(Some(Arc::clone(known)));
+        }
+        drop(all);
+        let lag = view.lag(context, &self.documents, LAG_MAX)?;
+        let snapshot = || ViewSnapshot::of(self.documents.clone(), true);
+        Ok(lag.map(|changed| self.pin(view, snapshot(), changed)))
+    }
+
     /// Returns the state of an index. The first call may update it.
     pub(super) fn index(
         &self,
         context: &Context,
         view: &Arc<ViewIndex>,
     ) -> Result<Arc<PinnedIndex>> {
-        let all = self.indexes.borrow();
-        if let Some((_, known)) = all.iter().find(|(one, _)| Arc::ptr_eq(one, view)) {
-            return Ok(Arc::clone(known));
+        if let Some(ready) = self.ready_index(context, view)? {
+            return Ok(ready);
         }
-        drop(all);
-        let lag = view.lag(context, &self.documents, LAG_MAX)?;
-        let (snapshot, changed) = if let Some(changed) = lag {
-            (ViewSnapshot::of(self.documents.clone(), true), changed)
-        } else {
-            let snapshot = view.caught_up(context)?;
-            let table = context.collection(&view.name.collection)?.documents;
-            let log = &context.transaction_log;
-            let changed = log.changed_between([&self.documents, &snapshot.documents], table)?;
-            let view = view.name.clone();
-            (snapshot, changed.ok_or(Error::OutdatedView { view })?)
-        };
+        let snapshot = view.caught_up(context)?;
+        let table = context.collection(&view.name.collection)?.documents;
+        let log = &context.transaction_log;
+        let changed = log.changed_between([&self.documents, &snapshot.documents], table)?;
+        let changed = changed.ok_or_else(|| Error::OutdatedView {
+            view: view.name.clone(),
+        })?;
+        Ok(self.pin(view, snapshot, changed))
+    }
+
+    fn pin(
+        &self,
+        view: &Arc<ViewIndex>,
+        snapshot: ViewSnapshot,
+        changed: BTreeSet<DocumentId>,
+    ) -> Arc<PinnedIndex> {
         let index = Arc::new(PinnedIndex { snapshot, changed });
         (self.indexes.borrow_mut()).push((Arc::clone(view), Arc::clone(&index)));
-        Ok(index)
+        index
     }
 }

@@ -165,7 +165,10 @@ impl Prepared {
             Ok(())
         })?;
         self.rows_read = counters.spent();
-        Ok(Page::concat(pages))
+        Ok(match <[Page; 1]>::try_from(pages) {
+            Ok([only]) => only,
+            Err(pages) => Page::concat(pages),
+        })
     }
 
     /// Returns the groups of the aggregation. It only reads, so it uses no reduce tree.

@@ -4,7 +4,7 @@ use std::fmt::{self, Display};
 use std::sync::Arc;
 
 use ::bonsaidb_core as core;
-use bonsaidb_core::document::{DocumentId, OwnedDocument};
+use bonsaidb_core::document::{DocumentId, Header, OwnedDocument};
 use bonsaidb_core::find::SortMethod;
 use bonsaidb_core::internal::error::display;
 use bonsaidb_core::internal::expr::evaluate::{Column, Contents, Evaluator, Row};
@@ -47,8 +47,16 @@ pub(super) struct Wanted<'a> {
     pub sort_key: bool,
     pub keys: &'a [Column],
     pub values: &'a [Column],
-    /// The header, and with `true` also the contents.
-    pub document: Option<bool>,
+    pub document: Option<Copied>,
+}
+
+/// The part of a document that is copied.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Copied {
+    /// The id, with a placeholder for the revision. That of a small document would cost a hash.
+    Id,
+    Header,
+    Whole,
 }
 
 /// The [wanted](Wanted) parts of the current document.
@@ -247,8 +255,8 @@ impl RowReader {
                 Err(error) => return self.skip(execution, id, error),
             }
         }
-        if let Some(with_contents) = wanted.document
-            && let Err(error) = self.copy(execution, id, stored, with_contents)
+        if let Some(copied) = wanted.document
+            && let Err(error) = self.copy(execution, id, stored, copied)
         {
             return self.skip(execution, id, error);
         }
@@ -280,10 +288,10 @@ impl RowReader {
         execution: &Execution<'_>,
         id: &[u8],
         stored: Stored<'_>,
-        with_contents: bool,
+        copied: Copied,
     ) -> Result<()> {
-        let document = document(execution, id, stored, with_contents)?;
-        if with_contents && execution.bound.query.skip_unreadable && self.covered.is_some() {
+        let document = document(execution, id, stored, copied)?;
+        if copied == Copied::Whole && execution.bound.query.skip_unreadable && self.covered.is_some() {
             // Otherwise a document that the caller cannot decode would count towards the limit.
             let (schematic, name) = (&execution.context.schematic, &execution.collection.name);
             user_code::call(Label(execution, id), || {
@@ -415,9 +423,14 @@ fn document(
     execution: &Execution<'_>,
     id: &[u8],
     stored: Stored<'_>,
-    with_contents: bool,
+    copied: Copied,
 ) -> Result<OwnedDocument> {
+    let with_contents = copied == Copied::Whole;
     let header = match stored {
+        _ if copied == Copied::Id => Header {
+            id: id.try_into()?,
+            revision: packed::UNKNOWN,
+        },
         Stored::Row(row) if with_contents => {
             return packed::document(
                 &execution.sources.documents,

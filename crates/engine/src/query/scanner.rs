@@ -12,7 +12,7 @@ use super::aggregate::{Groups, inputs};
 use super::bind::{BoundAggregation, columns};
 use super::matches::Matches;
 use super::prepared::{Execution, NO_OVERLAY, Prepared};
-use super::rows::{Counters, Wanted};
+use super::rows::{Copied, Counters, Wanted};
 #[cfg(feature = "search")]
 use super::search::Details;
 use crate::context::Context;
@@ -175,7 +175,11 @@ impl Output {
             sort_key: true,
             keys,
             values,
-            document: Some(matches!(self, Self::Documents)),
+            document: Some(match self {
+                Self::Documents => Copied::Whole,
+                Self::Headers => Copied::Header,
+                Self::Fields(_) | Self::Group(..) => Copied::Id,
+            }),
         }
     }
 }

@@ -38,6 +38,8 @@ pub(super) struct CollectionPlanner<'a> {
     pub writer: Option<&'a Arc<DocumentType>>,
     /// Whether the documents come from a backup, whose types are held in place of the writer.
     pub is_restore: bool,
+    /// Whether the revisions in the operations were validated as the reads of a closure. Only this plan can have changed them since.
+    pub is_validated: bool,
     /// Whether a command supplies the contents that are being stored. Otherwise the program's own type has rewritten them.
     is_command: bool,
     /// Whether this attempt has held the program's own type, and the writer.
@@ -72,6 +74,7 @@ impl<'a> CollectionPlanner<'a> {
             collection,
             writer,
             is_restore: false,
+            is_validated: false,
             is_command: false,
             has_held: [false; 2],
             lacks_defaults: OnceCell::new(),
@@ -300,7 +303,12 @@ impl<'a> CollectionPlanner<'a> {
         stored: &[u8],
         expected: &Revision,
     ) -> Result<()> {
-        if packed::revision(plan, &self.collection.packing, stored, id)? == *expected {
+        let revision = || packed::revision(plan, &self.collection.packing, stored, id);
+        // That saves the hash of a small document.
+        if self.is_validated && packed::counter(stored) == Some(expected.id) {
+            debug_assert_eq!(revision()?, *expected);
+            Ok(())
+        } else if revision()? == *expected {
             Ok(())
         } else {
             Err(self.conflict(plan, id.clone(), stored)?)

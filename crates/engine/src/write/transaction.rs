@@ -111,6 +111,8 @@ impl<'a> TransactionPlanner<'a> {
                 continue;
             }
             let writes = &mut self.collections[position as usize];
+            // A validator may replace a document after the validation of the reads.
+            writes.is_validated = !write.digests.is_empty() && self.hook.is_none();
             let (id, contents) = match command {
                 Command::Insert { contents, id } => {
                     writes.ids.pushes += usize::from(id.is_none());
@@ -129,10 +131,16 @@ impl<'a> TransactionPlanner<'a> {
             let number = self
                 .restored
                 .and_then(|restored| restored.revisions.get(steps.len()));
+            let revision = contents.map(|contents| match write.digests.get(steps.len()) {
+                Some(&sha256) => {
+                    debug_assert_eq!(sha256, Revision::new(contents).sha256);
+                    Revision { id: 0, sha256 }
+                }
+                None => Revision::with_id(number.copied().unwrap_or(0), contents),
+            });
             steps.push(Step {
                 collection: position,
-                revision: contents
-                    .map(|contents| Revision::with_id(number.copied().unwrap_or(0), contents)),
+                revision,
                 natural_id: contents
                     .and_then(|contents| writes.collection.natural_id(id, contents)),
                 modifier: None,

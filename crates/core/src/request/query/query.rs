@@ -120,7 +120,7 @@ impl Query {
     }
 }
 
-/// The contents of the documents that a query returns. Each has its header.
+/// The contents of the documents that a query returns. Each has its id, and the first two kinds have its revision.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Projection {
     /// The stored contents.

@@ -34,6 +34,10 @@ pub struct Write {
     pub dry_run: bool,
     /// Whether a write of keys alone may be acknowledged from the write-back cache, without a commit.
     pub may_buffer: bool,
+    /// The SHA-256 of each operation's contents, or zeros, if a closure in this process has computed them. Its reads then cover the
+    /// revisions in the operations.
+    #[serde(skip)]
+    pub digests: Vec<[u8; 32]>,
 }
 
 /// The part of a [`Write`] on key-value entries.

@@ -54,11 +54,36 @@ impl AsyncTx<'_> {
         (workspace.to_change(self.schematic(), collection, id)).cloned()
     }
 
-    pub(super) async fn load_one(&self, name: &CollectionName, id: &DocumentId) -> Result<()> {
-        if self.state.workspace().is_cached(name, id) {
-            return Ok(());
+    /// Like [`documents`](Self::documents), for one id.
+    pub(super) async fn document(
+        &self,
+        collection: &CollectionName,
+        id: &DocumentId,
+    ) -> Result<Option<OwnedDocument>> {
+        if self.mode == Mode::ReadOnly {
+            return self.fetch_one(collection, id).await;
         }
-        self.load(vec![(name.clone(), id.clone())]).await
+        self.load_one(collection, id).await?;
+        let workspace = self.state.workspace();
+        Ok((workspace.visible(self.schematic(), collection, id)).cloned())
+    }
+
+    pub(super) async fn load_one(&self, name: &CollectionName, id: &DocumentId) -> Result<()> {
+        self.prefetch().await?;
+        if !self.state.workspace().is_cached(name, id) {
+            let found = self.fetch_one(name, id).await?;
+            self.state.workspace().cache_fetched(name, id, found);
+        }
+        Ok(())
+    }
+
+    async fn fetch_one(
+        &self,
+        name: &CollectionName,
+        id: &DocumentId,
+    ) -> Result<Option<OwnedDocument>> {
+        let mut found = self.fetch(vec![(name.clone(), id.clone())]).await?;
+        Ok(found.pop().flatten())
     }
 
     /// Caches these documents, or their absence, with at most one request.
@@ -88,8 +113,8 @@ impl AsyncTx<'_> {
         }
         let found = self.fetch(keys.clone()).await?;
         let mut workspace = self.state.workspace();
-        for (key, document) in keys.into_iter().zip(found) {
-            workspace.cache_fetched(key, document);
+        for ((name, id), document) in keys.iter().zip(found) {
+            workspace.cache_fetched(name, id, document);
         }
         Ok(())
     }

@@ -26,7 +26,7 @@ impl AsyncService for AsyncTx<'_> {
         let _turn = self.state.turn_async().await;
         self.flush()?;
         Ok(match request {
-            Request::Get(collection, id) => self.documents(&collection, &[id]).await?.pop().into(),
+            Request::Get(collection, id) => self.document(&collection, &id).await?.into(),
             Request::GetMultiple(collection, mut ids) => {
                 ids.sort_unstable();
                 self.documents(&collection, &ids).await?.into()

@@ -76,8 +76,8 @@ impl<'a> StepTx<'a> {
         };
         workspace.begin(collection, &mut begun);
         for document in documents {
-            let key = (collection.clone(), document.header.id.clone());
-            workspace.cache_fetched(key, Some(document));
+            let id = document.header.id.clone();
+            workspace.cache_fetched(collection, &id, Some(document));
         }
     }
 

@@ -6,12 +6,15 @@
 //! 2. A document is cached before it is written.
 //! 3. An attempt that has failed stays failed, even if the closure ignores the error.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
+
+use foldhash::HashMap;
 
 use crate::request::write::reads::{Attempt, AttemptId, OwnWrite, ReadResult, Reads};
 use crate::request::write::{Command, Operation, Write};
 use crate::typed::document::{DocumentId, Header, OwnedDocument, Revision};
 use crate::typed::schema::{CollectionName, Schematic};
+use crate::value::key::timestamp::Timestamp;
 use crate::value::names::RustType;
 use crate::{Error, Result};
 
@@ -24,6 +27,8 @@ pub(super) type Key = (CollectionName, DocumentId);
 #[derive(Default)]
 pub(super) struct Workspace {
     parts: Vec<Part>,
+    /// In the order of their first uses.
+    documents: Vec<Cached>,
     /// The attempt, once a read has begun it.
     running: Option<Running>,
     /// The attempt before this one.
@@ -34,8 +39,8 @@ pub(super) struct Workspace {
     pub failure: Option<Error>,
     /// The number of writes so far.
     writes: u64,
-    /// The former state of each write since the oldest open savepoint, with the position of its part.
-    undo: Vec<(usize, DocumentId, Cached)>,
+    /// The former state of each write since the oldest open savepoint, with the position of its document.
+    undo: Vec<(usize, Cached)>,
     savepoints: usize,
     /// The number of nested transactions that are running.
     pub depth: usize,
@@ -46,21 +51,27 @@ struct Running {
     /// The collection of its first read.
     collection: CollectionName,
     is_confirmed: bool,
+    /// The time by which documents expire, as they do for its queries.
+    began: Timestamp,
     reads: u64,
 }
 
 /// The part of a workspace that is in one collection.
 struct Part {
     name: CollectionName,
-    documents: BTreeMap<DocumentId, Cached>,
-    /// The documents written since the last query.
-    unsent: Vec<DocumentId>,
+    /// The position of each cached document.
+    positions: HashMap<DocumentId, usize>,
+    /// The positions of the documents written since the last query.
+    unsent: Vec<usize>,
     /// The reserved ids that are not used yet.
     new_ids: VecDeque<DocumentId>,
 }
 
 #[derive(Clone, Default)]
 struct Cached {
+    /// The position of its part.
+    part: usize,
+    id: DocumentId,
     /// The revision in the database.
     stored: Option<Revision>,
     /// The document as the transaction sees it.
@@ -116,6 +127,7 @@ impl Workspace {
                 id,
                 collection: collection.clone(),
                 is_confirmed: result.is_confirmed,
+                began: Timestamp::now(),
                 reads: 0,
             });
         }
@@ -142,21 +154,30 @@ impl Workspace {
         if self.writes == 0 {
             return None;
         }
-        let mut all = self.parts.iter().flat_map(|part| part.documents.values());
+        let mut all = self.documents.iter();
         let has_recreated = all.any(|cached| cached.deleted_at > 0 && cached.current.is_some());
-        let mut operations = Vec::new();
-        for part in &mut self.parts {
-            for (id, cached) in &mut part.documents {
-                cached.take_operations((&part.name, id), has_recreated, &mut operations);
-            }
+        let mut changes = Vec::with_capacity(self.documents.len());
+        for (position, cached) in self.documents.iter().enumerate() {
+            let [deletion, write] = cached.numbers(has_recreated);
+            changes.extend(deletion.map(|number| (number, position, true)));
+            changes.extend(write.map(|number| (number, position, false)));
+        }
+        if changes.is_empty() {
+            return None;
         }
         // Rules and validators see the operations before each, and a deletion cascades to what referred to its id before it.
-        operations.sort_by_key(|(number, _)| *number);
-        let operations = operations
-            .into_iter()
-            .map(|(_, operation)| operation)
-            .collect::<Vec<_>>();
-        (!operations.is_empty()).then(|| self.write(operations))
+        changes.sort_unstable();
+        let mut write = self.write(Vec::with_capacity(changes.len()));
+        write.digests.reserve(changes.len());
+        for (_, position, is_deletion) in changes {
+            let cached = &mut self.documents[position];
+            let name = self.parts[cached.part].name.clone();
+            if let Some(taken) = cached.take_operation(name, is_deletion, has_recreated) {
+                write.operations.push(taken.0);
+                write.digests.push(taken.1);
+            }
+        }
+        Some(write)
     }
 
     fn write(&self, operations: Vec<Operation>) -> Write {
@@ -173,11 +194,8 @@ impl Workspace {
     pub fn into_next(self) -> Self {
         let failed = self.running.map(|running| running.id);
         let is_remote = failed.as_ref().is_some_and(|id| id.state.is_none());
-        let parts = self.parts.iter().filter(|_| is_remote);
-        let fetched = parts.flat_map(|part| {
-            let fetched = part.documents.iter().filter(|(_, one)| one.was_fetched);
-            fetched.map(|(id, _)| (part.name.clone(), id.clone()))
-        });
+        let fetched = (self.documents.iter()).filter(|one| is_remote && one.was_fetched);
+        let fetched = fetched.map(|one| (self.parts[one.part].name.clone(), one.id.clone()));
         Self {
             prefetch: fetched.take(PREFETCHED_MAX).collect(),
             failed,
@@ -190,7 +208,7 @@ impl Workspace {
         found.unwrap_or_else(|| {
             self.parts.push(Part {
                 name: name.clone(),
-                documents: BTreeMap::new(),
+                positions: HashMap::default(),
                 unsent: Vec::new(),
                 new_ids: VecDeque::new(),
             });
@@ -205,7 +223,28 @@ impl Workspace {
 
     fn cached(&self, name: &CollectionName, id: &DocumentId) -> Option<&Cached> {
         let part = self.parts.iter().rfind(|part| part.name == *name)?;
-        part.documents.get(id)
+        self.documents.get(*part.positions.get(id)?)
+    }
+
+    /// Returns the position of a document in a part. Unless it is cached, `stored` returns its state in the database.
+    fn cache(
+        &mut self,
+        part: usize,
+        id: &DocumentId,
+        stored: impl FnOnce() -> Option<OwnedDocument>,
+    ) -> usize {
+        let entry = self.parts[part].positions.entry(id.clone());
+        *entry.or_insert_with(|| {
+            let current = stored();
+            self.documents.push(Cached {
+                part,
+                id: id.clone(),
+                stored: current.as_ref().map(|stored| stored.header.revision),
+                current,
+                ..Cached::default()
+            });
+            self.documents.len() - 1
+        })
     }
 
     /// Whether the document, or its absence, is cached.
@@ -227,8 +266,9 @@ impl Workspace {
         id: &DocumentId,
     ) -> Option<&OwnedDocument> {
         let cached = self.cached(name, id)?;
+        let began = self.running.as_ref().map(|running| running.began);
         let is_live =
-            |written: &&_| cached.written_at == 0 || !schematic.has_expired(name, written);
+            |written: &&_| cached.written_at == 0 || !schematic.has_expired(name, written, began);
         cached.current.as_ref().filter(is_live)
     }
 
@@ -250,17 +290,22 @@ impl Workspace {
     }
 
     /// Caches what a read by id has found.
-    pub fn cache_fetched(&mut self, (name, id): Key, document: Option<OwnedDocument>) {
-        let cached = self.part(&name).documents.entry(id);
-        cached.or_insert_with(|| Cached::of(document)).was_fetched = true;
+    pub fn cache_fetched(
+        &mut self,
+        name: &CollectionName,
+        id: &DocumentId,
+        document: Option<OwnedDocument>,
+    ) {
+        let part = self.position(name);
+        let position = self.cache(part, id, || document);
+        self.documents[position].was_fetched = true;
     }
 
     /// Caches the rows of a query, unless their ids are cached.
     pub fn cache_rows(&mut self, name: &CollectionName, rows: &[OwnedDocument]) {
-        let part = self.part(name);
+        let part = self.position(name);
         for row in rows {
-            let cached = part.documents.entry(row.header.id.clone());
-            cached.or_insert_with(|| Cached::of(Some(row.clone())));
+            self.cache(part, &row.header.id, || Some(row.clone()));
         }
     }
 
@@ -278,7 +323,7 @@ impl Workspace {
         };
         let mut revision = Revision::new(&contents);
         let cached = self.change(name, id);
-        if let Some(stored) = cached.stored.filter(|_| cached.deleted_at == 0) {
+        if let Some(stored) = cached.replaced() {
             let has_changed = stored.sha256 != revision.sha256;
             revision.id = stored.id.saturating_add(has_changed.into());
         }
@@ -294,8 +339,8 @@ impl Workspace {
 
     /// Records that the last write of a document did not require it.
     pub fn mark_overwritten(&mut self, name: &CollectionName, id: &DocumentId) {
-        if let Some(cached) = self.part(name).documents.get_mut(id) {
-            cached.is_overwritten = true;
+        if let Some(&position) = self.part(name).positions.get(id) {
+            self.documents[position].is_overwritten = true;
         }
     }
 
@@ -309,14 +354,14 @@ impl Workspace {
     }
 
     fn change(&mut self, name: &CollectionName, id: &DocumentId) -> &mut Cached {
-        let position = self.position(name);
-        let part = &mut self.parts[position];
-        let cached = part.documents.entry(id.clone()).or_default();
+        let part = self.position(name);
+        let position = self.cache(part, id, || None);
+        let cached = &mut self.documents[position];
         if self.savepoints > 0 {
-            self.undo.push((position, id.clone(), cached.clone()));
+            self.undo.push((position, cached.clone()));
         }
         if !std::mem::replace(&mut cached.is_unsent, true) {
-            part.unsent.push(id.clone());
+            self.parts[part].unsent.push(position);
         }
         self.writes += 1;
         cached.written_at = self.writes;
@@ -328,35 +373,34 @@ impl Workspace {
 
     /// Returns the writes that the next query of a collection must bring.
     pub fn unsent(&mut self, name: &CollectionName) -> Vec<OwnWrite> {
-        let part = self.part(name);
-        let write = |id: &DocumentId| {
-            let cached = part.documents.get(id)?;
+        let part = self.position(name);
+        let write = |position: &usize| {
+            let cached = &self.documents[*position];
             let current = cached.current.as_ref();
-            Some(OwnWrite {
-                id: id.clone(),
+            OwnWrite {
+                id: cached.id.clone(),
                 new: current.map(|new| (new.header.revision, new.contents.clone())),
                 is_stored: cached.stored.is_some(),
-            })
+            }
         };
-        part.unsent.iter().filter_map(write).collect()
+        self.parts[part].unsent.iter().map(write).collect()
     }
 
     /// Records that a query has brought those writes.
     pub fn mark_sent(&mut self, name: &CollectionName) {
-        let part = self.part(name);
-        for id in part.unsent.drain(..) {
-            if let Some(cached) = part.documents.get_mut(&id) {
-                cached.is_unsent = false;
-            }
+        let part = self.position(name);
+        for position in self.parts[part].unsent.drain(..) {
+            self.documents[position].is_unsent = false;
         }
     }
 
     /// Adds reserved ids, and takes the first one that no document of the transaction has.
     pub fn new_id(&mut self, name: &CollectionName, more: Vec<DocumentId>) -> Option<DocumentId> {
-        let part = self.part(name);
+        let part = self.position(name);
+        let part = &mut self.parts[part];
         part.new_ids.extend(more);
         let is_free = |id: &DocumentId| {
-            let cached = part.documents.get(id);
+            let cached = part.positions.get(id).map(|at| &self.documents[*at]);
             cached.is_none_or(|cached| cached.written_at == 0 && cached.current.is_none())
         };
         std::iter::from_fn(|| part.new_ids.pop_front()).find(is_free)
@@ -372,12 +416,11 @@ impl Workspace {
     pub fn close_savepoint(&mut self, place: usize, keeps: bool) {
         while !keeps
             && self.undo.len() > place
-            && let Some((position, id, mut former)) = self.undo.pop()
+            && let Some((position, mut former)) = self.undo.pop()
         {
-            let part = &mut self.parts[position];
-            let cached = part.documents.entry(id.clone()).or_default();
+            let cached = &mut self.documents[position];
             if !cached.is_unsent {
-                part.unsent.push(id);
+                self.parts[cached.part].unsent.push(position);
             }
             former.is_unsent = true;
             *cached = former;
@@ -390,39 +433,47 @@ impl Workspace {
 }
 
 impl Cached {
-    fn of(document: Option<OwnedDocument>) -> Self {
-        Self {
-            stored: document.as_ref().map(|stored| stored.header.revision),
-            current: document,
-            ..Self::default()
-        }
+    /// Returns the revision that its write replaces.
+    fn replaced(&self) -> Option<Revision> {
+        self.stored.filter(|_| self.deleted_at == 0)
     }
 
-    /// Adds the operations that turn the stored document into the current one, each with the number of its write.
-    fn take_operations(
-        &mut self,
-        (name, id): (&CollectionName, &DocumentId),
-        has_recreated: bool,
-        operations: &mut Vec<(u64, Operation)>,
-    ) {
-        if self.written_at == 0 {
-            return;
-        }
-        let (name, id) = (name.clone().with_type(self.writer), id.clone());
-        let mut stored = self.stored;
-        if let Some(revision) = stored.take_if(|_| self.deleted_at > 0) {
-            let id = id.clone();
-            let deletion = Operation::delete(name.clone(), Header { id, revision });
-            operations.push((self.deleted_at, deletion));
-        }
-        let Some(OwnedDocument { header, contents }) = self.current.take() else {
-            return;
+    /// Returns the revision that its write requires. Only an overwrite keeps a document from the cascade of a recreated target. Its
+    /// revision is in the read set.
+    fn required(&self, has_recreated: bool) -> Option<Revision> {
+        (self.replaced()).filter(|_| !(has_recreated && self.is_overwritten))
+    }
+
+    /// Returns the numbers of the deletion and of the write that turn the stored document into the current one, if it needs them.
+    fn numbers(&self, has_recreated: bool) -> [Option<u64>; 2] {
+        let current = self.current.as_ref().filter(|_| self.written_at > 0);
+        let changed = current.filter(|one| self.required(has_recreated) != Some(one.header.revision));
+        // The writes after an insert may depend on it, also if the document is changed again.
+        let number = match self.replaced() {
+            None if !has_recreated => self.first_written_at,
+            _ => self.written_at,
         };
-        // Only an overwrite keeps a document from the cascade of a recreated target. Its revision is in the read set.
-        let required = stored.filter(|_| !(has_recreated && self.is_overwritten));
-        let operation = match (stored, required, self.source) {
+        [
+            (self.deleted_at > 0).then_some(self.deleted_at),
+            changed.map(|_| number),
+        ]
+    }
+
+    /// Returns one of these two operations, with the digest of its contents.
+    fn take_operation(
+        &mut self,
+        name: CollectionName,
+        is_deletion: bool,
+        has_recreated: bool,
+    ) -> Option<(Operation, [u8; 32])> {
+        let (name, id) = (name.with_type(self.writer), self.id.clone());
+        if is_deletion {
+            let revision = self.stored?;
+            return Some((Operation::delete(name, Header { id, revision }), [0; 32]));
+        }
+        let OwnedDocument { header, contents } = self.current.take()?;
+        let operation = match (self.replaced(), self.required(has_recreated), self.source) {
             (None, ..) => Operation::insert(name, Some(id), contents),
-            (_, Some(revision), _) if revision == header.revision => return,
             (_, Some(revision), Source::Bytes) => {
                 Operation::update(name, Header { id, revision }, contents)
             }
@@ -437,11 +488,6 @@ impl Cached {
                 },
             },
         };
-        // The writes after an insert may depend on it, also if the document is changed again.
-        let number = match stored {
-            None if !has_recreated => self.first_written_at,
-            _ => self.written_at,
-        };
-        operations.push((number, operation));
+        Some((operation, header.revision.sha256))
     }
 }

@@ -173,17 +173,20 @@ impl PartialOrd for DocumentId {
 impl Ord for DocumentId {
     #[inline]
     fn cmp(&self, other: &Self) -> std::cmp::Ordering {
-        // Most ids differ in their first 8 bytes, which compare without a call to `memcmp`.
-        if let (Some(one), Some(other)) = (self.first_chunk(), other.first_chunk())
+        // Most ids differ in their first 16 bytes, which compare without a call to `memcmp`. Zeros follow a shorter id.
+        if let (Bytes::Inline { bytes: one, .. }, Bytes::Inline { bytes: other, .. }) =
+            (&self.0, &other.0)
+            && let (Some(one), Some(other)) = (one.first_chunk(), other.first_chunk())
             && one != other
         {
-            return u64::from_be_bytes(*one).cmp(&u64::from_be_bytes(*other));
+            return u128::from_be_bytes(*one).cmp(&u128::from_be_bytes(*other));
         }
         (**self).cmp(&**other)
     }
 }
 
 impl Hash for DocumentId {
+    #[inline]
     fn hash<H: Hasher>(&self, state: &mut H) {
         (**self).hash(state);
     }

@@ -19,6 +19,7 @@ macro_rules! basic_encoding {
                 visitor.visit_type($crate::key::KeyKind::$kind);
             }
 
+            #[inline]
             fn as_ord_bytes(&self) -> Result<std::borrow::Cow<'_, [u8]>, Self::Error> {
                 let $this = self;
                 $encode

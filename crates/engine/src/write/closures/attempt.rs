@@ -11,13 +11,16 @@ use bonsaidb_core::internal::request::write::reads::{
     AttemptId, Output, QueryRead, Read, ReadValue,
 };
 use bonsaidb_core::schema::CollectionName;
+use bonsaidb_store::Error::WouldBlock;
 use bonsaidb_store::{Priority, Read as _, Snapshot, TableId, environment};
 
 use super::ReadRules;
 use super::priority::{Caller, Failures, Share};
+use super::turns::{QueueId, Turn, Turns};
 use crate::documents::Collection;
 use crate::limits::Budget;
 use crate::query::{Base, Delta, Pinned, Prepared};
+use crate::sync::WaitPolicy;
 use crate::views::{EntryRange, Expired, ViewIndex};
 use crate::write::Writer;
 use crate::write::head_query::conflict;
@@ -28,6 +31,10 @@ use crate::{Result, alarm};
 const BYTES_MIN: usize = 256 << 10;
 
 pub(super) struct Attempt {
+    /// It is dropped first.
+    turn: Option<Turn>,
+    /// The queue that its conflict heats.
+    queue: Option<QueueId>,
     key: [u64; 3],
     pub caller: Caller,
     pub pinned: Pinned,
@@ -62,10 +69,26 @@ pub(super) struct Part {
 impl Attempt {
     /// Begins on the head: the state that includes the commits which wait for their sync. The last durable one would be outdated for
     /// the whole sync of each write to a contended document.
-    pub fn begin(writer: &Writer, caller: Caller, failures: Failures) -> Result<Box<Self>> {
-        let store = &writer.context.store;
+    pub fn begin(
+        writer: &Writer,
+        caller: Caller,
+        failures: Failures,
+        queue: QueueId,
+        wait: WaitPolicy,
+    ) -> Result<Box<Self>> {
+        let (store, may_wait) = (&writer.context.store, wait != WaitPolicy::Inline);
+        if failures.earn_priority() && !may_wait {
+            return Err(WouldBlock.into());
+        }
         // A simulation has no real time to wait in.
-        let lease = (failures.lease(caller)).filter(|_| environment::simulator().is_none());
+        let has_time = environment::simulator().is_none();
+        let lease = failures.lease(caller).filter(|_| has_time);
+        // Under access rules, a wait would tell of the writes of other users, and could stall them.
+        let queue = Some(queue).filter(|_| has_time && !caller.is_restricted);
+        let turn = match queue.filter(|_| lease.is_none()) {
+            Some(queue) => (writer.attempts.turns.take(queue, may_wait)).or(Err(WouldBlock))?,
+            None => None,
+        };
         let priority = lease.and_then(|lease| {
             let share = writer.attempts.shares.claim(caller, lease)?;
             Some((store.take_priority(&failures.tables, lease), share))
@@ -77,6 +100,7 @@ impl Attempt {
             store.head_snapshot()?,
         );
         (attempt.failures, attempt.priority) = (failures, priority);
+        (attempt.turn, attempt.queue) = (turn, queue);
         Ok(attempt)
     }
 
@@ -91,6 +115,8 @@ impl Attempt {
     /// The key is older than the snapshot, so that it notices a rollback between the two.
     fn new(writer: &Writer, caller: Caller, key: [u64; 3], snapshot: Snapshot) -> Box<Self> {
         Box::new(Self {
+            turn: None,
+            queue: None,
             key,
             caller,
             pinned: Pinned::new(snapshot),
@@ -142,7 +168,11 @@ impl Attempt {
     }
 
     /// Returns the failures of its transaction, with this one.
-    pub fn into_failures(mut self: Box<Self>) -> Failures {
+    pub fn into_failures(mut self: Box<Self>, turns: &Turns) -> Failures {
+        if let Some(queue) = self.queue {
+            turns.record_conflict(queue);
+        }
+        drop(self.turn.take());
         let mut failures = std::mem::take(&mut self.failures);
         let tables = self.parts.iter().map(|part| part.table);
         failures.add(alarm::now().saturating_sub(self.began), tables);

@@ -5,14 +5,16 @@
 //!
 //! Invariants:
 //! 1. A read never fails because of another writer. Only the loss of its attempt, or of a membership, is a conflict.
-//! 2. Only an attempt whose commit has failed leads to a priority. So a closure that writes nothing delays nobody.
+//! 2. Only attempts whose commits have failed lead to a priority, or to [turns]. A read-only closure has neither.
 //! 3. An attempt belongs to one incarnation of the database.
 
 mod attempt;
 mod priority;
 mod registry;
+mod turns;
 mod validation;
 
+use std::cell::Cell;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
 use bonsaidb_core as core;
@@ -27,8 +29,9 @@ use bonsaidb_core::schema::CollectionName;
 use bonsaidb_store::{Snapshot, environment};
 
 use self::attempt::Attempt;
-use self::priority::{Caller, Failures};
+use self::priority::Caller;
 pub(super) use self::registry::Registry;
+use self::turns::QueueId;
 pub(super) use self::validation::Validator;
 use super::head_query::conflict;
 use super::{PendingWrite, Writer};
@@ -52,7 +55,7 @@ pub(super) trait ReadRules {
 }
 
 impl Writer {
-    /// Executes a read of a closure. It waits for no commit, but the first one of an attempt may wait for its priority.
+    /// Executes a read of a closure. It waits for no commit, but the first one of an attempt may wait for its priority or its turn.
     pub fn read(
         &self,
         read: &ClosureRead,
@@ -69,9 +72,23 @@ impl Writer {
         wait: WaitPolicy,
         rules: Option<&dyn ReadRules>,
     ) -> Result<ReadResult> {
-        let execute = || self.execute_read(read, wait, rules);
-        let check = TypeCheck::new(&self.context, caller);
-        check.map_or_else(execute, |check| check.closure_read(read, &execute))
+        let result = match TypeCheck::new(&self.context, caller) {
+            None => self.execute_read(read, wait, rules)?,
+            Some(check) => {
+                let begun = Cell::new(None);
+                let checked = check.closure_read(read, &|| {
+                    (self.execute_read(read, wait, rules))
+                        .inspect(|result| begun.set(result.attempt.clone()))
+                });
+                // The caller does not learn of that attempt.
+                checked.inspect_err(|_| _ = begun.take().map(|id| self.attempts.remove(&id)))?
+            }
+        };
+        // After a failed read, the next one must find the failures again.
+        if let protocol::Attempt::Begin(Some(failed)) = &read.attempt {
+            self.attempts.remove(failed);
+        }
+        Ok(result)
     }
 
     fn execute_read(
@@ -105,10 +122,9 @@ impl Writer {
                 return self.if_current(id, name, found).map(result);
             }
             (_, protocol::Attempt::Begin(failed)) => {
-                let failures = failed
-                    .as_ref()
-                    .map(|id| self.take_failures(id, caller, wait));
-                Attempt::begin(self, caller, failures.transpose()?.unwrap_or_default())?
+                let failures = failed.as_ref().map(|id| self.attempts.failures(id, caller));
+                let queue = QueueId::of(&request.read);
+                Attempt::begin(self, caller, failures.unwrap_or_default(), queue, wait)?
             }
             (_, protocol::Attempt::BeginReadOnly) => Attempt::on_durable(self, caller, false)?,
         };
@@ -137,13 +153,6 @@ impl Writer {
             attempt.record(collection, &header.id, Some(header.revision));
         }
         Ok((self.attempts.insert(attempt), documents))
-    }
-
-    fn take_failures(&self, id: &AttemptId, caller: Caller, wait: WaitPolicy) -> Result<Failures> {
-        let may_take =
-            |failures: &Failures| wait != WaitPolicy::Inline || !failures.earn_priority();
-        let failures = self.attempts.take_failures(id, caller, may_take);
-        Ok(failures.ok_or(bonsaidb_store::Error::WouldBlock)?)
     }
 
     /// Returns the result of a read, unless a rollback may have removed rows from its snapshot.

@@ -13,6 +13,7 @@ use bonsaidb_core::internal::request::write::reads::AttemptId;
 
 use super::attempt::Attempt;
 use super::priority::{Caller, Failures, Shares};
+use super::turns::Turns;
 use crate::alarm::{Alarm, now};
 use crate::jobs::Jobs;
 use crate::sync::Latch;
@@ -51,6 +52,7 @@ pub(in crate::write) struct Registry {
     /// The memory of all of these.
     pub(super) bytes: Arc<AtomicUsize>,
     pub(super) shares: Shares,
+    pub(super) turns: Turns,
     alarm: Arc<Alarm>,
     alarm_start: Once,
 }
@@ -67,6 +69,7 @@ impl Registry {
             leased: Arc::default(),
             bytes: Arc::default(),
             shares: Shares::default(),
+            turns: Turns::default(),
             alarm: Alarm::new(jobs),
             alarm_start: Once::new(),
         }
@@ -145,25 +148,18 @@ impl Registry {
         if let Some(mut borrowed) = self.borrow(id)
             && let Some(attempt) = borrowed.attempt.take()
         {
-            let failed = State::Failed(attempt.caller, attempt.into_failures());
+            let failed = State::Failed(attempt.caller, attempt.into_failures(&self.turns));
             *borrowed.slot.lock() = failed;
         }
     }
 
-    /// Removes a failed attempt of this caller, and returns its failures. Returns `None` if `may_take` refuses these.
-    pub(super) fn take_failures(
-        &self,
-        id: &AttemptId,
-        caller: Caller,
-        may_take: impl Fn(&Failures) -> bool,
-    ) -> Option<Failures> {
+    /// Returns the failures up to a failed attempt of this caller.
+    pub(super) fn failures(&self, id: &AttemptId, caller: Caller) -> Failures {
         let failures = self.slot(id).and_then(|slot| match &*slot.lock() {
             State::Failed(own, failures) if *own == caller => Some(failures.clone()),
             _ => None,
         });
-        let failures = Some(failures.unwrap_or_default()).filter(may_take)?;
-        self.remove(id);
-        Some(failures)
+        failures.unwrap_or_default()
     }
 
     /// Drops all attempts of other processes. Their snapshots would keep the files open.

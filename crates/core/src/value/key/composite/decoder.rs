@@ -61,12 +61,14 @@ where
     /// - an [`io::Error`] of kind `UnexpectedEof` if the key ends before the field does,
     /// - an [`io::Error`] of kind `InvalidData` if an escaped byte is damaged, or
     /// - the error of `T` if the field is not a `T`.
+    #[inline]
     pub fn decode<T: Key<'key>>(&mut self) -> Result<T, CompositeKeyError> {
         let field = self.field(T::LENGTH)?;
         T::from_ord_bytes(field).map_err(CompositeKeyError::new)
     }
 
     /// Consumes the next field. `length` is the fixed length of its type, if any.
+    #[inline]
     pub(crate) fn field(
         &mut self,
         length: Option<usize>,

@@ -30,6 +30,7 @@ pub struct CompositeKeyEncoder<NullHandling = EscapeNullBytes> {
 }
 
 impl Default for CompositeKeyEncoder<EscapeNullBytes> {
+    #[inline]
     fn default() -> Self {
         Self {
             bytes: Vec::with_capacity(24),
@@ -77,6 +78,7 @@ impl<NullHandling: CompositeKeyNullHandler> CompositeKeyEncoder<NullHandling> {
     }
 
     /// As [`encode`](Self::encode), also for types that are not a key for the lifetime of `value`.
+    #[inline]
     pub(crate) fn encode_field<K: KeyEncoding<K>, T: KeyEncoding<K> + ?Sized>(
         &mut self,
         value: &T,
@@ -87,6 +89,7 @@ impl<NullHandling: CompositeKeyNullHandler> CompositeKeyEncoder<NullHandling> {
     }
 
     /// Appends an encoded field. `length` is the fixed length of its type, if any.
+    #[inline]
     pub(crate) fn append(
         &mut self,
         field: Cow<'_, [u8]>,

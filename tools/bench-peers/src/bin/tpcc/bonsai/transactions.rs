@@ -1,6 +1,5 @@
 //! The five transactions in BonsaiDb, as a new user would write them: they get and change whole documents, one by one.
 
-use std::collections::BTreeSet;
 use std::hint::black_box;
 
 use bonsaidb::core::transaction::Tx;
@@ -134,16 +133,14 @@ pub fn deliver(w: u32, carrier: u32, tx: &mut Tx<'_>) -> Result<i64> {
 pub fn stock_level((w, d): DistrictId, threshold: u32, db: &impl Connection) -> Result<i64> {
     let district = District::get(&(w, d), db)?.ok_or("no district")?;
     let next = district.contents.next_order;
-    let lines = OrderLine::find(db)
+    let items = OrderLine::find(db)
         .filter(|l| l.id().in_range((w, d, next - 20, 0_u32)..(w, d, next, 0)))
-        .documents()?;
-    let items = lines.iter().map(|line| line.contents.item);
-    let mut low = 0;
-    for item in items.collect::<BTreeSet<_>>() {
-        let stock = Stock::get(&(w, item), db)?.ok_or("no stock")?;
-        low += i64::from(stock.contents.quantity < threshold);
-    }
-    Ok(low)
+        .select(|l| l.item)
+        .rows()?;
+    let low = Stock::find(db)
+        .filter(|s| s.id().is_in(items.iter().map(|&item| (w, item))) & s.quantity.lt(threshold))
+        .count()?;
+    Ok(low.try_into()?)
 }
 
 fn find_customer(
