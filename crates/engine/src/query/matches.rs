@@ -329,12 +329,7 @@ impl Matches {
             && table != ABSENT
         {
             let mut last = None;
-            let mut rows = execution.sources.documents.range_past_damage(
-                table,
-                range.bounds(),
-                direction(is_backward),
-            )?;
-            rows.visit_all(|id, stored| {
+            let mut visit = |id: &[u8], stored: Result<&[u8], store::Error>| {
                 let is_match = reader.read(execution, id, stored.map(Stored::Row), &wanted)?;
                 if may_pause {
                     let position = self.position.get_or_insert_default();
@@ -347,7 +342,17 @@ impl Matches {
                     last = Some(EntryRange::of_row(id));
                 }
                 Ok::<_, Error>(continue_if(last.is_none()))
-            })?;
+            };
+            let snapshot = &execution.sources.documents;
+            match range.only_row().map(|id| (id, snapshot.get(table, id))) {
+                Some((_, Ok(None))) => {}
+                Some((id, Ok(Some(row)))) => _ = visit(id, Ok(&row))?,
+                // A scan tells which errors concern only the row.
+                Some((_, Err(_))) | None => {
+                    (snapshot.range_past_damage(table, range.bounds(), direction(is_backward))?)
+                        .visit_all(visit)?;
+                }
+            }
             if let Some(last) = last {
                 range.begin_after(&last, is_backward);
                 ranges.push_front(range);

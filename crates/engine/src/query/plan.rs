@@ -195,11 +195,14 @@ impl Plan {
     /// Whether `other` may read less than this plan, judged without counts.
     pub fn may_lose_to(&self, other: &Self, bound: &BoundQuery) -> bool {
         let stops_early = self.strategy >= Strategy::Incremental(0) && bound.query.limit.is_some();
+        // Sorting the matches of a scan costs as much as fetching them in order.
+        let saves_sort =
+            self.strategy == Strategy::Merge && other.strategy == Strategy::SortDocuments;
         other.bounded & !self.bounded != 0
             || (other.strategy > self.strategy && other.bounded == self.bounded)
             || (!stops_early
                 && (other.strategy > self.strategy
-                    || (other.primary().is_some() && self.needs_documents(bound))))
+                    || (other.primary().is_some() && self.needs_documents(bound) && !saves_sort)))
     }
 
     /// Returns the cost if the ranges have `rows` entries, and at most `matches` documents match the filter.

@@ -291,7 +291,10 @@ impl RowReader {
         copied: Copied,
     ) -> Result<()> {
         let document = document(execution, id, stored, copied)?;
-        if copied == Copied::Whole && execution.bound.query.skip_unreadable && self.covered.is_some() {
+        if copied == Copied::Whole
+            && execution.bound.query.skip_unreadable
+            && self.covered.is_some()
+        {
             // Otherwise a document that the caller cannot decode would count towards the limit.
             let (schematic, name) = (&execution.context.schematic, &execution.collection.name);
             user_code::call(Label(execution, id), || {

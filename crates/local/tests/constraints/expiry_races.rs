@@ -176,6 +176,19 @@ fn the_queries_of_a_closure_omit_what_it_has_expired() {
 }
 
 #[test]
+fn own_writes_expire_by_the_time_of_the_snapshot_in_all_reads() {
+    let db = open::<Leases>(in_memory());
+    let seen = db.transact(|tx| {
+        Lease::get(&1, tx)?;
+        let soon = Duration::from_millis(20);
+        lease(1, SystemTime::now() + soon).insert_into(&1, tx)?;
+        std::thread::sleep(2 * soon);
+        Ok((Lease::get(&1, tx)?.is_some(), Lease::find(tx).count()?))
+    });
+    assert_eq!(seen.unwrap(), (true, 1));
+}
+
+#[test]
 fn a_document_that_is_written_expired_holds_no_unique_key() {
     let db = open::<Leases>(in_memory());
     Lease::push_all([past(), future(), past()].map(|until| lease(1, until)), &db).unwrap();

@@ -16,6 +16,7 @@ behaviours! { $ transact:
     a_write_beside_a_closure_is_refused,
     a_recreated_parent_inherits_no_children,
     a_closure_may_have_many_queries,
+    consecutive_inserts_notice_a_taken_id,
     a_closure_without_writes_runs_once_on_one_snapshot,
     a_read_only_closure_reads_one_snapshot_and_cannot_write,
     a_phantom_causes_another_attempt,
@@ -61,6 +62,23 @@ mod behaviours_async {
             }
             assert_eq!(ratings(&db).await, expected);
         }
+    }
+
+    pub async fn consecutive_inserts_notice_a_taken_id<F: AsyncFixture>(fixture: &F) {
+        let db = tagged_notes_async(fixture).await;
+        for id in [250, 258] {
+            Note::new("old").insert_into_async(&id, &db).await.unwrap();
+        }
+        let taken = db.transact(closure_async!(|tx| {
+            let mut taken = Vec::new();
+            for id in 245..280_u64 {
+                let inserted = Note::new("new").insert_into_async(&id, tx).await;
+                taken.extend(inserted.is_err().then_some(id));
+            }
+            Ok((taken, tx.attempt()))
+        }));
+        assert_eq!(taken.await.unwrap(), (vec![250, 258], 1));
+        assert_eq!(ratings(&db).await.len(), 4 + 35);
     }
 
     /// Moves a point from note 1 to a new note, deletes note 2, and returns the ratings.

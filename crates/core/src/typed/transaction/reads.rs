@@ -107,6 +107,16 @@ impl AsyncTx<'_> {
         self.state.workspace().check()
     }
 
+    /// Fetches the ids from that of an insert on, if the closure seems to insert one after another.
+    pub(super) async fn read_ahead(&self, name: &CollectionName, id: &DocumentId) -> Result<()> {
+        let Some(keys) = self.state.workspace().ids_ahead(name, id) else {
+            return Ok(());
+        };
+        // The insert that needs an id reports its error.
+        let _ = self.load(keys).await;
+        self.state.workspace().check()
+    }
+
     async fn fetch_into_cache(&self, keys: Vec<Key>) -> Result<()> {
         if keys.is_empty() {
             return Ok(());

@@ -20,6 +20,8 @@ use crate::{Error, Result};
 
 /// The most documents that a repeated attempt fetches in advance.
 const PREFETCHED_MAX: usize = 256;
+/// The number of consecutive ids that one request checks for inserts.
+const READ_AHEAD: usize = 16;
 
 /// A document's place: its collection, with the type of the caller, and its id.
 pub(super) type Key = (CollectionName, DocumentId);
@@ -201,6 +203,18 @@ impl Workspace {
             failed,
             ..Self::default()
         }
+    }
+
+    /// Returns the ids to read ahead before an insert, if that follows the insert of the id before it, and each read is a round trip.
+    pub fn ids_ahead(&self, name: &CollectionName, id: &DocumentId) -> Option<Vec<Key>> {
+        (self.running.as_ref())
+            .filter(|one| one.id.state.is_none() && !self.is_cached(name, id))?;
+        let (&last, start) = id.split_last()?;
+        let with_last = |last: u8| DocumentId::try_from(&[start, &[last]].concat()[..]).ok();
+        let before = self.cached(name, &with_last(last.checked_sub(1)?)?)?;
+        let ids = (last..=u8::MAX).take(READ_AHEAD).filter_map(with_last);
+        (before.stored.is_none() && before.written_at > 0)
+            .then(|| ids.map(|id| (name.clone(), id)).collect())
     }
 
     fn position(&mut self, name: &CollectionName) -> usize {
@@ -447,7 +461,8 @@ impl Cached {
     /// Returns the numbers of the deletion and of the write that turn the stored document into the current one, if it needs them.
     fn numbers(&self, has_recreated: bool) -> [Option<u64>; 2] {
         let current = self.current.as_ref().filter(|_| self.written_at > 0);
-        let changed = current.filter(|one| self.required(has_recreated) != Some(one.header.revision));
+        let changed =
+            current.filter(|one| self.required(has_recreated) != Some(one.header.revision));
         // The writes after an insert may depend on it, also if the document is changed again.
         let number = match self.replaced() {
             None if !has_recreated => self.first_written_at,

@@ -128,6 +128,9 @@ impl AsyncTx<'_> {
         id: &DocumentId,
         expected: Expected,
     ) -> Result<()> {
+        if matches!(expected, Expected::Absent) {
+            self.read_ahead(collection, id).await?;
+        }
         self.load_one(collection, id).await?;
         let workspace = self.state.workspace();
         let found = workspace.visible(self.schematic(), collection, id);

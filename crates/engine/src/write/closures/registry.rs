@@ -219,19 +219,22 @@ mod tests {
     #[collection(name = "notes")]
     struct Note(u32);
 
-    /// Reads as a user in another process.
+    /// Returns a read of a user in another process.
+    fn request(owner: u64, attempt: reads::Attempt) -> ClosureRead {
+        ClosureRead {
+            attempt,
+            read: Read::Documents(vec![(Note::collection_name(), DocumentId::from_u64(1))]),
+            owner: Some(owner),
+            is_local: false,
+        }
+    }
+
     fn read(
         db: &TestDatabase,
         owner: u64,
         attempt: reads::Attempt,
     ) -> crate::Result<Option<AttemptId>> {
-        let read = ClosureRead {
-            attempt,
-            read: Read::Documents(vec![(Note::collection_name(), DocumentId::from_u64(1))]),
-            owner: Some(owner),
-            is_local: false,
-        };
-        let result = db.writer.read(&read, None, WaitPolicy::Block);
+        let result = (db.writer).read(&request(owner, attempt), None, WaitPolicy::Block);
         result.map(|result| result.attempt)
     }
 
@@ -262,6 +265,47 @@ mod tests {
         assert!(goes_on(&db, 1, &id, 2));
         assert!(!goes_on(&db, 2, &id, 3) && !goes_on(&db, 1, &id, 1));
         assert!(goes_on(&db, 1, &id, 2));
+    }
+
+    /// Lets so many attempts conflict, and returns the last.
+    fn failed(db: &TestDatabase, count: usize) -> Option<AttemptId> {
+        (0..count).fold(None, |last, _| {
+            let id = read(db, 1, reads::Attempt::Begin(last)).unwrap();
+            id.inspect(|id| db.writer.attempts.fail(id))
+        })
+    }
+
+    #[test]
+    fn after_conflicts_a_closure_waits_for_its_turn_unless_it_is_read_only() {
+        let db = TestDatabase::open::<Note>();
+        let begins_at_once = |attempt| {
+            let read = db
+                .writer
+                .read(&request(2, attempt), None, WaitPolicy::Inline);
+            read.map(|one| db.writer.attempts.remove(&one.attempt.unwrap()))
+                .is_ok()
+        };
+        begin(&db, 1);
+        assert!(begins_at_once(reads::Attempt::Begin(None)));
+        failed(&db, 2);
+        let running = begin(&db, 1);
+        assert!(!begins_at_once(reads::Attempt::Begin(None)));
+        assert!(begins_at_once(reads::Attempt::BeginReadOnly));
+        db.writer.attempts.remove(&running);
+        assert!(begins_at_once(reads::Attempt::Begin(None)));
+    }
+
+    #[test]
+    fn a_failed_first_read_does_not_forfeit_priority() {
+        let db = TestDatabase::open::<Note>();
+        let next = reads::Attempt::Begin(failed(&db, 3));
+        let mut invalid = request(1, next.clone());
+        let unknown = "private.unknown".parse().unwrap();
+        invalid.read = Read::Documents(vec![(unknown, DocumentId::default())]);
+        assert!(db.writer.read(&invalid, None, WaitPolicy::Block).is_err());
+        // Only an attempt with priority has to leave an async task.
+        let retried = db.writer.read(&request(1, next), None, WaitPolicy::Inline);
+        assert!(retried.is_err());
     }
 
     #[test]
