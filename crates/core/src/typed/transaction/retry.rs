@@ -23,8 +23,8 @@ pub trait AsyncTransact {
     /// what it has read, `body` runs again, up to 32 times in all. So it should have no other effects. Its result, or its error, is
     /// returned only when the state that it read is durable.
     ///
-    /// Closures that begin with the same id, or with a query of the same collection, take turns while they often conflict, except under
-    /// access rules. The first read then waits up to 20 ms for each earlier one, and up to 250 ms in all.
+    /// Closures that begin with the same id take turns while they often conflict, except under access rules. Embedded, so do those that
+    /// begin with a query of the same collection. The first read then waits up to 20 ms for each earlier one, and 250 ms in all.
     ///
     /// From the fourth attempt on it has *priority*: other writes to the collections that it has read wait until it commits, or until
     /// its lease ends. The lease is three times its shortest attempt, plus 50 ms for each attempt with priority. Across a network it

@@ -73,7 +73,7 @@ impl Attempt {
         writer: &Writer,
         caller: Caller,
         failures: Failures,
-        queue: QueueId,
+        queue: Option<QueueId>,
         wait: WaitPolicy,
     ) -> Result<Box<Self>> {
         let (store, may_wait) = (&writer.context.store, wait != WaitPolicy::Inline);
@@ -83,8 +83,7 @@ impl Attempt {
         // A simulation has no real time to wait in.
         let has_time = environment::simulator().is_none();
         let lease = failures.lease(caller).filter(|_| has_time);
-        // Under access rules, a wait would tell of the writes of other users, and could stall them.
-        let queue = Some(queue).filter(|_| has_time && !caller.is_restricted);
+        let queue = queue.filter(|_| has_time);
         let turn = match queue.filter(|_| lease.is_none()) {
             Some(queue) => (writer.attempts.turns.take(queue, may_wait)).or(Err(WouldBlock))?,
             None => None,

@@ -123,7 +123,7 @@ impl Writer {
             }
             (_, protocol::Attempt::Begin(failed)) => {
                 let failures = failed.as_ref().map(|id| self.attempts.failures(id, caller));
-                let queue = QueueId::of(&request.read);
+                let queue = QueueId::of(&request.read, caller);
                 Attempt::begin(self, caller, failures.unwrap_or_default(), queue, wait)?
             }
             (_, protocol::Attempt::BeginReadOnly) => Attempt::on_durable(self, caller, false)?,

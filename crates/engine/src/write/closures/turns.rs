@@ -5,16 +5,19 @@
 //!
 //! Invariants:
 //! 1. The turns of a queue are given in the order of their requests.
-//! 2. A turn delays the next for at most [`LEASE`], and nobody waits longer than [`WAIT_MAX`].
+//! 2. A turn that outlasts its [`LEASE`] ends all turns of its queue. So callers that are slow, or vanish, delay the others once.
+//! 3. Nobody waits longer than [`WAIT_MAX`].
 
 use std::collections::VecDeque;
 use std::hash::BuildHasher;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Condvar, OnceLock};
 use std::time::{Duration, Instant};
 
 use bonsaidb_core::internal::request::write::reads::Read;
 use foldhash::quality::FixedState;
 
+use super::priority::Caller;
 use crate::sync::Latch;
 
 /// The number of queues, among which the first reads are hashed.
@@ -24,8 +27,10 @@ const CONFLICT_HEAT: u32 = 16;
 const HEAT_MAX: u32 = 16 * CONFLICT_HEAT;
 const LEASE: Duration = Duration::from_millis(20);
 const WAIT_MAX: Duration = Duration::from_millis(250);
-/// The most attempts in a queue. Each blocks a thread.
-const WAITING_MAX: usize = 64;
+/// The most attempts that wait in this process. Each blocks a thread, of which Tokio has 512.
+const WAITING_MAX: usize = 128;
+
+static WAITING: AtomicUsize = AtomicUsize::new(0);
 
 /// The queues of one database. They are allocated at its first conflict.
 #[derive(Default)]
@@ -56,14 +61,18 @@ pub(super) struct Turn {
 pub(super) struct Busy;
 
 impl QueueId {
-    /// Returns the queue of the attempts that begin with this read. All queries of a collection have one.
-    pub fn of(first: &Read) -> Self {
+    /// Returns the queue of the attempts that begin with this read, if they may wait. All queries of a collection have one.
+    pub fn of(first: &Read, caller: Caller) -> Option<Self> {
         let id = match first {
+            // A wait would tell of the writes of other users, and could stall them.
+            _ if caller.is_restricted => return None,
             Read::Documents(keys) => keys.first().map(|(_, id)| id),
+            // A query would wait in one of the server's workers.
+            _ if !caller.is_local => return None,
             Read::Query(_) | Read::NewIds(..) => None,
         };
         let hash = FixedState::default().hash_one((first.collection(), id));
-        Self(usize::from(hash.to_le_bytes()[0]) % QUEUES)
+        Some(Self(usize::from(hash.to_le_bytes()[0]) % QUEUES))
     }
 }
 
@@ -81,7 +90,7 @@ impl Turns {
             return Ok(None);
         };
         let mut state = queue.lock();
-        let is_hot = state.heat > CONFLICT_HEAT && state.attempts.len() < WAITING_MAX;
+        let is_hot = state.heat > CONFLICT_HEAT && WAITING.load(Relaxed) < WAITING_MAX;
         if is_hot && !may_wait && !state.attempts.is_empty() {
             return Err(Busy);
         }
@@ -92,18 +101,23 @@ impl Turns {
         let (own, mut now) = (Arc::new(Condvar::new()), Instant::now());
         let deadline = now + WAIT_MAX;
         state.attempts.push_back(Arc::clone(&own));
+        state.expires.get_or_insert(now + LEASE);
+        WAITING.fetch_add(1, Relaxed);
         loop {
-            let expires = *state.expires.get_or_insert(now + LEASE);
-            match state.position(&own) {
-                None | Some(0) => break,
-                Some(position) if now >= deadline => state.remove(position),
-                Some(_) if now >= expires => state.remove(0),
-                Some(_) => {
+            match (state.position(&own), state.expires) {
+                (None | Some(0), _) | (_, None) => break,
+                (Some(position), _) if now >= deadline => state.remove(position),
+                (_, Some(expires)) if now >= expires => {
+                    let ended = std::mem::take(&mut *state).attempts;
+                    ended.iter().for_each(|one| one.notify_one());
+                }
+                (_, Some(expires)) => {
                     state = state.wait_for(&own, Some(expires.min(deadline) - now));
                     now = Instant::now();
                 }
             }
         }
+        WAITING.fetch_sub(1, Relaxed);
         let queue = Arc::clone(queue);
         Ok(Some(Turn { queue, own }))
     }
@@ -159,13 +173,15 @@ mod tests {
     }
 
     #[test]
-    fn a_turn_that_is_kept_expires_and_does_not_end_the_next() {
+    fn a_turn_that_is_kept_ends_all_turns_until_the_next_conflicts() {
         let turns = hot();
-        let (kept, next) = (turns.take(ID, true), turns.take(ID, true));
-        assert!(matches!((&kept, &next), (Ok(Some(_)), Ok(Some(_)))));
+        let (kept, _released) = (turns.take(ID, true), turns.take(ID, true));
+        assert!(matches!(turns.take(ID, false), Ok(None)));
+        (0..2).for_each(|_| turns.record_conflict(ID));
+        let next = turns.take(ID, false);
         drop(kept);
         assert!(turns.take(ID, false).is_err());
         drop(next);
-        assert!(turns.take(ID, false).is_ok());
+        assert!(matches!(turns.take(ID, false), Ok(Some(_))));
     }
 }

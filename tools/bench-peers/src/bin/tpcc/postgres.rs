@@ -20,6 +20,8 @@ use crate::consistency::WarehouseTotals;
 use crate::engine::Engine;
 use crate::inputs::Input;
 use crate::measure::parent_and_ticks;
+use crate::random::Random;
+use crate::schema::now;
 use crate::sql::{Row, Statements, Value, tables, totals, transactions};
 use crate::{Result, population};
 
@@ -27,14 +29,16 @@ const CONNECTIONS: usize = 16;
 /// PostgreSQL refuses to run as root, so root starts it as `nobody`.
 const USER: u32 = 65_534;
 const START_TIMEOUT: Duration = Duration::from_secs(30);
-const SETTINGS: [&str; 5] = [
+const SETTINGS: [&str; 6] = [
     "listen_addresses=",
     "synchronous_commit=on",
     "shared_buffers=128MB",
     // With fewer, reads lock whole tables, and conflict more often.
     "max_pred_locks_per_transaction=1024",
-    // Otherwise each conflict is logged.
-    "log_min_messages=fatal",
+    // Two orders may lock their stock in opposite orders. By default, that stalls both for a second.
+    "deadlock_timeout=20ms",
+    // Otherwise each conflict is logged, and the end of each connection.
+    "log_min_messages=panic",
 ];
 const BEGIN: &str = "BEGIN ISOLATION LEVEL SERIALIZABLE";
 const BEGIN_READ_ONLY: &str = "BEGIN ISOLATION LEVEL SERIALIZABLE READ ONLY";
@@ -152,6 +156,11 @@ impl Engine for Postgres {
             if !is_conflict(&result) {
                 return result;
             }
+            // Exponential back-off with full jitter. Without it, retries mostly defeat each other.
+            let mut random = Random(u64::from(*attempts) << 32 | terminal as u64);
+            random.0 ^= now().unsigned_abs() << 8;
+            let micros = random.between(0, 2_000 << (*attempts).min(7));
+            std::thread::sleep(Duration::from_micros(micros.into()));
         }
     }
 
