@@ -17,12 +17,14 @@ pub enum Call {
     /// Inserts under a new id. The one here stands for it until the database has answered.
     Push(u64, Json),
     Overwrite(u64, Json),
-    /// Upserts by an id that is free. The model takes it for an insert.
-    UpsertNew(u64, Json),
-    /// Upserts by the code of the ticket with this id, and returns the id.
-    Upsert(u64, Json),
-    /// Gets a ticket by its code, in place of an insert.
-    GetOrInsert(u64, Json),
+    /// Upserts by an id or a code that is free. The model takes it for a `Push`.
+    UpsertNew(u64, Json, Way),
+    /// The same, by a get-or-insert.
+    InsertMissing(u64, Json, Way),
+    /// Upserts the ticket with this id, which keeps its code, and returns the id.
+    Upsert(u64, Json, Way),
+    /// Gets a ticket, in place of an insert.
+    GetOrInsert(u64, Json, Way),
     /// Reads a ticket, changes it, and writes it as a whole.
     Update(u64, Edit),
     UpdateInTransaction(u64, Edit),
@@ -54,6 +56,13 @@ pub enum Call {
     Migrate,
 }
 
+/// The form of an upsert or a get-or-insert.
+#[derive(Clone, Copy, Debug)]
+pub struct Way {
+    pub is_by_code: bool,
+    pub is_in_closure: bool,
+}
+
 /// A change of a ticket's struct.
 #[derive(Clone, Debug)]
 pub enum Edit {
@@ -81,6 +90,22 @@ impl Call {
         text.split('(').next().unwrap().to_owned()
     }
 
+    /// Returns the calls that an upsert or a get-or-insert resembles. It may be refused for their reasons.
+    pub fn parts(&self) -> Vec<Self> {
+        let (id, way, replaces) = match *self {
+            Self::Upsert(id, _, way) | Self::UpsertNew(id, _, way) => (id, way, true),
+            Self::GetOrInsert(id, _, way) | Self::InsertMissing(id, _, way) => (id, way, false),
+            _ => return Vec::new(),
+        };
+        let parts = [
+            way.is_by_code.then_some(Self::Upsert(id, Json::Null, way)),
+            (!replaces).then_some(Self::GetOrInsert(id, Json::Null, way)),
+            (way.is_in_closure).then_some(Self::UpdateInClosure(id, Edit::RemoveNote)),
+            (way.is_in_closure && way.is_by_code).then_some(Self::RaiseInClosure("Open", 0)),
+        ];
+        parts.into_iter().flatten().collect()
+    }
+
     pub const fn edit(&self) -> Option<&Edit> {
         match self {
             Self::Update(_, edit)
@@ -96,8 +121,8 @@ impl Call {
             Self::Get(id)
             | Self::Insert(id, _)
             | Self::Overwrite(id, _)
-            | Self::Upsert(id, _)
-            | Self::GetOrInsert(id, _)
+            | Self::Upsert(id, ..)
+            | Self::GetOrInsert(id, ..)
             | Self::Update(id, _)
             | Self::UpdateInTransaction(id, _)
             | Self::UpdateInClosure(id, _)

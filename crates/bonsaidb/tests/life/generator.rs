@@ -3,7 +3,7 @@
 use bonsaidb::core::uuid::Uuid;
 use serde_json::{Value as Json, json};
 
-use super::calls::{Call, Edit, STATUSES, WORDS};
+use super::calls::{Call, Edit, STATUSES, WORDS, Way};
 use super::history::History;
 use super::model::{EXPIRY, FUTURE, PAST, Ticket, WAITING, note_as_seen_by, unit};
 use super::releases::BUSY_TEAMS;
@@ -45,7 +45,7 @@ impl History<'_> {
             _ => Edit::Title(title.clone()),
         };
         let euro = u32::try_from(100 / unit(caller)).unwrap();
-        match self.below(45) {
+        match self.below(49) {
             0..3 => Call::Get(id),
             3..7 => Call::Overwrite(id, self.ticket(id, caller)),
             7..10 => Call::Update(id, edit),
@@ -67,10 +67,17 @@ impl History<'_> {
             34 => Call::Search(self.pick(&WORDS)),
             35 => Call::SumPrices,
             36..39 => self.next_page(),
-            39 | 40 => Call::Upsert(id, self.ticket_with_code(id, caller)),
-            41 | 42 => Call::GetOrInsert(id, self.ticket_with_code(id, caller)),
-            43 => Call::DeleteById(id),
+            39..44 => Call::Upsert(id, self.ticket_with_code(id, caller), self.way()),
+            44..47 => Call::GetOrInsert(id, self.ticket_with_code(id, caller), self.way()),
+            47 => Call::DeleteById(id),
             _ => Call::Migrate,
+        }
+    }
+
+    fn way(&mut self) -> Way {
+        Way {
+            is_by_code: self.random.chance(50),
+            is_in_closure: self.random.chance(50),
         }
     }
 
@@ -83,10 +90,15 @@ impl History<'_> {
 
     pub fn insert(&mut self, caller: usize) -> Call {
         self.last_id += 1;
-        let ticket = self.ticket(self.last_id, caller);
-        match self.below(10) {
-            0..3 => Call::Push(self.last_id, ticket),
-            3 | 4 => Call::UpsertNew(self.last_id, ticket),
+        let (mut ticket, way) = (self.ticket(self.last_id, caller), self.way());
+        let kind = self.below(10);
+        if (2..6).contains(&kind) && way.is_by_code {
+            ticket["code"] = json!(format!("N{}", self.random.number()));
+        }
+        match kind {
+            0 | 1 => Call::Push(self.last_id, ticket),
+            2 | 3 => Call::UpsertNew(self.last_id, ticket, way),
+            4 | 5 => Call::InsertMissing(self.last_id, ticket, way),
             _ => Call::Insert(self.last_id, ticket),
         }
     }

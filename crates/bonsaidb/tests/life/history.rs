@@ -142,15 +142,18 @@ impl History<'_> {
             Some(release) => (RELEASES[release].call_remote)(&self.clients[release], &call),
             None => (RELEASES[server].call_embedded)(&self.site().db, &call),
         };
+        let parts = call.parts();
+        let call = match call {
+            Call::UpsertNew(id, json, _) | Call::InsertMissing(id, json, _) => Call::Push(id, json),
+            other => other,
+        };
         let (call, answer) = match (call, answer) {
             (Call::Push(_, json), Ok(Answer::Number(id))) => {
                 assert!(!self.model.tickets.contains_key(&id), "{id} is taken");
                 self.last_id = self.last_id.max(id);
                 (Call::Insert(id, json), Ok(Answer::Done))
             }
-            (Call::Push(id, json) | Call::UpsertNew(id, json), answer) => {
-                (Call::Insert(id, json), answer)
-            }
+            (Call::Push(id, json), answer) => (Call::Insert(id, json), answer),
             (Call::DeleteById(id), answer) => (Call::Delete(id), answer),
             other => other,
         };
@@ -179,7 +182,9 @@ impl History<'_> {
                 }
             }
             Err(error) => {
-                let reason = before.reason_to_refuse(&call, (caller, server), &next);
+                let mut calls = std::iter::once(&call).chain(&parts);
+                let reason =
+                    calls.find_map(|call| before.reason_to_refuse(call, (caller, server), &next));
                 let is_old_token = page.is_some_and(|page| page.may_be_refused);
                 println!("  refused ({reason:?}): {error}");
                 assert!(reason.is_some() || is_old_token, "{error}");

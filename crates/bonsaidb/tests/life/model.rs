@@ -228,16 +228,19 @@ impl Model {
     pub fn apply(&mut self, call: &Call, caller: usize, after: Option<&Position>) -> Answer {
         let cents = |price: &u32| u64::from(*price) * unit(caller);
         match call {
-            Call::Get(id) | Call::GetOrInsert(id, _) => {
+            Call::Get(id) | Call::GetOrInsert(id, ..) => {
                 let ticket = self.tickets.get(id);
                 return Answer::Ticket(ticket.map(|(ticket, _)| ticket.as_seen_by(caller)));
             }
-            Call::Insert(id, json) | Call::Push(id, json) | Call::UpsertNew(id, json) => {
+            Call::Insert(id, json)
+            | Call::Push(id, json)
+            | Call::UpsertNew(id, json, _)
+            | Call::InsertMissing(id, json, _) => {
                 self.ticket(*id).assign(json, unit(caller));
                 self.writers.extend(self.servers.get(&caller));
             }
             Call::Overwrite(id, json) => self.ticket(*id).assign(json, unit(caller)),
-            Call::Upsert(id, json) => {
+            Call::Upsert(id, json, _) => {
                 self.ticket(*id).assign(json, unit(caller));
                 return Answer::Number(*id);
             }

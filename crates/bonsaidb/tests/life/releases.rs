@@ -242,18 +242,15 @@ macro_rules! program {
 
         fn write_without_read(db: &impl Connection, call: &Call) -> Result<Answer, Error> {
             match call {
-                Call::UpsertNew(id, ticket) => {
-                    assert!(Ticket::upsert(db).by_id(id).one(parse(ticket))?.is_new);
-                    Ok(Answer::Done)
-                }
-                Call::Upsert(_, ticket) => {
-                    let replaced = Ticket::upsert(db).by(|t| t.code).one(parse(ticket))?;
-                    Ok(Answer::Number(replaced.document.header.id))
-                }
-                Call::GetOrInsert(_, ticket) => {
-                    let get = Ticket::get_or_insert(db).by(|t| t.code);
-                    let found = get.one(parse(ticket))?.document.contents;
-                    Ok(Answer::Ticket(Some(json!(found))))
+                Call::UpsertNew(.., way)
+                | Call::InsertMissing(.., way)
+                | Call::Upsert(.., way)
+                | Call::GetOrInsert(.., way) => {
+                    if way.is_in_closure {
+                        db.transact(|tx| upsert(tx, call))
+                    } else {
+                        upsert(db, call)
+                    }
                 }
                 Call::DeleteById(id) => {
                     assert!(Ticket::delete(id, db)?);
@@ -261,6 +258,32 @@ macro_rules! program {
                 }
                 _ => query(db, call),
             }
+        }
+
+        fn upsert(db: &impl Connection, call: &Call) -> Result<Answer, Error> {
+            let (id, ticket, way, replaces, is_new) = match call {
+                Call::UpsertNew(id, ticket, way) => (id, ticket, way, true, true),
+                Call::InsertMissing(id, ticket, way) => (id, ticket, way, false, true),
+                Call::Upsert(id, ticket, way) => (id, ticket, way, true, false),
+                Call::GetOrInsert(id, ticket, way) => (id, ticket, way, false, false),
+                _ => unreachable!("{call:?} is no upsert"),
+            };
+            let upsert = if replaces {
+                Ticket::upsert(db)
+            } else {
+                Ticket::get_or_insert(db)
+            };
+            let result = if way.is_by_code {
+                upsert.by(|t| t.code).one(parse(ticket))?
+            } else {
+                upsert.by_id(id).one(parse(ticket))?
+            };
+            assert_eq!(result.is_new, is_new);
+            Ok(if replaces || is_new {
+                Answer::Number(result.document.header.id)
+            } else {
+                Answer::Ticket(Some(json!(result.document.contents)))
+            })
         }
 
         fn query(db: &impl Connection, call: &Call) -> Result<Answer, Error> {
