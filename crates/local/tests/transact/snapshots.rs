@@ -160,3 +160,44 @@ fn a_first_read_that_fails_takes_the_snapshot() -> Result<()> {
     assert_eq!(seen, [0]);
     Ok(())
 }
+
+#[test]
+fn the_last_read_of_a_closure_can_exceed_the_memory() {
+    let Fixture { db, .. } = &bank(&[1]);
+    let large = Account {
+        note: "x".repeat(1 << 20),
+        ..account(1, 0)
+    };
+    let counted = db.transact(|tx| {
+        Account::push_all(vec![large.clone(); 17], tx)?;
+        Account::find(tx).filter(|a| a.branch.eq(0)).count()
+    });
+    let error = counted.unwrap_err().to_string();
+    assert!(error.contains("need more than 16 MiB"), "{error}");
+    assert_eq!(balances(db), [1]);
+}
+
+/// The index lags by much, and catches up after the log has lost the changes since the snapshot. A query scans instead, if it may.
+#[test]
+fn a_closure_runs_again_if_an_index_cannot_be_matched_to_its_snapshot() -> Result<()> {
+    let configuration = StorageConfiguration::default().memory_only();
+    let db = &Database::open::<Account>(configuration.transactions_kept(2))?;
+    Account::push_all(vec![account(0, 0); 40], db)?;
+    let seen = db.transact(|tx| {
+        Account::get(&1, tx)?;
+        if tx.attempt() == 1 {
+            on_other_thread(|| {
+                for _ in 0..10 {
+                    account(0, 0).push_into(db)?;
+                }
+                db.compact()
+            })?;
+        }
+        let find = || Account::find(tx).filter(|a| a.note.eq(""));
+        let scanned = find().headers()?;
+        assert_eq!(scanned.len(), if tx.attempt() == 1 { 40 } else { 50 });
+        Ok((tx.attempt(), find().require_index().headers()?.len()))
+    })?;
+    assert_eq!(seen, (2, 50));
+    Ok(())
+}
