@@ -98,16 +98,22 @@ impl Client {
 
     fn next_request(&mut self, history: &mut History) -> (Request, RequestContext) {
         let (database, revoked) = (pick(&DATABASES), history.revoked.len());
+        let pause = up_to_ms(pick(&[0, 30, 400]));
         let action = match (below(100), history.heads.get(database)) {
             (..5, _) if revoked < USERS => Action::Revoke(revoked),
             (..15, _) => Action::ReadAs(revoked.saturating_sub(1)),
-            (..25, _) => Action::Query,
-            (..50, _) => Action::Read,
-            (..75, Some(head)) => Action::AppendTo(head.clone()),
+            (..23, _) => Action::Query,
+            (..38, _) => Action::Read,
+            (..42, _) => Action::ReadInClosure(pause),
+            (..47, _) => Action::ReadSnapshot(pause),
+            (..58, _) => Action::AppendInClosure(pause),
+            (..79, Some(head)) => Action::AppendTo(head.clone()),
             _ => Action::Append,
         };
         self.token.number += 1;
-        let token = chance(75).then_some(self.token);
+        // Each attempt of a closure is a write of its own.
+        let has_token = chance(75) && !matches!(action, Action::AppendInClosure(_));
+        let token = has_token.then_some(self.token);
         (
             history.begin(database, action),
             RequestContext {

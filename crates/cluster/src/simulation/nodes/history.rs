@@ -50,7 +50,10 @@ impl History {
                     newest.clone_from(head);
                 }
             }
-            (Action::Read | Action::Query, Outcome::Head(None))
+            (
+                Action::Read | Action::Query | Action::ReadInClosure(_) | Action::ReadSnapshot(_),
+                Outcome::Head(None),
+            )
             | (Action::AppendTo(_), Outcome::Conflict)
             | (Action::ReadAs(_), Outcome::Denied) => {}
             _ => panic!("8: {request:?} has the outcome {outcome:?}"),
@@ -132,6 +135,14 @@ impl History {
                         "8: {request:?} has missed a conflict"
                     );
                 }
+            }
+            // A closure derives the revision from the head that it has read.
+            if let Some(Outcome::Head(Some(head))) = outcome {
+                assert_eq!(
+                    head.1.revision.id as usize + 1,
+                    position_of(head),
+                    "14: {request:?} has missed a write"
+                );
             }
             let seen = match (&request.action, outcome) {
                 (_, Some(Outcome::Head(head))) => head.as_ref().map_or(0, position_of),

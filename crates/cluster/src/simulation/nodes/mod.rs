@@ -13,6 +13,7 @@
 //! 11. After a forced failover, each acknowledged write is in the database or in a quarantine folder.
 //! 12. No task blocks the runtime of a node while it waits for another task.
 //! 13. No id is assigned twice, also by leaders of different epochs.
+//! 14. A closure reads one snapshot and its own writes, and no other write comes between that and its commit.
 
 mod automatic_failover;
 mod clients;

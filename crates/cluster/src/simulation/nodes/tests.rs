@@ -18,14 +18,16 @@ fn requests_are_linearizable_through_all_faults_and_commands() {
             run(6)
                 .history
                 .outcomes()
-                .map(|(_, outcome)| outcome.clone())
+                .map(|(request, outcome)| (request.action.clone(), outcome.clone()))
                 .collect::<Vec<_>>()
         })
     });
-    for expected in [Outcome::Conflict, Outcome::Denied, Outcome::Revoked] {
+    let text = format!("{outcomes:?}");
+    let closures = ["AppendInClosure", "ReadInClosure", "ReadSnapshot"];
+    for expected in ["Conflict", "Denied", "Revoked"].iter().chain(&closures) {
         assert!(
-            outcomes.len() == 1 || outcomes.concat().contains(&expected),
-            "no request was {expected:?}"
+            outcomes.len() == 1 || text.contains(expected),
+            "no request has ended with {expected}"
         );
     }
 }

@@ -3,15 +3,18 @@
 //! Each database is a ledger. A write appends its unique number, the *mark*, and stores it in the *head* document too.
 //! A read returns the head. So the final ledger gives the order of all writes, and the position of each read.
 
+use std::time::Duration;
+
 use bonsaidb_core::admin::{PermissionGroup, User};
 use bonsaidb_core::connection::{
     AsyncStorageConnection, IdentityReference, ReadLevel, StorageConnection,
 };
 use bonsaidb_core::document::Header;
+use bonsaidb_core::find::Findable;
 use bonsaidb_core::internal::request::RequestContext;
 use bonsaidb_core::permissions::Statement;
 use bonsaidb_core::schema::{Collection, Schema, SerializedCollection};
-use bonsaidb_core::transaction::{Operation, OperationResult, Transaction};
+use bonsaidb_core::transaction::{AsyncTransact, AsyncTx, Operation, OperationResult, Transaction};
 use bonsaidb_core::{Error, Result};
 use bonsaidb_local::{AsyncDatabase, AsyncStorage, Storage};
 use serde::{Deserialize, Serialize};
@@ -60,7 +63,13 @@ pub(super) enum Action {
     Append,
     /// A compare-and-set: appends if the head still has this version.
     AppendTo(Version),
+    /// Appends in a closure, which pauses for this long after its reads.
+    AppendInClosure(Duration),
     Read,
+    /// Reads twice in a closure, with this pause between.
+    ReadInClosure(Duration),
+    /// The same, in `transact_read_only`.
+    ReadSnapshot(Duration),
     /// Reads through a lazy index, which each node updates on demand.
     Query,
     /// Reads with the permissions of a user.
@@ -86,7 +95,10 @@ pub(super) enum Outcome {
 
 impl Request {
     pub fn is_append(&self) -> bool {
-        matches!(self.action, Action::Append | Action::AppendTo(_))
+        matches!(
+            self.action,
+            Action::Append | Action::AppendTo(_) | Action::AppendInClosure(_)
+        )
     }
 
     /// Makes one attempt. After an error, the outcome is unknown.
@@ -95,6 +107,9 @@ impl Request {
             // A node that is behind may lack the head.
             Err(Error::DocumentConflict(..) | Error::DocumentNotFound(..)) => Ok(Outcome::Conflict),
             Err(Error::PermissionDenied(_)) => Ok(Outcome::Denied),
+            Err(lost @ (Error::TransactionConflict { .. } | Error::Expired(_))) => {
+                Err(Error::unavailable(lost.to_string()))
+            }
             outcome => outcome,
         }
     }
@@ -109,6 +124,18 @@ impl Request {
             Action::Append => Operation::overwrite_serialized::<Head, _>(&0, &Head { mark })?,
             Action::AppendTo((_, header)) => {
                 Operation::update_serialized::<Head>(header.clone().try_into()?, &Head { mark })?
+            }
+            Action::AppendInClosure(pause) | Action::ReadInClosure(pause) => {
+                let (pause, mark) = (*pause, self.is_append().then_some(mark));
+                let database = open(storage, self.database).await?;
+                let closure = database.transact(async move |tx| in_closure(tx, pause, mark).await);
+                return Box::pin(closure).await;
+            }
+            Action::ReadSnapshot(pause) => {
+                let (pause, database) = (*pause, open(storage, self.database).await?);
+                let closure =
+                    database.transact_read_only(async move |tx| in_closure(tx, pause, None).await);
+                return Box::pin(closure).await;
             }
             Action::Read => return self.read(storage).await,
             Action::Query => {
@@ -150,6 +177,40 @@ impl Request {
             (head.contents.mark, head.header.try_into().unwrap())
         })))
     }
+}
+
+/// Reads the head, pauses, appends the mark if there is one, and reads the head again.
+async fn in_closure(tx: &AsyncTx<'_>, pause: Duration, mark: Option<usize>) -> Result<Outcome> {
+    let before = read_in_each_way(tx).await?;
+    tokio::time::sleep(pause).await;
+    if let Some(mark) = mark {
+        Head { mark }.overwrite_into_async(&0, tx).await?;
+        Entry { mark }.push_into_async(tx).await?;
+    }
+    let after = read_in_each_way(tx).await?;
+    assert_eq!(
+        after.as_ref().map(|head| head.0),
+        mark.or(before.map(|head| head.0)),
+        "14: the snapshot has changed"
+    );
+    Ok(Outcome::Head(after))
+}
+
+/// Returns the head, which must agree with its lazy index and with the entries.
+async fn read_in_each_way(tx: &AsyncTx<'_>) -> Result<Option<Version>> {
+    let length = Entry::find_async(tx).count().await?;
+    let Some(head) = Head::get_async(&0, tx).await? else {
+        assert_eq!(length, 0, "14: there are entries without a head");
+        return Ok(None);
+    };
+    let mark = head.contents.mark;
+    let indexed = Head::find_async(tx).filter(|head| head.mark.eq(mark));
+    assert_eq!(
+        (indexed.count().await?, length),
+        (1, u64::from(head.header.revision.id) + 1),
+        "14: the reads of a closure differ"
+    );
+    Ok(Some((mark, head.header.try_into().unwrap())))
 }
 
 /// Returns the marks of a ledger, in order.
