@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use bonsaidb_core::admin::{self, ADMIN_DATABASE_NAME};
 use bonsaidb_core::internal::request::query::ViewQuery;
-use bonsaidb_core::internal::request::write::reads::ClosureRead;
+use bonsaidb_core::internal::request::write::reads::{Attempt, AttemptId, ClosureRead, Read};
 use bonsaidb_core::internal::request::write::{Applied, Write};
 use bonsaidb_core::internal::request::{Needs, Request, Response};
 use bonsaidb_core::keyvalue::Output;
@@ -22,6 +22,7 @@ use super::leader;
 use super::peers::{LeaderRequest, Peers, ReadOutput, ReplicaRead, unexpected_output};
 use super::read::Reader;
 use super::transaction::{RoutedRead, RoutedWrite};
+use crate::admission::Permit;
 use crate::worker::{keep_worker, without_worker};
 
 /// One routed write. The caller has acquired the lease.
@@ -92,13 +93,27 @@ impl Writer<'_> {
     async fn read(&self, read: ClosureRead) -> Result<Response> {
         let bytes = serialized_size(&read).map_err(Error::protocol)?;
         let _kept = read.is_query().then(keep_worker);
+        let is_urgent = match &read.attempt {
+            Attempt::Continue(attempt, _) => attempt.has_priority(),
+            _ => matches!(read.read, Read::NewIds(..)), // It names no attempt.
+        };
         let send = async {
-            let _permit = self.peers.admission().enter(self.local.name(), bytes).await;
+            let _permit = self.enter(bytes, is_urgent).await;
             let actor = self.local.actor_for_peer();
             let request = LeaderRequest::Read(Arc::new(RoutedRead { read, actor }));
             leader::send(self.peers, self.local, request).await
         };
         without_worker(pin!(send)).await
+    }
+
+    /// Waits for admission. A closure with priority has a window of its own, since the writes that it delays may fill the other.
+    async fn enter(&self, bytes: usize, is_urgent: bool) -> Permit {
+        let (admission, name) = (self.peers.admission(), self.local.name());
+        if is_urgent {
+            admission.enter(&format!("{name} (priority)"), bytes).await
+        } else {
+            admission.enter(name, bytes).await
+        }
     }
 
     async fn send(&self, write: Write, restored: Option<Restored>) -> Result<Response> {
@@ -107,7 +122,8 @@ impl Writer<'_> {
             Some(encoded) => encoded.len(),
             None => serialized_size(&write).map_err(Error::protocol)?,
         };
-        let _permit = self.peers.admission().enter(self.local.name(), bytes).await;
+        let is_urgent = write.attempt().is_some_and(AttemptId::has_priority);
+        let _permit = self.enter(bytes, is_urgent).await;
         let context = self.local.context();
         let slot = self.peers.tokens().take(context.token)?;
         let write = Arc::new(RoutedWrite {

@@ -4,6 +4,7 @@
 mod backup_manifest;
 mod backups;
 mod changed_types;
+mod closures;
 mod databases;
 mod expiry;
 mod failover;

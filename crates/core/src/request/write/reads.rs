@@ -27,7 +27,7 @@ pub const NEW_IDS_MAX: usize = 1_024;
 /// The identity of an attempt, which the database assigns.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct AttemptId {
-    /// Numbers that only the database can interpret, and nobody can guess.
+    /// Numbers that the database chooses, and nobody can guess.
     pub key: [u64; 3],
     /// The attempt itself, if its caller is in the same process. Dropping it ends the attempt, so it needs no lease.
     #[serde(skip)]
@@ -145,6 +145,13 @@ pub enum ReadValue {
     Groups(Vec<Group>),
     /// The reserved ids.
     Ids(Vec<DocumentId>),
+}
+
+impl AttemptId {
+    /// Whether the attempt has begun with priority. The lowest bit of the second number tells that to the nodes on its way.
+    pub const fn has_priority(&self) -> bool {
+        self.key[1] & 1 == 1
+    }
 }
 
 impl ClosureRead {

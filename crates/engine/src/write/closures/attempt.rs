@@ -95,7 +95,7 @@ impl Attempt {
         let mut attempt = Self::new(
             writer,
             caller,
-            writer.new_key(caller),
+            writer.new_key(caller, priority.is_some()),
             store.head_snapshot()?,
         );
         (attempt.failures, attempt.priority) = (failures, priority);
@@ -105,7 +105,7 @@ impl Attempt {
 
     /// Begins on the last durable state.
     pub fn on_durable(writer: &Writer, caller: Caller, records_reads: bool) -> Result<Box<Self>> {
-        let key = writer.new_key(caller);
+        let key = writer.new_key(caller, false);
         let mut attempt = Self::new(writer, caller, key, writer.context.store.snapshot()?);
         attempt.records_reads = records_reads;
         Ok(attempt)

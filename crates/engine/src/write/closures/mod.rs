@@ -217,12 +217,12 @@ impl Writer {
     }
 
     /// Returns the key of a new attempt: its owner, a random number, and a seal of that number and of the incarnation.
-    fn new_key(&self, caller: Caller) -> [u64; 3] {
+    fn new_key(&self, caller: Caller, has_priority: bool) -> [u64; 3] {
         let number = if caller.is_local {
             0
         } else {
-            environment::random()
-        };
+            environment::random() << 1
+        } | u64::from(has_priority);
         [caller.owner.unwrap_or_default(), number, self.seal(number)]
     }
 
