@@ -44,6 +44,8 @@ pub(super) struct TransactionPlanner<'a> {
     pub changed: u64,
     /// The number of deleted documents among them.
     pub deleted: u64,
+    /// The documents that a get-or-insert has found after a deletion, each with the position of its collection.
+    pub found: Vec<(u32, DocumentId)>,
     /// Whether it also has key-value operations.
     pub has_keys: bool,
     /// Set if the transaction is part of a restore.
@@ -76,6 +78,7 @@ impl<'a> TransactionPlanner<'a> {
             record: Record::default(),
             changed: 0,
             deleted: 0,
+            found: Vec::new(),
             has_keys: false,
             implied_bytes: 0,
             modified_bytes: 0,
@@ -263,6 +266,7 @@ impl<'a> TransactionPlanner<'a> {
             results.push(result.map_err(|error| locate(error, results.len()))?);
         }
         if !self.writer.constraints.is_empty() {
+            self.record_checked(steps, write);
             let read = self.validator.iter().flat_map(|one| one.collections());
             fence_reads(plan, &self.writer.context, write, read)?;
         }
@@ -428,6 +432,7 @@ impl<'a> TransactionPlanner<'a> {
         self.record = Record::default();
         self.changed = 0;
         self.deleted = 0;
+        self.found.clear();
         self.implied_bytes = 0;
         self.modified_bytes = 0;
         self.work = Work::default();
@@ -439,7 +444,7 @@ impl<'a> TransactionPlanner<'a> {
             plan.use_reserve();
         }
         if !self.writer.constraints.is_empty() {
-            self.enforce_constraints(plan)?;
+            self.keeping_found(plan, Self::enforce_constraints)?;
         }
         for one in &mut self.collections {
             one.finish(plan)?;

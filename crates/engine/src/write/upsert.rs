@@ -4,8 +4,8 @@
 
 use bonsaidb_core as core;
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
-use bonsaidb_core::internal::request::write::UpsertCommand;
-use bonsaidb_core::transaction::{Operation, OperationResult};
+use bonsaidb_core::internal::request::write::{UpsertCommand, Write};
+use bonsaidb_core::transaction::{Command, Operation, OperationResult};
 use bonsaidb_store::Plan;
 
 use super::collection::CollectionPlanner;
@@ -13,6 +13,7 @@ use super::expiry_fence;
 use super::modify::memory_bytes;
 use super::transaction::{Step, TransactionPlanner};
 use crate::documents::packed;
+use crate::tables::has_row;
 use crate::{Error, Result, user_code};
 
 impl TransactionPlanner<'_> {
@@ -39,6 +40,9 @@ impl TransactionPlanner<'_> {
             Some(found) if !upsert.replaces => {
                 if collection.expiry.get().is_some() {
                     expiry_fence::guard(plan, collection);
+                }
+                if self.deleted > 0 {
+                    self.found.push((step.collection, found.header.id.clone()));
                 }
                 return self.return_stored(found, is_new);
             }
@@ -69,6 +73,45 @@ impl TransactionPlanner<'_> {
             header.revision.sha256 = sent.sha256;
         }
         Ok(OperationResult::upserted(header, None, is_new))
+    }
+
+    /// Records the documents that the get-or-inserts of a closure have found. Its commit has a check for each.
+    pub(super) fn record_checked(&mut self, steps: &[Step<'_>], write: &Write) {
+        if self.deleted == 0 || write.attempt().is_none() {
+            return;
+        }
+        for (step, operation) in steps.iter().zip(&write.operations) {
+            if let Command::Check { id, .. } = &operation.command {
+                self.found.push((step.collection, id.clone()));
+            }
+        }
+    }
+
+    /// Runs the referential actions, and fails if they delete a document that a get-or-insert has returned after a deletion.
+    pub(super) fn keeping_found(
+        &mut self,
+        plan: &mut Plan<'_>,
+        act: impl FnOnce(&mut Self, &mut Plan<'_>) -> Result<()>,
+    ) -> Result<()> {
+        let mut kept = Vec::new();
+        for (position, id) in std::mem::take(&mut self.found) {
+            let collection = self.collections[position as usize].collection;
+            if has_row(plan, collection.documents, &id)? {
+                kept.push((collection, id));
+            }
+        }
+        act(self, plan)?;
+        for (collection, id) in kept {
+            if !has_row(plan, collection.documents, &id)? {
+                return Err(core::Error::invalid_request(format!(
+                    "`get_or_insert` has found a document of `{}` to which a deletion in the same \
+                     transaction cascades: delete that document first, or use `upsert`",
+                    collection.name
+                ))
+                .into());
+            }
+        }
+        Ok(())
     }
 
     /// Reads and guards a document, unless it is absent, expired or hidden.

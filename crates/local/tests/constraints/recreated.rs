@@ -1,8 +1,10 @@
 //! Tests of a target that one transaction deletes and stores again. It once inherited the referrers of its predecessor.
 
 use bonsaidb_core::document::{DocumentId, Revision};
-use bonsaidb_core::internal::request::write::{Modification, Mutation, Target};
+use bonsaidb_core::find::UpdateFields;
+use bonsaidb_core::internal::request::write::{Modification, Mutation, Target, UpsertCommand};
 use bonsaidb_core::schema::Ref;
+use bonsaidb_core::transaction::Transact;
 
 use super::foreign_keys::{Bug, Team, bug, bug_with, team, tracker};
 use super::*;
@@ -141,9 +143,6 @@ fn a_successor_cannot_refer_to_what_the_deletion_removes() {
 
 #[test]
 fn a_closure_keeps_the_referrers_that_it_upserts() {
-    use bonsaidb_core::find::UpdateFields;
-    use bonsaidb_core::transaction::Transact;
-
     let db = filled();
     let (same, old) = (stored_bug(1, &db), Team::get(&1, &db).unwrap().unwrap());
     let replaced = db.transact(|tx| {
@@ -153,4 +152,46 @@ fn a_closure_keeps_the_referrers_that_it_upserts() {
     });
     replaced.unwrap();
     assert_eq!(ids::<Bug>(&db), [1, 3, 4]);
+}
+
+/// Regression: it returned a document that was gone after the commit. Bug 4 is reached through bug 1.
+#[test]
+fn get_or_insert_is_refused_if_an_earlier_deletion_cascades_to_its_document() {
+    let get_or_insert = |id: u64, db: &Database| {
+        let contents = <Bug as SerializedCollection>::serialize(&stored_bug(id, db)).unwrap();
+        let upsert = UpsertCommand {
+            id: Some(DocumentId::from_u64(id)),
+            by: Vec::new(),
+            contents: contents.into(),
+            replaces: false,
+        };
+        Operation::upsert(Bug::collection_name(), upsert)
+    };
+    let run = |db: &Database, operations: Vec<Operation>, is_closure: bool| {
+        if !is_closure {
+            return apply(db, operations).map(drop);
+        }
+        db.transact(|tx| {
+            let mut operations = operations.iter().cloned();
+            operations.try_for_each(|one| Transaction::from(one).apply(tx).map(drop))
+        })
+    };
+    for is_closure in [false, true] {
+        let db = &filled();
+        for (id, team) in [(1, Some(team(1))), (4, Some(team(1))), (1, None)] {
+            let operations = [Some(delete_team(1)), team, Some(get_or_insert(id, db))];
+            let operations = operations.into_iter().flatten().collect();
+            refused(run(db, operations, is_closure), "`get_or_insert` has found");
+        }
+        assert_eq!(ids::<Bug>(db), [1, 2, 3, 4]);
+        let operations = vec![
+            get_or_insert(1, db),
+            delete_team(1),
+            get_or_insert(3, db),
+            get_or_insert(2, db),
+            delete::<Bug>(2, db),
+        ];
+        run(db, operations, is_closure).unwrap();
+        assert_eq!(ids::<Bug>(db), [3]);
+    }
 }

@@ -4,7 +4,7 @@
 //! | request | meaning |
 //! |---|---|
 //! | a [`ClosureRead`] | Reads the snapshot of an attempt, which the first read begins. That state may not be durable yet. |
-//! | a [`Write`](super::Write) with [`Reads`] and operations | Commits them if all reads still hold, and ends the attempt. |
+//! | a [`Write`](super::Write) with [`Reads`] and operations | Commits them if all reads still hold, and ends the attempt. A document that it checks must outlast its cascades. |
 //! | a `Write` with `Reads` alone | Confirms that the snapshot is durable, and ends the attempt. |
 //!
 //! A request for an attempt that the database has lost fails with [`Error::TransactionConflict`](crate::Error::TransactionConflict).

@@ -6,10 +6,11 @@
 //! 2. A document is cached before it is written.
 //! 3. An attempt that has failed stays failed, even if the closure ignores the error.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 
 use foldhash::HashMap;
 
+use crate::catalog::reference_field::OnDelete;
 use crate::request::write::reads::{Attempt, AttemptId, OwnWrite, ReadResult, Reads};
 use crate::request::write::{Command, Operation, Write};
 use crate::typed::document::{DocumentId, Header, OwnedDocument, Revision};
@@ -41,6 +42,8 @@ pub(super) struct Workspace {
     pub failure: Option<Error>,
     /// The number of writes so far.
     writes: u64,
+    /// The documents that a get-or-insert has found since the first deletion, if there is one.
+    found: Option<BTreeSet<Key>>,
     /// The former state of each write since the oldest open savepoint, with the position of its document.
     undo: Vec<(usize, Cached)>,
     savepoints: usize,
@@ -169,6 +172,8 @@ impl Workspace {
         }
         // Rules and validators see the operations before each, and a deletion cascades to what referred to its id before it.
         changes.sort_unstable();
+        let mut found = self.found.take().unwrap_or_default();
+        found.retain(|(name, id)| self.get(name, id).is_some());
         let mut write = self.write(Vec::with_capacity(changes.len()));
         write.digests.reserve(changes.len());
         for (_, position, is_deletion) in changes {
@@ -179,6 +184,8 @@ impl Workspace {
                 write.digests.push(taken.1);
             }
         }
+        let check = |(name, id)| Operation::check_document_id_exists(name, id);
+        write.operations.extend(found.into_iter().map(check));
         Some(write)
     }
 
@@ -358,8 +365,21 @@ impl Workspace {
         }
     }
 
+    /// Records that a get-or-insert has found a document. The commit checks that no earlier deletion cascades to it.
+    pub fn mark_found(&mut self, schematic: &Schematic, name: &CollectionName, id: &DocumentId) {
+        let mut keys = schematic.foreign_keys().iter();
+        if let Some(found) = &mut self.found
+            && keys.any(|key| {
+                key.index.collection == *name && matches!(key.on_delete, OnDelete::Cascade)
+            })
+        {
+            found.insert((name.clone(), id.clone()));
+        }
+    }
+
     /// Buffers a deletion.
     pub fn delete(&mut self, name: &CollectionName, id: &DocumentId) {
+        self.found.get_or_insert_default();
         let cached = self.change(name, id);
         (cached.current, cached.writer) = (None, None);
         if cached.stored.is_some() && cached.deleted_at == 0 {

@@ -179,6 +179,7 @@ impl AsyncTx<'_> {
         let (is_new, mut expected) = (found.is_none(), Expected::Absent);
         let id = match (found, &upsert.id) {
             (Some(OwnedDocument { header, contents }), _) if !upsert.replaces => {
+                (self.state.workspace()).mark_found(self.schematic(), collection, &header.id);
                 return Ok(OperationResult::upserted(header, Some(contents), false));
             }
             (Some(found), _) => {
