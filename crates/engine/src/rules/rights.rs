@@ -113,6 +113,44 @@ impl<'a> Rights<'a> {
         })))
     }
 
+    /// Returns the collections in which a written document may concern a scope that the actor cannot read yet: its own, if the actor
+    /// is no member of its scope, and those that it opens as a membership of the actor.
+    pub fn widened_by(
+        &self,
+        reader: &dyn Read,
+        collection: &CollectionName,
+        document: (&[u8], &[u8]),
+    ) -> Result<Vec<CollectionName>> {
+        let (schematic, mut widened) = (&self.context.schematic, Vec::new());
+        let key = |column| self.key(collection, column, document);
+        if let Some(members) = (self.read_rules(collection)).and_then(|one| one.members.as_ref())
+            && let Some(scope) = self.scope_of(collection, document)
+            && !self.has_membership(reader, members, scope, &|_| true)?
+        {
+            widened.push(collection.clone());
+        }
+        let Some((membership, user)) = schematic.membership(collection).zip(self.actor.user())
+        else {
+            return Ok(widened);
+        };
+        let is_own = key(&membership.user).is_some_and(|key| key == user.to_be_bytes());
+        let Some(scope) = key(&membership.scope.column).filter(|_| is_own) else {
+            return Ok(widened);
+        };
+        for name in schematic.collections() {
+            let Some(rules) = self.read_rules(name) else {
+                continue;
+            };
+            let reads = |one: &Membership| has_role(&rules.read, &one.role);
+            if rules.members.as_ref() == Some(collection)
+                && !self.has_membership(reader, collection, scope.clone(), &reads)?
+            {
+                widened.push(name.clone());
+            }
+        }
+        Ok(widened)
+    }
+
     pub fn is_visible(
         &self,
         reader: &dyn Read,

@@ -143,7 +143,11 @@ pub struct Tracker;
 
 /// Returns the unrestricted database, and those of Ann, Bob and Eve.
 pub fn open() -> [Database; 4] {
-    let db = Database::open::<Tracker>(StorageConfiguration::default().memory_only()).unwrap();
+    open_with(StorageConfiguration::default())
+}
+
+pub fn open_with(configuration: StorageConfiguration) -> [Database; 4] {
+    let db = Database::open::<Tracker>(configuration.memory_only()).unwrap();
     let permissions = Permissions::from(statements(db.schematic(), "default", Audience::Users));
     let [ann, bob, eve] = [ANN, BOB, EVE].map(|user| session(&db, user, permissions.clone()));
     for (id, owner) in [(1, &ann), (2, &eve)] {

@@ -1,5 +1,6 @@
 //! Access rules and validators, case by case.
 
+mod closures;
 mod fixture;
 mod ids;
 mod operators;

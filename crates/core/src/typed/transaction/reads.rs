@@ -11,7 +11,7 @@ use crate::request::page::Page;
 use crate::request::query::include::{BoundIncludes, Include};
 use crate::request::query::{Projection, Query};
 use crate::request::write::reads::{
-    Attempt, ClosureRead, NEW_IDS_MAX, Output, QueryRead, Read, ReadResult, ReadValue,
+    Attempt, ClosureRead, NEW_IDS_MAX, Output, OwnWrite, QueryRead, Read, ReadResult, ReadValue,
 };
 use crate::request::{Request, Response};
 use crate::typed::connection::HasSchema;
@@ -143,6 +143,8 @@ impl AsyncTx<'_> {
             self.schematic().check_own_type(&collection)?;
         }
         self.prefetch().await?;
+        #[cfg(feature = "access")]
+        self.send_memberships(&collection).await?;
         let writes = self.state.workspace().unsent(&collection);
         let are_whole = matches!(output, Output::Rows(Projection::Documents));
         let read = QueryRead {
@@ -161,6 +163,22 @@ impl AsyncTx<'_> {
             workspace.cache_rows(&collection, &page.documents);
         }
         Ok(found)
+    }
+
+    /// Brings the written memberships to the database before a query that depends on them. It refuses one that they would widen.
+    #[cfg(feature = "access")]
+    async fn send_memberships(&self, queried: &CollectionName) -> Result<()> {
+        let members = (self.schematic().rules(queried)).and_then(|rules| rules.members.as_ref());
+        let identity = self.database.caller().and_then(|one| one.identity());
+        let Some(members) = members.filter(|name| identity.is_some() && *name != queried) else {
+            return Ok(());
+        };
+        let writes = self.state.workspace().unsent(members);
+        if !writes.is_empty() {
+            self.read(empty_query(members, writes)).await?;
+            self.state.workspace().mark_sent(members);
+        }
+        Ok(())
     }
 
     pub(super) async fn rows(&self, query: Query, projection: Projection) -> Result<Page> {
@@ -220,14 +238,7 @@ impl AsyncTx<'_> {
             return result;
         }
         // A failed read begins no attempt, but the closure may act on its error. So it is repeated within one.
-        let mut query = Query::new(collection.clone());
-        query.limit = Some(0);
-        let nothing = Read::Query(Box::new(QueryRead {
-            query,
-            output: Output::Rows(Projection::Documents),
-            writes: Vec::new(),
-        }));
-        match self.read_once(nothing).await {
+        match self.read_once(empty_query(collection, Vec::new())).await {
             Ok(_) => self.read_once(read).await,
             Err(_) => result,
         }
@@ -256,6 +267,17 @@ impl AsyncTx<'_> {
         let request = Request::ClosureRead(Box::new(read));
         self.database.send(request).await?.try_into()
     }
+}
+
+/// Returns a query without rows.
+fn empty_query(collection: &CollectionName, writes: Vec<OwnWrite>) -> Read {
+    let mut query = Query::new(collection.clone());
+    query.limit = Some(0);
+    Read::Query(Box::new(QueryRead {
+        query,
+        output: Output::Rows(Projection::Documents),
+        writes,
+    }))
 }
 
 pub(super) fn other_answer() -> Error {

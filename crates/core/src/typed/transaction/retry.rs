@@ -31,7 +31,8 @@ pub trait AsyncTransact {
     /// is at most 30 seconds, and so is the sum of one user's leases. Under access rules it is at most 100 ms, and a user has priority for
     /// at most a fifth of the time.
     ///
-    /// Under access rules, its queries search the scopes that the user had when it began. A membership that it adds counts at its commit.
+    /// Under access rules, it reads the scopes that the user had when it began. A membership that it adds counts at its commit. Until
+    /// then, a query that would omit such a scope, or a document that `body` has written to one, fails with [`Error::Unsupported`].
     ///
     /// On a transaction, `body` joins that one. Its error then undoes only its own writes.
     ///

@@ -15,6 +15,7 @@ use bonsaidb_store::Error::WouldBlock;
 use bonsaidb_store::{Priority, Read as _, Snapshot, TableId, environment};
 
 use super::ReadRules;
+use super::new_scopes::NewScopes;
 use super::priority::{Caller, Failures, Share};
 use super::turns::{QueueId, Turn, Turns};
 use crate::documents::Collection;
@@ -43,6 +44,7 @@ pub(super) struct Attempt {
     /// False if it writes nothing.
     records_reads: bool,
     pub parts: Vec<Part>,
+    new_scopes: NewScopes,
     /// The number of the last read.
     last_read: u64,
     failures: Failures,
@@ -122,6 +124,7 @@ impl Attempt {
             began: alarm::now(),
             records_reads: true,
             parts: Vec::new(),
+            new_scopes: NewScopes::default(),
             last_read: 0,
             failures: Failures::default(),
             priority: None,
@@ -300,8 +303,20 @@ impl Attempt {
                 let header = Header { id, revision };
                 OwnedDocument { header, contents }
             });
-            (self.parts[position].own).push(write.id.clone(), document, write.is_stored);
+            let mut is_stored = write.is_stored;
+            if let Some(rules) = rules {
+                let (snapshot, name) = (&self.pinned.documents, &collection.name);
+                // The keys of a hidden document must not decide which queries evaluate this write.
+                is_stored = is_stored
+                    && (collection.read_live(snapshot, &write.id)?)
+                        .map_or(Ok(false), |stored| rules.may_read(snapshot, name, &stored))?;
+                let key = (name.clone(), write.id.clone());
+                self.read_bytes +=
+                    (self.new_scopes).record((rules, snapshot), &key, document.as_ref())?;
+            }
+            (self.parts[position].own).push(write.id.clone(), document, is_stored);
         }
+        self.new_scopes.check(&query)?;
         let projection = match &read.output {
             Output::Rows(projection) => projection,
             Output::Groups(aggregation) => {

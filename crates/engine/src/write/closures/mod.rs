@@ -9,6 +9,7 @@
 //! 3. An attempt belongs to one incarnation of the database.
 
 mod attempt;
+mod new_scopes;
 mod priority;
 mod registry;
 mod turns;
@@ -52,6 +53,14 @@ pub(super) trait ReadRules {
 
     /// Returns the scopes in which the caller may read a collection, or `None` for all.
     fn scopes_at(&self, snapshot: &Snapshot, name: &CollectionName) -> Result<Option<Box<Scopes>>>;
+
+    /// Returns the collections in which a written document needs, or gives, a scope that the caller lacks in a snapshot.
+    fn widened_by(
+        &self,
+        snapshot: &Snapshot,
+        collection: &CollectionName,
+        document: &OwnedDocument,
+    ) -> Result<Vec<CollectionName>>;
 }
 
 impl Writer {

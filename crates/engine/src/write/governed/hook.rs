@@ -37,6 +37,16 @@ impl crate::write::closures::ReadRules for Checks<'_> {
     fn scopes_at(&self, snapshot: &Snapshot, name: &CollectionName) -> Result<Option<Box<Scopes>>> {
         self.current_rights().scopes(snapshot, name)
     }
+
+    fn widened_by(
+        &self,
+        snapshot: &Snapshot,
+        collection: &CollectionName,
+        OwnedDocument { header, contents }: &OwnedDocument,
+    ) -> Result<Vec<CollectionName>> {
+        self.current_rights()
+            .widened_by(snapshot, collection, (&header.id, contents))
+    }
 }
 
 impl Hook for Checks<'_> {
