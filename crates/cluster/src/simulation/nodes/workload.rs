@@ -181,6 +181,10 @@ impl Request {
 
 /// Reads the head, pauses, appends the mark if there is one, and reads the head again.
 async fn in_closure(tx: &AsyncTx<'_>, pause: Duration, mark: Option<usize>) -> Result<Outcome> {
+    // The seed does not determine the pauses before later attempts.
+    if tx.attempt() > 4 {
+        return Err(Error::unavailable("the closure has given up"));
+    }
     let before = read_in_each_way(tx).await?;
     tokio::time::sleep(pause).await;
     if let Some(mark) = mark {
