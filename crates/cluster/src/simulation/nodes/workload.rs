@@ -225,6 +225,15 @@ pub(super) async fn read_ledger(storage: AsyncStorage, database: &str) -> Result
     Ok(entries.iter().map(|entry| entry.contents.mark).collect())
 }
 
+/// Ends the attempts that other nodes have begun here.
+pub(super) async fn end_attempts(storage: AsyncStorage) {
+    for name in DATABASES {
+        if let Ok(database) = storage.database::<Ledger>(name).await {
+            database.as_blocking().access().engine.writer.close();
+        }
+    }
+}
+
 async fn open(storage: &AsyncStorage, name: &str) -> Result<AsyncDatabase> {
     Ok(storage
         .database::<Ledger>(name)

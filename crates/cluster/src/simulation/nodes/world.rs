@@ -13,11 +13,13 @@ use super::clients::Client;
 use super::history::History;
 use super::machine::{Machine, Start};
 use super::network::Network;
-use super::workload::{Action, DATABASES, Ledger, Outcome, PLACED};
+use super::workload::{Action, DATABASES, Ledger, Outcome, PLACED, end_attempts};
 use crate::simulation::runtime::{assert_no_panic, below, try_join, up_to_ms};
 use crate::{Mode, Node, PlacementPolicy, lock};
 
 const CLIENTS: u8 = 4;
+/// The time after which the attempts of closures end. The timer of their leases does not run in a simulation.
+const LEASE_SECS: u64 = 30;
 /// The longest time for which one process runs before the next. Its messages leave at the end of that step.
 const STEP_MS_MAX: u64 = 20;
 /// The timeout for progress in a cluster without faults.
@@ -231,6 +233,11 @@ impl World {
         }
         if now.as_millis() / 50 != (now + time).as_millis() / 50 {
             self.count_replicas();
+        }
+        if now.as_secs() / LEASE_SECS != (now + time).as_secs() / LEASE_SECS {
+            for machine in &self.machines {
+                drop(machine.spawn(|_, storage| end_attempts(storage)));
+            }
         }
     }
 
