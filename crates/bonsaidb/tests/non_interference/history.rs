@@ -142,7 +142,7 @@ impl World<'_> {
         let commit = Write {
             reads: result
                 .attempt
-                .map(|id| Box::new(Reads::Attempt(kind.name(), id))),
+                .map(|id| Box::new(Reads::Attempt(kind.name(), id, Vec::new()))),
             operations: Vec::from_iter(self.generate().maybe(50, Generator::operation)),
             ..Write::default()
         };

@@ -111,7 +111,11 @@ impl Generator<'_> {
         let is_modification = matches!(operations[0].command, Command::Modify(_));
         Write {
             reads: self.maybe(10, |_| {
-                Box::new(Reads::Attempt(kind.name(), AttemptId::default()))
+                Box::new(Reads::Attempt(
+                    kind.name(),
+                    AttemptId::default(),
+                    Vec::new(),
+                ))
             }),
             id_counters: Vec::from_iter(self.maybe(5, |g| (kind.name(), g.id(kind)))),
             unchecked_references: Vec::from_iter(self.maybe(5, |_| kind.name())),

@@ -197,8 +197,8 @@ pub enum Error {
          the file from a copy, or write the storage's id into it: {}",
         path.display(),
         id.map_or(
-            "in decimal, the hexadecimal name of its vault key, or any number if it has no vault \
-             key"
+            "any number will do without a vault key. Otherwise convert the name of that key's file \
+             from hexadecimal to decimal"
                 .to_owned(),
             |id| id.to_string()
         )

@@ -17,7 +17,7 @@ use crate::kv::Entry;
 /// The CRC-32 of a write, as `docs/internals/format.md` specifies.
 pub(super) fn checksum(write: &Write) -> u32 {
     let mut hasher = Hasher::new();
-    if let Some(Reads::Attempt(collection, _) | Reads::Referrers(collection, _)) =
+    if let Some(Reads::Attempt(collection, ..) | Reads::Referrers(collection, _)) =
         write.reads.as_deref()
     {
         add_item(&mut hasher, collection, (13, None, None, None));

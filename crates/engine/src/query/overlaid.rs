@@ -26,9 +26,9 @@ impl Prepared {
         paths.flat_map(|(path, table)| path.all_ranges().map(|range| (table.view.as_ref(), range)))
     }
 
-    /// Whether its result is exactly the documents that have some ids or unique keys, at most.
+    /// Whether it reads only the documents that have some ids or unique keys.
     pub(crate) fn is_lookup(&self) -> bool {
-        self.plan.is_lookup() && !self.bound.is_scoped()
+        self.plan.is_lookup()
     }
 
     /// Whether its result is the number of all matches.

@@ -102,7 +102,7 @@ impl<'a> TransactionPlanner<'a> {
         for name in write.collections_of_options() {
             self.position(name)?;
         }
-        let mut steps = Vec::with_capacity(write.operations.len());
+        let (mut steps, digests) = (Vec::with_capacity(write.operations.len()), write.digests());
         for Operation {
             collection,
             command,
@@ -115,7 +115,7 @@ impl<'a> TransactionPlanner<'a> {
             }
             let writes = &mut self.collections[position as usize];
             // A validator may replace a document after the validation of the reads.
-            writes.is_validated = !write.digests.is_empty() && self.hook.is_none();
+            writes.is_validated = !digests.is_empty() && self.hook.is_none();
             let (id, contents) = match command {
                 Command::Insert { contents, id } => {
                     writes.ids.pushes += usize::from(id.is_none());
@@ -134,7 +134,7 @@ impl<'a> TransactionPlanner<'a> {
             let number = self
                 .restored
                 .and_then(|restored| restored.revisions.get(steps.len()));
-            let revision = contents.map(|contents| match write.digests.get(steps.len()) {
+            let revision = contents.map(|contents| match digests.get(steps.len()) {
                 Some(&sha256) => {
                     debug_assert_eq!(sha256, Revision::new(contents).sha256);
                     Revision { id: 0, sha256 }

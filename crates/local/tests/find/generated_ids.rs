@@ -113,6 +113,14 @@ fn each_write_stores_and_returns_the_id() -> Result<()> {
 }
 
 #[test]
+fn an_upsert_by_the_field_of_the_id_names_by_id() {
+    let folder = tempdir().unwrap();
+    let db = &open::<Task>(&folder);
+    let error = Task::upsert(db).by(|t| t.id).one(Task::default());
+    assert!(error.unwrap_err().to_string().contains("use `by_id`"));
+}
+
+#[test]
 fn a_closure_sees_the_id_and_predicts_the_revision() -> Result<()> {
     let folder = tempdir().unwrap();
     let db = &open::<Task>(&folder);

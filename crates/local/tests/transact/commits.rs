@@ -21,6 +21,7 @@ fn commit(attempt: AttemptId, operation: Operation) -> Request {
         reads: Some(Box::new(Reads::Attempt(
             Account::collection_name(),
             attempt,
+            Vec::new(),
         ))),
         ..operation.into()
     })

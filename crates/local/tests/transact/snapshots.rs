@@ -162,6 +162,30 @@ fn a_first_read_that_fails_takes_the_snapshot() -> Result<()> {
 }
 
 #[test]
+fn a_closure_with_very_many_queries_keeps_their_ranges_and_notices_a_phantom() -> Result<()> {
+    let Fixture { db, .. } = &bank(&[0]);
+    let seen = db.transact(|tx| {
+        let mut found = 0;
+        for branch in 1..=10_000 {
+            let accounts = Account::find(tx).filter(|a| a.branch.eq(branch));
+            found += accounts.headers()?.len();
+        }
+        if tx.attempt() == 1 {
+            on_other_thread(|| {
+                account(9_999, 0)
+                    .push_into(db)
+                    .map(drop)
+                    .map_err(Error::from)
+            })?;
+        }
+        deposit(tx, 1, 1)?;
+        Ok((tx.attempt(), found))
+    })?;
+    assert_eq!(seen, (2, 1));
+    Ok(())
+}
+
+#[test]
 fn the_last_read_of_a_closure_can_exceed_the_memory() {
     let Fixture { db, .. } = &bank(&[1]);
     let large = Account {

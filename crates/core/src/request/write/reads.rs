@@ -62,8 +62,9 @@ pub struct ClosureRead {
 /// The reads that a [`Write`](super::Write) depends on, each kind with the collection that its conflict names.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Reads {
-    /// Those of an attempt.
-    Attempt(CollectionName, AttemptId),
+    /// Those of an attempt. A caller in this process adds the SHA-256 of each operation's contents, or zeros, and so vouches that
+    /// its reads cover the revisions in the operations.
+    Attempt(CollectionName, AttemptId, #[serde(skip)] Vec<[u8; 32]>),
     /// The documents of the collection that were found by one of their references.
     Referrers(CollectionName, Referrers),
 }

@@ -76,6 +76,11 @@ impl UpsertCommand {
         let columns = columns.collect::<Result<Vec<_>>>()?;
         let paths: Vec<_> = columns.iter().map(|one| one.path().to_vec()).collect();
         unique_index(schematic, collection, &paths).ok_or_else(|| {
+            if matches!(&paths[..], [only] if Some(only) == evaluator.natural_id().as_ref()) {
+                return Error::invalid_request(format!(
+                    "the field in `by` is the id of `{collection}`: use `by_id`"
+                ));
+            }
             let fields = columns.iter().map(declaration).collect::<Vec<_>>();
             Error::invalid_request(format!(
                 "`{collection}` has no unique index on the fields in `by`: add \

@@ -34,10 +34,6 @@ pub struct Write {
     pub dry_run: bool,
     /// Whether a write of keys alone may be acknowledged from the write-back cache, without a commit.
     pub may_buffer: bool,
-    /// The SHA-256 of each operation's contents, or zeros, if a closure in this process has computed them. Its reads then cover the
-    /// revisions in the operations.
-    #[serde(skip)]
-    pub digests: Vec<[u8; 32]>,
 }
 
 /// The part of a [`Write`] on key-value entries.
@@ -64,6 +60,14 @@ impl Write {
         Self {
             keys: Some(keys.into()),
             ..documents.into()
+        }
+    }
+
+    /// Returns the digests of its operations, or nothing.
+    pub fn digests(&self) -> &[[u8; 32]] {
+        match self.reads.as_deref() {
+            Some(Reads::Attempt(_, _, digests)) => digests,
+            _ => &[],
         }
     }
 
@@ -192,7 +196,7 @@ impl Write {
     #[inline]
     pub fn attempt(&self) -> Option<&AttemptId> {
         match self.reads.as_deref()? {
-            Reads::Attempt(_, id) => Some(id),
+            Reads::Attempt(_, id, _) => Some(id),
             Reads::Referrers(..) => None,
         }
     }

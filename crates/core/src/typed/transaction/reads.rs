@@ -93,7 +93,7 @@ impl AsyncTx<'_> {
             let workspace = self.state.workspace();
             keys.retain(|(name, id)| !workspace.is_cached(name, id));
         }
-        self.fetch_into_cache(keys).await
+        self.fetch_into_cache(&keys).await
     }
 
     /// Fetches the documents of the last attempt, which this one will probably read too. It is then too short to conflict often.
@@ -103,7 +103,7 @@ impl AsyncTx<'_> {
             return Ok(());
         }
         // The read that needs a document reports its error.
-        let _ = self.fetch_into_cache(keys).await;
+        let _ = self.fetch_into_cache(&keys).await;
         self.state.workspace().check()
     }
 
@@ -117,11 +117,11 @@ impl AsyncTx<'_> {
         self.state.workspace().check()
     }
 
-    async fn fetch_into_cache(&self, keys: Vec<Key>) -> Result<()> {
+    async fn fetch_into_cache(&self, keys: &[Key]) -> Result<()> {
         if keys.is_empty() {
             return Ok(());
         }
-        let found = self.fetch(keys.clone()).await?;
+        let found = self.fetch(keys.to_vec()).await?;
         let mut workspace = self.state.workspace();
         for ((name, id), document) in keys.iter().zip(found) {
             workspace.cache_fetched(name, id, document);

@@ -151,7 +151,8 @@ impl Workspace {
     /// Returns the write that ends the attempt without a change, unless dropping the workspace does that.
     pub fn confirmation(&self) -> Option<Write> {
         let running = self.running.as_ref()?;
-        (!running.is_confirmed || running.id.state.is_none()).then(|| self.write(Vec::new()))
+        (!running.is_confirmed || running.id.state.is_none())
+            .then(|| self.write(Vec::new(), Vec::new()))
     }
 
     /// Returns the write that commits the attempt, if it has changed anything. Only what the next attempt needs stays.
@@ -174,24 +175,29 @@ impl Workspace {
         changes.sort_unstable();
         let mut found = self.found.take().unwrap_or_default();
         found.retain(|(name, id)| self.get(name, id).is_some());
-        let mut write = self.write(Vec::with_capacity(changes.len()));
-        write.digests.reserve(changes.len());
+        let mut operations = Vec::with_capacity(changes.len());
+        let mut digests = Vec::with_capacity(changes.len());
         for (_, position, is_deletion) in changes {
             let cached = &mut self.documents[position];
             let name = self.parts[cached.part].name.clone();
             if let Some(taken) = cached.take_operation(name, is_deletion, has_recreated) {
-                write.operations.push(taken.0);
-                write.digests.push(taken.1);
+                operations.push(taken.0);
+                digests.push(taken.1);
             }
         }
         let check = |(name, id)| Operation::check_document_id_exists(name, id);
-        write.operations.extend(found.into_iter().map(check));
-        Some(write)
+        operations.extend(found.into_iter().map(check));
+        Some(self.write(operations, digests))
     }
 
-    fn write(&self, operations: Vec<Operation>) -> Write {
-        let reads =
-            |one: &Running| Box::new(Reads::Attempt(one.collection.clone(), one.id.clone()));
+    fn write(&self, operations: Vec<Operation>, digests: Vec<[u8; 32]>) -> Write {
+        let reads = |one: &Running| {
+            Box::new(Reads::Attempt(
+                one.collection.clone(),
+                one.id.clone(),
+                digests,
+            ))
+        };
         Write {
             operations,
             reads: self.running.as_ref().map(reads),

@@ -61,7 +61,7 @@ pub(super) struct Part {
     pub table: TableId,
     /// The revision of each document that was read by id, or `None` if it was absent.
     pub documents: Vec<(DocumentId, Option<Revision>)>,
-    /// The ids and unique keys that queries have looked up. Any change there changes their result.
+    /// The ids and unique keys that queries have looked up, and the ranges of late queries. Any change there is a conflict.
     pub lookups: Vec<(Option<Arc<ViewIndex>>, EntryRange)>,
     /// The other queries, each with the number of own writes before it.
     pub queries: Vec<(Prepared, usize)>,
@@ -329,7 +329,7 @@ impl Attempt {
         let page = self.run(writer, position, &mut prepared, |prepared, overlay| {
             prepared.rows(context, projection, overlay, budget)
         });
-        self.record_query(collection, position, prepared);
+        self.record_query((writer, collection), position, prepared);
         page.map(ReadValue::Page)
     }
 
@@ -358,14 +358,14 @@ impl Attempt {
                     .flat_map(|one| &one.results)
                     .all(crate::query::has_extreme)
             {
-                self.record_query(collection, position, edge);
+                self.record_query((writer, collection), position, edge);
                 return Ok(groups);
             }
         }
         let groups = self.run(writer, position, &mut prepared, |prepared, overlay| {
             prepared.pinned_groups(context, overlay)
         });
-        self.record_query(collection, position, prepared);
+        self.record_query((writer, collection), position, prepared);
         groups
     }
 
@@ -388,10 +388,18 @@ impl Attempt {
         execute(prepared, &overlay)
     }
 
-    fn record_query(&mut self, collection: &Collection, position: usize, prepared: Prepared) {
+    fn record_query(
+        &mut self,
+        (writer, collection): (&Writer, &Collection),
+        position: usize,
+        prepared: Prepared,
+    ) {
         let part = &mut self.parts[position];
+        // Ranges take a twentieth of the memory of a query, and conflict more often.
+        let is_escalated = self.read_bytes > memory_bytes(writer) / 4;
+        let has_only_ranges = prepared.scopes().is_none() && collection.expiry.get().is_none();
         if !self.records_reads {
-        } else if prepared.is_lookup() && collection.expiry.get().is_none() {
+        } else if has_only_ranges && (prepared.is_lookup() || is_escalated) {
             for (view, range) in prepared.ranges() {
                 self.read_bytes += size_of::<EntryRange>() + 64 + 2 * range.start.len();
                 part.lookups.push((view.cloned(), range));

@@ -203,7 +203,7 @@ impl Writer {
 
     /// Ends a closure that writes nothing. If its snapshot is of this incarnation, that only has to become durable.
     pub(super) fn confirm(&self, write: &Write, wait: WaitPolicy) -> Result<PendingWrite<()>> {
-        let Some(Reads::Attempt(name, id)) = write.reads.as_deref() else {
+        let Some(Reads::Attempt(name, id, _)) = write.reads.as_deref() else {
             let text = "a write that has reads must change something";
             return Err(core::Error::invalid_request(text).into());
         };

@@ -108,8 +108,9 @@ impl Turns {
                 (None | Some(0), _) | (_, None) => break,
                 (Some(position), _) if now >= deadline => state.remove(position),
                 (_, Some(expires)) if now >= expires => {
-                    let ended = std::mem::take(&mut *state).attempts;
-                    ended.iter().for_each(|one| one.notify_one());
+                    for ended in std::mem::take(&mut *state).attempts {
+                        ended.notify_one();
+                    }
                 }
                 (_, Some(expires)) => {
                     state = state.wait_for(&own, Some(expires.min(deadline) - now));

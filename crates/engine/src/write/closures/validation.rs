@@ -47,7 +47,7 @@ pub(in crate::write) struct Validator<'a> {
 impl<'a> Validator<'a> {
     pub fn new(writer: &'a Writer, reads: &'a Reads, wait: WaitPolicy) -> Result<Self> {
         let attempt = match reads {
-            Reads::Attempt(_, id) => writer.attempts.borrow(id),
+            Reads::Attempt(_, id, _) => writer.attempts.borrow(id),
             Reads::Referrers(..) => None,
         };
         let parts = attempt.iter().flat_map(|attempt| &attempt.parts);
@@ -67,7 +67,7 @@ impl<'a> Validator<'a> {
 
     /// Returns the collections that were read.
     pub fn collections(&self) -> impl Iterator<Item = &CollectionName> {
-        let (Reads::Attempt(first, _) | Reads::Referrers(first, _)) = self.reads;
+        let (Reads::Attempt(first, ..) | Reads::Referrers(first, _)) = self.reads;
         let parts = self.attempt.iter().flat_map(|attempt| &attempt.parts);
         let others = parts
             .map(|part| &part.name)
@@ -95,10 +95,10 @@ impl<'a> Validator<'a> {
         let writer = self.writer;
         match (self.reads, &mut self.attempt) {
             (Reads::Referrers(name, read), _) => referrers(writer, plan, hook, name, read),
-            (Reads::Attempt(_, id), Some(attempt)) if writer.is_current(id) => {
+            (Reads::Attempt(_, id, _), Some(attempt)) if writer.is_current(id) => {
                 validate_attempt(writer, plan, hook, attempt)
             }
-            (Reads::Attempt(name, _), _) => Err(writer.lost(name)),
+            (Reads::Attempt(name, ..), _) => Err(writer.lost(name)),
         }
     }
 }
