@@ -54,8 +54,9 @@ impl Group {
             replica.trim_log()
         })
         .await?;
-        let last = self.purge_index(retention);
-        if last <= purged_in_store.max(purged.as_u64()) {
+        // After a restart of the group, a late call of the former one may have purged entries that openraft still expects.
+        let last = self.purge_index(retention).max(purged_in_store);
+        if last <= purged.as_u64() {
             return Ok(());
         }
         let trigger = self.raft.trigger();

@@ -230,7 +230,12 @@ impl RaftLogReader<Types> for LogStore {
         start: u64,
         end: u64,
     ) -> io::Result<Vec<RaftEntry>> {
-        self.read(start, end, BATCH_BYTES)
+        let mut entries = self.read(start, end, BATCH_BYTES)?;
+        // They are sent as the successors of the entry before `start`, which may be purged.
+        if entries.first().is_some_and(|one| one.log_id.index != start) {
+            entries.clear();
+        }
+        Ok(entries)
     }
 
     async fn read_vote(&mut self) -> io::Result<Option<Vote>> {

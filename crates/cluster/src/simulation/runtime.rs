@@ -50,7 +50,11 @@ pub(super) fn seeded<T>(seed: u64, history: impl FnOnce() -> T) -> T {
                 .without_time()
                 .with_ansi(false)
                 .with_test_writer();
-            let targets = Targets::new().with_target("bonsaidb", tracing::Level::DEBUG);
+            let targets = std::env::var("RUST_LOG")
+                .ok()
+                .and_then(|text| text.parse().ok());
+            let own = || Targets::new().with_target("bonsaidb", tracing::Level::DEBUG);
+            let targets = targets.unwrap_or_else(own);
             let _ = tracing_subscriber::registry()
                 .with(log)
                 .with(targets)
