@@ -258,7 +258,7 @@ fn a_follower_catches_up_after_a_purge_that_raft_has_not_asked_for() {
         cluster.load(1, 2).await;
         for node in cluster.nodes.iter().filter(|node| node.up.is_some()) {
             let (database, replica) = (node.store().database(DATABASES[0]), node.replica());
-            database.unwrap().checkpoint().unwrap();
+            database.unwrap().flush().unwrap();
             replica.purge(replica.entries().last().index);
         }
         cluster.finish().await;

@@ -47,12 +47,12 @@ pub(super) struct Wanted<'a> {
     pub sort_key: bool,
     pub keys: &'a [Column],
     pub values: &'a [Column],
-    pub document: Option<Copied>,
+    pub document: Option<DocumentPart>,
 }
 
 /// The part of a document that is copied.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Copied {
+pub(super) enum DocumentPart {
     /// The id, with a placeholder for the revision. That of a small document would cost a hash.
     Id,
     Header,
@@ -255,8 +255,8 @@ impl RowReader {
                 Err(error) => return self.skip(execution, id, error),
             }
         }
-        if let Some(copied) = wanted.document
-            && let Err(error) = self.copy(execution, id, stored, copied)
+        if let Some(part) = wanted.document
+            && let Err(error) = self.copy(execution, id, stored, part)
         {
             return self.skip(execution, id, error);
         }
@@ -288,10 +288,10 @@ impl RowReader {
         execution: &Execution<'_>,
         id: &[u8],
         stored: Stored<'_>,
-        copied: Copied,
+        part: DocumentPart,
     ) -> Result<()> {
-        let document = document(execution, id, stored, copied)?;
-        if copied == Copied::Whole
+        let document = document(execution, id, stored, part)?;
+        if part == DocumentPart::Whole
             && execution.bound.query.skip_unreadable
             && self.covered.is_some()
         {
@@ -426,11 +426,11 @@ fn document(
     execution: &Execution<'_>,
     id: &[u8],
     stored: Stored<'_>,
-    copied: Copied,
+    part: DocumentPart,
 ) -> Result<OwnedDocument> {
-    let with_contents = copied == Copied::Whole;
+    let with_contents = part == DocumentPart::Whole;
     let header = match stored {
-        _ if copied == Copied::Id => Header {
+        _ if part == DocumentPart::Id => Header {
             id: id.try_into()?,
             revision: packed::UNKNOWN,
         },

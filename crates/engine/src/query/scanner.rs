@@ -12,7 +12,7 @@ use super::aggregate::{Groups, inputs};
 use super::bind::{BoundAggregation, columns};
 use super::matches::Matches;
 use super::prepared::{Execution, NO_OVERLAY, Prepared};
-use super::rows::{Copied, Counters, Wanted};
+use super::rows::{Counters, DocumentPart, Wanted};
 #[cfg(feature = "search")]
 use super::search::Details;
 use crate::context::Context;
@@ -176,9 +176,9 @@ impl Output {
             keys,
             values,
             document: Some(match self {
-                Self::Documents => Copied::Whole,
-                Self::Headers => Copied::Header,
-                Self::Fields(_) | Self::Group(..) => Copied::Id,
+                Self::Documents => DocumentPart::Whole,
+                Self::Headers => DocumentPart::Header,
+                Self::Fields(_) | Self::Group(..) => DocumentPart::Id,
             }),
         }
     }

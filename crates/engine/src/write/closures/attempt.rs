@@ -15,9 +15,9 @@ use bonsaidb_store::Error::WouldBlock;
 use bonsaidb_store::{Priority, Read as _, Snapshot, TableId, environment};
 
 use super::ReadRules;
+use super::contention::{ContentionManager, QueueId, Turn};
 use super::new_scopes::NewScopes;
 use super::priority::{Caller, Failures, Share};
-use super::turns::{QueueId, Turn, Turns};
 use crate::documents::Collection;
 use crate::limits::Budget;
 use crate::query::{Base, Delta, Pinned, Prepared};
@@ -87,7 +87,9 @@ impl Attempt {
         let lease = failures.lease(caller).filter(|_| has_time);
         let queue = queue.filter(|_| has_time);
         let turn = match queue.filter(|_| lease.is_none()) {
-            Some(queue) => (writer.attempts.turns.take(queue, may_wait)).or(Err(WouldBlock))?,
+            Some(queue) => {
+                (writer.attempts.contention.take(queue, may_wait)).or(Err(WouldBlock))?
+            }
             None => None,
         };
         let priority = lease.and_then(|lease| {
@@ -170,9 +172,9 @@ impl Attempt {
     }
 
     /// Returns the failures of its transaction, with this one.
-    pub fn into_failures(mut self: Box<Self>, turns: &Turns) -> Failures {
+    pub fn into_failures(mut self: Box<Self>, contention: &ContentionManager) -> Failures {
         if let Some(queue) = self.queue {
-            turns.record_conflict(queue);
+            contention.record_conflict(queue);
         }
         drop(self.turn.take());
         let mut failures = std::mem::take(&mut self.failures);

@@ -5,14 +5,14 @@
 //!
 //! Invariants:
 //! 1. A read never fails because of another writer. Only the loss of its attempt, or of a membership, is a conflict.
-//! 2. Only attempts whose commits have failed lead to a priority, or to [turns]. A read-only closure has neither.
+//! 2. Only attempts whose commits have failed lead to a priority, or to [turns](contention). A read-only closure has neither.
 //! 3. An attempt belongs to one incarnation of the database.
 
 mod attempt;
+mod contention;
 mod new_scopes;
 mod priority;
 mod registry;
-mod turns;
 mod validation;
 
 use std::cell::Cell;
@@ -30,9 +30,9 @@ use bonsaidb_core::schema::CollectionName;
 use bonsaidb_store::{Snapshot, environment};
 
 use self::attempt::Attempt;
+use self::contention::QueueId;
 use self::priority::Caller;
 pub(super) use self::registry::Registry;
-use self::turns::QueueId;
 pub(super) use self::validation::Validator;
 use super::head_query::conflict;
 use super::{PendingWrite, Writer};

@@ -12,8 +12,8 @@ use std::time::Duration;
 use bonsaidb_core::internal::request::write::reads::AttemptId;
 
 use super::attempt::Attempt;
+use super::contention::ContentionManager;
 use super::priority::{Caller, Failures, Shares};
-use super::turns::Turns;
 use crate::alarm::{Alarm, now};
 use crate::jobs::Jobs;
 use crate::sync::Latch;
@@ -52,7 +52,7 @@ pub(in crate::write) struct Registry {
     /// The memory of all of these.
     pub(super) bytes: Arc<AtomicUsize>,
     pub(super) shares: Shares,
-    pub(super) turns: Turns,
+    pub(super) contention: ContentionManager,
     alarm: Arc<Alarm>,
     alarm_start: Once,
 }
@@ -69,7 +69,7 @@ impl Registry {
             leased: Arc::default(),
             bytes: Arc::default(),
             shares: Shares::default(),
-            turns: Turns::default(),
+            contention: ContentionManager::default(),
             alarm: Alarm::new(jobs),
             alarm_start: Once::new(),
         }
@@ -148,7 +148,7 @@ impl Registry {
         if let Some(mut borrowed) = self.borrow(id)
             && let Some(attempt) = borrowed.attempt.take()
         {
-            let failed = State::Failed(attempt.caller, attempt.into_failures(&self.turns));
+            let failed = State::Failed(attempt.caller, attempt.into_failures(&self.contention));
             *borrowed.slot.lock() = failed;
         }
     }

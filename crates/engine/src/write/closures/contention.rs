@@ -34,7 +34,7 @@ static WAITING: AtomicUsize = AtomicUsize::new(0);
 
 /// The queues of one database. They are allocated at its first conflict.
 #[derive(Default)]
-pub(super) struct Turns(OnceLock<Box<[Arc<Queue>]>>);
+pub(super) struct ContentionManager(OnceLock<Box<[Arc<Queue>]>>);
 
 /// The number of a queue.
 #[derive(Clone, Copy)]
@@ -76,7 +76,7 @@ impl QueueId {
     }
 }
 
-impl Turns {
+impl ContentionManager {
     /// Counts the conflict of an attempt.
     pub fn record_conflict(&self, id: QueueId) {
         let queues = (self.0).get_or_init(|| (0..QUEUES).map(|_| Arc::default()).collect());
@@ -153,36 +153,36 @@ mod tests {
 
     const ID: QueueId = QueueId(7);
 
-    fn hot() -> Turns {
-        let turns = Turns::default();
-        (0..2).for_each(|_| turns.record_conflict(ID));
-        turns
+    fn hot() -> ContentionManager {
+        let contention = ContentionManager::default();
+        (0..2).for_each(|_| contention.record_conflict(ID));
+        contention
     }
 
     #[test]
     fn only_frequent_conflicts_make_attempts_take_turns() {
-        let turns = Turns::default();
-        turns.record_conflict(ID);
-        assert!(matches!(turns.take(ID, false), Ok(None)));
-        let turns = hot();
-        let first = turns.take(ID, false);
-        assert!(matches!(first, Ok(Some(_))) && turns.take(ID, false).is_err());
-        assert!(matches!(turns.take(QueueId(8), false), Ok(None)));
+        let contention = ContentionManager::default();
+        contention.record_conflict(ID);
+        assert!(matches!(contention.take(ID, false), Ok(None)));
+        let contention = hot();
+        let first = contention.take(ID, false);
+        assert!(matches!(first, Ok(Some(_))) && contention.take(ID, false).is_err());
+        assert!(matches!(contention.take(QueueId(8), false), Ok(None)));
         drop(first);
-        let taken = (0..100).filter(|_| matches!(turns.take(ID, false), Ok(Some(_))));
+        let taken = (0..100).filter(|_| matches!(contention.take(ID, false), Ok(Some(_))));
         assert_eq!(taken.count(), 15);
     }
 
     #[test]
     fn a_turn_that_is_kept_ends_all_turns_until_the_next_conflicts() {
-        let turns = hot();
-        let (kept, _released) = (turns.take(ID, true), turns.take(ID, true));
-        assert!(matches!(turns.take(ID, false), Ok(None)));
-        (0..2).for_each(|_| turns.record_conflict(ID));
-        let next = turns.take(ID, false);
+        let contention = hot();
+        let (kept, _released) = (contention.take(ID, true), contention.take(ID, true));
+        assert!(matches!(contention.take(ID, false), Ok(None)));
+        (0..2).for_each(|_| contention.record_conflict(ID));
+        let next = contention.take(ID, false);
         drop(kept);
-        assert!(turns.take(ID, false).is_err());
+        assert!(contention.take(ID, false).is_err());
         drop(next);
-        assert!(matches!(turns.take(ID, false), Ok(Some(_))));
+        assert!(matches!(contention.take(ID, false), Ok(Some(_))));
     }
 }
