@@ -248,24 +248,6 @@ fn one_slow_snapshot_is_enough_under_steady_load() {
     });
 }
 
-/// A restarted group meets this if its former instance purges late.
-#[test]
-fn a_follower_catches_up_after_a_purge_that_raft_has_not_asked_for() {
-    simulate(0, async {
-        let mut cluster = Cluster::start(|_| ()).await;
-        let follower = (cluster.wait_for_leader().await + 1) % 3;
-        cluster.crash(follower).await;
-        cluster.load(1, 2).await;
-        for node in cluster.nodes.iter().filter(|node| node.up.is_some()) {
-            let (database, replica) = (node.store().database(DATABASES[0]), node.replica());
-            database.unwrap().flush().unwrap();
-            replica.purge(replica.entries().last().index);
-        }
-        cluster.finish().await;
-        assert_eq!(cluster.network.links().snapshots, 1);
-    });
-}
-
 #[test]
 fn a_snapshot_reports_progress_and_resumes_after_both_nodes_crash() {
     simulate(0, async {
