@@ -11,7 +11,7 @@ use std::time::Duration;
 use openraft::async_runtime::WatchReceiver;
 
 use super::Group;
-use crate::raft::{blocking, entry_id};
+use crate::raft::entry_id;
 
 /// The wait for openraft to register a snapshot. It purges only up to its last one.
 const SNAPSHOT_TIMEOUT: Duration = Duration::from_millis(100);
@@ -44,18 +44,11 @@ impl Group {
 
     /// Purges the log with the given retention limits.
     pub async fn retain(&self, retention: Retention) -> io::Result<()> {
-        let replica = self.handle.get();
-        let purged_in_store = replica.entries().purged().index.as_u64();
         let purged = self.raft.data_metrics().borrow_watched().purged;
         // They may not have been checkpointed when openraft purged them.
         let purged = entry_id(purged.as_ref()).index;
-        blocking(move || {
-            replica.purge(purged);
-            replica.trim_log()
-        })
-        .await?;
-        // After a restart of the group, a late call of the former one may have purged entries that openraft still expects.
-        let last = self.purge_index(retention).max(purged_in_store);
+        self.handle.trim_log(purged).await?;
+        let last = self.purge_index(retention);
         if last <= purged.as_u64() {
             return Ok(());
         }

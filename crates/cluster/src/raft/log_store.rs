@@ -230,10 +230,12 @@ impl RaftLogReader<Types> for LogStore {
         start: u64,
         end: u64,
     ) -> io::Result<Vec<RaftEntry>> {
-        let mut entries = self.read(start, end, BATCH_BYTES)?;
-        // They are sent as the successors of the entry before `start`, which may be purged.
-        if entries.first().is_some_and(|one| one.log_id.index != start) {
-            entries.clear();
+        // They are sent as the successors of the entry before `start`. After the error, the group restarts from the store's state.
+        let entries = self.read(start, end, BATCH_BYTES)?;
+        if start < self.handle.get().entries().purged().index.as_u64()
+            && entries.first().is_none_or(|one| one.log_id.index != start)
+        {
+            return Err(io::Error::other(format!("entry {start} is purged")));
         }
         Ok(entries)
     }

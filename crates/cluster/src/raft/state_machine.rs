@@ -5,7 +5,7 @@ use std::io;
 use std::sync::{Arc, RwLock};
 
 use bonsaidb_store::{
-    Entry, Error, Plan, Proposal, RaftSnapshot, Replica, SnapshotReceiver, Store, sync,
+    Entry, Error, LogIndex, Plan, Proposal, RaftSnapshot, Replica, SnapshotReceiver, Store, sync,
 };
 use futures_util::{Stream, StreamExt};
 use openraft::storage::{EntryResponder, RaftStateMachine};
@@ -30,7 +30,7 @@ pub(crate) struct ReplicaHandle {
     store: Store,
     name: Arc<str>,
     propose: Propose,
-    /// Locked while entries are applied or a snapshot is installed.
+    /// Locked while entries are applied or purged, or a snapshot is installed.
     is_stopped: Arc<Mutex<bool>>,
 }
 
@@ -83,6 +83,22 @@ impl ReplicaHandle {
         state: bonsaidb_store::RaftSnapshotMeta,
     ) -> Result<SnapshotReceiver, Error> {
         self.store.receive(&self.name, state)
+    }
+
+    /// Purges the checkpointed entries through `index`, and trims the WAL.
+    ///
+    /// A stopped group purges nothing: its next run would expect those entries.
+    pub async fn trim_log(&self, index: LogIndex) -> io::Result<()> {
+        let is_stopped = Arc::clone(&self.is_stopped).lock_owned().await;
+        let replica = self.get();
+        blocking(move || {
+            if !*is_stopped {
+                replica.purge(index);
+            }
+            drop(is_stopped);
+            replica.trim_log()
+        })
+        .await
     }
 
     /// Waits for the state machine, and blocks further changes. Its task outlives the shutdown of openraft.

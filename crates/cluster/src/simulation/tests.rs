@@ -232,6 +232,45 @@ fn log_and_memory_stay_bounded_with_an_idle_group_and_a_dead_follower() {
     });
 }
 
+/// Regression: the next run of the group expected those entries, so it sent a lagging follower neither them nor a snapshot.
+#[test]
+fn a_stopped_group_purges_nothing() {
+    simulate(0, async {
+        let mut cluster = Cluster::start(|_| ()).await;
+        cluster.load(20, 1).await;
+        let node = &cluster.nodes[0];
+        let (group, replica) = (node.group().unwrap(), node.replica());
+        group.stop().await;
+        // Entries wait for this, even if openraft has purged them.
+        let database = node.store().database(DATABASES[0]).unwrap();
+        database.compact().unwrap();
+        let before = replica.entries().purged();
+        let _ = group.purge_log().await;
+        assert_eq!(replica.entries().purged(), before);
+    });
+}
+
+#[test]
+fn a_leader_that_lacks_expected_entries_restarts_and_sends_a_snapshot() {
+    simulate(0, async {
+        let mut cluster = Cluster::start(|_| ()).await;
+        let follower = (cluster.wait_for_leader().await + 1) % 3;
+        cluster.crash(follower).await;
+        cluster.load(2, 1).await;
+        for node in cluster.nodes.iter_mut().filter(|node| node.up.is_some()) {
+            node.set_faults(Faults::default()); // Its group may fail.
+            let database = node.store().database(DATABASES[0]).unwrap();
+            database.compact().unwrap();
+            let replica = node.replica();
+            replica.purge(replica.entries().last().index);
+        }
+        cluster.heal().await;
+        cluster.load(100, 0).await;
+        assert_eq!(cluster.network.links().snapshots, 1);
+        cluster.finish().await;
+    });
+}
+
 #[test]
 fn one_slow_snapshot_is_enough_under_steady_load() {
     simulate(0, async {
