@@ -180,18 +180,38 @@ pub(crate) fn decode_text(content: &[u8], target: &mut [u8]) -> Option<usize> {
     (header.kind == atom::BYTES && header.argument == length as u64).then_some(start + length)
 }
 
-/// Appends an atom that has no name, and encodes it if it is text that shrinks by an eighth.
-fn push_atom(header: Header, atom: &[u8], content: &[u8], stripped: &mut Vec<u8>) {
-    if header.kind == atom::BYTES && ENCODED_BYTES.contains(&header.argument) {
-        let mut encoded = Vec::with_capacity(atom.len());
-        encoded.extend_from_slice(&atom[..atom.len() - content.len()]);
-        byte_pairs::encode(content, &mut encoded);
-        if encoded.len() <= atom.len() / 8 * 7 {
-            Header::new(atom::FLOAT, encoded.len() - 1).push(stripped);
-            return stripped.append(&mut encoded);
-        }
+/// Appends an atom of text, and encodes it if it shrinks by an eighth.
+#[inline(never)]
+fn push_text(atom: &[u8], content: &[u8], stripped: &mut Vec<u8>) {
+    let mut encoded = Vec::with_capacity(atom.len());
+    encoded.extend_from_slice(&atom[..atom.len() - content.len()]);
+    byte_pairs::encode(content, &mut encoded);
+    if encoded.len() <= atom.len() / 8 * 7 {
+        Header::new(atom::FLOAT, encoded.len() - 1).push(stripped);
+        return stripped.append(&mut encoded);
     }
     stripped.extend_from_slice(atom);
+}
+
+/// Appends the bytes of `source` that precede its end `after`.
+#[inline]
+fn push_until(source: &[u8], after: &[u8], target: &mut Vec<u8>) {
+    let count = source.len() - after.len();
+    match source.first_chunk::<SHORT>() {
+        Some(chunk) if count <= SHORT => {
+            let end = target.len() + count;
+            target.extend_from_slice(chunk);
+            target.truncate(end);
+        }
+        _ => target.extend_from_slice(&source[..count]),
+    }
+}
+
+/// Like [`push_until`], as one byte string of an entry.
+#[inline]
+fn push_part(source: &[u8], after: &[u8], entry: &mut Vec<u8>) {
+    Header::new(atom::BYTES, source.len() - after.len()).push(entry);
+    push_until(source, after, entry);
 }
 
 /// Updates the number of atoms that remain in a value, after one atom.
@@ -248,10 +268,6 @@ fn strip_atoms(
     mut fields: u64,
     lookup: &mut Lookup<'_>,
 ) -> Result<Vec<u8>, Unstripped> {
-    let push_part = |source: &[u8], after: &[u8], entry: &mut Vec<u8>| {
-        Header::new(atom::BYTES, source.len() - after.len()).push(entry);
-        entry.extend_from_slice(&source[..source.len() - after.len()]);
-    };
     let split = |atoms| atom::split(atoms).ok_or(Unstripped::Unsuitable);
     let (mut stripped, mut shape, mut name) = (
         Vec::with_capacity(rest.len() + SHORT),
@@ -260,6 +276,7 @@ fn strip_atoms(
     );
     let (is_struct, mut open, mut next) = (fields > 0, 0, 0);
     push_part(value, rest, &mut shape);
+    stripped.push(0); // The number of the shape mostly takes one byte.
     while !rest.is_empty() {
         if open == 0 && fields > 0 {
             // The keys of a map are data, which must not outlive its document.
@@ -282,13 +299,10 @@ fn strip_atoms(
             let argument = if number == next { 0 } else { (number + 1) << 1 };
             Header::new(atom::SYMBOL, argument).push(&mut stripped);
             next = number + 1;
+        } else if header.kind == atom::BYTES && ENCODED_BYTES.contains(&header.argument) {
+            push_text(&rest[..rest.len() - after.len()], content, &mut stripped);
         } else {
-            push_atom(
-                header,
-                &rest[..rest.len() - after.len()],
-                content,
-                &mut stripped,
-            );
+            push_until(rest, after, &mut stripped);
         }
         (rest, open) = (after, atoms_remaining(open, header));
     }
@@ -306,6 +320,9 @@ fn strip_atoms(
     )?;
     shape.clear();
     Header::new(atom::SPECIAL, number).push(&mut shape);
-    stripped.splice(..0, shape);
+    match shape[..] {
+        [only] => stripped[0] = only,
+        _ => drop(stripped.splice(..1, shape)),
+    }
     Ok(stripped)
 }

@@ -99,6 +99,13 @@ pub fn from_slice<'de, T: Deserialize<'de>>(bytes: &'de [u8]) -> Result<T, Error
     reader::read(bytes, |reader: &mut Reader<'de>| T::deserialize(reader))
 }
 
+/// Returns whether `bytes` begin a list, a tuple, a map or a struct.
+#[inline]
+pub fn is_container(bytes: &[u8]) -> bool {
+    let root = bytes.get(atom::ROOT).map(|first| first & atom::KIND);
+    bytes.starts_with(&atom::MAGIC) && matches!(root, Some(atom::LIST | atom::MAP))
+}
+
 /// Returns whether `bytes` begin a marked value, in which types have their human-readable form. The crate `pot` marks none.
 #[inline]
 pub fn is_marked(bytes: &[u8]) -> bool {

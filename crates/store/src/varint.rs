@@ -28,7 +28,8 @@ pub fn split(bytes: &mut &[u8]) -> Option<u64> {
 }
 
 /// Like [`split`], for a length.
-#[inline]
+#[inline(always)]
+#[allow(clippy::inline_always)] // Most lengths have one byte, which costs less than the call.
 pub fn split_length(bytes: &mut &[u8]) -> Option<usize> {
     match bytes {
         [length @ ..0x80, rest @ ..] => {

@@ -334,6 +334,7 @@ fn source(
     json: Option<JsonDocuments>,
 ) -> Arc<Source> {
     Arc::new(Source {
+        id_column_layout: OnceLock::new(),
         reflection,
         id_layout,
         version,

@@ -39,6 +39,17 @@ impl<T> Default for OneOrMany<T> {
     }
 }
 
+impl<T> FromIterator<T> for OneOrMany<T> {
+    #[inline]
+    fn from_iter<I: IntoIterator<Item = T>>(items: I) -> Self {
+        let mut items = items.into_iter().fuse();
+        match [items.next(), items.next()] {
+            [Some(only), None] => Self::One(only),
+            first => Self::Many(first.into_iter().flatten().chain(items).collect()),
+        }
+    }
+}
+
 impl<T> Deref for OneOrMany<T> {
     type Target = [T];
 

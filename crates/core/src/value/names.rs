@@ -18,6 +18,9 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 use crate::value::duplicate::Duplicate;
 
+/// The usual authority. As a static it has one address, so that comparing it reads no bytes.
+static PRIVATE: &str = "private";
+
 /// A text that is not an encoded name.
 #[derive(Clone, Debug, Serialize, Deserialize, thiserror::Error)]
 #[error(
@@ -188,7 +191,7 @@ impl de::Visitor<'_> for NameVisitor {
 
     fn visit_str<E: de::Error>(self, name: &str) -> Result<Name, E> {
         match name {
-            "private" => Ok("private".into()), // The usual authority needs no allocation.
+            "private" => Ok(PRIVATE.into()), // The usual authority needs no allocation.
             _ if name.len() <= 1_024 => Ok(name.to_owned().into()),
             // Names are repeated in errors, logs and metrics.
             _ => Err(E::invalid_length(name.len(), &self)),
@@ -258,7 +261,7 @@ crate::support::impl_from! { for Authority:
 pub trait Qualified: Display + Sized {
     /// Returns a name of the authority `private`.
     fn private<N: Into<Name>>(name: N) -> Self {
-        Self::new("private", name)
+        Self::new(PRIVATE, name)
     }
 
     /// Returns `name` of `authority`.

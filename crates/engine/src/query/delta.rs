@@ -218,7 +218,8 @@ impl Index {
     }
 }
 
-fn each<T>(
+/// Visits items from either end, until `visit` breaks.
+pub(super) fn each<T>(
     mut items: impl DoubleEndedIterator<Item = T>,
     is_backward: bool,
     mut visit: impl FnMut(T) -> Result<ControlFlow<()>>,

@@ -6,6 +6,7 @@ use std::ops::ControlFlow;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_store::{self as store, Read};
 
+use super::access_path::{AccessPath, point};
 use super::entries::{IndexScan, Run, direction};
 use super::parallel_scan::{RangeQueue, consume};
 use super::plan::Strategy;
@@ -41,6 +42,8 @@ pub(super) struct Matches {
 
 enum Source {
     Table(VecDeque<EntryRange>),
+    /// The ids of the filter, which are all in the batch. They may have no documents.
+    Ids,
     Index(IndexScan),
     Sorted(Sorted),
 }
@@ -95,18 +98,22 @@ impl Matches {
             return Ok(matches);
         }
         // The two sources spend the budget differently, so other scopes must not decide between them.
-        let source = if plan.primary().is_some()
-            && !execution.has_unindexed()
-            && !execution.bound.is_scoped()
-        {
-            Source::Table(Run::new(execution, 0, 0).ranges)
-        } else {
-            Source::Index(IndexScan::new(
-                execution,
-                Self::unindexed(execution, &mut reader)?,
-            ))
+        let table =
+            (plan.primary()).filter(|_| !execution.has_unindexed() && !execution.bound.is_scoped());
+        let mut batch = Records::default();
+        let source = match table {
+            Some(path) if path.is_lookup() && execution.bound.after.is_none() => {
+                batch = Self::listed_ids(execution, path);
+                Source::Ids
+            }
+            Some(_) => Source::Table(Run::new(execution, 0, 0).ranges),
+            None => {
+                let unindexed = Self::unindexed(execution, &mut reader)?;
+                Source::Index(IndexScan::new(execution, unindexed))
+            }
         };
         let mut matches = Self::new(execution, reader, source);
+        matches.batch = batch;
         if query.limit == Some(0) {
             return Ok(matches);
         }
@@ -121,6 +128,20 @@ impl Matches {
         }
         matches.skip(execution, checked)?;
         Ok(matches)
+    }
+
+    /// Returns the ids that a lookup of the primary index names, in the order of its run.
+    fn listed_ids(execution: &Execution<'_>, path: &AccessPath) -> Records {
+        let (mut records, mut key) = (Records::default(), Vec::new());
+        for id in path.next.iter().flatten().filter_map(point) {
+            key.clear();
+            execution.bound.order.append_id(id, &mut key);
+            records.push(&key, id);
+        }
+        if path.order.is_backward {
+            records.reverse_from(0);
+        }
+        records
     }
 
     fn skip(&mut self, execution: &Execution<'_>, checked: Wanted<'_>) -> Result<()> {
@@ -159,7 +180,7 @@ impl Matches {
     pub fn take_ranges(&mut self) -> Vec<EntryRange> {
         match &mut self.source {
             Source::Table(ranges) => ranges.drain(..).collect(),
-            Source::Index(_) | Source::Sorted(_) => Vec::new(),
+            Source::Ids | Source::Index(_) | Source::Sorted(_) => Vec::new(),
         }
     }
 
@@ -295,6 +316,7 @@ impl Matches {
             match &mut self.source {
                 Source::Table(_) => return self.visit_table(execution, wanted, visitor),
                 _ if !self.batch.is_empty() => {}
+                Source::Ids => break,
                 Source::Index(scan) => {
                     scan.next_batch(
                         execution,
@@ -329,7 +351,7 @@ impl Matches {
             && table != ABSENT
         {
             let mut last = None;
-            let mut visit = |id: &[u8], stored: Result<&[u8], store::Error>| {
+            let visit = |id: &[u8], stored: Result<&[u8], store::Error>| {
                 let is_match = reader.read(execution, id, stored.map(Stored::Row), &wanted)?;
                 if may_pause {
                     let position = self.position.get_or_insert_default();
@@ -344,15 +366,8 @@ impl Matches {
                 Ok::<_, Error>(continue_if(last.is_none()))
             };
             let snapshot = &execution.sources.documents;
-            match range.only_row().map(|id| (id, snapshot.get(table, id))) {
-                Some((_, Ok(None))) => {}
-                Some((id, Ok(Some(row)))) => _ = visit(id, Ok(&row))?,
-                // A scan tells which errors concern only the row.
-                Some((_, Err(_))) | None => {
-                    (snapshot.range_past_damage(table, range.bounds(), direction(is_backward))?)
-                        .visit_all(visit)?;
-                }
-            }
+            (snapshot.range_past_damage(table, range.bounds(), direction(is_backward))?)
+                .visit_all(visit)?;
             if let Some(last) = last {
                 range.begin_after(&last, is_backward);
                 ranges.push_front(range);
@@ -373,7 +388,9 @@ impl Matches {
         let (reader, batch) = (&mut self.reader, &self.batch);
         let copies_key = wanted.sort_key && self.has_keys;
         wanted.sort_key &= !copies_key;
-        let needs_documents = wanted.needs_document() || reader.may_reject(execution);
+        let needs_documents = wanted.needs_document()
+            || reader.may_reject(execution)
+            || matches!(self.source, Source::Ids);
         let (count, mut last) = (batch.len().min(demand.candidates()), None);
         let is_search = cfg!(feature = "search") && execution.bound.query.search.is_some();
         let score_bytes = if is_search { SCORE_BYTES } else { 0 };

@@ -13,6 +13,7 @@
 //! 6. A query with scopes reads only ranges that begin with one of them, and other documents only if [`scope`] admits them.
 //!    Neither its plan nor its counters depend on other scopes.
 //! 7. A list of a range of ids has a trivial plan, [`IdScan`], which skips all these steps. With scopes it is planned like any query.
+//! 8. Within a closure, a query by a unique key leaves its plan for the next one, as a [`Lookup`].
 
 mod access_path;
 mod aggregate;
@@ -22,6 +23,7 @@ mod delta;
 mod entries;
 mod explain;
 mod id_scan;
+mod lookup;
 mod matches;
 mod order;
 mod overlaid;
@@ -42,6 +44,7 @@ pub use choose::Views;
 pub(crate) use choose::search_disabled;
 pub(crate) use delta::{Base, Delta};
 pub use id_scan::IdScan;
+pub(crate) use lookup::Lookup;
 pub(crate) use pinned::Pinned;
 pub use prepared::{Overlay, Prepared};
 pub(crate) use reduce::has_extreme;

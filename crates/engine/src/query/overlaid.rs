@@ -8,7 +8,7 @@ use bonsaidb_core::internal::expr::evaluate::{Contents, Evaluator};
 use bonsaidb_core::internal::request::query::{Group, Partial, Scopes};
 use bonsaidb_core::serialization;
 
-use super::delta::{Base, Candidate, Delta};
+use super::delta::{Base, Candidate, Delta, each};
 use super::plan::Strategy;
 use super::prepared::{Overlay, Prepared};
 use crate::context::Context;
@@ -21,9 +21,17 @@ const TREE_READS_MAX: usize = 4;
 
 impl Prepared {
     /// Returns the ranges that its plan reads, each with its index.
-    pub(crate) fn ranges(&self) -> impl Iterator<Item = (Option<&Arc<ViewIndex>>, EntryRange)> {
-        let paths = self.plan.paths.iter().zip(&self.sources.tables);
-        paths.flat_map(|(path, table)| path.all_ranges().map(|range| (table.view.as_ref(), range)))
+    pub(crate) fn ranges(
+        &self,
+    ) -> impl DoubleEndedIterator<Item = (Option<&Arc<ViewIndex>>, &EntryRange)> {
+        let ranges = self.ranges.get_or_init(|| {
+            let mut all = Vec::new();
+            for (number, path) in self.plan.paths.iter().enumerate() {
+                all.extend(path.all_ranges().map(|range| (number, range)));
+            }
+            all
+        });
+        (ranges.iter()).map(|(number, range)| (self.sources.tables[*number].view.as_ref(), range))
     }
 
     /// Whether it reads only the documents that have some ids or unique keys.
@@ -59,7 +67,7 @@ impl Prepared {
     /// Returns about the memory that it takes, if its expressions are small.
     pub(crate) fn bytes(&self) -> usize {
         let constants = self.plan.paths.iter().map(|path| path.bytes);
-        size_of::<Self>() + 1_024 + 3 * constants.sum::<usize>() + 64 * self.sources.unindexed.len()
+        size_of::<Self>() + 1_024 + 4 * constants.sum::<usize>() + 64 * self.sources.unindexed.len()
     }
 
     /// Returns the documents among the first `count` versions of `delta` that can affect the result. With `may_stop`, it omits
@@ -106,15 +114,9 @@ impl Prepared {
             }
             Ok(ControlFlow::Continue(()))
         };
-        let mut ranges = self.ranges().collect::<Vec<_>>();
-        if is_backward {
-            ranges.reverse();
-        }
-        for (view, range) in &ranges {
-            if (delta.visit(base, (*view, range, is_backward), count, &mut visit)?).is_break() {
-                break;
-            }
-        }
+        let _ = each(self.ranges(), is_backward, |(view, range)| {
+            delta.visit(base, (view, range, is_backward), count, &mut visit)
+        })?;
         Ok(overlay)
     }
 

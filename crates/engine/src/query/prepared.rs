@@ -1,7 +1,7 @@
 //! [`Prepared`]: a query with its plan and its snapshot.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
 use bonsaidb_core::internal::request::page::{Page, Token};
@@ -20,7 +20,7 @@ use super::scope::ScopeTest;
 use crate::context::Context;
 use crate::documents::{Collection, natural_ids};
 use crate::limits::Budget;
-use crate::views::Expired;
+use crate::views::{EntryRange, Expired};
 use crate::{Error, Result, user_code};
 
 /// Uncommitted documents, which replace those of the snapshot. `None` hides one.
@@ -37,6 +37,8 @@ pub struct Prepared {
     pub(super) sources: Sources,
     expired: Option<Expired>,
     rows_read: u64,
+    /// The ranges of the plan, each with the position of its path.
+    pub(super) ranges: OnceLock<Vec<(usize, EntryRange)>>,
 }
 
 /// The constant inputs of one execution.
@@ -115,6 +117,7 @@ impl Prepared {
             sources,
             expired,
             rows_read: 0,
+            ranges: OnceLock::new(),
         })
     }
 

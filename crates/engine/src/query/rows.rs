@@ -143,16 +143,27 @@ impl Counters {
 impl Wanted<'_> {
     /// Whether it takes the document to get these parts.
     pub const fn needs_document(&self) -> bool {
-        self.needs_fields() || self.document.is_some()
+        self.sort_key || self.has_columns() || self.document.is_some()
     }
 
-    const fn needs_fields(&self) -> bool {
-        self.sort_key || !self.keys.is_empty() || !self.values.is_empty()
+    const fn has_columns(&self) -> bool {
+        !self.keys.is_empty() || !self.values.is_empty()
     }
 }
 
 impl Extracted {
-    /// Returns false if the row lies before the page token or beyond the cutoff. It stays out of the loop over rejected rows.
+    /// Appends the id to the sort fields. Returns false if the row lies before the page token or beyond the cutoff.
+    #[inline]
+    fn finish_sort_key(&mut self, execution: &Execution<'_>, id: &[u8]) -> bool {
+        let key = &mut self.sort_key;
+        if self.cutoff.as_ref().is_some_and(|cutoff| *key >= *cutoff) {
+            return false;
+        }
+        execution.bound.order.append_id(id, key);
+        execution.is_after_token(key)
+    }
+
+    /// Returns false if the sort key excludes the row. It stays out of the loop over rejected rows.
     #[inline(never)]
     fn fill(
         &mut self,
@@ -169,11 +180,7 @@ impl Extracted {
                 check_size(key.len())?;
                 field.append_row(row, key)?;
             }
-            if self.cutoff.as_ref().is_some_and(|cutoff| *key >= *cutoff) {
-                return Ok(false);
-            }
-            order.append_id(id, key);
-            if !execution.is_after_token(key) {
+            if !self.finish_sort_key(execution, id) {
                 return Ok(false);
             }
         }
@@ -248,11 +255,19 @@ impl RowReader {
             Ok(stored) => stored,
             Err(error) => return self.skip(execution, id, error.into()),
         };
-        if self.has_residual(execution) || wanted.needs_fields() {
+        if self.has_residual(execution)
+            || wanted.has_columns()
+            || wanted.sort_key && !execution.bound.order.fields.is_empty()
+        {
             match self.evaluate(execution, id, stored, wanted) {
                 Ok(true) => {}
                 Ok(false) => return Ok(false),
                 Err(error) => return self.skip(execution, id, error),
+            }
+        } else if wanted.sort_key {
+            self.extracted.sort_key.clear();
+            if !self.extracted.finish_sort_key(execution, id) {
+                return Ok(false);
             }
         }
         if let Some(part) = wanted.document

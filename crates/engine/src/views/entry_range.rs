@@ -25,11 +25,6 @@ impl EntryRange {
         }
     }
 
-    /// Returns the row, if it is the range of [one](Self::of_row).
-    pub fn only_row(&self) -> Option<&[u8]> {
-        (self.end.as_deref()?.strip_suffix(&[0])).filter(|row| **row == *self.start)
-    }
-
     /// Returns its bounds as ids. One that is too long for an id is left open.
     pub fn id_bounds(&self) -> (Bound<DocumentId>, Bound<DocumentId>) {
         let id = |bytes: &[u8]| DocumentId::try_from(bytes).ok();

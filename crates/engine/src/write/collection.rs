@@ -11,8 +11,10 @@ use arc_bytes::serde::CowBytes;
 use bonsaidb_core as core;
 use bonsaidb_core::arc_bytes;
 use bonsaidb_core::document::{BorrowedDocument, DocumentId, Header, Revision};
+use bonsaidb_core::internal::catalog::versions;
 use bonsaidb_core::internal::error::display;
 use bonsaidb_core::internal::expr::evaluate::ChangedFields;
+use bonsaidb_core::internal::request::write::reads::Before;
 use bonsaidb_core::internal::value::types::DocumentType;
 use bonsaidb_core::schema::Qualified;
 use bonsaidb_core::transaction::{Command, OperationResult};
@@ -40,6 +42,8 @@ pub(super) struct CollectionPlanner<'a> {
     pub is_restore: bool,
     /// Whether the revisions in the operations were validated as the reads of a closure. Only this plan can have changed them since.
     pub is_validated: bool,
+    /// The document that the next command replaces, as the closure has read it.
+    pub before: Before,
     /// Whether a command supplies the contents that are being stored. Otherwise the program's own type has rewritten them.
     is_command: bool,
     /// Whether this attempt has held the program's own type, and the writer.
@@ -75,6 +79,7 @@ impl<'a> CollectionPlanner<'a> {
             writer,
             is_restore: false,
             is_validated: false,
+            before: Before::Unknown,
             is_command: false,
             has_held: [false; 2],
             lacks_defaults: OnceCell::new(),
@@ -132,9 +137,84 @@ impl<'a> CollectionPlanner<'a> {
         revision: Option<Revision>,
     ) -> Result<OperationResult> {
         self.is_command = true;
-        let result = self.plan_command(plan, command, revision);
+        let result = match self.plan_blind(plan, command, revision) {
+            Ok(None) => self.plan_command(plan, command, revision),
+            Ok(Some(result)) => Ok(result),
+            Err(error) => Err(error),
+        };
         self.is_command = false;
         result
+    }
+
+    /// Plans a write of a closure without reading the row again, if nothing needs that row. The validation has guarded it.
+    #[inline]
+    fn plan_blind(
+        &mut self,
+        plan: &mut Plan<'_>,
+        command: &Command,
+        first: Option<Revision>,
+    ) -> Result<Option<OperationResult>> {
+        // Expiry and cascades change what the closure has seen.
+        let is_current = self.is_validated && self.deferred.is_none();
+        match (
+            std::mem::take(&mut self.before),
+            command,
+            first.filter(|_| is_current),
+        ) {
+            (
+                Before::Absent,
+                Command::Insert {
+                    id: Some(id),
+                    contents,
+                },
+                Some(first),
+            ) => {
+                debug_assert!(!matches!(
+                    plan.get(self.collection.documents, id),
+                    Ok(Some(_))
+                ));
+                self.insert(plan, id.clone(), first, contents).map(Some)
+            }
+            (
+                Before::Stored { bytes, version },
+                Command::Save {
+                    id,
+                    revision: Some(found),
+                    contents,
+                    is_relayed: false,
+                },
+                Some(first),
+            ) if bytes <= overflow::INLINE_BYTES_MAX
+                && version == versions::split(contents).0
+                && found.sha256 != first.sha256
+                && self.ignores_replaced(plan) =>
+            {
+                debug_assert!(!matches!(
+                    plan.get(self.collection.documents, id),
+                    Ok(row) if row.as_deref().and_then(packed::counter) != Some(found.id)
+                ));
+                let revision = next_revision(id, *found, first)?;
+                self.store(plan, id.clone(), revision, contents, None)
+                    .map(Some)
+            }
+            _ => Ok(None),
+        }
+    }
+
+    /// Whether no index, history, check or merge needs the row that a typed write replaces.
+    fn ignores_replaced(&self, plan: &Plan<'_>) -> bool {
+        let collection = self.collection;
+        let is_only_type = |writer: &Arc<DocumentType>| {
+            (collection.recorded_types(plan)).is_ok_and(|types| !types.holds_other_than(writer))
+        };
+        !collection.has_lazy_views
+            && self.eager.views.is_empty()
+            && self.before_images.is_none()
+            && self.checker.is_none()
+            && collection.generated_id.is_none()
+            && collection.protected_fields.is_none()
+            && !collection.may_reorder
+            && self.writer.is_some_and(is_only_type)
     }
 
     #[inline]
@@ -427,13 +507,7 @@ impl<'a> CollectionPlanner<'a> {
             }));
         }
         self.check_replacement(plan, &id, stored, contents)?;
-        // The two greatest numbers are markers in view entries.
-        let next = found.id.saturating_add(1);
-        if next >= u32::MAX - 1 {
-            let text = format!("document {} has no next revision", display::Id(&id));
-            return Err(core::Error::limit_exceeded(text).into());
-        }
-        let revision = Revision { id: next, ..first };
+        let revision = next_revision(&id, found, first)?;
         self.record_before_image(plan, &id, Some(stored))?;
         self.store(plan, id, revision, contents, Some(stored))
     }
@@ -567,4 +641,15 @@ impl<'a> CollectionPlanner<'a> {
             header,
         }
     }
+}
+
+/// Returns the revision after `found`, for contents whose first revision would be `first`.
+fn next_revision(id: &DocumentId, found: Revision, first: Revision) -> Result<Revision> {
+    // The two greatest numbers are markers in view entries.
+    let next = found.id.saturating_add(1);
+    if next >= u32::MAX - 1 {
+        let text = format!("document {} has no next revision", display::Id(id));
+        return Err(core::Error::limit_exceeded(text).into());
+    }
+    Ok(Revision { id: next, ..first })
 }

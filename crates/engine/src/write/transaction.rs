@@ -5,6 +5,7 @@
 use bonsaidb_core as core;
 use bonsaidb_core::document::{DocumentId, Revision};
 use bonsaidb_core::internal::catalog::CallerTypes;
+use bonsaidb_core::internal::request::write::reads::{Before, Known};
 use bonsaidb_core::internal::request::write::{Modification, Write};
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::transaction::{Command, Operation, OperationResult};
@@ -64,6 +65,8 @@ pub(super) struct Step<'a> {
     pub collection: u32,
     /// The first revision of the contents, if the command has any.
     pub revision: Option<Revision>,
+    /// The document that it replaces, if a closure has read that.
+    before: Before,
     /// The natural id in the contents, if they have one.
     natural_id: Option<Box<DocumentId>>,
     modifier: Option<Box<Modifier<'a>>>,
@@ -102,7 +105,7 @@ impl<'a> TransactionPlanner<'a> {
         for name in write.collections_of_options() {
             self.position(name)?;
         }
-        let (mut steps, digests) = (Vec::with_capacity(write.operations.len()), write.digests());
+        let (mut steps, known) = (Vec::with_capacity(write.operations.len()), write.known());
         for Operation {
             collection,
             command,
@@ -115,7 +118,7 @@ impl<'a> TransactionPlanner<'a> {
             }
             let writes = &mut self.collections[position as usize];
             // A validator may replace a document after the validation of the reads.
-            writes.is_validated = !digests.is_empty() && self.hook.is_none();
+            writes.is_validated = !known.is_empty() && self.hook.is_none();
             let (id, contents) = match command {
                 Command::Insert { contents, id } => {
                     writes.ids.pushes += usize::from(id.is_none());
@@ -134,8 +137,9 @@ impl<'a> TransactionPlanner<'a> {
             let number = self
                 .restored
                 .and_then(|restored| restored.revisions.get(steps.len()));
-            let revision = contents.map(|contents| match digests.get(steps.len()) {
-                Some(&sha256) => {
+            let known = known.get(steps.len());
+            let revision = contents.map(|contents| match known {
+                Some(&Known { sha256, .. }) => {
                     debug_assert_eq!(sha256, Revision::new(contents).sha256);
                     Revision { id: 0, sha256 }
                 }
@@ -144,6 +148,7 @@ impl<'a> TransactionPlanner<'a> {
             steps.push(Step {
                 collection: position,
                 revision,
+                before: known.map_or(Before::Unknown, |known| known.before),
                 natural_id: contents
                     .and_then(|contents| writes.collection.natural_id(id, contents)),
                 modifier: None,
@@ -289,6 +294,7 @@ impl<'a> TransactionPlanner<'a> {
         {
             return Ok(result);
         }
+        self.collections[step.collection as usize].before = step.before;
         self.plan_command(
             plan,
             step.collection,

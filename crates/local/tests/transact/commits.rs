@@ -29,7 +29,11 @@ fn commit(attempt: AttemptId, operation: Operation) -> Request {
 
 /// Begins an attempt, and returns the balance that it reads.
 fn begin(db: &Database, id: u64) -> (AttemptId, Option<i64>) {
-    let read = Read::Documents(vec![(Account::collection_name(), DocumentId::from_u64(id))]);
+    let read = Read::Documents(
+        [(Account::collection_name(), DocumentId::from_u64(id))]
+            .into_iter()
+            .collect(),
+    );
     let response = db.call(Request::ClosureRead(Box::new(ClosureRead::first(read))));
     let Ok(Response::ClosureRead(result)) = response else {
         panic!("{response:?}")

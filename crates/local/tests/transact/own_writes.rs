@@ -103,3 +103,112 @@ fn lookups_by_a_unique_key_with_inserts_have_a_linear_cost() -> Result<()> {
     }
     Ok(())
 }
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Collection)]
+#[collection(name = "seats")]
+#[index(row, letter, unique)]
+#[index(guest, unique)]
+struct Seat {
+    row: u32,
+    letter: String,
+    guest: u64,
+}
+
+fn seat(generator: &mut Generator) -> Result<Seat> {
+    Ok(Seat {
+        row: generator
+            .below(6)
+            .try_into()
+            .map_err(Error::invalid_request)?,
+        letter: generator.below(5).to_string(),
+        guest: generator.below(30),
+    })
+}
+
+/// A lookup takes the plan of the one before it. Between these, the closure moves keys, frees them, and gives one to two documents.
+#[test]
+fn repeated_lookups_agree_with_a_scan() -> Result<()> {
+    let db = Database::open::<Seat>(StorageConfiguration::default().memory_only())?;
+    let mut generator = Generator::new(1, 0);
+    for _ in 0..30 {
+        let _ = seat(&mut generator)?.push_into(&db);
+    }
+    for _ in 0..40 {
+        let outcome = db.transact(|tx| {
+            for _ in 0..30 {
+                let (id, new) = (1 + generator.below(40), seat(&mut generator)?);
+                match generator.below(10) {
+                    0 => _ = Seat::delete(&id, tx)?,
+                    1 => _ = new.clone().overwrite_into(&id, tx)?,
+                    2 if Seat::get(&id, tx)?.is_some() => {
+                        tx.get_mut::<Seat>(&id)?.guest = new.guest
+                    }
+                    _ => {}
+                }
+                let (mut all, find) = (Seat::find(tx).documents()?, Seat::find(tx));
+                let kind = generator.below(8);
+                all.retain(|one| match kind {
+                    0 => one.contents.guest == new.guest,
+                    1 => one.contents.row == new.row && one.contents.guest == new.guest,
+                    _ => one.contents.row == new.row && one.contents.letter == new.letter,
+                });
+                let find = find.filter(|s| match kind {
+                    0 => s.guest.eq(new.guest),
+                    1 => s.row.eq(new.row) & s.guest.eq(new.guest),
+                    2 => s.letter.eq(&new.letter) & s.row.eq(new.row),
+                    _ => s.row.eq(new.row) & s.letter.eq(&new.letter),
+                });
+                assert_eq!(find.documents()?, all);
+            }
+            Ok(())
+        });
+        assert!(matches!(
+            outcome,
+            Ok(()) | Err(Error::UniqueKeyViolation { .. })
+        ));
+    }
+    Ok(())
+}
+
+#[test]
+fn a_repeated_lookup_conflicts_with_a_later_insert_of_its_key() -> Result<()> {
+    let db = Database::open::<Seat>(StorageConfiguration::default().memory_only())?;
+    let seat = |guest: u32| Seat {
+        row: guest,
+        letter: String::new(),
+        guest: guest.into(),
+    };
+    seat(0).push_into(&db)?;
+    let seen = db.transact(|tx| {
+        let find = |guest: u64| Seat::find(tx).filter(|s| s.guest.eq(guest)).first();
+        let seen = [find(1)?.is_some(), find(2)?.is_some()];
+        if tx.attempt() == 1 {
+            std::thread::scope(|scope| _ = scope.spawn(|| seat(2).push_into(&db).unwrap()));
+        }
+        seat(3).push_into(tx)?;
+        Ok(seen)
+    })?;
+    assert_eq!(seen, [false, true]);
+    Ok(())
+}
+
+#[derive(Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "slots", primary_key = u8)]
+struct Slot;
+
+#[test]
+fn ids_that_are_reserved_ahead_leave_a_small_gap_and_reach_the_last_one() -> Result<()> {
+    let push = |count, db: &Database| {
+        db.transact(|tx| {
+            let ids = (0..count).map(|_| Ok(Slot.push_into(tx)?.header.id));
+            ids.collect::<Result<Vec<_>>>()
+        })
+    };
+    let open = || Database::open::<Slot>(StorageConfiguration::default().memory_only());
+    let db = open()?;
+    let ids = [push(60, &db)?, push(128, &db)?].concat();
+    assert_eq!(ids, (1..=188).collect::<Vec<u8>>());
+    assert!((189..=192).contains(&push(1, &db)?[0]));
+    assert_eq!(push(255, &open()?)?, (1..=255).collect::<Vec<u8>>());
+    Ok(())
+}

@@ -5,6 +5,7 @@
 //! its own, and those shared at the back. A flag byte says which numbers differ from the row before. The first row of each *group* is
 //! a difference from the first row of the page, so a search decodes one group. Rows have no checksums of their own.
 
+use std::cmp::Ordering;
 use std::ops::Range;
 
 use super::page::{BLOCK_BYTES, PACKED, partition, push_number, u16_at};
@@ -126,6 +127,47 @@ impl<'p> PackedLeaf<'p> {
         }) - 1
     }
 
+    /// Calls `visitor` with the value of a key, if the page has it. Returns `None` if the page is malformed.
+    ///
+    /// It decodes no key: a row that shares more with the one before than that shares with `key` is less than `key` too.
+    #[inline]
+    pub fn find(self, key: &[u8], visitor: &mut dyn FnMut(&[u8])) -> Option<()> {
+        let group = self.find_group(key);
+        let (mut rest, mut lengths) = (self.group(group), Lengths::default());
+        prefetch_start::<12>(rest);
+        let mut matched = common_prefix(self.first.0, key);
+        for row in 0..self.rows_of(group)? {
+            let (own, _) = split_row(&mut rest, &mut lengths)?;
+            if lengths[0] > matched {
+                continue;
+            }
+            let wanted = &key[lengths[0]..];
+            let common = common_prefix(own, wanted);
+            match own.get(common).cmp(&wanted.get(common)) {
+                Ordering::Less => matched = lengths[0] + common,
+                Ordering::Equal => return self.visit_value(group, row, visitor),
+                Ordering::Greater => break,
+            }
+        }
+        Some(())
+    }
+
+    fn visit_value(self, group: usize, row: usize, visitor: &mut dyn FnMut(&[u8])) -> Option<()> {
+        let mut value = [0; ROW_BYTES_MAX];
+        let mut bytes = patch(&mut value, 0, self.first.1)?;
+        let (mut rest, mut lengths) = (self.group(group), Lengths::default());
+        for _ in 0..=row {
+            let (_, own) = split_row(&mut rest, &mut lengths)?;
+            bytes = patch_value(&mut value, bytes, &lengths, own)?;
+        }
+        visitor(&value[..bytes]);
+        Some(())
+    }
+
+    fn rows_of(self, group: usize) -> Option<usize> {
+        Some(self.rows.checked_sub(group * GROUP_ROWS)?.min(GROUP_ROWS))
+    }
+
     /// Calls `each` with the rows of a group until it returns false. Returns `None` if the page is malformed.
     #[inline]
     pub fn visit(self, group: usize, mut each: impl FnMut(&[u8], &[u8]) -> bool) -> Option<()> {
@@ -134,15 +176,10 @@ impl<'p> PackedLeaf<'p> {
         patch(&mut key, 0, self.first.0)?;
         let (mut rest, mut lengths) = (self.group(group), Lengths::default());
         prefetch_start::<12>(rest);
-        for _ in 0..self.rows.checked_sub(group * GROUP_ROWS)?.min(GROUP_ROWS) {
+        for _ in 0..self.rows_of(group)? {
             let (own_key, own_value) = split_row(&mut rest, &mut lengths)?;
-            let [shared, _, front, own, back] = lengths;
-            if front + own + back != value_bytes {
-                value.get(..front + own + back)?;
-                value.copy_within(value_bytes.checked_sub(back)?..value_bytes, front + own);
-            }
-            value_bytes = patch(&mut value, front, own_value)? + back;
-            let key_bytes = patch(&mut key, shared, own_key)?;
+            value_bytes = patch_value(&mut value, value_bytes, &lengths, own_value)?;
+            let key_bytes = patch(&mut key, lengths[0], own_key)?;
             if !each(&key[..key_bytes], &value[..value_bytes]) {
                 break;
             }
@@ -161,6 +198,19 @@ impl<'p> PackedLeaf<'p> {
             })
         })
     }
+}
+
+/// Turns the value of `bytes` in a buffer into that of the next row, and returns its length.
+#[inline(always)]
+#[allow(clippy::inline_always)] // A call costs more than most rows.
+fn patch_value(value: &mut [u8], bytes: usize, lengths: &Lengths, own: &[u8]) -> Option<usize> {
+    let &[_, _, front, _, back] = lengths;
+    let end = front + own.len() + back;
+    if back > 0 && end != bytes {
+        value.get(..end)?;
+        value.copy_within(bytes.checked_sub(back)?..bytes, front + own.len());
+    }
+    Some(patch(value, front, own)? + back)
 }
 
 /// Writes `bytes` at `start`, and returns the end offset.

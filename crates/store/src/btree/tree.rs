@@ -16,7 +16,7 @@ use super::pinned::Pinned;
 use super::row_cache::RowCache;
 use crate::error::{Error, Result};
 use crate::memory::{Reservation, Reuse, Usage, prefetch_start};
-use crate::rows::{KeyRange, is_less};
+use crate::rows::KeyRange;
 
 /// The divisor of the memory budget that limits the pinned branches of all trees.
 const PINNED_SHARE: usize = 5;
@@ -135,14 +135,7 @@ impl Tree {
                     return Ok(());
                 }
                 PACKED => {
-                    let leaf = PackedLeaf::new(&page);
-                    let visited = leaf.visit(leaf.find_group(key), |found, value| {
-                        let is_before = is_less(found, key);
-                        if !is_before && found == key {
-                            visitor(value);
-                        }
-                        is_before
-                    });
+                    let visited = PackedLeaf::new(&page).find(key, visitor);
                     return visited.ok_or_else(|| self.file.damaged(at));
                 }
                 _ => break,

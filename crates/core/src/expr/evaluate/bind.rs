@@ -121,10 +121,11 @@ impl<'a> Binder<'a> {
             column.leaf = leaf;
             column.location.path.push(function.clone());
         } else if path == [Segment::Id] {
-            let layout = column
-                .layout()
-                .unwrap_or_else(|| self.source.id_layout.clone());
-            column.id = Some(Box::new(layout));
+            let layout = self.source.id_column_layout.get_or_init(|| {
+                let layout = column.layout();
+                Arc::new(layout.unwrap_or_else(|| self.source.id_layout.clone()))
+            });
+            column.id = Some(Arc::clone(layout));
             if column.location.tail.is_some() {
                 column.options = 0;
             }

@@ -3,11 +3,14 @@
 use std::fmt::Display;
 use std::ops::Bound::{Excluded, Included, Unbounded};
 
+use bonsaidb_pot::{Scalar, is_container, is_marked};
+
 use super::column::{Column, Lookup};
 use super::dynamic::{self, SOME};
 use super::errors::refused;
 use super::ranges::{KeyRange, point};
 use super::slot::Slot;
+use super::stored::Kind;
 use crate::expr::syntax::{Comparison, Literal, Number};
 use crate::value::key::{KeyKind, KeyLayout};
 use crate::value::serialization::Value;
@@ -39,6 +42,20 @@ impl Column {
             Position::At(key) => Ok(key),
             _ => Err(self.misfit(value, &"its type has no such value")),
         }
+    }
+
+    /// Returns the key that equals a constant, if exactly one does.
+    ///
+    /// # Errors
+    ///
+    /// Those of binding that comparison.
+    pub fn equal_key(&self, literal: &Literal) -> Result<Option<Vec<u8>>> {
+        let mut ranges = Vec::new();
+        self.append_ranges(Comparison::Equal, literal, &mut ranges)?;
+        Ok(match <[KeyRange; 1]>::try_from(ranges) {
+            Ok([(Included(key), _)]) => Some(key),
+            _ => None,
+        })
     }
 
     /// Converts a constant to the serde value of the column's type, exactly.
@@ -87,6 +104,10 @@ impl Column {
             ranges.extend(self.range(comparison, Position::At(key.to_vec())));
             return Ok(());
         }
+        if let Some(key) = self.exact_key(literal) {
+            ranges.extend(self.range(comparison, Position::At(key)));
+            return Ok(());
+        }
         let value = literal.value()?;
         if let Some(somes) = self.null_depth(&value) {
             if !is_order {
@@ -118,6 +139,36 @@ impl Column {
         }
         ranges.extend(self.range(comparison, position?));
         Ok(())
+    }
+
+    /// Returns the key of the usual constants that need no conversion: text, integers, tuples and structs of the column's own type.
+    fn exact_key(&self, literal: &Literal) -> Option<Vec<u8>> {
+        let key = match (literal, self.stored) {
+            (Literal::Text(text), Some(field)) if field.kind == Kind::String => {
+                [&[SOME][..self.options], text.as_bytes()].concat()
+            }
+            (Literal::Number(number), Some(field)) => {
+                let integer = match *number {
+                    Number::Signed(integer) => integer,
+                    Number::Unsigned(integer) => integer.try_into().ok()?,
+                    Number::Float(_) => return None,
+                };
+                let integer = i64::try_from(integer).ok()?.into();
+                let word = field.word(Scalar::Integer(integer))?.to_be_bytes();
+                word[word.len() - field.word_bytes..].to_vec()
+            }
+            (Literal::Value(bytes), _) if is_container(bytes) && is_marked(bytes) => {
+                let typed = self.leaf.key().and(self.leaf.codec())?.read(bytes).ok()?;
+                self.key_of(Lookup::Some(&*typed)).ok()?
+            }
+            _ => return None,
+        };
+        #[cfg(test)]
+        assert!(matches!(
+            literal.value().and_then(|value| self.position(&value)),
+            Ok(Position::At(converted)) if converted == key
+        ));
+        Some(key)
     }
 
     fn range(&self, comparison: Comparison, position: Position) -> Option<KeyRange> {

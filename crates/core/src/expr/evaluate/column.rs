@@ -33,7 +33,7 @@ pub struct Column {
     /// The number of `Option`s around the key.
     pub(super) options: usize,
     /// The layout of ids, if the column is the id.
-    pub(super) id: Option<Box<KeyLayout>>,
+    pub(super) id: Option<Arc<KeyLayout>>,
     pub(super) stored: Option<StoredField>,
     /// Whether the type of the documents is unknown, so that the value has [affinity](super::affinity).
     pub(super) is_untyped: bool,

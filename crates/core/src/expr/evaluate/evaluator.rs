@@ -19,6 +19,8 @@ type Patch = Box<dyn Fn(&[u8], &[u8]) -> Result<Vec<u8>> + Send + Sync>;
 pub(crate) struct Source {
     pub reflection: Option<&'static Reflection>,
     pub id_layout: KeyLayout,
+    /// The cached layout of the id inside of options.
+    pub id_column_layout: OnceLock<Arc<KeyLayout>>,
     /// The version of the current type.
     pub version: u16,
     /// Splits the version from stored contents.

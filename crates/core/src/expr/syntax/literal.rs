@@ -38,6 +38,7 @@ impl Literal {
     /// a type with an order of its own.
     pub(crate) fn serialized(bytes: Result<Vec<u8>, serialization::Error>, is_text: bool) -> Self {
         let bytes = match bytes {
+            Ok(bytes) if bonsaidb_pot::is_container(&bytes) => return Self::Value(bytes.into()),
             Ok(bytes) => bytes,
             Err(error) => return Self::Invalid(error.to_string()),
         };

@@ -108,7 +108,8 @@ impl Filter {
     pub const FALSE: Self = Self::Or(Vec::new());
 
     /// Returns the conditions that must all hold.
-    pub(crate) fn conjuncts(&self) -> &[Self] {
+    #[doc(hidden)]
+    pub fn conjuncts(&self) -> &[Self] {
         match self {
             Self::And(all) => all,
             one => std::slice::from_ref(one),

@@ -18,6 +18,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::request::page::Page;
 use crate::request::query::{Aggregation, Group, Projection, Query};
+use crate::support::one_or_many::OneOrMany;
 use crate::value::document::{DocumentId, OwnedDocument, Revision};
 use crate::value::names::{CollectionName, ViewName};
 
@@ -62,11 +63,37 @@ pub struct ClosureRead {
 /// The reads that a [`Write`](super::Write) depends on, each kind with the collection that its conflict names.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Reads {
-    /// Those of an attempt. A caller in this process adds the SHA-256 of each operation's contents, or zeros, and so vouches that
-    /// its reads cover the revisions in the operations.
-    Attempt(CollectionName, AttemptId, #[serde(skip)] Vec<[u8; 32]>),
+    /// Those of an attempt. A caller in this process adds what it knows of each operation, and so vouches that its reads cover the
+    /// revisions in them.
+    Attempt(CollectionName, AttemptId, #[serde(skip)] Vec<Known>),
     /// The documents of the collection that were found by one of their references.
     Referrers(CollectionName, Referrers),
+}
+
+/// What a closure knows of an operation, so that its commit need not find that out again.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Known {
+    /// The SHA-256 of its contents, if it has any.
+    pub sha256: [u8; 32],
+    /// The document that it replaces.
+    pub before: Before,
+}
+
+/// The state of a document in the snapshot of an attempt.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Before {
+    /// It was not read.
+    #[default]
+    Unknown,
+    /// It did not exist.
+    Absent,
+    /// It existed.
+    Stored {
+        /// The length of its contents.
+        bytes: usize,
+        /// The version of their type.
+        version: u16,
+    },
 }
 
 /// The documents that refer to one target. The read holds until too many others refer to it, so it can keep a limit on their number.
@@ -86,10 +113,10 @@ pub struct Referrers {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Read {
     /// Reads documents by id.
-    Documents(Vec<(CollectionName, DocumentId)>),
+    Documents(OneOrMany<(CollectionName, DocumentId)>),
     /// Executes a query.
     Query(Box<QueryRead>),
-    /// Reserves this many ids for new documents.
+    /// Reserves this many ids for new documents, or the last ones of their type.
     NewIds(CollectionName, usize),
 }
 
@@ -139,7 +166,7 @@ pub struct ReadResult {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum ReadValue {
     /// The document of each id, if there is one.
-    Documents(Vec<Option<OwnedDocument>>),
+    Documents(OneOrMany<Option<OwnedDocument>>),
     /// The rows of a query.
     Page(Page),
     /// The groups of a query.

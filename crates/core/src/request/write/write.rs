@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Deserializer, Serialize};
 
-use super::reads::{AttemptId, Reads, Referrers};
+use super::reads::{AttemptId, Known, Reads, Referrers};
 use super::{Command, Modified, Operation, OperationResult, Target, Transaction};
 use crate::request::Effect;
 use crate::request::keyvalue::{KeyCondition, KeyOperation, KeyTransaction, Output};
@@ -63,10 +63,10 @@ impl Write {
         }
     }
 
-    /// Returns the digests of its operations, or nothing.
-    pub fn digests(&self) -> &[[u8; 32]] {
+    /// Returns what is known of each operation, or nothing.
+    pub fn known(&self) -> &[Known] {
         match self.reads.as_deref() {
-            Some(Reads::Attempt(_, _, digests)) => digests,
+            Some(Reads::Attempt(_, _, known)) => known,
             _ => &[],
         }
     }

@@ -1,6 +1,6 @@
 //! The values that a typed field can be compared with or set to.
 
-use std::any::TypeId;
+use std::any::{Any, TypeId};
 use std::borrow::Cow;
 
 use serde::Serialize;
@@ -37,7 +37,10 @@ pub trait Operand<C, T> {
 }
 
 fn literal<T: Serialize + 'static>(value: &T) -> Literal {
-    Literal::serialized(to_vec(value), is_text(TypeId::of::<T>()))
+    match (value as &dyn Any).downcast_ref::<String>() {
+        Some(text) => Literal::Text(text.clone()),
+        None => Literal::serialized(to_vec(value), is_text(TypeId::of::<T>())),
+    }
 }
 
 fn is_text(id: TypeId) -> bool {

@@ -14,6 +14,7 @@ use crate::request::write::reads::{
     Attempt, ClosureRead, NEW_IDS_MAX, Output, OwnWrite, QueryRead, Read, ReadResult, ReadValue,
 };
 use crate::request::{Request, Response};
+use crate::support::one_or_many::OneOrMany;
 use crate::typed::connection::HasSchema;
 use crate::typed::connection::erased::Mode;
 use crate::typed::document::{DocumentId, OwnedDocument};
@@ -32,7 +33,7 @@ impl AsyncTx<'_> {
         if self.mode == Mode::ReadOnly && !ids.is_empty() {
             // Without a cache, a report takes no memory for what it has read.
             let found = self.fetch(keys.collect()).await?;
-            return Ok(found.into_iter().flatten().collect());
+            return Ok(found.into_vec().into_iter().flatten().collect());
         }
         self.load(keys.collect()).await?;
         let workspace = self.state.workspace();
@@ -69,8 +70,10 @@ impl AsyncTx<'_> {
     }
 
     pub(super) async fn load_one(&self, name: &CollectionName, id: &DocumentId) -> Result<()> {
-        self.prefetch().await?;
-        if !self.state.workspace().is_cached(name, id) {
+        if self.state.workspace().is_cached(name, id) {
+            return Ok(());
+        }
+        if !self.prefetch().await? || !self.state.workspace().is_cached(name, id) {
             let found = self.fetch_one(name, id).await?;
             self.state.workspace().cache_fetched(name, id, found);
         }
@@ -82,8 +85,8 @@ impl AsyncTx<'_> {
         name: &CollectionName,
         id: &DocumentId,
     ) -> Result<Option<OwnedDocument>> {
-        let mut found = self.fetch(vec![(name.clone(), id.clone())]).await?;
-        Ok(found.pop().flatten())
+        let key = OneOrMany::One((name.clone(), id.clone()));
+        Ok(self.fetch(key).await?.into_last().flatten())
     }
 
     /// Caches these documents, or their absence, with at most one request.
@@ -97,14 +100,15 @@ impl AsyncTx<'_> {
     }
 
     /// Fetches the documents of the last attempt, which this one will probably read too. It is then too short to conflict often.
-    async fn prefetch(&self) -> Result<()> {
+    /// Returns whether there were any.
+    async fn prefetch(&self) -> Result<bool> {
         let keys = std::mem::take(&mut self.state.workspace().prefetch);
         if keys.is_empty() {
-            return Ok(());
+            return Ok(false);
         }
         // The read that needs a document reports its error.
         let _ = self.fetch_into_cache(&keys).await;
-        self.state.workspace().check()
+        self.state.workspace().check().map(|()| true)
     }
 
     /// Fetches the ids from that of an insert on, if the closure seems to insert one after another.
@@ -121,15 +125,15 @@ impl AsyncTx<'_> {
         if keys.is_empty() {
             return Ok(());
         }
-        let found = self.fetch(keys.to_vec()).await?;
+        let found = self.fetch(keys.iter().cloned().collect()).await?;
         let mut workspace = self.state.workspace();
-        for ((name, id), document) in keys.iter().zip(found) {
+        for ((name, id), document) in keys.iter().zip(found.into_vec()) {
             workspace.cache_fetched(name, id, document);
         }
         Ok(())
     }
 
-    async fn fetch(&self, keys: Vec<Key>) -> Result<Vec<Option<OwnedDocument>>> {
+    async fn fetch(&self, keys: OneOrMany<Key>) -> Result<OneOrMany<Option<OwnedDocument>>> {
         let count = keys.len();
         match self.read(Read::Documents(keys)).await? {
             ReadValue::Documents(found) if found.len() == count => Ok(found),
@@ -200,7 +204,7 @@ impl AsyncTx<'_> {
         Ok(Box::new(result).into())
     }
 
-    /// Returns an id that no document has, in the database or in this transaction. If none is left, it reserves `count`.
+    /// Returns an id that no document has, in the database or in this transaction. If none is left, it reserves at least `count`.
     pub(super) async fn new_id(
         &self,
         collection: &CollectionName,
@@ -217,7 +221,8 @@ impl AsyncTx<'_> {
                      `{collection}`: store the document with `insert_into`"
                 )));
             }
-            let read = ClosureRead::first(Read::NewIds(collection.clone(), count));
+            let ahead = self.state.workspace().ids_to_reserve(collection);
+            let read = ClosureRead::first(Read::NewIds(collection.clone(), count.max(ahead)));
             let ReadValue::Ids(ids) = self.send(read).await?.found else {
                 return Err(other_answer());
             };

@@ -10,6 +10,7 @@ use super::workspace::Source;
 use crate::request::write::Write;
 use crate::request::write::reads::{AttemptId, ClosureRead, ReadResult, ReadValue};
 use crate::request::{Request, Response};
+use crate::support::one_or_many::OneOrMany;
 use crate::typed::connection::Session;
 use crate::typed::connection::erased::{Database, Mode, Outer};
 use crate::typed::document::{DocumentId, OwnedDocument};
@@ -72,7 +73,7 @@ impl<'a> StepTx<'a> {
         let mut begun = ReadResult {
             attempt: Some(attempt),
             is_confirmed: false,
-            found: ReadValue::Documents(Vec::new()),
+            found: ReadValue::Documents(OneOrMany::default()),
         };
         workspace.begin(collection, &mut begun);
         for document in documents {

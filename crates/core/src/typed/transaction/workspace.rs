@@ -6,12 +6,16 @@
 //! 2. A document is cached before it is written.
 //! 3. An attempt that has failed stays failed, even if the closure ignores the error.
 
+use std::cell::Cell;
 use std::collections::{BTreeSet, VecDeque};
 
 use foldhash::HashMap;
 
 use crate::catalog::reference_field::OnDelete;
-use crate::request::write::reads::{Attempt, AttemptId, OwnWrite, ReadResult, Reads};
+use crate::catalog::versions;
+use crate::request::write::reads::{
+    Attempt, AttemptId, Before, Known, NEW_IDS_MAX, OwnWrite, ReadResult, Reads,
+};
 use crate::request::write::{Command, Operation, Write};
 use crate::typed::document::{DocumentId, Header, OwnedDocument, Revision};
 use crate::typed::schema::{CollectionName, Schematic};
@@ -23,6 +27,8 @@ use crate::{Error, Result};
 const PREFETCHED_MAX: usize = 256;
 /// The number of consecutive ids that one request checks for inserts.
 const READ_AHEAD: usize = 16;
+/// The number of new ids for each one that is reserved before it is needed.
+const IDS_PER_SPARE: usize = 32;
 
 /// A document's place: its collection, with the type of the caller, and its id.
 pub(super) type Key = (CollectionName, DocumentId);
@@ -32,6 +38,10 @@ pub(super) struct Workspace {
     parts: Vec<Part>,
     /// In the order of their first uses.
     documents: Vec<Cached>,
+    /// The position of each, by the position of its part and its id.
+    positions: HashMap<(usize, DocumentId), usize>,
+    /// The position that was found last. A call uses its document several times.
+    recent: Cell<usize>,
     /// The attempt, once a read has begun it.
     running: Option<Running>,
     /// The attempt before this one.
@@ -64,12 +74,12 @@ struct Running {
 /// The part of a workspace that is in one collection.
 struct Part {
     name: CollectionName,
-    /// The position of each cached document.
-    positions: HashMap<DocumentId, usize>,
     /// The positions of the documents written since the last query.
     unsent: Vec<usize>,
     /// The reserved ids that are not used yet.
     new_ids: VecDeque<DocumentId>,
+    /// The number of all reserved ids.
+    reserved: usize,
 }
 
 #[derive(Clone, Default)]
@@ -79,6 +89,7 @@ struct Cached {
     id: DocumentId,
     /// The revision in the database.
     stored: Option<Revision>,
+    before: Before,
     /// The document as the transaction sees it.
     current: Option<OwnedDocument>,
     /// Whether it was read by its id.
@@ -176,26 +187,26 @@ impl Workspace {
         let mut found = self.found.take().unwrap_or_default();
         found.retain(|(name, id)| self.get(name, id).is_some());
         let mut operations = Vec::with_capacity(changes.len());
-        let mut digests = Vec::with_capacity(changes.len());
+        let mut known = Vec::with_capacity(changes.len());
         for (_, position, is_deletion) in changes {
             let cached = &mut self.documents[position];
             let name = self.parts[cached.part].name.clone();
             if let Some(taken) = cached.take_operation(name, is_deletion, has_recreated) {
                 operations.push(taken.0);
-                digests.push(taken.1);
+                known.push(taken.1);
             }
         }
         let check = |(name, id)| Operation::check_document_id_exists(name, id);
         operations.extend(found.into_iter().map(check));
-        Some(self.write(operations, digests))
+        Some(self.write(operations, known))
     }
 
-    fn write(&self, operations: Vec<Operation>, digests: Vec<[u8; 32]>) -> Write {
+    fn write(&self, operations: Vec<Operation>, known: Vec<Known>) -> Write {
         let reads = |one: &Running| {
             Box::new(Reads::Attempt(
                 one.collection.clone(),
                 one.id.clone(),
-                digests,
+                known,
             ))
         };
         Write {
@@ -235,43 +246,49 @@ impl Workspace {
         found.unwrap_or_else(|| {
             self.parts.push(Part {
                 name: name.clone(),
-                positions: HashMap::default(),
                 unsent: Vec::new(),
                 new_ids: VecDeque::new(),
+                reserved: 0,
             });
             self.parts.len() - 1
         })
     }
 
-    fn part(&mut self, name: &CollectionName) -> &mut Part {
-        let position = self.position(name);
-        &mut self.parts[position]
+    #[inline]
+    fn find(&self, name: &CollectionName, id: &DocumentId) -> Option<usize> {
+        let recent = self.documents.get(self.recent.get());
+        if !recent.is_some_and(|one| one.id == *id && self.parts[one.part].name == *name) {
+            let part = self.parts.iter().rposition(|part| part.name == *name)?;
+            self.recent.set(*self.positions.get(&(part, id.clone()))?);
+        }
+        Some(self.recent.get())
     }
 
     fn cached(&self, name: &CollectionName, id: &DocumentId) -> Option<&Cached> {
-        let part = self.parts.iter().rfind(|part| part.name == *name)?;
-        self.documents.get(*part.positions.get(id)?)
+        self.documents.get(self.find(name, id)?)
     }
 
-    /// Returns the position of a document in a part. Unless it is cached, `stored` returns its state in the database.
+    /// Returns the position of a document in a part. Unless it is cached, `read` returns its state in the database, if that is known.
     fn cache(
         &mut self,
         part: usize,
         id: &DocumentId,
-        stored: impl FnOnce() -> Option<OwnedDocument>,
+        read: impl FnOnce() -> (Before, Option<OwnedDocument>),
     ) -> usize {
-        let entry = self.parts[part].positions.entry(id.clone());
-        *entry.or_insert_with(|| {
-            let current = stored();
+        let position = *self.positions.entry((part, id.clone())).or_insert_with(|| {
+            let (before, current) = read();
             self.documents.push(Cached {
                 part,
                 id: id.clone(),
                 stored: current.as_ref().map(|stored| stored.header.revision),
+                before,
                 current,
                 ..Cached::default()
             });
             self.documents.len() - 1
-        })
+        });
+        self.recent.set(position);
+        position
     }
 
     /// Whether the document, or its absence, is cached.
@@ -324,7 +341,7 @@ impl Workspace {
         document: Option<OwnedDocument>,
     ) {
         let part = self.position(name);
-        let position = self.cache(part, id, || document);
+        let position = self.cache(part, id, || as_read(document));
         self.documents[position].was_fetched = true;
     }
 
@@ -332,7 +349,7 @@ impl Workspace {
     pub fn cache_rows(&mut self, name: &CollectionName, rows: &[OwnedDocument]) {
         let part = self.position(name);
         for row in rows {
-            self.cache(part, &row.header.id, || Some(row.clone()));
+            self.cache(part, &row.header.id, || as_read(Some(row.clone())));
         }
     }
 
@@ -366,7 +383,7 @@ impl Workspace {
 
     /// Records that the last write of a document did not require it.
     pub fn mark_overwritten(&mut self, name: &CollectionName, id: &DocumentId) {
-        if let Some(&position) = self.part(name).positions.get(id) {
+        if let Some(position) = self.find(name, id) {
             self.documents[position].is_overwritten = true;
         }
     }
@@ -394,14 +411,16 @@ impl Workspace {
     }
 
     fn change(&mut self, name: &CollectionName, id: &DocumentId) -> &mut Cached {
-        let part = self.position(name);
-        let position = self.cache(part, id, || None);
+        let position = self.find(name, id).unwrap_or_else(|| {
+            let part = self.position(name);
+            self.cache(part, id, || (Before::Unknown, None))
+        });
         let cached = &mut self.documents[position];
         if self.savepoints > 0 {
             self.undo.push((position, cached.clone()));
         }
         if !std::mem::replace(&mut cached.is_unsent, true) {
-            self.parts[part].unsent.push(position);
+            self.parts[cached.part].unsent.push(position);
         }
         self.writes += 1;
         cached.written_at = self.writes;
@@ -437,13 +456,20 @@ impl Workspace {
     /// Adds reserved ids, and takes the first one that no document of the transaction has.
     pub fn new_id(&mut self, name: &CollectionName, more: Vec<DocumentId>) -> Option<DocumentId> {
         let part = self.position(name);
-        let part = &mut self.parts[part];
-        part.new_ids.extend(more);
+        self.parts[part].reserved += more.len();
+        let new_ids = &mut self.parts[part].new_ids;
+        new_ids.extend(more);
         let is_free = |id: &DocumentId| {
-            let cached = part.positions.get(id).map(|at| &self.documents[*at]);
+            let cached = (self.positions.get(&(part, id.clone()))).map(|at| &self.documents[*at]);
             cached.is_none_or(|cached| cached.written_at == 0 && cached.current.is_none())
         };
-        std::iter::from_fn(|| part.new_ids.pop_front()).find(is_free)
+        std::iter::from_fn(|| new_ids.pop_front()).find(is_free)
+    }
+
+    /// Returns the number of ids to reserve at once. It grows with those so far, since the unused ones leave a gap.
+    pub fn ids_to_reserve(&mut self, name: &CollectionName) -> usize {
+        let part = self.position(name);
+        (self.parts[part].reserved / IDS_PER_SPARE).min(NEW_IDS_MAX)
     }
 
     /// Opens a savepoint, and returns its place.
@@ -500,17 +526,20 @@ impl Cached {
         ]
     }
 
-    /// Returns one of these two operations, with the digest of its contents.
+    /// Returns one of these two operations, with what is known of it.
     fn take_operation(
         &mut self,
         name: CollectionName,
         is_deletion: bool,
         has_recreated: bool,
-    ) -> Option<(Operation, [u8; 32])> {
+    ) -> Option<(Operation, Known)> {
         let (name, id) = (name.with_type(self.writer), self.id.clone());
         if is_deletion {
             let revision = self.stored?;
-            return Some((Operation::delete(name, Header { id, revision }), [0; 32]));
+            return Some((
+                Operation::delete(name, Header { id, revision }),
+                Known::default(),
+            ));
         }
         let OwnedDocument { header, contents } = self.current.take()?;
         let operation = match (self.replaced(), self.required(has_recreated), self.source) {
@@ -529,6 +558,24 @@ impl Cached {
                 },
             },
         };
-        Some((operation, header.revision.sha256))
+        let known = Known {
+            sha256: header.revision.sha256,
+            before: if self.deleted_at == 0 {
+                self.before
+            } else {
+                Before::Unknown
+            },
+        };
+        Some((operation, known))
     }
+}
+
+fn as_read(document: Option<OwnedDocument>) -> (Before, Option<OwnedDocument>) {
+    let before = document
+        .as_ref()
+        .map_or(Before::Absent, |one| Before::Stored {
+            bytes: one.contents.len(),
+            version: versions::split(&one.contents).0,
+        });
+    (before, document)
 }

@@ -6,10 +6,12 @@ use std::time::Duration;
 
 use bonsaidb_core as core;
 use bonsaidb_core::document::{DocumentId, Header, OwnedDocument, Revision};
-use bonsaidb_core::internal::request::query::{Aggregation, Group, Query};
+use bonsaidb_core::internal::request::page::Page;
+use bonsaidb_core::internal::request::query::{Aggregation, Group, Projection, Query};
 use bonsaidb_core::internal::request::write::reads::{
     AttemptId, Output, QueryRead, Read, ReadValue,
 };
+use bonsaidb_core::internal::support::one_or_many::OneOrMany;
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_store::Error::WouldBlock;
 use bonsaidb_store::{Priority, Read as _, Snapshot, TableId, environment};
@@ -20,7 +22,7 @@ use super::new_scopes::NewScopes;
 use super::priority::{Caller, Failures, Share};
 use crate::documents::Collection;
 use crate::limits::Budget;
-use crate::query::{Base, Delta, Pinned, Prepared};
+use crate::query::{Base, Delta, Lookup, Pinned, Prepared};
 use crate::sync::WaitPolicy;
 use crate::views::{EntryRange, Expired, ViewIndex};
 use crate::write::Writer;
@@ -66,6 +68,8 @@ pub(super) struct Part {
     /// The other queries, each with the number of own writes before it.
     pub queries: Vec<(Prepared, usize)>,
     pub own: Delta,
+    /// The plan of the last query by a unique key.
+    last_lookup: Option<Box<Lookup>>,
 }
 
 impl Attempt {
@@ -219,8 +223,7 @@ impl Attempt {
         rules: Option<&dyn ReadRules>,
     ) -> Result<ReadValue> {
         let (context, mut budget) = (&writer.context, self.response_budget());
-        let mut found = Vec::with_capacity(keys.len());
-        for (name, id) in keys {
+        let mut read = |(name, id): &(CollectionName, DocumentId)| {
             let collection = context.collection(name)?;
             self.part(context, collection)?;
             let mut document = collection.read_live(self.snapshot(), id)?;
@@ -237,9 +240,12 @@ impl Attempt {
                 id,
                 document.as_ref().map(|one| one.header.revision),
             );
-            found.push(document);
-        }
-        Ok(ReadValue::Documents(found))
+            Ok(document)
+        };
+        Ok(ReadValue::Documents(match keys {
+            [only] => OneOrMany::One(read(only)?),
+            _ => keys.iter().map(read).collect::<Result<_>>()?,
+        }))
     }
 
     /// Adds a document to the read set.
@@ -275,6 +281,7 @@ impl Attempt {
                 lookups: Vec::new(),
                 queries: Vec::new(),
                 own: Delta::default(),
+                last_lookup: None,
             });
             self.parts.len() - 1
         })
@@ -286,13 +293,12 @@ impl Attempt {
         read: &QueryRead,
         rules: Option<&dyn ReadRules>,
     ) -> Result<ReadValue> {
-        let (context, mut query) = (&writer.context, read.query.clone());
-        let collection = context.collection(&query.collection)?;
-        (query.pauses_at_budget, query.scopes) = (false, None);
+        let context = &writer.context;
+        let (collection, mut scopes) = (context.collection(&read.query.collection)?, None);
         if let Some(rules) = rules {
-            query.scopes = rules.scopes_at(self.snapshot(), &collection.name)?;
+            scopes = rules.scopes_at(self.snapshot(), &collection.name)?;
             let now = rules.scopes_at(&context.store.snapshot()?, &collection.name)?;
-            if let (Some(then), Some(now)) = (&query.scopes, now)
+            if let (Some(then), Some(now)) = (&scopes, now)
                 && !then.keys.iter().all(|key| now.keys.contains(key))
             {
                 return Err(conflict(context, collection));
@@ -318,6 +324,15 @@ impl Attempt {
             }
             (self.parts[position].own).push(write.id.clone(), document, is_stored);
         }
+        if rules.is_none()
+            && let Some(page) = self.repeat_lookup((writer, collection), position, read)
+        {
+            let bytes = page.documents.iter().map(|one| one.contents.len());
+            self.response_budget().spend(bytes.sum())?;
+            return Ok(ReadValue::Page(page));
+        }
+        let mut query = read.query.clone();
+        (query.pauses_at_budget, query.scopes) = (false, scopes);
         self.new_scopes.check(&query)?;
         let projection = match &read.output {
             Output::Rows(projection) => projection,
@@ -333,6 +348,31 @@ impl Attempt {
         });
         self.record_query((writer, collection), position, prepared);
         page.map(ReadValue::Page)
+    }
+
+    /// Executes a query with the plan of the one before it, if both look up the same unique index.
+    fn repeat_lookup(
+        &mut self,
+        (writer, collection): (&Writer, &Collection),
+        position: usize,
+        read: &QueryRead,
+    ) -> Option<Page> {
+        let part = &mut self.parts[position];
+        let (Some(lookup), Output::Rows(Projection::Documents)) = (&part.last_lookup, &read.output)
+        else {
+            return None;
+        };
+        let base = Base {
+            context: &writer.context,
+            collection,
+            snapshot: &self.pinned.documents,
+        };
+        let (page, range) = lookup.run(base, &mut part.own, &read.query)?;
+        if self.records_reads {
+            self.read_bytes += range_bytes(&range);
+            part.lookups.push((Some(Arc::clone(lookup.view())), range));
+        }
+        Some(page)
     }
 
     fn groups(
@@ -400,13 +440,15 @@ impl Attempt {
         // Ranges take a twentieth of the memory of a query, and conflict more often.
         let is_escalated = self.read_bytes > memory_bytes(writer) / 4;
         let has_only_ranges = prepared.scopes().is_none() && collection.expiry.get().is_none();
-        if !self.records_reads {
-        } else if has_only_ranges && (prepared.is_lookup() || is_escalated) {
-            for (view, range) in prepared.ranges() {
-                self.read_bytes += size_of::<EntryRange>() + 64 + 2 * range.start.len();
-                part.lookups.push((view.cloned(), range));
+        if has_only_ranges && (prepared.is_lookup() || is_escalated) {
+            for (view, range) in prepared.ranges().filter(|_| self.records_reads) {
+                self.read_bytes += range_bytes(range);
+                part.lookups.push((view.cloned(), range.clone()));
             }
-        } else {
+            if let Some(lookup) = Lookup::of(prepared) {
+                part.last_lookup = Some(Box::new(lookup));
+            }
+        } else if self.records_reads {
             self.read_bytes += prepared.bytes();
             if !self.caller.is_local {
                 self.read_bytes += prepared.filter_bytes();
@@ -439,6 +481,11 @@ impl Attempt {
         ))
         .into())
     }
+}
+
+/// Returns about the memory of a range in a read set.
+const fn range_bytes(range: &EntryRange) -> usize {
+    size_of::<EntryRange>() + 64 + 2 * range.start.len()
 }
 
 impl Drop for Attempt {

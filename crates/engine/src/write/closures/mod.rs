@@ -192,12 +192,16 @@ impl Writer {
         }
         let (context, collection) = (&self.context, self.context.collection(name)?);
         context.store.speculate(|plan| {
-            let mut ids = IdAssigner::default();
-            let next = |_| ids.next(plan, collection, context.id_share(collection));
-            (0..count)
-                .map(next)
-                .collect::<Result<_>>()
-                .map(ReadValue::Ids)
+            let (mut assigner, mut ids) = (IdAssigner::default(), Vec::with_capacity(count));
+            assigner.pushes = count;
+            while ids.len() < count {
+                match assigner.next(plan, collection, context.id_share(collection)) {
+                    Ok(id) => ids.push(id),
+                    Err(error) if ids.is_empty() => return Err(error),
+                    Err(_) => break, // The closure may not need more.
+                }
+            }
+            Ok(ReadValue::Ids(ids))
         })?
     }
 

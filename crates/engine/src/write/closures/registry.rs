@@ -208,6 +208,7 @@ impl Drop for Borrowed {
 mod tests {
     use bonsaidb_core::document::DocumentId;
     use bonsaidb_core::internal::request::write::reads::{self, ClosureRead, Read};
+    use bonsaidb_core::internal::support::one_or_many::OneOrMany::One;
     use bonsaidb_core::schema::Collection;
     use serde::{Deserialize, Serialize};
 
@@ -223,7 +224,7 @@ mod tests {
     fn request(owner: u64, attempt: reads::Attempt) -> ClosureRead {
         ClosureRead {
             attempt,
-            read: Read::Documents(vec![(Note::collection_name(), DocumentId::from_u64(1))]),
+            read: Read::Documents(One((Note::collection_name(), DocumentId::from_u64(1)))),
             owner: Some(owner),
             is_local: false,
         }
@@ -301,7 +302,7 @@ mod tests {
         let next = reads::Attempt::Begin(failed(&db, 3));
         let mut invalid = request(1, next.clone());
         let unknown = "private.unknown".parse().unwrap();
-        invalid.read = Read::Documents(vec![(unknown, DocumentId::default())]);
+        invalid.read = Read::Documents(One((unknown, DocumentId::default())));
         assert!(db.writer.read(&invalid, None, WaitPolicy::Block).is_err());
         // Only an attempt with priority has to leave an async task.
         let retried = db.writer.read(&request(1, next), None, WaitPolicy::Inline);

@@ -188,7 +188,7 @@ fn guard(plan: &mut Plan<'_>, part: &Part) {
     };
     let mut ranges = part.queries.iter().flat_map(|(query, _)| query.ranges());
     if (part.lookups.iter()).any(|(view, range)| guard(view.is_some(), range))
-        || ranges.any(|(view, range)| guard(view.is_some(), &range))
+        || ranges.any(|(view, range)| guard(view.is_some(), range))
     {
         return;
     }
@@ -277,7 +277,7 @@ impl Check<'_> {
         let lookups = part
             .lookups
             .iter()
-            .map(|(view, range)| (view.as_ref(), range.clone()));
+            .map(|(view, range)| (view.as_ref(), range));
         let mut ranges = lookups.chain(part.queries.iter().flat_map(|(query, _)| query.ranges()));
         // Ranges of ids select among the changes without reading them.
         let mut selected = BTreeSet::new();
