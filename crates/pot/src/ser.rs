@@ -160,7 +160,7 @@ impl<'a> Serializer for &'a mut Writer {
 
     #[inline]
     fn serialize_struct(self, _: &'static str, count: usize) -> Result<Compound<'a>> {
-        self.expect_fields(count);
+        self.expect_fields();
         Compound::open(self, atom::MAP, count)
     }
 

@@ -8,6 +8,15 @@ use crate::{Error, Result, half};
 
 /// The initial capacity. Most key-value entries, topics and pub/sub messages fit.
 const SHORT_BYTES: usize = 32;
+/// The capacity of the buffer that the structs of a thread share.
+const SHARED_BYTES: usize = 4 << 10;
+
+type Names = Vec<(&'static str, usize)>;
+
+thread_local! {
+    /// The empty buffers of the last struct. Growing new ones costs more than copying the result.
+    static SPARE: Cell<(Vec<u8>, Names)> = const { Cell::new((Vec::new(), Vec::new())) };
+}
 
 #[derive(Debug)]
 pub(crate) struct Writer {
@@ -25,7 +34,7 @@ pub(crate) struct Writer {
 #[derive(Debug, Default)]
 struct Symbols {
     /// With their ids. Long names are left out.
-    names: Vec<(&'static str, usize)>,
+    names: Names,
     count: usize,
     /// A Bloom filter of `names`, which spares most new names the search.
     filter: u128,
@@ -84,7 +93,15 @@ impl Writer {
             }
             None => drop(self.bytes.remove(ROOT)),
         }
-        self.bytes
+        if self.bytes.capacity() != SHARED_BYTES {
+            return self.bytes;
+        }
+        let bytes = self.bytes.clone();
+        self.bytes.fill(0); // It may have been a secret.
+        self.bytes.clear();
+        self.symbols.names.clear();
+        let _ = SPARE.try_with(|spare| spare.set((self.bytes, self.symbols.names)));
+        bytes
     }
 
     #[inline]
@@ -206,16 +223,14 @@ impl Writer {
         }
     }
 
-    /// Reserves capacity for a struct at the root, so that the buffers seldom grow.
+    /// Takes the spare buffers for a struct at the root.
     #[inline]
-    pub fn expect_fields(&mut self, count: usize) {
-        if self.depth == 0 {
-            let count = count.min(64);
-            // A short buffer may be from the allocator arena of another thread, and `realloc` would keep a whole transaction there.
-            let mut bytes = Vec::with_capacity(self.bytes.len() + count * SHORT_BYTES);
+    pub fn expect_fields(&mut self) {
+        if self.depth == 0 && self.symbols.count == 0 {
+            let (mut bytes, names) = SPARE.try_with(Cell::take).unwrap_or_default();
+            bytes.reserve_exact(SHARED_BYTES);
             bytes.extend_from_slice(&self.bytes);
-            self.bytes = bytes;
-            self.symbols.names.reserve(count);
+            (self.bytes, self.symbols.names) = (bytes, names);
         }
     }
 

@@ -105,6 +105,10 @@ impl<'a> TransactionPlanner<'a> {
         for name in write.collections_of_options() {
             self.position(name)?;
         }
+        let runs = write
+            .operations
+            .chunk_by(|one, next| one.collection == next.collection);
+        self.collections.reserve(runs.take(8).count());
         let (mut steps, known) = (Vec::with_capacity(write.operations.len()), write.known());
         for Operation {
             collection,

@@ -108,6 +108,7 @@ fn lookups_by_a_unique_key_with_inserts_have_a_linear_cost() -> Result<()> {
 #[collection(name = "seats")]
 #[index(row, letter, unique)]
 #[index(guest, unique)]
+#[allow(clippy::duplicated_attributes)] // Both indexes are unique.
 struct Seat {
     row: u32,
     letter: String,
@@ -141,7 +142,7 @@ fn repeated_lookups_agree_with_a_scan() -> Result<()> {
                     0 => _ = Seat::delete(&id, tx)?,
                     1 => _ = new.clone().overwrite_into(&id, tx)?,
                     2 if Seat::get(&id, tx)?.is_some() => {
-                        tx.get_mut::<Seat>(&id)?.guest = new.guest
+                        tx.get_mut::<Seat>(&id)?.guest = new.guest;
                     }
                     _ => {}
                 }

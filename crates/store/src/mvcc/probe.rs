@@ -35,8 +35,8 @@ impl Probe {
     }
 
     pub(crate) fn is_in(&self, version: &Version) -> Result<bool> {
-        if let Some(exists) = version.find_unwritten(self.table, &self.key)? {
-            return Ok(exists);
+        if let Some(row) = version.find_unwritten(self.table, &self.key)? {
+            return Ok(row.value().is_some());
         }
         if self.found_in.load(Relaxed) == version.stored.id {
             return version.stored.tree().map(|_| true);

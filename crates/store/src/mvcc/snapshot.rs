@@ -69,20 +69,31 @@ impl Snapshot {
         let published = &*self.published;
         published.check_table(table)?;
         for (keys, first) in keys.chunks(PREFETCH_KEYS).zip((0..).step_by(PREFETCH_KEYS)) {
-            let cached = published.stored.tree()?.find_many(table, keys);
-            for ((key, cached), position) in keys.iter().zip(&cached).zip(first..) {
-                match cached {
-                    Some(value) if matches!(published.find_unwritten(table, key), Ok(None)) => {
-                        visitor(position, Ok(value.bytes()))?;
-                    }
-                    _ => {
-                        match published.visit_row(table, key, Reuse::Likely, |value| {
-                            visitor(position, Ok(value))
-                        }) {
-                            Ok(visited) => visited.unwrap_or(Ok(()))?,
-                            Err(error) => visitor(position, Err(error))?,
-                        }
-                    }
+            let tree = published.stored.tree()?;
+            // Only the keys without a row in memory are looked up in the file.
+            let (mut unwritten, mut rest, mut count) = (Vec::new(), [&[][..]; PREFETCH_KEYS], 0);
+            for (key, position) in keys.iter().zip(first..) {
+                if let Some(row) = published.find_unwritten(table, key).transpose() {
+                    unwritten.push((position, row));
+                } else {
+                    rest[count] = key;
+                    count += 1;
+                }
+            }
+            let cached = tree.find_many(table, &rest[..count]);
+            let (mut unwritten, mut cached) = (unwritten.into_iter().peekable(), cached.iter());
+            for (key, position) in keys.iter().zip(first..) {
+                let mut visit = |value: &[u8]| visitor(position, Ok(value));
+                let visited = match unwritten.next_if(|(at, _)| *at == position) {
+                    Some((_, row)) => row.map(|row| row.value().map(visit)),
+                    None => match cached.next() {
+                        Some(Some(value)) => Ok(Some(visit(value.bytes()))),
+                        _ => published.visit_row(table, key, Reuse::Likely, visit),
+                    },
+                };
+                match visited {
+                    Ok(visited) => visited.unwrap_or(Ok(()))?,
+                    Err(error) => visitor(position, Err(error))?,
                 }
             }
         }

@@ -126,13 +126,13 @@ impl Version {
         }
     }
 
-    /// Returns whether a row exists, if it or its tombstone is not checkpointed yet.
-    pub(crate) fn find_unwritten(&self, table: TableId, key: &[u8]) -> Result<Option<bool>> {
+    /// Returns a row or its tombstone, if that is not checkpointed yet.
+    #[inline]
+    pub(crate) fn find_unwritten(&self, table: TableId, key: &[u8]) -> Result<Option<MemtableRow>> {
         if self.is_checkpointed() {
             return Ok(None);
         }
-        let row = with_row_key(table, key, |key| self.unwritten_row(key))?;
-        Ok(row.map(|row| row.value().is_some()))
+        with_row_key(table, key, |key| self.unwritten_row(key))
     }
 
     /// Returns the newest row or tombstone with this key above the file.

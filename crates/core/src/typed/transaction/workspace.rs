@@ -275,6 +275,11 @@ impl Workspace {
         id: &DocumentId,
         read: impl FnOnce() -> (Before, Option<OwnedDocument>),
     ) -> usize {
+        // A closure with more than a few documents mostly has dozens.
+        if self.documents.len() == 4 {
+            self.documents.reserve(44);
+            self.positions.reserve(44);
+        }
         let position = *self.positions.entry((part, id.clone())).or_insert_with(|| {
             let (before, current) = read();
             self.documents.push(Cached {
