@@ -257,7 +257,9 @@ impl RowReader {
         };
         if self.has_residual(execution)
             || wanted.has_columns()
-            || wanted.sort_key && !execution.bound.order.fields.is_empty()
+            || wanted.sort_key
+                && (!execution.bound.order.fields.is_empty()
+                    || execution.bound.query.skip_unreadable)
         {
             match self.evaluate(execution, id, stored, wanted) {
                 Ok(true) => {}

@@ -162,3 +162,40 @@ fn the_order_of_a_hash_map_is_no_conflict() -> Result<()> {
     })?;
     Ok(())
 }
+
+#[derive(Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "counters")]
+struct Counter {
+    value: u32,
+}
+
+/// Regression: the validation compared the header of the unreadable document, and so missed the change of the one after it.
+#[test]
+fn a_query_that_skips_an_unreadable_document_loses_no_update() -> Result<()> {
+    for selects in [false, true] {
+        let db = Database::open::<Counter>(StorageConfiguration::default().memory_only())?;
+        (db.collection::<Counter>()).insert_bytes(&1, b"no counter".to_vec())?;
+        Counter { value: 0 }.insert_into(&2, &db)?;
+        db.transact(|tx| {
+            let find = Counter::find(tx).skip_unreadable().limit(1);
+            let (id, value) = if selects {
+                (3, find.select(|c| c.value).rows()?[0])
+            } else {
+                (2, find.documents()?[0].contents.value)
+            };
+            if tx.attempt() == 1 {
+                let add = || Counter::update_fields(&2, &db, |c| c.value.add(10)).unwrap();
+                std::thread::scope(|scope| _ = scope.spawn(add));
+            }
+            if selects {
+                Counter { value: value + 1 }.insert_into(&id, tx)?;
+            } else {
+                tx.get_mut::<Counter>(&id)?.value = value + 1;
+            }
+            Ok(())
+        })?;
+        let last = Counter::get(&(2 + u64::from(selects)), &db)?;
+        assert_eq!(last.map(|last| last.contents.value), Some(11));
+    }
+    Ok(())
+}

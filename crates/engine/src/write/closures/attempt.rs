@@ -13,6 +13,7 @@ use bonsaidb_core::internal::request::write::reads::{
 };
 use bonsaidb_core::internal::support::one_or_many::OneOrMany;
 use bonsaidb_core::schema::CollectionName;
+use bonsaidb_core::serialization;
 use bonsaidb_store::Error::WouldBlock;
 use bonsaidb_store::{Priority, Read as _, Snapshot, TableId, environment};
 
@@ -65,11 +66,20 @@ pub(super) struct Part {
     pub documents: Vec<(DocumentId, Option<Revision>)>,
     /// The ids and unique keys that queries have looked up, and the ranges of late queries. Any change there is a conflict.
     pub lookups: Vec<(Option<Arc<ViewIndex>>, EntryRange)>,
-    /// The other queries, each with the number of own writes before it.
-    pub queries: Vec<(Prepared, usize)>,
+    /// The other queries.
+    pub queries: Vec<KeptQuery>,
     pub own: Delta,
     /// The plan of the last query by a unique key.
     last_lookup: Option<Box<Lookup>>,
+}
+
+/// A query that the commit may have to run again.
+pub(super) struct KeptQuery {
+    pub prepared: Prepared,
+    /// The number of own writes before it.
+    pub writes: usize,
+    /// The parts of its rows that are compared.
+    pub projection: Projection,
 }
 
 impl Attempt {
@@ -341,12 +351,14 @@ impl Attempt {
                 return groups.map(ReadValue::Groups);
             }
         };
+        // What is unreadable depends on the projection.
+        let compared = query.skip_unreadable.then_some(projection);
         let mut prepared = Prepared::at(context, &writer.views, &self.pinned, query, None)?;
         let budget = self.response_budget();
         let page = self.run(writer, position, &mut prepared, |prepared, overlay| {
             prepared.rows(context, projection, overlay, budget)
         });
-        self.record_query((writer, collection), position, prepared);
+        self.record_query((writer, collection), position, prepared, compared);
         page.map(ReadValue::Page)
     }
 
@@ -400,14 +412,14 @@ impl Attempt {
                     .flat_map(|one| &one.results)
                     .all(crate::query::has_extreme)
             {
-                self.record_query((writer, collection), position, edge);
+                self.record_query((writer, collection), position, edge, None);
                 return Ok(groups);
             }
         }
         let groups = self.run(writer, position, &mut prepared, |prepared, overlay| {
             prepared.pinned_groups(context, overlay)
         });
-        self.record_query((writer, collection), position, prepared);
+        self.record_query((writer, collection), position, prepared, None);
         groups
     }
 
@@ -435,6 +447,7 @@ impl Attempt {
         (writer, collection): (&Writer, &Collection),
         position: usize,
         prepared: Prepared,
+        compared: Option<&Projection>,
     ) {
         let part = &mut self.parts[position];
         // Ranges take a twentieth of the memory of a query, and conflict more often.
@@ -453,7 +466,14 @@ impl Attempt {
             if !self.caller.is_local {
                 self.read_bytes += prepared.filter_bytes();
             }
-            part.queries.push((prepared, part.own.len()));
+            let compared_bytes =
+                |projection| serialization::to_vec(projection).map_or(0, |all| all.len());
+            self.read_bytes += 4 * compared.map_or(0, compared_bytes);
+            part.queries.push(KeptQuery {
+                prepared,
+                writes: part.own.len(),
+                projection: compared.cloned().unwrap_or(Projection::Headers),
+            });
         }
     }
 

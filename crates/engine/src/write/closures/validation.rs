@@ -13,7 +13,7 @@ use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::serialization;
 use bonsaidb_store::{ALL_KEYS, Plan};
 
-use super::attempt::{Attempt, Part};
+use super::attempt::{Attempt, KeptQuery, Part};
 use super::registry::Borrowed;
 use crate::documents::{Collection, Documents};
 use crate::limits::Budget;
@@ -186,7 +186,7 @@ fn guard(plan: &mut Plan<'_>, part: &Part) {
         );
         is_indexed
     };
-    let mut ranges = part.queries.iter().flat_map(|(query, _)| query.ranges());
+    let mut ranges = part.queries.iter().flat_map(|kept| kept.prepared.ranges());
     if (part.lookups.iter()).any(|(view, range)| guard(view.is_some(), range))
         || ranges.any(|(view, range)| guard(view.is_some(), range))
     {
@@ -239,7 +239,7 @@ impl Check<'_> {
         }
         if let Some(hook) = self.hook {
             let scopes = hook.scopes(plan, &part.name)?;
-            if (part.queries.iter()).any(|(query, _)| query.scopes() != scopes.as_deref()) {
+            if (part.queries.iter()).any(|kept| kept.prepared.scopes() != scopes.as_deref()) {
                 return Ok(false);
             }
         }
@@ -257,8 +257,8 @@ impl Check<'_> {
                 return Ok(false);
             }
         }
-        for (query, count) in &mut part.queries {
-            match self.query_holds(query, (&mut part.own, *count), &mut others) {
+        for kept in &mut part.queries {
+            match self.query_holds(kept, &mut part.own, &mut others) {
                 Ok(true) => {}
                 // The next attempt meets the error, if its own snapshot has the cause.
                 Ok(false) | Err(_) => return Ok(false),
@@ -278,7 +278,7 @@ impl Check<'_> {
             .lookups
             .iter()
             .map(|(view, range)| (view.as_ref(), range));
-        let mut ranges = lookups.chain(part.queries.iter().flat_map(|(query, _)| query.ranges()));
+        let mut ranges = lookups.chain(part.queries.iter().flat_map(|kept| kept.prepared.ranges()));
         // Ranges of ids select among the changes without reading them.
         let mut selected = BTreeSet::new();
         let are_ids = ranges.all(|(view, range)| {
@@ -302,10 +302,11 @@ impl Check<'_> {
 
     fn query_holds(
         &mut self,
-        query: &mut Prepared,
-        (own, count): (&mut Delta, usize),
+        kept: &mut KeptQuery,
+        own: &mut Delta,
         others: &mut Delta,
     ) -> Result<bool> {
+        let (query, count) = (&mut kept.prepared, kept.writes);
         let (base, all) = (self.base, others.len());
         let (mut evaluator, mut relevant, mut balance) = (query.evaluator(), Overlay::new(), 0_i64);
         let mut matches = |document: Option<&OwnedDocument>| {
@@ -333,7 +334,7 @@ impl Check<'_> {
         let mut run = |mut overlay: Overlay| {
             query.refresh_expiry(base.collection)?;
             overlay.extend(query.overlay(base, (&mut *own, count), true)?);
-            let result = result(base, query, &overlay)?;
+            let result = result(base, query, &kept.projection, &overlay)?;
             if query.has_budget() {
                 self.work.spend_rows(base.context, query.rows_read() / 2)?;
             }
@@ -343,22 +344,25 @@ impl Check<'_> {
     }
 }
 
-/// Returns the result of a query in a form that can be compared. Rows count by their headers.
-fn result(base: Base<'_>, query: &mut Prepared, overlay: &Overlay) -> Result<Vec<u8>> {
+/// Returns the result of a query in a form that can be compared. A row counts by its header, or by its chosen fields.
+fn result(
+    base: Base<'_>,
+    query: &mut Prepared,
+    projection: &Projection,
+    overlay: &Overlay,
+) -> Result<Vec<u8>> {
     Ok(if query.is_aggregate() {
         serialization::to_vec(&query.groups(base.context, overlay)?)?
     } else {
-        let rows = query.rows(
-            base.context,
-            &Projection::Headers,
-            overlay,
-            Budget::UNLIMITED,
-        )?;
+        let rows = query.rows(base.context, projection, overlay, Budget::UNLIMITED)?;
         let mut bytes = Vec::new();
-        for OwnedDocument { header, .. } in &rows.documents {
+        for OwnedDocument { header, contents } in &rows.documents {
             crate::varint::push_bytes(&header.id, &mut bytes);
             bytes.extend(header.revision.id.to_le_bytes());
             bytes.extend(header.revision.sha256);
+            if !matches!(projection, Projection::Documents) {
+                crate::varint::push_bytes(contents, &mut bytes);
+            }
         }
         bytes
     })
