@@ -12,7 +12,7 @@ use bonsaidb_core::internal::request::Service;
 use bonsaidb_core::internal::request::change::{Change, ChangeRequest, Subject};
 use bonsaidb_core::keyvalue::KeyValue;
 use bonsaidb_core::permissions::{Permissions, Statement};
-use bonsaidb_core::schema::{Collection, SerializedCollection};
+use bonsaidb_core::schema::{Collection, Ref, Schema, SerializedCollection};
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_local::{Database, Storage};
 use serde::{Deserialize, Serialize};
@@ -383,4 +383,45 @@ fn a_live_query_and_a_change_feed_move_to_a_thread_without_their_handle() {
         Some(executed.unwrap().id),
         db.last_transaction_id().unwrap()
     );
+}
+
+#[derive(Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "fixes")]
+struct Fix {
+    #[references(unchecked)]
+    bug: Ref<Bug>,
+}
+
+#[derive(Schema)]
+#[schema(name = "tracker", collections = [Bug, Fix])]
+struct Tracker;
+
+#[test]
+fn a_changed_target_gives_a_new_result() {
+    for shards in [1, 3] {
+        let configuration = StorageConfiguration::default().memory_only();
+        let storage = Storage::open(configuration.with_schema::<Tracker>().unwrap()).unwrap();
+        let db = match shards {
+            1 => storage.create_database::<Tracker>("bugs", false),
+            _ => storage.create_sharded_database::<Tracker>("bugs", shards, false),
+        };
+        let db = db.unwrap();
+        let mut target = bug(1).push_into(&db).unwrap();
+        let bug = Ref::from(&target);
+        Fix { bug }.push_into(&db).unwrap();
+        let mut live = Fix::find(&db).watch_with(|q| q.include(|f| f.bug).documents());
+        let mut teams = || {
+            let fixes = live.next_timeout(NOW).unwrap()?;
+            Some(fixes[0].1.as_ref().map(|bug| bug.contents.team))
+        };
+        assert_eq!(teams(), Some(Some(1)));
+        // The first change comes before the target is watched.
+        for team in [2, 3] {
+            target.contents.team = team;
+            target.update(&db).unwrap();
+            assert_eq!([teams(), teams()], [Some(Some(team)), None]);
+        }
+        target.delete(&db).unwrap();
+        assert_eq!([teams(), teams()], [Some(None), None]);
+    }
 }

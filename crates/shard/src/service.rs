@@ -218,7 +218,7 @@ impl Sharded<'_> {
     async fn change(&self, subject: &Subject, request: &Request) -> Result<Response> {
         let shards = self.0;
         match subject {
-            Subject::Documents(_) => {
+            Subject::Documents(_) | Subject::Including(..) => {
                 // The sum of the shards' random versions changes with each of them.
                 let mut sum = 0_u64;
                 for response in shards.scatter(shards.all(), |_| request.clone()).await? {

@@ -146,7 +146,11 @@ impl TestCondition {
         let (root, part) = (root::<Item>(), text(random).to_lowercase());
         let (column, typed, last_offset) = match random.u8(..5) {
             0 => (Column::Name, root.name.starts_with(&part), 0),
-            1 => (Column::LowerName, root.name.lower().starts_with(&part), 0),
+            1 => (
+                Column::LowerName,
+                root.name.lower().starts_with(part.to_uppercase()),
+                0,
+            ),
             2 => (Column::City, root.address.city.starts_with(&part), 0),
             3 => (Column::Note, root.note.starts_with(&part), 0),
             _ => (Column::Name, root.name.contains(&part), 99),

@@ -215,7 +215,7 @@ macro_rules! with_field {
             Created: root.created, |_, item| item.created;
             Votes: root.votes, |_, item| item.votes;
             Name: root.name, |_, item| item.name;
-            LowerName: root.name.lower(), |_, item| item.name.to_lowercase();
+            LowerName: root.name.lower(), |_, item| item.name;
             Owner: root.owner, |_, item| item.owner;
             City: root.address.city, |_, item| item.address.city;
             Score: root.score, |_, item| item.score;

@@ -74,6 +74,26 @@ impl TestQuery {
         }
     }
 
+    /// Returns the end of its SQL with groups, unless its order is refused for them.
+    pub fn group_by(&self, columns: &[Column]) -> Option<String> {
+        let name = |column: &Column| format!("{column:?}");
+        let fields = columns.iter().map(name).collect::<Vec<_>>();
+        let is_field = |(column, _): &&(Column, bool)| fields.contains(&name(column));
+        let leading = self.order.iter().take_while(is_field).collect::<Vec<_>>();
+        let is_sorted = |field: &String| leading.iter().any(|(column, _)| name(column) == *field);
+        let selects = self.skip > 0 || self.limit.is_some();
+        (selects || leading.len() == self.order.len() || fields.iter().all(is_sorted)).then(|| {
+            let key = |(column, descends): &&(Column, bool)| {
+                name(column) + if *descends { " DESC, " } else { ", " }
+            };
+            let (order, fields) = (
+                leading.iter().map(key).collect::<String>(),
+                fields.join(", "),
+            );
+            format!(" GROUP BY {fields} ORDER BY {order}{fields}")
+        })
+    }
+
     /// Returns the order with its tiebreaker: the id, in the direction of the last column.
     fn total_order(&self) -> impl Iterator<Item = (Column, bool)> {
         let descends = self.order.last().is_some_and(|(_, descends)| *descends);

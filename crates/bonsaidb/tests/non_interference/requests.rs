@@ -54,13 +54,21 @@ impl Generator<'_> {
             R::Reduce(_, GroupLevel::FirstFields(_)) => R::ListKeys(KeyRange::default()),
             R::ListKeys(_) => R::KeyExpiration(None, key),
             R::KeyExpiration(..) => ChangeRequest::new(Subject::Database).into(),
-            R::Change(change) => match change.subject {
+            R::Change(change) => match &change.subject {
                 Subject::Database => {
                     let collection = self.pick(&[None, Some(name), Some(Kind::Notice.name())]);
                     ChangeRequest::transactions(0, collection).into()
                 }
                 Subject::Transactions { .. } => watch(kind, query.filter),
-                Subject::Documents(_) => ChangeRequest::new(Subject::Keys).into(),
+                Subject::Documents(documents) => {
+                    let target = self.pick(&[Kind::Issue, Kind::Notice]).name();
+                    let includes = vec![Include {
+                        path: Vec::new(),
+                        target,
+                    }];
+                    ChangeRequest::new(Subject::Including(documents.clone(), includes)).into()
+                }
+                Subject::Including(..) => ChangeRequest::new(Subject::Keys).into(),
                 Subject::Keys => R::CountShards,
             },
             R::CountShards if self.chance(10) => R::Compact(CompactionTarget::Collection(name)),

@@ -156,7 +156,7 @@ impl Declaration {
             predicate.append_fingerprint(&mut inputs)?;
         }
         if self.columns.iter().any(|column| column.lower) {
-            inputs.extend(<[u8; 3]>::from(char::UNICODE_VERSION));
+            inputs.extend(crate::value::key::FOLDING_VERSION);
         }
         let hash = Revision::new(&inputs).sha256;
         Ok(u64::from_le_bytes(std::array::from_fn(|at| hash[at])))

@@ -80,7 +80,9 @@ impl Request {
                 }
             }
             Self::Change(request) => match &request.subject {
-                Subject::Documents(matching) => visit(&matching.collection, Depends::Fields),
+                Subject::Documents(matching) | Subject::Including(matching, _) => {
+                    visit(&matching.collection, Depends::Fields);
+                }
                 Subject::Transactions { collection, .. } => {
                     if let Some(name) = collection {
                         visit(name, Depends::Little);

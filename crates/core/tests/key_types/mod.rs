@@ -117,6 +117,9 @@ fn floats_have_one_zero_and_one_nan() {
 #[test]
 fn lower_case_keeps_prefixes() {
     assert_eq!(Lowercase::new("ΟΔΟΣ"), Lowercase::new("οδος"));
+    let folded =
+        ["Straße", "STRAẞE", "ﬁx", "ſµ", "Iıİ"].map(|text| Lowercase::new(text).to_string());
+    assert_eq!(folded, ["strasse", "strasse", "fix", "sμ", "iıi\u{307}"]);
     assert!(Lowercase::new("ΟΣΑ").starts_with(&*Lowercase::new("ΟΣ")));
     assert_keys(&["Ärger", "ärger", "İ", "B", "a", ""].map(Lowercase::new));
     assert_eq!(KeyLayout::Lowercase.parse("ÄB").unwrap(), "äb".as_bytes());

@@ -268,7 +268,7 @@ impl<'a> TypeCheck<'a> {
 
     fn subject(self, subject: &Subject) -> Result<()> {
         match subject {
-            Subject::Documents(matching) => {
+            Subject::Documents(matching) | Subject::Including(matching, _) => {
                 let caller = self.caller(&matching.collection)?;
                 caller.check_filter(&matching.filter)
             }

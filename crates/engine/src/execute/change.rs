@@ -1,7 +1,7 @@
 //! The answer to a reader of [changes](crate::changes), and the topic under which it waits for the next.
 
 use bonsaidb_core::internal::expr::syntax::Filter;
-use bonsaidb_core::internal::request::change::{Change, ChangeRequest, Subject};
+use bonsaidb_core::internal::request::change::{Change, ChangeRequest, Matching, Subject};
 
 use super::Access;
 use crate::Result;
@@ -17,11 +17,11 @@ impl Access<'_> {
                 return log.after(&snapshot, after, collection.as_ref(), *limit);
             }
             Subject::Database => log.newest(&engine.store.snapshot()?),
-            Subject::Documents(documents) => {
+            Subject::Documents(_) | Subject::Including(..) => {
                 let topic = self.topic(&request.subject)?;
-                engine
-                    .live
-                    .poll(&engine.newest(), documents, topic, &Filter::TRUE)?
+                sum_of_versions(&request.subject, &|documents| {
+                    (engine.live).poll(&engine.newest(), documents, topic, &Filter::TRUE)
+                })?
             }
             Subject::Keys => engine.key_value.version()?,
         }))
@@ -32,7 +32,7 @@ impl Access<'_> {
         Ok(match subject {
             Subject::Keys if !self.engine.store.is_replicated() => Topic::Keys,
             Subject::Database | Subject::Transactions { .. } | Subject::Keys => Topic::Commits,
-            Subject::Documents(documents) => {
+            Subject::Documents(documents) | Subject::Including(documents, _) => {
                 let filter = FilterHash::of(documents)?;
                 #[cfg(feature = "access")]
                 if let Some(user) = self.restricted_actor().and_then(|actor| actor.user()) {
@@ -41,5 +41,20 @@ impl Access<'_> {
                 Topic::Filter(filter)
             }
         })
+    }
+}
+
+/// Subscribes to each set of documents in a subject. The sum of their random versions changes with each of them.
+pub(super) fn sum_of_versions(
+    subject: &Subject,
+    poll: &dyn Fn(&Matching) -> Result<u64>,
+) -> Result<u64> {
+    match subject {
+        Subject::Documents(documents) => poll(documents),
+        Subject::Including(documents, includes) => (documents.targets(includes))
+            .try_fold(poll(documents)?, |sum, target| {
+                Ok(sum.wrapping_add(poll(&target)?))
+            }),
+        _ => Err(crate::Error::InternalCommunication),
     }
 }

@@ -152,9 +152,10 @@ impl<'a> Restricted<'a> {
     fn change(&self, request: &ChangeRequest) -> Result<Change> {
         let require_whole = |collection| self.require_whole(collection, "follow the changes of");
         match &request.subject {
-            Subject::Documents(documents) => {
+            Subject::Documents(_) | Subject::Including(..) => {
                 let topic = self.access.topic(&request.subject)?;
-                return self.watch(documents, topic).map(Change::at);
+                let poll = |documents: &Matching| self.watch(documents, topic);
+                return super::change::sum_of_versions(&request.subject, &poll).map(Change::at);
             }
             Subject::Transactions { collection, .. } => match collection {
                 Some(collection) => require_whole(collection)?,

@@ -129,6 +129,7 @@ impl<'a> Groups<'a> {
         let BoundAggregation {
             group_by,
             aggregates,
+            ..
         } = self.aggregation;
         let (group_keys, keys) = row.keys.split_at(group_by.len());
         let (group_values, values) = row
@@ -175,8 +176,8 @@ impl<'a> Groups<'a> {
 
     fn position(&mut self, keys: &[Vec<u8>], values: &[Value]) -> core::Result<usize> {
         self.key.clear();
-        for key in keys {
-            append_sort_key(&mut self.key, key, false);
+        for &(position, descending) in &self.aggregation.order {
+            append_sort_key(&mut self.key, &keys[position], descending);
         }
         if let Some(position) = self.positions.get(&self.key) {
             return Ok(*position);
@@ -221,7 +222,7 @@ impl<'a> Groups<'a> {
         Ok(())
     }
 
-    /// Returns the groups by ascending key.
+    /// Returns the groups in their order.
     pub fn finish(mut self) -> Vec<Group> {
         self.positions
             .values()

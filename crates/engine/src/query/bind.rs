@@ -3,7 +3,7 @@
 use std::slice;
 
 use bonsaidb_core::internal::expr::evaluate::{Column, Evaluator, Predicate};
-use bonsaidb_core::internal::expr::syntax::{DisplayPath, Filter, Path, Segment};
+use bonsaidb_core::internal::expr::syntax::{DisplayPath, Filter, Order, Path, Segment};
 use bonsaidb_core::internal::request::page::{Binding, Token};
 use bonsaidb_core::internal::request::query::{Aggregate, Aggregation, Query};
 use bonsaidb_core::limits::QUERY_COLUMNS_MAX;
@@ -27,6 +27,8 @@ pub(super) struct BoundQuery {
 
 pub(super) struct BoundAggregation {
     pub group_by: Vec<Column>,
+    /// The position of each of these by which the groups are sorted, and whether it descends.
+    pub order: GroupOrder,
     /// Each function with its field; a count has none.
     pub aggregates: Vec<(Aggregate, Option<Column>)>,
 }
@@ -50,7 +52,7 @@ impl BoundQuery {
         let mut bound = Self {
             predicate,
             aggregation: aggregation
-                .map(|one| BoundAggregation::new(&evaluator, one))
+                .map(|one| BoundAggregation::new(&evaluator, one, &query.order))
                 .transpose()?,
             natural_id: None,
             order: SortOrder::default(),
@@ -64,6 +66,7 @@ impl BoundQuery {
             (sorts || has_range_on(&bound.predicate, field)) && natural_ids_match()
         });
         let order = bound.bind_order()?;
+        bound.check_group_order()?;
         if bound.needs_order() {
             bound.binding = Binding::of_query(&bound.query, schematic);
             for field in &order.fields {
@@ -99,6 +102,28 @@ impl BoundQuery {
             }
         }
         Ok(order)
+    }
+
+    /// Refuses an order that neither selects the documents nor can sort their groups.
+    fn check_group_order(&self) -> Result<()> {
+        let Some(aggregation) = self
+            .aggregation
+            .as_ref()
+            .filter(|_| !self.query.is_partial())
+        else {
+            return Ok(());
+        };
+        let (groups, keys) = (&aggregation.group_by, &self.query.order);
+        match group_order(&self.evaluator, groups, keys)? {
+            (sorted, Some(other)) if sorted.len() < groups.len() => {
+                Err(Error::invalid_request(format!(
+                    "groups cannot be sorted by `{}`, which is none of their fields: remove that \
+                     order, or add a limit if it is meant to select the documents",
+                    DisplayPath(&other.path)
+                )))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Whether the order of the rows affects the result.
@@ -147,7 +172,7 @@ impl BoundQuery {
 }
 
 impl BoundAggregation {
-    pub fn new(evaluator: &Evaluator, aggregation: Aggregation) -> Result<Self> {
+    pub fn new(evaluator: &Evaluator, aggregation: Aggregation, keys: &[Order]) -> Result<Self> {
         check_columns(aggregation.aggregates.len())?;
         let mut aggregates = Vec::new();
         for aggregate in aggregation.aggregates {
@@ -170,8 +195,15 @@ impl BoundAggregation {
             aggregates.push((aggregate, column));
         }
         let group_by = columns(evaluator, &aggregation.group_by)?;
+        let (mut order, _) = group_order(evaluator, &group_by, keys)?;
+        for position in 0..group_by.len() {
+            if order.iter().all(|(other, _)| *other != position) {
+                order.push((position, false));
+            }
+        }
         Ok(Self {
             group_by,
+            order,
             aggregates,
         })
     }
@@ -179,6 +211,30 @@ impl BoundAggregation {
     fn is_count(&self) -> bool {
         self.group_by.is_empty() && self.aggregates.iter().all(|(_, column)| column.is_none())
     }
+}
+
+type GroupOrder = Vec<(usize, bool)>;
+
+/// Returns the fields of the groups that the first sort keys name, and the first key that names none.
+fn group_order<'k>(
+    evaluator: &Evaluator,
+    groups: &[Column],
+    keys: &'k [Order],
+) -> Result<(GroupOrder, Option<&'k Order>)> {
+    let mut order = GroupOrder::new();
+    for key in keys.iter().take(if groups.is_empty() {
+        0
+    } else {
+        QUERY_COLUMNS_MAX
+    }) {
+        let column = evaluator.column(&key.path)?;
+        match groups.iter().position(|one| one.path() == column.path()) {
+            Some(position) if order.iter().any(|(other, _)| *other == position) => {}
+            Some(position) => order.push((position, key.descending)),
+            None => return Ok((order, Some(key))),
+        }
+    }
+    Ok((order, None))
 }
 
 pub(super) fn columns(evaluator: &Evaluator, paths: &[Path]) -> Result<Vec<Column>> {

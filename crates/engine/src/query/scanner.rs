@@ -3,13 +3,13 @@
 use std::mem;
 
 use bonsaidb_core as core;
-use bonsaidb_core::internal::expr::evaluate::{Column, Evaluator};
+use bonsaidb_core::internal::expr::evaluate::Column;
 use bonsaidb_core::internal::request::PAGE_BYTES;
 use bonsaidb_core::internal::request::page::Page;
 use bonsaidb_core::internal::request::query::{Projection, SortKeys};
 
 use super::aggregate::{Groups, inputs};
-use super::bind::{BoundAggregation, columns};
+use super::bind::{BoundAggregation, BoundQuery, columns};
 use super::matches::Matches;
 use super::prepared::{Execution, NO_OVERLAY, Prepared};
 use super::rows::{Counters, DocumentPart, Wanted};
@@ -73,9 +73,7 @@ impl Scanner {
     }
 
     fn start(execution: &Execution<'_>, projection: &Projection) -> Result<Self> {
-        let output = user_code::call("the query", || {
-            Output::bind(&execution.bound.evaluator, projection)
-        })?;
+        let output = user_code::call("the query", || Output::bind(execution.bound, projection))?;
         Ok(Self {
             matches: Matches::open(execution, output.wanted())?,
             #[cfg(feature = "search")]
@@ -152,13 +150,15 @@ impl Scanner {
 }
 
 impl Output {
-    fn bind(evaluator: &Evaluator, projection: &Projection) -> core::Result<Self> {
+    fn bind(query: &BoundQuery, projection: &Projection) -> core::Result<Self> {
+        let evaluator = &query.evaluator;
         Ok(match projection {
             Projection::Documents => Self::Documents,
             Projection::Headers => Self::Headers,
             Projection::Fields(paths) => Self::Fields(columns(evaluator, paths)?),
             Projection::Group(aggregation) => {
-                let bound = BoundAggregation::new(evaluator, (**aggregation).clone())?;
+                let bound =
+                    BoundAggregation::new(evaluator, (**aggregation).clone(), &query.query.order)?;
                 let (keys, values) = inputs(&bound);
                 Self::Group(bound, keys, values)
             }

@@ -172,7 +172,8 @@ fn with_owner(database: &Database, mut request: Request) -> Request {
         Some(BuildHasherDefault::<DefaultHasher>::new().hash_one(identity))
     };
     if let Request::Change(change) = &mut request
-        && let Subject::Documents(documents) = &mut change.subject
+        && let Subject::Documents(documents) | Subject::Including(documents, _) =
+            &mut change.subject
     {
         documents.owner = owner();
     } else if let Request::ClosureRead(read) = &mut request {

@@ -126,6 +126,25 @@ fn a_watch_sees_only_its_scopes_and_its_memberships() {
 }
 
 #[test]
+fn a_watch_follows_only_the_targets_that_its_user_sees() {
+    let [db, ann, bob, eve] = open();
+    let star = Star {
+        user: BOB,
+        issue: Ref::new(1),
+    };
+    star.push_into(&bob).unwrap();
+    let mut live = Star::find(&bob).watch_with(|q| q.include(|s| s.issue).documents());
+    let mut has_target = || Some(live.next_timeout(Duration::ZERO).unwrap()?[0].1.is_some());
+    assert_eq!([has_target(), has_target()], [Some(true); 2]);
+    issue(2, "other").push_into(&eve).unwrap();
+    assert_eq!(has_target(), None);
+    issue(1, "own").push_into(&ann).unwrap();
+    assert_eq!(has_target(), Some(true));
+    remove(&db, BOB);
+    assert_eq!(has_target(), Some(false));
+}
+
+#[test]
 fn all_ordinary_permissions_do_not_bypass_the_rules() {
     let [db, ..] = open();
     let actions =

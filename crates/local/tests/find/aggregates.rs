@@ -151,3 +151,29 @@ fn sums_widen_and_extremes_skip_none_and_nan() {
         assert!(query.sum(|b| b.hours).unwrap().is_nan());
     }
 }
+
+#[test]
+fn groups_follow_an_order_by_their_fields() {
+    for shards in [1, 3] {
+        let db = create(in_memory(), shards, 300);
+        let find = Bug::find(&db).filter(|b| b.status.lt(2) & b.priority.lt(2));
+        for find in [find.clone(), find.skip(1)] {
+            let groups = find
+                .order_by(|b| b.priority.desc())
+                .group_by(|b| (b.status, b.priority));
+            assert_eq!(groups.keys().unwrap(), [(0, 1), (1, 1), (0, 0), (1, 0)]);
+        }
+        let from_tree = Bug::find(&db)
+            .order_by(|b| b.status.desc())
+            .group_by(|b| b.status);
+        assert_eq!(from_tree.count().unwrap(), [(2, 100), (1, 100), (0, 100)]);
+
+        let by_votes = Bug::find(&db).order_by(|b| b.votes.desc());
+        let error = by_votes.clone().group_by(|b| b.status).count().unwrap_err();
+        assert!(error.to_string().contains("sorted by `votes`"), "{error}");
+        assert_eq!(
+            by_votes.limit(30).group_by(|b| b.status).keys().unwrap(),
+            [0, 1, 2]
+        );
+    }
+}

@@ -3,6 +3,7 @@
 use bonsaidb_core::field::{Condition, Fields};
 use bonsaidb_core::find::Findable;
 use bonsaidb_core::schema::{Collection, SerializedCollection};
+use bonsaidb_core::transaction::Transact;
 use bonsaidb_local::Database;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use serde::{Deserialize, Serialize};
@@ -139,4 +140,45 @@ fn a_token_does_not_depend_on_the_order_of_operands() {
         2
     );
     assert!(find([0, 3]).page(1, &token).is_err());
+}
+
+#[derive(Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "streets")]
+#[index(lower(name), unique)]
+struct Street {
+    name: String,
+    alias: std::sync::Arc<str>,
+}
+
+#[test]
+fn lower_folds_the_constant_as_it_folds_the_field() {
+    let db = Database::open::<Street>(super::fixture::in_memory()).unwrap();
+    for name in ["Hauptstraße", "Am Markt"] {
+        let (name, alias) = (name.to_owned(), name.into());
+        Street { name, alias }.push_into(&db).unwrap();
+    }
+    let find = || Street::find(&db);
+    let found = [
+        find().filter(|s| s.name.lower().eq("HAUPTSTRASSE")),
+        find().filter(|s| s.name.lower().is_in(["Hauptstraße", "X"])),
+        find().filter(|s| s.name.lower().starts_with("HauptS")),
+        find().filter(|s| s.name.lower().ends_with("ßE")),
+        find().filter(|s| s.name.lower().contains("STRA")),
+        find().filter(|s| s.name.lower().gt("B")),
+        find().filter(|s| {
+            s.alias
+                .lower()
+                .eq(std::sync::Arc::<str>::from("HauptStraße"))
+        }),
+    ];
+    assert_eq!(found.map(|one| one.count().unwrap()), [1; 7]);
+    // The second lookup of a closure has the plan of the first.
+    let twice = db.transact(|tx| {
+        let first = |name: &str| Street::find(tx).filter(|s| s.name.lower().eq(name)).first();
+        Ok([
+            first("AM MARKT")?.is_some(),
+            first("HAUPTSTRAẞE")?.is_some(),
+        ])
+    });
+    assert_eq!(twice.unwrap(), [true; 2]);
 }

@@ -184,7 +184,7 @@ fn a_query_that_skips_an_unreadable_document_loses_no_update() -> Result<()> {
                 (2, find.documents()?[0].contents.value)
             };
             if tx.attempt() == 1 {
-                let add = || Counter::update_fields(&2, &db, |c| c.value.add(10)).unwrap();
+                let add = || Counter::update_fields(&2, &db, |c| c.value.increment(10)).unwrap();
                 std::thread::scope(|scope| _ = scope.spawn(add));
             }
             if selects {

@@ -17,7 +17,7 @@ use super::stored::StoredField;
 use super::{Column, Predicate, RangeTest, Source};
 use crate::expr::reflect::{Levels, Shape};
 use crate::expr::syntax::{Comparison, Filter, Literal, SEGMENTS_MAX, Segment, Test};
-use crate::value::key::{KeyKind, KeyLayout};
+use crate::value::key::{KeyKind, KeyLayout, lowercase};
 use crate::value::prefix_end;
 use crate::value::serialization::Value;
 use crate::{Error, Result};
@@ -150,7 +150,10 @@ impl<'a> Binder<'a> {
             }
             Filter::Not(inner) => self.predicate(scope, inner)?.negated(),
             Filter::Field(path, test) => {
-                let mut predicate = self.test(scope, path, test)?;
+                let mut predicate = match path.last() {
+                    Some(Segment::Lower) => self.test(scope, path, &folded(test))?,
+                    _ => self.test(scope, path, test)?,
+                };
                 if let Predicate::Other(other) = &mut predicate
                     && scope.path.is_empty()
                 {
@@ -315,6 +318,18 @@ impl Column {
 
     fn may_have_elements(&self) -> bool {
         self.is_container() || (!self.is_string() && self.slots().allow(Slot::may_have_elements))
+    }
+}
+
+/// Returns a test of `lower(..)` with its text folded as the field is.
+fn folded(test: &Test) -> Test {
+    match test {
+        Test::Compare(comparison, literal) => Test::Compare(*comparison, literal.folded()),
+        Test::In(literals) => Test::In(literals.iter().map(Literal::folded).collect()),
+        Test::StartsWith(prefix) => Test::StartsWith(lowercase(prefix)),
+        Test::EndsWith(suffix) => Test::EndsWith(lowercase(suffix)),
+        Test::Contains(literal) => Test::Contains(literal.folded()),
+        Test::CompareField(..) | Test::Any(_) | Test::IsMissing => test.clone(),
     }
 }
 

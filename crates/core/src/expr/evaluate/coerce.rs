@@ -11,7 +11,7 @@ use super::errors::refused;
 use super::ranges::{KeyRange, point};
 use super::slot::Slot;
 use super::stored::Kind;
-use crate::expr::syntax::{Comparison, Literal, Number};
+use crate::expr::syntax::{Comparison, Literal, Number, Segment};
 use crate::value::key::{KeyKind, KeyLayout};
 use crate::value::serialization::Value;
 use crate::value::time_text;
@@ -51,7 +51,13 @@ impl Column {
     /// Those of binding that comparison.
     pub fn equal_key(&self, literal: &Literal) -> Result<Option<Vec<u8>>> {
         let mut ranges = Vec::new();
-        self.append_ranges(Comparison::Equal, literal, &mut ranges)?;
+        let is_lower = self.path().last() == Some(&Segment::Lower);
+        let folded = is_lower.then(|| literal.folded());
+        self.append_ranges(
+            Comparison::Equal,
+            folded.as_ref().unwrap_or(literal),
+            &mut ranges,
+        )?;
         Ok(match <[KeyRange; 1]>::try_from(ranges) {
             Ok([(Included(key), _)]) => Some(key),
             _ => None,

@@ -39,7 +39,7 @@ impl Column {
             append_type(self.location.ty.describe_for_opening().clone(), bytes)?;
         }
         if self.path().last() == Some(&Segment::Lower) {
-            bytes.extend(<[u8; 3]>::from(char::UNICODE_VERSION));
+            bytes.extend(crate::value::key::FOLDING_VERSION);
         }
         bytes.extend(serialization::to_vec(&self.layout())?);
         Ok(())

@@ -4,6 +4,7 @@ use arc_bytes::serde::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::Number;
+use crate::value::key::lowercase;
 use crate::value::serialization;
 use crate::value::serialization::Value;
 use crate::{Error, Result};
@@ -52,6 +53,17 @@ impl Literal {
                 .and_then(Number::of)
                 .map_or_else(|| Self::Value(bytes.into()), Self::Number),
         }
+    }
+
+    /// Returns the constant for a comparison with `lower(..)`.
+    pub(crate) fn folded(&self) -> Self {
+        let text = match self {
+            Self::Text(text) => Some(text.as_str()),
+            // Text of another type, such as an `Arc<str>`.
+            Self::Value(bytes) => serialization::from_slice(bytes).ok(),
+            _ => None,
+        };
+        text.map_or_else(|| self.clone(), |text| Self::Text(lowercase(text)))
     }
 
     /// Returns the serde value.

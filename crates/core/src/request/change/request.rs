@@ -1,12 +1,14 @@
 //! `ChangeRequest`: the request that reads or waits for changes, and its subjects.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 use crate::auth::builtin::{DatabaseAction, DocumentAction, TransactionAction};
-use crate::expr::syntax::Filter;
+use crate::expr::syntax::{Filter, limits};
 use crate::request::limits::LIST_TRANSACTIONS_MAX_RESULTS;
+use crate::request::query::include::Include;
 use crate::request::{Needs, Request, Resource};
 use crate::value::names::CollectionName;
 
@@ -42,6 +44,11 @@ pub enum Subject {
     Documents(Matching),
     /// The key-value store, including changes that are not flushed yet.
     Keys,
+    /// Like [`Documents`](Self::Documents), and all documents of the collections that a query of them includes.
+    Including(
+        Matching,
+        #[serde(deserialize_with = "limits::list")] Vec<Include>,
+    ),
 }
 
 /// The documents of a collection that match a filter.
@@ -53,6 +60,18 @@ pub struct Matching {
     pub filter: Filter,
     /// The identity whose quota is charged, as a hash. Authorization sets it; `None` has no quota.
     pub owner: Option<u64>,
+}
+
+impl Matching {
+    /// Returns all documents of each collection that is included, for the same owner.
+    pub fn targets<'a>(&'a self, includes: &'a [Include]) -> impl Iterator<Item = Self> + 'a {
+        let names = includes.iter().map(|include| &include.target);
+        names.collect::<BTreeSet<_>>().into_iter().map(|name| Self {
+            collection: name.clone(),
+            filter: Filter::TRUE,
+            owner: self.owner,
+        })
+    }
 }
 
 impl ChangeRequest {
@@ -108,7 +127,7 @@ impl Subject {
 
     /// Whether its positions are versions. Shards add theirs, and each replica has its own.
     pub const fn has_versions(&self) -> bool {
-        matches!(self, Self::Documents(_) | Self::Keys)
+        matches!(self, Self::Documents(_) | Self::Including(..) | Self::Keys)
     }
 
     pub(crate) const fn needs(&self) -> Needs<'_> {
@@ -127,6 +146,9 @@ impl Subject {
                 Document(DocumentAction::List),
                 Resource::Collection(&documents.collection),
             ),
+            Self::Including(documents, includes) => {
+                Needs::Include(&documents.collection, includes.as_slice())
+            }
         }
     }
 
@@ -135,7 +157,7 @@ impl Subject {
         match self {
             Self::Database => "last_transaction_id",
             Self::Transactions { .. } => "list_executed_transactions",
-            Self::Documents(_) | Self::Keys => "watch",
+            Self::Documents(_) | Self::Including(..) | Self::Keys => "watch",
         }
     }
 }

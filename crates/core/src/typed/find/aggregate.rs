@@ -103,6 +103,9 @@ impl<'a, Cn: AsyncLowLevelConnection, C: 'static> AsyncFind<'a, Cn, C> {
     }
 
     /// Groups the documents by a field, or by a tuple of fields. A limit applies to the documents, not to the groups.
+    ///
+    /// The groups follow an order by their own fields. An order by another field only selects the documents, and is an error without a
+    /// limit, a skip or a token.
     pub fn group_by<S: Columns<C>>(
         self,
         fields: impl FnOnce(&'static Root<C>) -> S,
@@ -125,7 +128,7 @@ impl<'a, Cn: AsyncLowLevelConnection, C: 'static> AsyncFind<'a, Cn, C> {
 
 /// A query with groups, from [`AsyncFind::group_by`]. It has the errors of that type.
 ///
-/// Each method returns the groups that have a document, by ascending key `K`. They must fit into a quarter of the memory budget.
+/// Each method returns the groups that have a document, by their key `K`, which ascends unless the query has another order. They must fit into a quarter of the memory budget.
 #[must_use]
 #[twin(optional)]
 pub struct AsyncGrouped<'a, Cn, C, K> {

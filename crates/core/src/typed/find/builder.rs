@@ -6,7 +6,7 @@ use bonsaidb_macros::twin;
 
 #[cfg(feature = "async")]
 use super::AsyncSelect;
-use super::connection_ref::ConnectionRef;
+use super::connection_ref::{ConnectionRef, Targets};
 use super::{Explanation, PageToken, ResultPage, Select};
 use crate::Result;
 use crate::catalog::other_types::typed_name;
@@ -200,14 +200,14 @@ impl<'a, Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncFi
         super::aggregate::explain_async(&*self.connection, self.query?, None).await
     }
 
-    /// Returns the same query on a clone of the connection.
-    pub(super) fn into_owned<'b>(self) -> Result<AsyncFind<'b, Cn, C>>
+    /// Returns the same query on a clone of the connection. What it includes is added to `targets`.
+    pub(super) fn into_owned<'b>(self, targets: &Targets) -> Result<AsyncFind<'b, Cn, C>>
     where
         Cn: 'b,
     {
         let connection = Cn::clone_connection(&self.connection).ok_or_else(cannot_watch)?;
         Ok(AsyncFind {
-            connection: ConnectionRef::Owned(connection),
+            connection: ConnectionRef::Owned((connection, targets.clone()).into()),
             query: self.query,
             collection: PhantomData,
         })

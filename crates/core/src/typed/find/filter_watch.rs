@@ -7,6 +7,7 @@ use bonsaidb_macros::twin;
 use crate::Result;
 use crate::expr::syntax::Filter;
 use crate::request::change::{Change, ChangeRequest, Subject};
+use crate::request::query::include::Include;
 #[cfg(feature = "async")]
 use crate::typed::connection::AsyncLowLevelConnection;
 use crate::typed::connection::LowLevelConnection;
@@ -24,6 +25,15 @@ impl FilterWatch {
     #[must_use]
     pub const fn new(collection: CollectionName, filter: Filter) -> Self {
         Self(ChangeRequest::new(Subject::documents(collection, filter)))
+    }
+
+    /// Also watches the collections of these targets. If one is new, the next call reports a change.
+    pub(super) fn include(&mut self, includes: &[Include]) {
+        if let Subject::Documents(documents) | Subject::Including(documents, _) = &self.0.subject
+            && !includes.is_empty()
+        {
+            self.0.subject = Subject::Including(documents.clone(), includes.to_vec());
+        }
     }
 
     /// Makes the next call report a change. The version stays `Some`, with which a client waits for its server.
@@ -47,7 +57,7 @@ impl FilterWatch {
         connection: &Cn,
         timeout: Duration,
     ) -> Result<bool> {
-        if let Subject::Documents(documents) = &self.0.subject {
+        if let Subject::Documents(documents) | Subject::Including(documents, _) = &self.0.subject {
             documents.filter.check()?;
         }
         let request = self.0.clone().waiting(timeout).into();

@@ -123,6 +123,7 @@ impl<'a, Cn, C: 'static> AsyncFind<'a, Cn, C> {
     ) -> AsyncIncluding<'a, Cn, C, I::Output> {
         let mut includes = Vec::new();
         fields(root::<C>()).push_to(&mut includes);
+        self.connection.record(&includes);
         AsyncIncluding {
             find: self,
             includes,

@@ -10,6 +10,7 @@ use bonsaidb_macros::twin;
 #[cfg(feature = "async")]
 pub use self::asynchronous::AsyncLiveQuery;
 use super::Find;
+use super::connection_ref::Targets;
 use super::filter_watch::FilterWatch;
 use crate::request::query::Query;
 #[cfg(feature = "async")]
@@ -32,8 +33,8 @@ where
         self.watch_with(Find::documents)
     }
 
-    /// Like [`watch`](Self::watch), for any result of the query: `watch_with(|q| q.count())`. Only the documents that
-    /// match the filter are watched, whatever else `run` reads.
+    /// Like [`watch`](Self::watch), for any result of the query: `watch_with(|q| q.count())`. It watches the documents that
+    /// match the filter, and all of a collection that the query [includes](Self::include). It does not watch what else `run` reads.
     pub fn watch_with<'b, T>(
         self,
         mut run: impl FnMut(Find<'b, Cn, C>) -> Result<T> + Send + 'b,
@@ -41,13 +42,14 @@ where
     where
         Cn: 'b,
     {
-        let find: Find<'b, Cn, C> = match self.into_owned() {
+        let targets = Targets::default();
+        let find: Find<'b, Cn, C> = match self.into_owned(&targets) {
             Ok(find) => find,
             Err(error) => return LiveQuery::failed(error),
         };
         let connection = find.connection.clone();
         LiveQuery {
-            state: State::new(find.query.clone()),
+            state: State::new(find.query.clone(), targets),
             wait: Box::new(move |state, timeout| state.wait(&*connection, timeout)),
             run: Box::new(move || run(find.clone())),
         }
@@ -78,7 +80,7 @@ impl<T> LiveQuery<'_, T> {
     /// Returns a live query that yields this error, and ends.
     fn failed(error: Error) -> Self {
         Self {
-            state: State::new(Err(error.clone())),
+            state: State::new(Err(error.clone()), Targets::default()),
             wait: Box::new(|state, _| {
                 state.has_ended = true;
                 Ok(true)
@@ -123,15 +125,17 @@ struct State {
     watch: Result<FilterWatch>,
     /// Whether that error was returned.
     has_ended: bool,
+    targets: Targets,
 }
 
 #[twin(methods, optional)]
 impl State {
-    fn new(query: Result<Query>) -> Self {
+    fn new(query: Result<Query>, targets: Targets) -> Self {
         let watch = query.map(|query| FilterWatch::new(query.collection, query.filter));
         Self {
             watch,
             has_ended: false,
+            targets,
         }
     }
 
@@ -142,7 +146,10 @@ impl State {
         timeout: Duration,
     ) -> Result<bool> {
         let changed = match &mut self.watch {
-            Ok(watch) => watch.changed_async(connection, timeout).await,
+            Ok(watch) => {
+                watch.include(&self.targets.lock());
+                watch.changed_async(connection, timeout).await
+            }
             Err(error) => Err(error.clone()),
         };
         if let Err(error) = &changed

@@ -8,19 +8,32 @@ use super::converted::converted_key;
 use super::prefix::{prefix_range, text_prefix_end};
 use super::range::RangeRef;
 
+/// The version of [`lowercase`], which an index of its results depends on: that of Unicode, and that of the function.
+pub(crate) const FOLDING_VERSION: [u8; 4] = {
+    let (major, minor, update) = char::UNICODE_VERSION;
+    [major, minor, update, 1]
+};
+
 /// Returns `text` in lower case, as `lower(..)` of an index or a filter does.
 ///
-/// Unlike [`str::to_lowercase`], this converts each character by itself, and has one form of sigma. So a prefix of a
-/// text stays a prefix. Accents are kept, and nothing is normalized.
+/// This is Unicode's full case folding, so `Straße` and `STRASSE` both give `strasse`, and there is one form of sigma. Each character
+/// is converted by itself, so a prefix of a text stays a prefix. Accents are kept, and nothing is normalized.
 #[must_use]
 pub fn lowercase(text: &str) -> String {
     if text.is_ascii() {
         return text.to_ascii_lowercase();
     }
-    let lower = text.chars().flat_map(char::to_lowercase);
-    lower
-        .map(|one| if one == 'ς' { 'σ' } else { one })
-        .collect()
+    let mut folded = String::with_capacity(text.len());
+    for one in text.chars() {
+        // Its capital is `I` only in Turkic languages.
+        if one == 'ı' {
+            folded.push(one);
+        } else {
+            let capitals = one.to_lowercase().flat_map(char::to_uppercase);
+            folded.extend(capitals.flat_map(char::to_lowercase));
+        }
+    }
+    folded
 }
 
 /// Text in [lower case](lowercase): the key of `#[index(lower(field))]`.

@@ -83,6 +83,7 @@ pub use self::format::KeyFormat;
 pub use self::integer::IncorrectByteLength;
 pub(crate) use self::layout::is_fieldless;
 pub use self::layout::{KeyField, KeyLayout, KeyVariant};
+pub(crate) use self::lowercase::FOLDING_VERSION;
 pub use self::lowercase::{Lowercase, lowercase};
 pub use self::non_zero::NonZeroKeyError;
 pub use self::prefix::IntoPrefixRange;

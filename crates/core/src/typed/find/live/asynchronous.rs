@@ -12,6 +12,7 @@ use crate::Result;
 use crate::typed::connection::AsyncLowLevelConnection;
 use crate::typed::document::CollectionDocument;
 use crate::typed::find::AsyncFind;
+use crate::typed::find::connection_ref::Targets;
 use crate::typed::schema::SerializedCollection;
 
 impl<'a, Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncFind<'a, Cn, C> {
@@ -23,8 +24,8 @@ impl<'a, Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncFi
         self.watch_with(AsyncFind::documents)
     }
 
-    /// Like [`watch`](Self::watch), for any result of the query: `watch_with(|q| q.count())`. Only the documents that
-    /// match the filter are watched, whatever else `run` reads.
+    /// Like [`watch`](Self::watch), for any result of the query: `watch_with(|q| q.count())`. It watches the documents that
+    /// match the filter, and all of a collection that the query [includes](Self::include). It does not watch what else `run` reads.
     pub fn watch_with<'b, T, Running>(
         self,
         run: impl FnMut(AsyncFind<'b, Cn, C>) -> Running + Send + 'b,
@@ -33,14 +34,15 @@ impl<'a, Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncFi
         Cn: 'b,
         Running: Future<Output = Result<T>> + Send,
     {
-        let find: AsyncFind<'b, Cn, C> = match self.into_owned() {
+        let targets = Targets::default();
+        let find: AsyncFind<'b, Cn, C> = match self.into_owned(&targets) {
             Ok(find) => find,
             Err(error) => {
                 let only = async move { (Err(error), AsyncLiveQuery(None)) };
                 return AsyncLiveQuery(Some(Box::pin(only)));
             }
         };
-        let state = State::new(find.query.clone());
+        let state = State::new(find.query.clone(), targets);
         find.results(state, run)
     }
 
