@@ -11,7 +11,7 @@ use bonsaidb_local::Database;
 use fastrand::Rng;
 
 use crate::condition::IDS;
-use crate::item::{Column, Item};
+use crate::item::Item;
 use crate::oracle::{Oracles, TestQuery};
 
 pub struct History {
@@ -178,27 +178,27 @@ impl History {
             )),
         );
 
-        let sums = find().group_by(|item| item.team).sum(|item| item.votes);
-        match query.group_by(&[Column::Team]) {
-            Some(groups) => same(
-                &sums.unwrap(),
-                &oracles.rows(&(select("Team, sum(Votes)") + &groups)),
-            ),
-            None => assert!(sums.is_err()),
-        }
+        let sums = find()
+            .group_by(|item| item.team)
+            .sum(|item| item.votes)
+            .unwrap();
+        same(
+            &sums,
+            &oracles.rows(&(select("Team, sum(Votes)") + &query.group_by(&["Team"]))),
+        );
 
-        let counts = find().group_by(|item| (item.name, item.owner)).count();
-        if let Some(groups) = query.group_by(&[Column::Name, Column::Owner]) {
-            let counts = (counts.unwrap().into_iter())
-                .map(|((name, owner), count)| (name, owner, count.cast_signed()))
-                .collect::<Vec<_>>();
-            same(
-                &counts,
-                &oracles.rows(&(select("Name, Owner, count(*)") + &groups)),
-            );
-        } else {
-            assert!(counts.is_err());
-        }
+        let counts = find()
+            .group_by(|item| (item.name, item.owner))
+            .count()
+            .unwrap()
+            .into_iter();
+        let counts = counts
+            .map(|((name, owner), count)| (name, owner, count.cast_signed()))
+            .collect::<Vec<_>>();
+        same(
+            &counts,
+            &oracles.rows(&(select("Name, Owner, count(*)") + &query.group_by(&["Name", "Owner"]))),
+        );
 
         let fields = find()
             .select(|item| (item.address.city, item.note))

@@ -74,24 +74,18 @@ impl TestQuery {
         }
     }
 
-    /// Returns the end of its SQL with groups, unless its order is refused for them.
-    pub fn group_by(&self, columns: &[Column]) -> Option<String> {
-        let name = |column: &Column| format!("{column:?}");
-        let fields = columns.iter().map(name).collect::<Vec<_>>();
-        let is_field = |(column, _): &&(Column, bool)| fields.contains(&name(column));
-        let leading = self.order.iter().take_while(is_field).collect::<Vec<_>>();
-        let is_sorted = |field: &String| leading.iter().any(|(column, _)| name(column) == *field);
-        let selects = self.skip > 0 || self.limit.is_some();
-        (selects || leading.len() == self.order.len() || fields.iter().all(is_sorted)).then(|| {
-            let key = |(column, descends): &&(Column, bool)| {
-                name(column) + if *descends { " DESC, " } else { ", " }
-            };
-            let (order, fields) = (
-                leading.iter().map(key).collect::<String>(),
-                fields.join(", "),
-            );
-            format!(" GROUP BY {fields} ORDER BY {order}{fields}")
-        })
+    /// Returns the end of its SQL with groups, which follow its first sort keys.
+    pub fn group_by(&self, columns: &[&str]) -> String {
+        let mut order = String::new();
+        for (column, descends) in &self.order {
+            let name = format!("{column:?}");
+            if !columns.contains(&name.as_str()) {
+                break;
+            }
+            order.extend([name.as_str(), if *descends { " DESC, " } else { ", " }]);
+        }
+        let columns = columns.join(", ");
+        format!(" GROUP BY {columns} ORDER BY {order}{columns}")
     }
 
     /// Returns the order with its tiebreaker: the id, in the direction of the last column.

@@ -243,16 +243,10 @@ impl World<'_> {
 
         (query.scan_budget, query.require_index) = (None, false);
         query.search.take_if(|_| kind != Kind::Issue);
-        let answers = |service: &dyn Service, mut query: Query| {
+        let answers = |service: &dyn Service, query: Query| {
             let page = service
                 .call(Request::Select(query.clone().select(Projection::Documents)))
                 .unwrap();
-            // An order that neither selects the documents nor sorts the groups is refused.
-            if !query.is_partial() {
-                query
-                    .order
-                    .retain(|key| aggregation.group_by.contains(&key.path));
-            }
             let groups = service
                 .call(Request::Aggregate(Box::new(query), aggregation.clone()))
                 .unwrap();

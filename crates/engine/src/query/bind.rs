@@ -28,7 +28,7 @@ pub(super) struct BoundQuery {
 pub(super) struct BoundAggregation {
     pub group_by: Vec<Column>,
     /// The position of each of these by which the groups are sorted, and whether it descends.
-    pub order: GroupOrder,
+    pub order: Vec<(usize, bool)>,
     /// Each function with its field; a count has none.
     pub aggregates: Vec<(Aggregate, Option<Column>)>,
 }
@@ -66,7 +66,6 @@ impl BoundQuery {
             (sorts || has_range_on(&bound.predicate, field)) && natural_ids_match()
         });
         let order = bound.bind_order()?;
-        bound.check_group_order()?;
         if bound.needs_order() {
             bound.binding = Binding::of_query(&bound.query, schematic);
             for field in &order.fields {
@@ -102,28 +101,6 @@ impl BoundQuery {
             }
         }
         Ok(order)
-    }
-
-    /// Refuses an order that neither selects the documents nor can sort their groups.
-    fn check_group_order(&self) -> Result<()> {
-        let Some(aggregation) = self
-            .aggregation
-            .as_ref()
-            .filter(|_| !self.query.is_partial())
-        else {
-            return Ok(());
-        };
-        let (groups, keys) = (&aggregation.group_by, &self.query.order);
-        match group_order(&self.evaluator, groups, keys)? {
-            (sorted, Some(other)) if sorted.len() < groups.len() => {
-                Err(Error::invalid_request(format!(
-                    "groups cannot be sorted by `{}`, which is none of their fields: remove that \
-                     order, or add a limit if it is meant to select the documents",
-                    DisplayPath(&other.path)
-                )))
-            }
-            _ => Ok(()),
-        }
     }
 
     /// Whether the order of the rows affects the result.
@@ -195,12 +172,7 @@ impl BoundAggregation {
             aggregates.push((aggregate, column));
         }
         let group_by = columns(evaluator, &aggregation.group_by)?;
-        let (mut order, _) = group_order(evaluator, &group_by, keys)?;
-        for position in 0..group_by.len() {
-            if order.iter().all(|(other, _)| *other != position) {
-                order.push((position, false));
-            }
-        }
+        let order = group_order(evaluator, &group_by, keys)?;
         Ok(Self {
             group_by,
             order,
@@ -213,28 +185,33 @@ impl BoundAggregation {
     }
 }
 
-type GroupOrder = Vec<(usize, bool)>;
-
-/// Returns the fields of the groups that the first sort keys name, and the first key that names none.
-fn group_order<'k>(
+/// Returns the order of groups: by those of their fields that the first sort keys name, and then by the others, ascending.
+fn group_order(
     evaluator: &Evaluator,
     groups: &[Column],
-    keys: &'k [Order],
-) -> Result<(GroupOrder, Option<&'k Order>)> {
-    let mut order = GroupOrder::new();
-    for key in keys.iter().take(if groups.is_empty() {
-        0
-    } else {
-        QUERY_COLUMNS_MAX
-    }) {
+    keys: &[Order],
+) -> Result<Vec<(usize, bool)>> {
+    let mut order = Vec::new();
+    let mut add = |position, descending| {
+        if order.iter().all(|(other, _)| *other != position) {
+            order.push((position, descending));
+        }
+    };
+    for key in keys
+        .iter()
+        .take(QUERY_COLUMNS_MAX)
+        .filter(|_| !groups.is_empty())
+    {
         let column = evaluator.column(&key.path)?;
         match groups.iter().position(|one| one.path() == column.path()) {
-            Some(position) if order.iter().any(|(other, _)| *other == position) => {}
-            Some(position) => order.push((position, key.descending)),
-            None => return Ok((order, Some(key))),
+            Some(position) => add(position, key.descending),
+            None => break,
         }
     }
-    Ok((order, None))
+    for position in 0..groups.len() {
+        add(position, false);
+    }
+    Ok(order)
 }
 
 pub(super) fn columns(evaluator: &Evaluator, paths: &[Path]) -> Result<Vec<Column>> {

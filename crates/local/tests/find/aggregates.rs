@@ -169,11 +169,6 @@ fn groups_follow_an_order_by_their_fields() {
         assert_eq!(from_tree.count().unwrap(), [(2, 100), (1, 100), (0, 100)]);
 
         let by_votes = Bug::find(&db).order_by(|b| b.votes.desc());
-        let error = by_votes.clone().group_by(|b| b.status).count().unwrap_err();
-        assert!(error.to_string().contains("sorted by `votes`"), "{error}");
-        assert_eq!(
-            by_votes.limit(30).group_by(|b| b.status).keys().unwrap(),
-            [0, 1, 2]
-        );
+        assert_eq!(by_votes.group_by(|b| b.status).keys().unwrap(), [0, 1, 2]);
     }
 }

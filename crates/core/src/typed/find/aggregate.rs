@@ -104,8 +104,8 @@ impl<'a, Cn: AsyncLowLevelConnection, C: 'static> AsyncFind<'a, Cn, C> {
 
     /// Groups the documents by a field, or by a tuple of fields. A limit applies to the documents, not to the groups.
     ///
-    /// The groups follow an order by their own fields. An order by another field only selects the documents, and is an error without a
-    /// limit, a skip or a token.
+    /// The groups follow the first sort keys, as far as these are fields of the groups. Other keys concern only the documents, so one
+    /// query can give a sorted list and its facets.
     pub fn group_by<S: Columns<C>>(
         self,
         fields: impl FnOnce(&'static Root<C>) -> S,
