@@ -11,7 +11,6 @@ use arc_bytes::serde::CowBytes;
 use bonsaidb_core as core;
 use bonsaidb_core::arc_bytes;
 use bonsaidb_core::document::{BorrowedDocument, DocumentId, Header, Revision};
-use bonsaidb_core::internal::catalog::versions;
 use bonsaidb_core::internal::error::display;
 use bonsaidb_core::internal::expr::evaluate::ChangedFields;
 use bonsaidb_core::internal::request::write::reads::Before;
@@ -62,7 +61,7 @@ pub(super) struct CollectionPlanner<'a> {
     /// The field names, if this plan has needed more than are cached.
     names: Option<Dictionary>,
     /// The before-images, if history is enabled.
-    before_images: Option<Changeset>,
+    pub before_images: Option<Changeset>,
 }
 
 impl<'a> CollectionPlanner<'a> {
@@ -144,77 +143,6 @@ impl<'a> CollectionPlanner<'a> {
         };
         self.is_command = false;
         result
-    }
-
-    /// Plans a write of a closure without reading the row again, if nothing needs that row. The validation has guarded it.
-    #[inline]
-    fn plan_blind(
-        &mut self,
-        plan: &mut Plan<'_>,
-        command: &Command,
-        first: Option<Revision>,
-    ) -> Result<Option<OperationResult>> {
-        // Expiry and cascades change what the closure has seen.
-        let is_current = self.is_validated && self.deferred.is_none();
-        match (
-            std::mem::take(&mut self.before),
-            command,
-            first.filter(|_| is_current),
-        ) {
-            (
-                Before::Absent,
-                Command::Insert {
-                    id: Some(id),
-                    contents,
-                },
-                Some(first),
-            ) => {
-                debug_assert!(!matches!(
-                    plan.get(self.collection.documents, id),
-                    Ok(Some(_))
-                ));
-                self.insert(plan, id.clone(), first, contents).map(Some)
-            }
-            (
-                Before::Stored { bytes, version },
-                Command::Save {
-                    id,
-                    revision: Some(found),
-                    contents,
-                    is_relayed: false,
-                },
-                Some(first),
-            ) if bytes <= overflow::INLINE_BYTES_MAX
-                && version == versions::split(contents).0
-                && found.sha256 != first.sha256
-                && self.ignores_replaced(plan) =>
-            {
-                debug_assert!(!matches!(
-                    plan.get(self.collection.documents, id),
-                    Ok(row) if row.as_deref().and_then(packed::counter) != Some(found.id)
-                ));
-                let revision = next_revision(id, *found, first)?;
-                self.store(plan, id.clone(), revision, contents, None)
-                    .map(Some)
-            }
-            _ => Ok(None),
-        }
-    }
-
-    /// Whether no index, history, check or merge needs the row that a typed write replaces.
-    fn ignores_replaced(&self, plan: &Plan<'_>) -> bool {
-        let collection = self.collection;
-        let is_only_type = |writer: &Arc<DocumentType>| {
-            (collection.recorded_types(plan)).is_ok_and(|types| !types.holds_other_than(writer))
-        };
-        !collection.has_lazy_views
-            && self.eager.views.is_empty()
-            && self.before_images.is_none()
-            && self.checker.is_none()
-            && collection.generated_id.is_none()
-            && collection.protected_fields.is_none()
-            && !collection.may_reorder
-            && self.writer.is_some_and(is_only_type)
     }
 
     #[inline]
@@ -439,7 +367,7 @@ impl<'a> CollectionPlanner<'a> {
     }
 
     /// Stores a new document.
-    fn insert(
+    pub(super) fn insert(
         &mut self,
         plan: &mut Plan<'_>,
         id: DocumentId,
@@ -513,7 +441,7 @@ impl<'a> CollectionPlanner<'a> {
     }
 
     /// Stores a document over the row `stored`.
-    fn store(
+    pub(super) fn store(
         &mut self,
         plan: &mut Plan<'_>,
         id: DocumentId,
@@ -644,7 +572,7 @@ impl<'a> CollectionPlanner<'a> {
 }
 
 /// Returns the revision after `found`, for contents whose first revision would be `first`.
-fn next_revision(id: &DocumentId, found: Revision, first: Revision) -> Result<Revision> {
+pub(super) fn next_revision(id: &DocumentId, found: Revision, first: Revision) -> Result<Revision> {
     // The two greatest numbers are markers in view entries.
     let next = found.id.saturating_add(1);
     if next >= u32::MAX - 1 {

@@ -4,6 +4,7 @@
 //! token is idempotent: a retry gets the recorded result of the first attempt. [`steps`] has the order of the planning, and access
 //! rules enter it through a [`Hook`].
 
+mod blind;
 mod closures;
 mod collection;
 mod constraints;
