@@ -9,13 +9,13 @@ use std::sync::Arc;
 
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::internal::request::page::{Binding, Page, Selection};
-use bonsaidb_core::internal::request::query::Projection;
+use bonsaidb_core::internal::request::query::{Projection, Yields};
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::schema::view::map::Serialized;
 use bonsaidb_store::Snapshot;
 
 use crate::Result;
-use crate::callers::Caller;
+use crate::callers::PageCheck;
 use crate::database::Engine;
 use crate::documents::Documents;
 use crate::documents::packed::UNKNOWN;
@@ -27,7 +27,7 @@ use crate::views::{Query, Reads, ViewIndex, ViewSnapshot};
 pub struct Cursor {
     source: Option<Source>,
     /// The caller, if it may miss fields of the documents.
-    pub(crate) reader: Option<Box<Caller>>,
+    pub(crate) reader: Option<Box<PageCheck>>,
 }
 
 /// The scan behind a cursor. The flag says whether pages have the contents of the documents.
@@ -47,7 +47,7 @@ impl Cursor {
         }
         Ok(Self::of(match selection {
             Selection::Find { query, projection } => {
-                let prepared = engine.prepare(*query, None)?;
+                let prepared = engine.prepare(*query, Yields::Rows(&projection))?;
                 let scanner = Scanner::new(engine, &prepared, &projection)?;
                 Source::Find(Box::new((prepared, scanner)))
             }
@@ -113,7 +113,7 @@ impl Cursor {
             Some(reader) => {
                 capacity.flat_bytes = None;
                 let page = source.next_page(engine, &mut capacity);
-                page.and_then(|page| reader.check_read(&page.documents).map(|()| page))
+                page.and_then(|page| reader.check(&page).map(|()| page))
             }
         };
         if page.is_err() || !capacity.is_full {

@@ -27,7 +27,6 @@ mod execute;
 mod fold;
 mod housekeeping;
 pub mod idempotency;
-mod include;
 pub mod index;
 pub mod jobs;
 pub mod kv;
@@ -77,6 +76,7 @@ pub use options::{ClusterHooks, EngineOptions, KeyValuePersistence, PersistenceT
 
 pub use cursor::Cursor;
 pub use fold::Fold;
+pub use query::finish_groups;
 pub use redact::{REDACTED, redact};
 pub use schema_change::{Consequence, SchemaChange, SchemaChangeKind};
 

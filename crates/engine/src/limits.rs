@@ -32,6 +32,13 @@ impl Budget {
         message: "the response would exceed 256 MiB: request less data at once",
     };
 
+    /// Returns the limit of what a query collects. That of each session has a scan budget.
+    pub fn of_query(query: &core::internal::request::query::Query) -> Self {
+        query
+            .scan_budget
+            .map_or(Self::UNLIMITED, |_| Self::RESPONSE)
+    }
+
     /// Charges `bytes`, and fails if the budget is exceeded.
     pub fn spend(&mut self, bytes: usize) -> Result<()> {
         self.remaining = self

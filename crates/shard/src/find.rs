@@ -2,15 +2,15 @@
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use std::sync::Arc;
 
 use bonsaidb_core::Result;
 use bonsaidb_core::find::Explanation;
 use bonsaidb_core::internal::request::page::AsyncPages;
-use bonsaidb_core::internal::request::query::{
-    Aggregate, Aggregation, Group, Partial, Projection, Query,
-};
+use bonsaidb_core::internal::request::query::{Aggregation, Group, Partial, Projection, Query};
 use bonsaidb_core::internal::request::{PAGE_BYTES, Request};
 use bonsaidb_core::serialization::from_slice;
+use bonsaidb_engine::finish_groups;
 use bonsaidb_engine::limits::Budget;
 
 use crate::Shards;
@@ -27,15 +27,15 @@ pub(crate) async fn aggregate(
         Entry::Vacant(new) => Ok(budget.spend(new.insert(group).bytes())?),
         Entry::Occupied(known) => known.into_mut().merge(group),
     };
-    let Aggregation {
-        group_by,
-        aggregates,
-    } = aggregation;
-    let is_count = group_by.is_empty() && *aggregates == [Aggregate::Count];
+    let partial = Aggregation {
+        is_partial: true,
+        ..aggregation.clone()
+    };
+    let is_count = aggregation.is_count();
     if is_count || (query.skip == 0 && query.limit.is_none()) {
         let request =
-            |number| Request::Aggregate(Box::new(for_shard(query, number)), aggregation.clone());
-        let batches = if group_by.is_empty() {
+            |number| Request::Aggregate(Box::new(for_shard(query, number)), partial.clone());
+        let batches = if aggregation.group_by.is_empty() {
             vec![shards.all()]
         } else {
             shards.batches()
@@ -51,14 +51,13 @@ pub(crate) async fn aggregate(
         // Only the merge of the rows tells which of them count.
         let mut query = query.clone();
         query.pauses_at_budget = false;
-        let rows = query.select(Projection::Group(Box::new(aggregation.clone())));
+        let rows = query.select(Projection::Group(Box::new(partial)));
         let mut pages = Merge::begin(shards, rows, PAGE_BYTES).await?;
-        if group_by.is_empty() {
-            add(Group::empty(&[], &[], aggregates.iter())?)?;
-        }
         while let Some(page) = pages.next_page().await? {
             for row in page.documents {
-                add(from_slice(&row.contents)?)?;
+                from_slice::<Vec<Group>>(&row.contents)?
+                    .into_iter()
+                    .try_for_each(&mut add)?;
             }
         }
     }
@@ -68,8 +67,16 @@ pub(crate) async fn aggregate(
         && let [Partial::Count(count)] = &mut *only.results
     {
         *count = within_window(query, *count);
+        return Ok(groups);
     }
-    Ok(groups)
+    let (schematic, query, aggregation) = (
+        Arc::clone(shards.schematic()),
+        query.clone(),
+        aggregation.clone(),
+    );
+    shards
+        .compute(move || Ok(finish_groups(&schematic, &query, &aggregation, groups)?))
+        .await
 }
 
 /// Returns how many of the shards' rows remain after `skip` and `limit`.
@@ -85,8 +92,11 @@ pub(crate) async fn explain(
     aggregation: Option<&Aggregation>,
 ) -> Result<Explanation> {
     let (mut whole, mut plans) = (Explanation::default(), BTreeMap::<_, u16>::new());
-    let request =
-        |number| Request::Explain(Box::new(for_shard(query, number)), aggregation.cloned());
+    let partial = aggregation.map(|whole| Aggregation {
+        is_partial: true,
+        ..whole.clone()
+    });
+    let request = |number| Request::Explain(Box::new(for_shard(query, number)), partial.clone());
     for response in shards.scatter(shards.all(), request).await? {
         let mut part = Explanation::try_from(response)?;
         *plans.entry(part.steps).or_default() += 1;

@@ -8,6 +8,7 @@
 
 mod combine;
 mod find;
+mod include;
 mod merge;
 mod prune;
 mod reduce;

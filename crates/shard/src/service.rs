@@ -6,18 +6,18 @@ use std::hash::{BuildHasher, RandomState};
 
 use async_trait::async_trait;
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
+use bonsaidb_core::internal::expr::syntax::{Join, Joined};
 use bonsaidb_core::internal::request::change::{Change, Subject};
 use bonsaidb_core::internal::request::migration::{MigratedBatch, MigrationStep};
 use bonsaidb_core::internal::request::page::{AsyncPages, Selection};
-use bonsaidb_core::internal::request::query::include::{BoundIncludes, Include};
-use bonsaidb_core::internal::request::query::{Projection, Query};
+use bonsaidb_core::internal::request::query::{Projection, Yields};
 use bonsaidb_core::internal::request::write::{KeyWrite, Target, Write, checkpoint_namespace};
 use bonsaidb_core::internal::request::{AsyncService, CompactionTarget, Request, Response};
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::transaction::{Command, Operation};
 use bonsaidb_core::{Error, Result};
-use bonsaidb_engine::user_code;
 
+use crate::include::Including;
 use crate::merge::{Merge, narrow_token};
 use crate::reduce::Reduction;
 use crate::{Shards, find, prune, search};
@@ -42,24 +42,26 @@ impl AsyncService for Sharded<'_> {
             Request::Get(_, ref id) => shards.call(id.shard(shards.count()), request).await,
             Request::GetMultiple(collection, ids) => self.get_multiple(collection, ids).await,
             Request::Select(selection) => {
-                let mut pages = Merge::begin(shards, selection, usize::MAX).await?;
+                let mut pages = self.scan(selection, usize::MAX).await?;
                 Ok(pages.next_page().await?.unwrap_or_default().into())
             }
             Request::Reduce(query, level) => {
                 Ok(Reduction { shards, query }.run(level).await?.into())
             }
             Request::Aggregate(query, aggregation) => {
+                self.refuse_joins(&(&*query, &aggregation))?;
                 Ok(find::aggregate(shards, &query, &aggregation).await?.into())
             }
             Request::Explain(query, aggregation) => {
+                self.refuse_joins(&(&*query, &Yields::from(aggregation.as_ref())))?;
                 Ok(find::explain(shards, &query, aggregation.as_ref())
                     .await?
                     .into())
             }
             Request::PinSearch(query, pin) => {
+                self.refuse_joins(&*query)?;
                 Ok(search::pin_all(shards, &query, pin).await?.into())
             }
-            Request::Include(query, includes) => self.include(*query, includes).await,
             Request::Migrate(step) => Ok(self.migrate(step).await?.into()),
             Request::CountShards => Ok(shards.count().into()),
             Request::GetKey(..)
@@ -80,6 +82,14 @@ impl AsyncService for Sharded<'_> {
     }
 
     async fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn AsyncPages>> {
+        if let Selection::Find { query, projection } = &selection {
+            self.refuse_joins(&(&**query, projection))?;
+            if let Projection::Including(fields, includes) = projection {
+                return Ok(Box::new(
+                    Including::begin(self.0, query, (fields, includes), page_bytes).await?,
+                ));
+            }
+        }
         Ok(Box::new(Merge::begin(self.0, selection, page_bytes).await?))
     }
 }
@@ -87,6 +97,11 @@ impl AsyncService for Sharded<'_> {
 impl Sharded<'_> {
     async fn write(&self, mut write: Write) -> Result<Response> {
         let shards = self.0;
+        for operation in &write.operations {
+            if let Command::Modify(modification) = &operation.command {
+                self.refuse_joins(&**modification)?;
+            }
+        }
         let Some(part) = self.part_of(&write).await? else {
             let responses = shards.scatter(shards.all(), |_| Request::Write(write.clone()));
             return Ok(responses.await?.swap_remove(0));
@@ -141,6 +156,23 @@ impl Sharded<'_> {
             batch.next = Some(MigrationStep { shard, ..first });
         }
         Ok(batch)
+    }
+
+    /// Fails for all joins but the targets that a query includes, which are read after the merge.
+    fn refuse_joins(&self, part: &dyn Joined) -> Result<()> {
+        let mut joined = None;
+        part.visit_joins(&mut |join| {
+            if !matches!(join, Join::Documents(_)) {
+                joined = Some(join.collection());
+            }
+        });
+        joined.map_or(Ok(()), |name| {
+            Err(Error::unsupported(format!(
+                "the query joins `{name}`, whose documents may be on any shard of database `{}`: \
+                 `include` the targets of a reference, or use a second query",
+                self.0.name()
+            )))
+        })
     }
 
     fn refuse_closure(&self) -> Error {
@@ -233,28 +265,6 @@ impl Sharded<'_> {
                 shards.name()
             ))),
         }
-    }
-
-    /// Reads the rows, and then their targets, which may be on any shard.
-    async fn include(&self, query: Query, includes: Vec<Include>) -> Result<Response> {
-        let bound = user_code::call("the query", || {
-            BoundIncludes::new(self.0.schematic(), &query, includes)
-        })?;
-        let page = self
-            .call(Request::Select(query.select(Projection::Documents)))
-            .await?
-            .try_into()?;
-        let mut result = self
-            .0
-            .compute(move || Ok(user_code::call("the query", || bound.collect_ids(page))?))
-            .await?;
-        for field in &mut result.fields {
-            field.documents = self
-                .get_multiple(field.target.clone(), field.distinct_ids())
-                .await?
-                .try_into()?;
-        }
-        Ok(Box::new(result).into())
     }
 
     async fn get_multiple(

@@ -55,7 +55,7 @@ pub struct CollectionDefinition {
     pub removed: &'static [&'static str],
     document_type: OnceLock<Arc<DocumentType>>,
     pub(super) key: KeyDescription,
-    source: Arc<Source>,
+    pub(super) source: Arc<Source>,
     decode: Option<Decode>,
     reencode_id: fn(&DocumentId) -> Result<DocumentId>,
 }
@@ -335,6 +335,7 @@ fn source(
 ) -> Arc<Source> {
     Arc::new(Source {
         id_column_layout: OnceLock::new(),
+        links: OnceLock::new(),
         reflection,
         id_layout,
         version,

@@ -8,6 +8,7 @@ use std::hash::{Hash, Hasher};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::catalog::Collection;
+use crate::expr::reflect::{Reflect, Shape};
 use crate::value::key::{ByteSource, Key, KeyEncoding, KeyLayout, KeyVisitor};
 
 /// The id of a document of the collection `C`. It is stored, sorted and shown as that id.
@@ -45,6 +46,10 @@ impl<C: Collection> Ref<C> {
     pub fn into_id(self) -> C::PrimaryKey {
         self.0
     }
+}
+
+impl<C: Collection + 'static> Reflect for Ref<C> {
+    const SHAPE: Shape = Shape::Reference(C::collection_name);
 }
 
 // Derives would put their bounds on the collection, not on its id.

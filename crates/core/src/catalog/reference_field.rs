@@ -25,6 +25,9 @@ pub trait Reference: Ids<Ref<Self::Target>> {
     /// The targets of one value: an `Option<T>`, or a `Vec<T>` for a list.
     type Targets<T>;
 
+    /// The same field with plain ids.
+    type Ids;
+
     #[doc(hidden)]
     fn targets<T>(found: Vec<T>) -> Self::Targets<T>;
 }
@@ -63,6 +66,7 @@ pub trait Clearable {
 }
 
 impl<C: Collection> Reference for Ref<C> {
+    type Ids = C::PrimaryKey;
     type Target = C;
     type Targets<T> = Option<T>;
 
@@ -82,6 +86,7 @@ impl<K: for<'k> Key<'k>> Ids<K> for K {
 }
 
 impl<C: Collection> Reference for Option<Ref<C>> {
+    type Ids = Option<C::PrimaryKey>;
     type Target = C;
     type Targets<T> = Option<T>;
 
@@ -113,6 +118,7 @@ macro_rules! lists {
         impl<C: Collection, $($hasher)?> Reference for $list<Ref<C>, $($hasher)?> {
             type Target = C;
             type Targets<T> = Vec<T>;
+            type Ids = Vec<C::PrimaryKey>;
 
             fn targets<T>(found: Vec<T>) -> Vec<T> {
                 found

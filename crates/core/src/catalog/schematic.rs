@@ -12,7 +12,7 @@ use crate::catalog::search::SearchDefinition;
 use crate::catalog::steps::{self, Rename, Step};
 use crate::catalog::upgrade::BeginUpgrade;
 use crate::catalog::{CallerTypes, Collection, Schema, Serialized, View};
-use crate::expr::evaluate::Evaluator;
+use crate::expr::evaluate::{Evaluator, Links};
 use crate::value::document::{BorrowedDocument, DocumentId, KeyId};
 use crate::value::key::{KeyDescription, KeyLayout};
 use crate::value::names::{CollectionName, SchemaName, ViewName};
@@ -33,6 +33,8 @@ pub struct Schematic {
     attachments: Vec<AttachmentDefinition>,
     upgrades: Vec<BeginUpgrade>,
     foreign_keys: Vec<ForeignKey>,
+    /// The evaluators refer to it weakly.
+    links: Option<Arc<Links>>,
     pub(crate) steps: Vec<Step>,
     renames: Vec<Rename>,
     caller_types: OnceLock<Arc<CallerTypes>>,
@@ -61,6 +63,14 @@ impl Schematic {
         super::rules::check(&schematic)?;
         #[cfg(feature = "access")]
         super::attachments::protect(&mut schematic);
+        let sources = schematic
+            .definitions()
+            .map(|one| (one.name.clone(), Arc::clone(&one.source)));
+        let keys = schematic
+            .foreign_keys
+            .iter()
+            .map(|key| (key.index.collection.clone(), key.field, key.target.clone()));
+        schematic.links = Some(Links::connect(sources.collect(), keys.collect()));
         Ok(schematic)
     }
 
@@ -95,6 +105,7 @@ impl Schematic {
             collections,
             has_encryption_keys: self.has_encryption_keys,
             upgrades: self.upgrades.clone(),
+            links: self.links.clone(),
             steps: self.steps.clone(),
             renames: self.renames.clone(),
             #[cfg(feature = "access")]
@@ -276,6 +287,7 @@ impl Schematic {
             attachments: Vec::new(),
             upgrades: Vec::new(),
             foreign_keys: Vec::new(),
+            links: None,
             steps: Vec::new(),
             renames: Vec::new(),
             caller_types: OnceLock::new(),

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::expr::path::Path;
+use crate::expr::syntax::path::Path;
 use crate::value::names::{CollectionName, Name, ViewName};
 
 pub(super) const INDEX_NAME: &str = "_search";

@@ -5,7 +5,6 @@
 //! - `reflect`: the tables by which the derives describe a type to the evaluation.
 
 pub mod evaluate;
-pub(crate) mod path;
 #[doc(hidden)]
 pub(crate) mod reflect;
 pub mod syntax;

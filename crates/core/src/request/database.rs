@@ -16,7 +16,7 @@ use crate::request::keyvalue::KeyRange;
 use crate::request::migration::MigrationStep;
 use crate::request::page::Selection;
 use crate::request::query::ViewQuery;
-use crate::request::query::include::Include;
+use crate::request::query::Yields;
 use crate::request::query::{Aggregate, Aggregation, GroupLevel, Projection, Query, Sort};
 use crate::request::write::reads::{ClosureRead, Read};
 use crate::request::write::{Operation, Write};
@@ -59,8 +59,6 @@ pub enum Request {
     Aggregate(Box<Query>, Aggregation),
     /// Executes a query by filter, for its documents or for aggregates, and describes the execution: `Explanation`.
     Explain(Box<Query>, Option<Aggregation>),
-    /// Reads the documents of a query, and those that they refer to: `Included`.
-    Include(Box<Query>, Vec<Include>),
     /// Reads the greatest id that a collection with sequential ids ever had: `Id`.
     IdCounter(CollectionName),
     /// Pins the snapshot of a search under this id, as the first phase of a search of several shards: `SearchStatistics`.
@@ -124,9 +122,9 @@ impl Request {
                 Document(DocumentAction::Count),
                 Resource::Collection(&query.collection),
             ),
-            Self::Aggregate(query, _) | Self::Explain(query, _) | Self::PinSearch(query, _) => {
-                query.needs()
-            }
+            Self::Aggregate(query, of) => Needs::Query(query, Yields::Groups(of)),
+            Self::Explain(query, of) => Needs::Query(query, of.as_ref().into()),
+            Self::PinSearch(query, _) => Needs::Query(query, None.into()),
             Self::Reduce(query, GroupLevel::None) if query.is_partial() => {
                 Needs::QueryAndReduce(&query.view)
             }
@@ -138,7 +136,6 @@ impl Request {
                 key_value(Resource::Key(namespace.as_deref(), key))
             }
             Self::Change(request) => request.subject.needs(),
-            Self::Include(query, includes) => Needs::Include(&query.collection, includes),
             Self::IdCounter(collection) => Needs::action(
                 Document(DocumentAction::List),
                 Resource::Collection(collection),
@@ -203,7 +200,6 @@ impl Request {
             Self::Select(Selection::Find { .. }) => ("find", Read, Replica),
             Self::Aggregate(query, _) if query.is_list => ("count", Read, Replica),
             Self::Aggregate(..) => ("aggregate", Read, Replica),
-            Self::Include(..) => ("include", Read, Replica),
             Self::Explain(..) => ("explain", Read, Replica),
             Self::PinSearch(..) => ("pin_search", Read, Replica),
             Self::Reduce(_, GroupLevel::None) => ("reduce", Read, Replica),
@@ -231,7 +227,6 @@ impl Request {
         }
         if let Self::Select(Selection::Find { query, .. })
         | Self::Aggregate(query, _)
-        | Self::Include(query, _)
         | Self::PinSearch(query, _)
         | Self::Explain(query, _) = self
         {
@@ -285,20 +280,10 @@ impl Selection {
                 Document(DocumentAction::ListHeaders),
                 Resource::Collection(&query.collection),
             ),
-            Self::Find { query, .. } => query.needs(),
+            Self::Find { query, projection } => Needs::Query(query, Yields::Rows(projection)),
             Self::Mappings { query, .. } => {
                 Needs::action(View(ViewAction::Query), Resource::View(&query.view))
             }
         }
-    }
-}
-
-impl Query {
-    /// Returns the permission to list the documents. Even a count needs it, because a filter reveals contents.
-    pub const fn needs(&self) -> Needs<'_> {
-        Needs::action(
-            Document(DocumentAction::List),
-            Resource::Collection(&self.collection),
-        )
     }
 }

@@ -10,7 +10,8 @@ use crate::auth::builtin::{
 };
 use crate::auth::login::Session;
 use crate::auth::statements::{Identifier, ResourceName};
-use crate::request::query::include::Include;
+use crate::expr::syntax::{Joined, Relation};
+use crate::request::query::{Query, Yields};
 use crate::request::write::reads::{ClosureRead, Read};
 use crate::request::write::{Command, Mutation, Operation, Target, Write};
 use crate::value::document::{DocumentId, NamedReference};
@@ -25,8 +26,10 @@ pub enum Needs<'a> {
     Action(BonsaiAction, Resource<'a>),
     /// Both querying and reducing a view: a reduction with a limit or a position reveals single mappings.
     QueryAndReduce(&'a ViewName),
-    /// Listing a collection, and getting any document of the included collections.
-    Include(&'a CollectionName, &'a [Include]),
+    /// Listing the collection of a query, and reading those that it joins. Even a count needs that, because a filter reveals contents.
+    Query(&'a Query, Yields<'a>),
+    /// Listing a collection, and reading others.
+    Related(&'a CollectionName, &'a [Relation]),
     /// Listing a collection, and updating any of its documents.
     Rewrite(&'a CollectionName),
     /// One action on each of several documents.
@@ -161,13 +164,17 @@ impl<'a> Needs<'a> {
     pub fn count(self) -> usize {
         match self {
             Self::Documents(_, _, ids) => ids.len(),
-            Self::Include(_, includes) => 1 + includes.len(),
+            Self::Related(_, relations) => 1 + relations.len(),
             Self::Rewrite(_) => 2,
             Self::Topics(_, topics) => topics.len(),
             Self::Operations(operations) => operations.len(),
             Self::Write(write) => write.count_items(),
             Self::ClosureRead(read) => read.count_items(),
-            Self::Anything | Self::Action(..) | Self::QueryAndReduce(_) | Self::User(..) => 1,
+            Self::Anything
+            | Self::Action(..)
+            | Self::QueryAndReduce(_)
+            | Self::Query(..)
+            | Self::User(..) => 1,
         }
     }
 
@@ -211,17 +218,10 @@ impl<'a> Needs<'a> {
                 .map(|action| BonsaiAction::Database(DatabaseAction::View(action)))
                 .into_iter()
                 .try_for_each(|action| check(action, Resource::View(view))),
-            Self::Include(collection, includes) => {
-                check(
-                    document(DocumentAction::List),
-                    Resource::Collection(collection),
-                )?;
-                includes.iter().try_for_each(|include| {
-                    check(
-                        document(DocumentAction::Get),
-                        Resource::AllDocuments(&include.target),
-                    )
-                })
+            Self::Query(query, yields) => check_query(query, yields, &in_database),
+            Self::Related(name, relations) => {
+                check(document(DocumentAction::List), Resource::Collection(name))?;
+                check_relations(relations, &in_database)
             }
             Self::Rewrite(name) => {
                 check(document(DocumentAction::List), Resource::Collection(name))?;
@@ -249,6 +249,31 @@ impl<'a> Needs<'a> {
 }
 
 type CheckAction<'a> = &'a dyn Fn(DatabaseAction, Resource<'_>) -> Result<()>;
+
+fn check_query(query: &Query, yields: Yields<'_>, check: CheckAction<'_>) -> Result<()> {
+    check(
+        DatabaseAction::Document(DocumentAction::List),
+        Resource::Collection(&query.collection),
+    )?;
+    check_relations(&(query, &yields).relations(), check)
+}
+
+fn check_relations(relations: &[Relation], check: CheckAction<'_>) -> Result<()> {
+    use DatabaseAction::Document;
+    relations.iter().try_for_each(|one| {
+        if one.is_listed {
+            check(
+                Document(DocumentAction::List),
+                Resource::Collection(&one.collection),
+            )
+        } else {
+            check(
+                Document(DocumentAction::Get),
+                Resource::AllDocuments(&one.collection),
+            )
+        }
+    })
+}
 
 /// Passes each permission that a write needs to `check`.
 fn check_write(write: &Write, check: CheckAction<'_>) -> Result<()> {
@@ -284,13 +309,13 @@ fn check_write(write: &Write, check: CheckAction<'_>) -> Result<()> {
 /// Passes each permission that a closure's read needs to `check`.
 fn check_closure_read(read: &ClosureRead, check: CheckAction<'_>) -> Result<()> {
     use DatabaseAction::Document;
-    use DocumentAction::{Get, Insert, List};
+    use DocumentAction::{Get, Insert};
     match &read.read {
         Read::NewIds(collection, _) => check(Document(Insert), Resource::Collection(collection)),
         Read::Documents(keys) => keys.iter().try_for_each(|(collection, id)| {
             check(Document(Get), Resource::Document(collection, id))
         }),
-        Read::Query(read) => check(Document(List), Resource::Collection(&read.query.collection)),
+        Read::Query(read) => check_query(&read.query, read.output.yields(), check),
     }
 }
 
@@ -343,6 +368,7 @@ fn check_operation(
                 Mutation::Delete => Delete,
                 Mutation::Update(_) => Update,
             };
+            check_relations(&modification.relations(), check_any)?;
             // A filter, and the revision or the failure of an update, reveal contents.
             match &modification.target {
                 Target::Id(id) if modification.is_deletion_by_id() => on_document(action, id),

@@ -8,12 +8,13 @@ use std::sync::Arc;
 use super::Request;
 use super::change::Subject;
 use super::page::Selection;
-use super::query::Query;
+use super::query::{Projection, Query};
 use super::write::Command;
-use super::write::reads::Read;
+use super::write::reads::{Output, Read};
 use crate::Result;
 use crate::catalog::other_types::Depends;
 use crate::catalog::{CallerTypes, Schematic};
+use crate::expr::syntax::{Join, Joined};
 use crate::value::names::CollectionName;
 
 impl Request {
@@ -58,10 +59,18 @@ impl Request {
                         | Command::Check { .. } => Depends::Little,
                     };
                     visit(&operation.collection, depends);
+                    if let Command::Modify(change) = &operation.command {
+                        visit_joins(&**change, &mut visit);
+                    }
                 }
             }
             Self::ClosureRead(read) => match &read.read {
-                Read::Query(read) => visit(&read.query.collection, depends(&read.query)),
+                Read::Query(read) => match &read.output {
+                    Output::Rows(projection) => visit_query(&read.query, projection, &mut visit),
+                    Output::Groups(aggregation) => {
+                        visit_query(&read.query, aggregation, &mut visit)
+                    }
+                },
                 Read::NewIds(name, _) => visit(name, Depends::Documents),
                 Read::Documents(keys) => {
                     for (name, _) in keys {
@@ -69,15 +78,14 @@ impl Request {
                     }
                 }
             },
-            Self::Select(Selection::Find { query, .. })
-            | Self::Aggregate(query, _)
-            | Self::Explain(query, _)
-            | Self::PinSearch(query, _) => visit(&query.collection, depends(query)),
-            Self::Include(query, includes) => {
-                visit(&query.collection, Depends::Fields);
-                for include in includes {
-                    visit(&include.target, Depends::Documents);
-                }
+            Self::Select(Selection::Find { query, projection }) => {
+                visit_query(query, projection, &mut visit)
+            }
+            Self::Aggregate(query, aggregation) | Self::Explain(query, Some(aggregation)) => {
+                visit_query(query, aggregation, &mut visit)
+            }
+            Self::Explain(query, None) | Self::PinSearch(query, _) => {
+                visit_query(query, &Projection::Headers, &mut visit)
             }
             Self::Change(request) => match &request.subject {
                 Subject::Documents(matching) | Subject::Including(matching, _) => {
@@ -113,12 +121,30 @@ impl Selection {
     #[inline]
     pub fn other_types(&self, schematic: &Schematic) -> Result<Option<Arc<CallerTypes>>> {
         match self {
-            Self::Find { query, .. } if schematic.lacks_type_of(&query.collection) => {
-                schematic.types_of(&[(&query.collection, depends(query))])
+            Self::Find { query, projection }
+                if schematic.lacks_type_of(&query.collection)
+                    || (&**query, projection).has_joins() =>
+            {
+                Request::Select(self.clone()).other_types(schematic)
             }
             Self::Find { .. } | Self::Mappings { .. } => Ok(None),
         }
     }
+}
+
+type Visitor<'a, 'v> = &'v mut dyn FnMut(&'a CollectionName, Depends);
+
+fn visit_query<'a>(query: &'a Query, result: &'a impl Joined, visit: Visitor<'a, '_>) {
+    visit(&query.collection, depends(query));
+    visit_joins(query, visit);
+    visit_joins(result, visit);
+}
+
+fn visit_joins<'a>(part: &'a impl Joined, visit: Visitor<'a, '_>) {
+    part.visit_joins(&mut |join| match join {
+        Join::Documents(name) => visit(name, Depends::Documents),
+        Join::Target(..) | Join::Referrers(..) => visit(join.collection(), Depends::Fields),
+    });
 }
 
 const fn depends(query: &Query) -> Depends {

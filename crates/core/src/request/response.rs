@@ -8,7 +8,6 @@ use crate::request::change::Change;
 use crate::request::keyvalue::Value;
 use crate::request::migration::MigratedBatch;
 use crate::request::page::Page;
-use crate::request::query::include::Included;
 use crate::request::query::{Explanation, Group, Partial, SearchStatistics};
 use crate::request::write::Applied;
 use crate::request::write::reads::ReadResult;
@@ -83,9 +82,7 @@ responses! {
     Aggregated(Vec<Group>),
     /// The plan and the counters of a query.
     Explanation(Explanation),
-    /// Documents with the targets of their references.
-    Included(Box<Included>),
-    /// A document id, if there is one.
+        /// A document id, if there is one.
     Id(Option<DocumentId>),
     /// The statistics of a search.
     SearchStatistics(SearchStatistics),

@@ -60,12 +60,11 @@ fn fraction(nanos: u128) -> String {
 
 /// Converts days since 1970 to a Gregorian year, month and day, as Howard Hinnant's `civil_from_days` does. Years begin
 /// in March, so the leap day comes last.
-fn date(days: i128) -> (i128, i128, i128) {
+#[allow(clippy::cast_possible_truncation, clippy::cast_sign_loss)] // a day within 400 years
+pub(crate) fn date(days: i128) -> (i128, i128, i128) {
     let days = days + FROM_MARCH_OF_YEAR_0_TO_1970;
-    let (era, day) = (
-        days.div_euclid(DAYS_IN_400_YEARS),
-        days.rem_euclid(DAYS_IN_400_YEARS),
-    );
+    let era = days.div_euclid(DAYS_IN_400_YEARS);
+    let day = (days - era * DAYS_IN_400_YEARS) as u32;
     let year = (day - day / 1460 + day / 36_524 - day / 146_096) / 365;
     let day = day - (365 * year + year / 4 - year / 100);
     let month = (5 * day + 2) / 153;
@@ -75,7 +74,11 @@ fn date(days: i128) -> (i128, i128, i128) {
     } else {
         (month - 9, 1)
     };
-    (era * 400 + year + next_year, month, day)
+    (
+        era * 400 + i128::from(year + next_year),
+        month.into(),
+        day.into(),
+    )
 }
 
 /// Parses the output of [`duration`].
@@ -162,7 +165,7 @@ pub(crate) fn parse_seconds(text: &str) -> Option<i128> {
 }
 
 /// Converts a date to days since 1970, if it is valid.
-fn days_since_1970(year: i128, month: i128, day: i128) -> Option<i128> {
+pub(crate) fn days_since_1970(year: i128, month: i128, day: i128) -> Option<i128> {
     if !(1..=12).contains(&month) {
         return None;
     }

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
 use bonsaidb_core::internal::catalog::{CallerTypes, Schematic, Serialized, versions};
-use bonsaidb_core::internal::expr::syntax::{Filter, Segment, Test};
+use bonsaidb_core::internal::expr::syntax::{Filter, Join, Order, Segment, Test};
+use bonsaidb_core::internal::request::query::include::Include;
 use bonsaidb_core::internal::request::query::{
     Aggregate, Aggregation, Projection, Query, ViewQuery,
 };
@@ -88,10 +89,7 @@ impl Caller {
     }
 
     pub fn check_query(&self, query: &Query, schematic: &Schematic) -> Result<()> {
-        self.check_filter(&query.filter)?;
-        for key in &query.order {
-            self.check_path(&key.path, Use::Order)?;
-        }
+        self.check_selected(&query.filter, &query.order)?;
         let search = query.search.as_ref();
         if let Some(search) = search.and_then(|_| schematic.search_definition(&self.collection)) {
             let paths = search.fields.iter().map(|field| &field.path);
@@ -100,6 +98,29 @@ impl Caller {
             }
         }
         Ok(())
+    }
+
+    fn check_selected(&self, filter: &Filter, order: &[Order]) -> Result<()> {
+        self.check_filter(filter)?;
+        order
+            .iter()
+            .try_for_each(|key| self.check_path(&key.path, Use::Order))
+    }
+
+    /// Checks what a join reads of this collection. A value of a target may be sorted by.
+    pub fn check_join(&self, join: Join<'_>) -> Result<()> {
+        match join {
+            Join::Documents(_) => Ok(()),
+            Join::Target(_, path, None) => self.check_path(path, Use::Order),
+            Join::Target(_, path, Some(test)) => {
+                self.check_filter(&Filter::Field(path.to_vec(), test.clone()))
+            }
+            Join::Referrers(referrers, aggregate) => {
+                self.check_path(&referrers.field, Use::Value)?;
+                self.check_selected(&referrers.filter, &referrers.order)?;
+                aggregate.map_or(Ok(()), |aggregate| self.check_aggregate(aggregate))
+            }
+        }
     }
 
     pub fn check_filter(&self, filter: &Filter) -> Result<()> {
@@ -126,6 +147,13 @@ impl Caller {
             Projection::Fields(paths) => {
                 (paths.iter()).try_for_each(|path| self.check_path(path, Use::Value))
             }
+            Projection::Including(paths, includes) => {
+                let fields = includes
+                    .iter()
+                    .map(|(Include::Targets(path, _) | Include::Referrers(path, _))| path);
+                let mut all = paths.iter().chain(fields.filter(|path| !path.is_empty()));
+                all.try_for_each(|path| self.check_path(path, Use::Value))
+            }
             Projection::Group(aggregation) => self.check_aggregation(aggregation),
         }
     }
@@ -134,11 +162,22 @@ impl Caller {
         for path in &aggregation.group_by {
             self.check_path(path, Use::Value)?;
         }
-        aggregation.aggregates.iter().try_for_each(|one| match one {
-            Aggregate::Count => Ok(()),
-            Aggregate::Sum(path) | Aggregate::Average(path) => self.check_path(path, Use::Value),
+        if let Some(selection) = &aggregation.selection {
+            self.check_selected(&selection.having, &selection.order)?;
+        }
+        aggregation
+            .aggregates
+            .iter()
+            .try_for_each(|one| self.check_aggregate(one))
+    }
+
+    fn check_aggregate(&self, aggregate: &Aggregate) -> Result<()> {
+        match aggregate {
             Aggregate::Min(path) | Aggregate::Max(path) => self.check_path(path, Use::Order),
-        })
+            other => other
+                .path()
+                .map_or(Ok(()), |path| self.check_path(path, Use::Value)),
+        }
     }
 
     /// Checks a view query. `types` are those of the caller, if the query or its answer has keys.

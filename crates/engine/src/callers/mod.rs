@@ -16,12 +16,11 @@ mod caller;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::internal::catalog::CallerTypes;
 use bonsaidb_core::internal::catalog::reference_field::ForeignKey;
+use bonsaidb_core::internal::expr::syntax::Joined;
 use bonsaidb_core::internal::request::change::Subject;
-use bonsaidb_core::internal::request::page::Selection;
-use bonsaidb_core::internal::request::query::{GroupLevel, Projection, Query, ViewQuery};
-use bonsaidb_core::internal::request::write::reads::{
-    ClosureRead, Output, Read, ReadResult, ReadValue,
-};
+use bonsaidb_core::internal::request::page::{Page, Selection};
+use bonsaidb_core::internal::request::query::{GroupLevel, Projection, Query, ViewQuery, Yields};
+use bonsaidb_core::internal::request::write::reads::{ClosureRead, Read, ReadResult, ReadValue};
 use bonsaidb_core::internal::request::write::{Command, Mutation, OperationResult, Write};
 use bonsaidb_core::internal::request::{Request, Response};
 use bonsaidb_core::schema::CollectionName;
@@ -30,7 +29,27 @@ use bonsaidb_store::Plan;
 pub(crate) use self::caller::Caller;
 use crate::Result;
 use crate::context::Context;
-use crate::mismatch::{Mismatches, Use};
+use crate::mismatch::Mismatches;
+
+/// The check of the documents in the pages of a caller that may miss their fields.
+pub(crate) struct PageCheck {
+    /// Unless the rows are no documents.
+    rows: Option<Caller>,
+    /// One for each include.
+    included: Vec<Caller>,
+}
+
+impl PageCheck {
+    pub fn check(&self, page: &Page) -> Result<()> {
+        self.rows
+            .iter()
+            .try_for_each(|caller| caller.check_read(&page.documents))?;
+        self.included
+            .iter()
+            .zip(&page.included)
+            .try_for_each(|(caller, one)| caller.check_read(&one.documents))
+    }
+}
 
 /// The check of one request.
 #[derive(Clone, Copy)]
@@ -86,16 +105,10 @@ impl<'a> TypeCheck<'a> {
             Request::IdCounter(collection) => drop(self.caller(collection)?),
             Request::Reduce(query, level) => drop(self.view(query, *level != GroupLevel::None)?),
             Request::Aggregate(query, aggregation) | Request::Explain(query, Some(aggregation)) => {
-                self.query(query)?.check_aggregation(aggregation)?;
+                self.query(query, Yields::Groups(aggregation))?;
             }
             Request::Explain(query, None) | Request::PinSearch(query, _) => {
-                self.query(query)?;
-            }
-            Request::Include(query, includes) => {
-                let caller = reader.insert(self.query(query)?);
-                for include in includes {
-                    caller.check_path(&include.path, Use::Value)?;
-                }
+                self.query(query, None.into())?;
             }
             Request::Change(change) => self.subject(&change.subject)?,
             // Their own entry points check them.
@@ -109,29 +122,27 @@ impl<'a> TypeCheck<'a> {
         if let (Some(reader), Response::Documents(documents)) = (&reader, &response) {
             reader.check_read(documents)?;
         }
-        if let (Some(reader), Response::Included(included)) = (&reader, &response) {
-            reader.check_read(&included.page.documents)?;
-            for field in &included.fields {
-                self.caller(&field.target)?.check_read(&field.documents)?;
-            }
-        }
         Ok(response)
     }
 
-    /// Checks a selection. Returns the caller if its pages have documents that must be checked too.
-    pub fn selection(self, selection: &Selection) -> Result<Option<Caller>> {
-        let (caller, has_documents) = match selection {
-            Selection::Find { query, projection } => {
-                let caller = self.query(query)?;
-                caller.check_projection(projection)?;
-                (caller, *projection == Projection::Documents)
-            }
+    /// Checks a selection. Returns the check of its pages, if they need one.
+    pub fn selection(self, selection: &Selection) -> Result<Option<PageCheck>> {
+        let check = match selection {
+            Selection::Find { query, projection } => self.query(query, Yields::Rows(projection))?,
             Selection::Mappings {
                 query,
                 with_documents,
-            } => (self.view(query, true)?, *with_documents),
+            } => PageCheck {
+                rows: with_documents.then_some(self.view(query, true)?),
+                included: Vec::new(),
+            },
         };
-        Ok((has_documents && caller.may_miss_fields()).then_some(caller))
+        let is_needed = check
+            .rows
+            .iter()
+            .chain(&check.included)
+            .any(Caller::may_miss_fields);
+        Ok(is_needed.then_some(check))
     }
 
     /// Checks a view query, whose answer `has_keys` or not.
@@ -166,16 +177,9 @@ impl<'a> TypeCheck<'a> {
                 return Ok(result);
             }
         };
-        let caller = self.query(&query.query)?;
-        match &query.output {
-            Output::Rows(projection) => caller.check_projection(projection)?,
-            Output::Groups(aggregation) => caller.check_aggregation(aggregation)?,
-        }
-        let result = execute()?;
-        if let (Output::Rows(Projection::Documents), ReadValue::Page(page)) =
-            (&query.output, &result.found)
-        {
-            caller.check_read(&page.documents)?;
+        let (check, result) = (self.query(&query.query, query.output.yields())?, execute()?);
+        if let ReadValue::Page(page) = &result.found {
+            check.check(page)?;
         }
         Ok(result)
     }
@@ -202,6 +206,7 @@ impl<'a> TypeCheck<'a> {
                 let (id, contents) = match &operation.command {
                     Command::Modify(modification) => {
                         caller.check_modification(modification, &self.context.schematic)?;
+                        self.joins(&**modification)?;
                         continue;
                     }
                     _ if is_trusted => continue,
@@ -260,10 +265,36 @@ impl<'a> TypeCheck<'a> {
         Caller::of(self.context, None, source, plan)?.check_index(index)
     }
 
-    fn query(self, query: &Query) -> Result<Caller> {
-        let caller = self.caller(&query.collection)?;
+    fn query(self, query: &Query, yields: Yields<'_>) -> Result<PageCheck> {
+        let (caller, mut included) = (self.caller(&query.collection)?, Vec::new());
         caller.check_query(query, &self.context.schematic)?;
-        Ok(caller)
+        match yields {
+            Yields::Rows(projection) => caller.check_projection(projection)?,
+            Yields::Groups(aggregation) => caller.check_aggregation(aggregation)?,
+        }
+        self.joins(&(query, &yields))?;
+        if let Yields::Rows(Projection::Including(_, includes)) = yields {
+            for include in includes {
+                included.push(self.caller(include.collection())?);
+            }
+        }
+        let is_whole = matches!(yields, Yields::Rows(projection) if projection.is_whole());
+        Ok(PageCheck {
+            rows: is_whole.then_some(caller),
+            included,
+        })
+    }
+
+    fn joins(self, part: &dyn Joined) -> Result<()> {
+        let mut checked = Ok(());
+        part.visit_joins(&mut |join| {
+            if checked.is_ok() {
+                checked = self
+                    .caller(join.collection())
+                    .and_then(|caller| caller.check_join(join));
+            }
+        });
+        checked
     }
 
     fn subject(self, subject: &Subject) -> Result<()> {

@@ -9,7 +9,7 @@ use std::ops::Deref;
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 
 use bonsaidb_core as core;
-use bonsaidb_core::internal::request::query::{Aggregation, Query};
+use bonsaidb_core::internal::request::query::{Query, Yields};
 use bonsaidb_core::schema::{Schematic, ViewName};
 use bonsaidb_store::{self as store, Scope};
 
@@ -309,14 +309,14 @@ impl Engine {
     }
 
     /// Plans a query by filter, and takes its snapshot.
-    pub fn prepare(&self, query: Query, aggregation: Option<Aggregation>) -> Result<Prepared> {
+    pub fn prepare(&self, query: Query, yields: Yields<'_>) -> Result<Prepared> {
         if query.search.is_some() {
             #[cfg(feature = "search")]
-            return Prepared::search(&self.context, &self.indexes, query, aggregation);
+            return Prepared::search(&self.context, (&self.indexes, &self.views), query, yields);
             #[cfg(not(feature = "search"))]
             return Err(crate::query::search_disabled(&query));
         }
-        Prepared::new(&self.context, &self.views, query, aggregation)
+        Prepared::new(&self.context, &self.views, query, yields)
     }
 
     /// Drops the snapshots of its indexes and of the closures of clients, which keep the files open.

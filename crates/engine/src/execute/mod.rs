@@ -144,24 +144,19 @@ impl<'a> Access<'a> {
                 Response::Id(id.as_deref().map(DocumentId::try_from).transpose()?)
             }
             Request::Select(selection) => self.select(selection)?.into(),
-            Request::Aggregate(query, aggregation) => self.aggregate(*query, aggregation)?.into(),
-            Request::Include(query, includes) => Box::new(crate::include::read(
-                engine,
-                *query,
-                includes,
-                self.policy.response_budget(),
-                &|snapshot, collection, ids| self.policy.retain_visible(snapshot, collection, ids),
-            )?)
-            .into(),
+            Request::Aggregate(query, aggregation) => self.aggregate(*query, &aggregation)?.into(),
             Request::Explain(mut query, aggregation) => {
                 if let Some(search) = &mut query.search {
                     search.snippet_words = 0;
                 }
-                engine.prepare(*query, aggregation)?.explain(engine)?.into()
+                engine
+                    .prepare(*query, aggregation.as_ref().into())?
+                    .explain(engine)?
+                    .into()
             }
             #[cfg(feature = "search")]
             Request::PinSearch(query, pin) => engine
-                .prepare(*query, None)?
+                .prepare(*query, None.into())?
                 .pin_search(engine, pin)?
                 .into(),
             #[cfg(not(feature = "search"))]
@@ -245,7 +240,7 @@ impl<'a> Access<'a> {
             && let Some(reader) = check.selection(&selection)?
         {
             let page = self.select_visible(selection)?;
-            return reader.check_read(&page.documents).map(|()| page);
+            return reader.check(&page).map(|()| page);
         }
         self.select_visible(selection)
     }
@@ -278,12 +273,12 @@ impl<'a> Access<'a> {
         Ok(cursor)
     }
 
-    fn aggregate(&self, query: Query, aggregation: Aggregation) -> Result<Vec<Group>> {
+    fn aggregate(&self, query: Query, aggregation: &Aggregation) -> Result<Vec<Group>> {
         let engine = self.engine;
-        if let Some(ids) = query.as_counted_list(&aggregation) {
+        if let Some(ids) = query.as_counted_list(aggregation) {
             return IdScan::open(engine, ids)?.count(engine);
         }
-        let mut prepared = engine.prepare(query, Some(aggregation))?;
+        let mut prepared = engine.prepare(query, Some(aggregation).into())?;
         prepared.current_groups(engine)
     }
 

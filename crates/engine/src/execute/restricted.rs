@@ -11,7 +11,7 @@ use bonsaidb_core::internal::expr::syntax::{Comparison, Filter, Literal, Segment
 use bonsaidb_core::internal::request::change::{Change, ChangeRequest, Matching, Subject};
 use bonsaidb_core::internal::request::page::{Binding, Page, Selection};
 use bonsaidb_core::internal::request::query::ViewQuery;
-use bonsaidb_core::internal::request::query::{Query, Scopes};
+use bonsaidb_core::internal::request::query::{Query, Yields};
 use bonsaidb_core::internal::request::{Request, Response};
 use bonsaidb_core::permissions::bonsai::DocumentAction;
 use bonsaidb_core::schema::CollectionName;
@@ -20,7 +20,7 @@ use bonsaidb_store::Snapshot;
 use super::{Access, Policy};
 use crate::changes::Topic;
 use crate::limits::{Budget, PageCapacity};
-use crate::query::scope::unknown_scope;
+use crate::query::scope::{confine, unknown_scope};
 use crate::rules::{Actor, Rights, confine_view_query};
 use crate::{Cursor, Error, Result};
 
@@ -39,21 +39,20 @@ impl<'a> Restricted<'a> {
 
     pub fn execute(&self, request: Request) -> Result<Response> {
         let inner = self.inner();
-        let find = |query, request: &dyn Fn(Box<Query>) -> Request| {
-            self.find(query, &|query| inner.dispatch(request(Box::new(query))))
+        let find = |query, aggregation: Option<_>, request: &dyn Fn(Box<Query>) -> Request| {
+            self.find(query, aggregation.into(), &|query| {
+                inner.dispatch(request(Box::new(query)))
+            })
         };
         match &request {
             Request::Reduce(query, level) => {
                 return self.view(query, &|query| inner.dispatch(Request::Reduce(query, *level)));
             }
-            Request::Aggregate(query, aggregation) => {
-                return find(query, &|query| Request::Aggregate(query, aggregation.clone()));
-            }
-            Request::Include(query, fields) => {
-                return find(query, &|query| Request::Include(query, fields.clone()));
+            Request::Aggregate(query, of) => {
+                return find(query, Some(of), &|query| Request::Aggregate(query, of.clone()));
             }
             Request::PinSearch(query, pin) => {
-                return find(query, &|query| Request::PinSearch(query, *pin));
+                return find(query, None, &|query| Request::PinSearch(query, *pin));
             }
             Request::Change(request) => return Ok(self.change(request)?.into()),
             Request::GetMultiple(collection, _) => {
@@ -64,8 +63,8 @@ impl<'a> Restricted<'a> {
             Request::Explain(query, _) if query.search.is_some() => {
                 self.require_whole(&query.collection, "explain a search of")?;
             }
-            Request::Explain(query, aggregation) => {
-                return find(query, &|query| Request::Explain(query, aggregation.clone()));
+            Request::Explain(query, of) => {
+                return find(query, of.as_ref(), &|query| Request::Explain(query, of.clone()));
             }
             Request::IdCounter(collection) => {
                 self.require_whole(collection, "read the id counter of")?;
@@ -115,7 +114,9 @@ impl<'a> Restricted<'a> {
         let open = |selection| Cursor::open(self.access.engine, selection);
         match selection {
             Selection::Find { query, projection } => {
-                self.find(&query, &|query| open(query.select(projection.clone())))
+                self.find(&query, Yields::Rows(&projection), &|query| {
+                    open(query.select(projection.clone()))
+                })
             }
             Selection::Mappings {
                 query,
@@ -152,9 +153,17 @@ impl<'a> Restricted<'a> {
     fn change(&self, request: &ChangeRequest) -> Result<Change> {
         let require_whole = |collection| self.require_whole(collection, "follow the changes of");
         match &request.subject {
-            Subject::Documents(_) | Subject::Including(..) => {
+            Subject::Documents(own) | Subject::Including(own, _) => {
                 let topic = self.access.topic(&request.subject)?;
-                let poll = |documents: &Matching| self.watch(documents, topic);
+                // A joined collection that the rules deny never has a visible change.
+                let poll = |documents: &Matching| match self.watch(documents, topic) {
+                    Err(Error::Core(core::Error::PermissionDenied(_)))
+                        if documents.collection != own.collection =>
+                    {
+                        Ok(0)
+                    }
+                    version => version,
+                };
                 return super::change::sum_of_versions(&request.subject, &poll).map(Change::at);
             }
             Subject::Transactions { collection, .. } => match collection {
@@ -208,19 +217,11 @@ impl<'a> Restricted<'a> {
         Ok(version.wrapping_add(poll(&request.collection, scope, request.filter.clone())?))
     }
 
-    fn find<T>(&self, query: &Query, read: &dyn Fn(Query) -> Result<T>) -> Result<T> {
-        self.within_scopes(&query.collection, &|scopes| {
-            let mut query = query.clone();
-            query.scopes = scopes.cloned().map(Box::new);
-            read(query)
-        })
-    }
-
     fn view<T>(&self, query: &ViewQuery, read: &dyn Fn(ViewQuery) -> Result<T>) -> Result<T> {
         let (engine, collection) = (self.access.engine, &query.view.collection);
-        self.within_scopes(collection, &|scopes| {
+        self.find(&Query::new(collection.clone()), None.into(), &|all| {
             let mut query = query.clone();
-            let Some(scopes) = scopes else {
+            let Some(scopes) = &all.scopes else {
                 return read(query);
             };
             let view = engine.view(&query.view)?;
@@ -254,19 +255,28 @@ impl<'a> Restricted<'a> {
     }
 
     /// Runs a read with the scopes that the user has both before and after it takes its snapshot.
-    fn within_scopes<T>(
+    fn find<T>(
         &self,
-        collection: &CollectionName,
-        read: &dyn Fn(Option<&Scopes>) -> Result<T>,
+        query: &Query,
+        yields: Yields<'_>,
+        read: &dyn Fn(Query) -> Result<T>,
     ) -> Result<T> {
         let store = &self.access.engine.store;
+        let confined = |snapshot: &Snapshot| {
+            let mut query = query.clone();
+            confine(&mut query, yields, &|name| {
+                self.rights.scopes(snapshot, name)
+            })
+            .map(|()| query)
+        };
+        let scopes_of = |query: &Query| (query.scopes.clone(), query.joined_scopes.clone());
         for _ in 0..Actor::READ_ATTEMPTS_MAX {
             let before = store.snapshot()?;
-            let (scopes, sequence) = (self.rights.scopes(&before, collection)?, before.sequence());
+            let (query, sequence) = (confined(&before)?, before.sequence());
             drop(before);
-            let result = read(scopes.as_deref());
+            let (scopes, result) = (scopes_of(&query), read(query));
             let after = store.snapshot()?;
-            if after.sequence() == sequence || self.rights.scopes(&after, collection)? == scopes {
+            if after.sequence() == sequence || scopes_of(&confined(&after)?) == scopes {
                 return result.map_err(|error| self.rights.redact(&after, error));
             }
             self.rights.reset();

@@ -5,7 +5,8 @@
 use std::sync::Arc;
 
 use bonsaidb_core::internal::expr::syntax::{
-    Comparison, Edit, Filter, Literal, Segment, Test, Update, UpdateStep,
+    Aggregate, Comparison, Edit, Expression, Filter, Function, Literal, Segment, Test, Update,
+    UpdateStep,
 };
 use bonsaidb_core::internal::value::types::Tagging;
 use bonsaidb_core::serialization::Value;
@@ -33,7 +34,23 @@ impl Use {
 
 impl Mismatch {
     pub fn check_path(&self, path: &[Segment], used: Use) -> Verdict {
-        self.check_use(self.follow(0, path)?, used)
+        self.check_value(0, path, used)
+    }
+
+    fn check_value(&self, from: usize, path: &[Segment], used: Use) -> Verdict {
+        let Some(Segment::Compute(expression)) = path.first() else {
+            return self.check_use(self.follow(from, path)?, used);
+        };
+        let used = match &**expression {
+            Expression::Aggregate(Aggregate::Min(_) | Aggregate::Max(_)) => Use::Order,
+            Expression::Call(Function::Coalesce, _) | Expression::Choice(..) => used,
+            _ => Use::Value,
+        };
+        let (operands, condition) = expression.operands();
+        operands
+            .iter()
+            .try_for_each(|operand| self.check_value(from, operand, used))?;
+        condition.map_or(Ok(()), |condition| self.check_filter_at(from, condition))
     }
 
     /// The filter must be within the limit on its depth.
@@ -48,6 +65,7 @@ impl Mismatch {
             };
             let location = self.follow(0, path)?;
             match edit {
+                Edit::Assign(input) => self.check_value(0, input, Use::Value)?,
                 Edit::Set(literal) => self.check_literal(location, literal, true)?,
                 Edit::Push(literal) => {
                     self.check_literal(self.element(location), literal, false)?;
@@ -131,9 +149,16 @@ impl Mismatch {
 
     /// Returns the location at the end of a path, if it is described. Fails if a name on the way has changed.
     fn follow(&self, mut index: usize, path: &[Segment]) -> Result<Option<usize>, Arc<Cause>> {
+        if let Some(Segment::Compute(_)) = path.first() {
+            return self.check_value(index, path, Use::Order).map(|()| None);
+        }
         for segment in path {
             let location = self.locations.resolve(index);
             let next = match (&location.form, segment) {
+                // The rest is checked against the types of the target.
+                (_, Segment::Target(_)) => {
+                    self.check_use(Some(index), Use::Value).map(|()| None)?
+                }
                 (_, Segment::Id | Segment::Length) => None,
                 (Form::Enum(tagging, _), Segment::Name(name) | Segment::Member(name)) => {
                     match (location.names.get(&**name), tagging) {

@@ -3,13 +3,14 @@
 use std::slice;
 
 use bonsaidb_core::internal::expr::evaluate::{Column, Evaluator, Predicate};
-use bonsaidb_core::internal::expr::syntax::{DisplayPath, Filter, Order, Path, Segment};
+use bonsaidb_core::internal::expr::syntax::{Filter, Order, Path, Segment};
 use bonsaidb_core::internal::request::page::{Binding, Token};
 use bonsaidb_core::internal::request::query::{Aggregate, Aggregation, Query};
 use bonsaidb_core::limits::QUERY_COLUMNS_MAX;
 use bonsaidb_core::schema::Schematic;
 use bonsaidb_core::{Error, Result};
 
+use super::groups::Selection;
 use super::order::{SortField, SortOrder, SortPosition};
 
 /// A query whose paths and constants are resolved.
@@ -22,6 +23,8 @@ pub(super) struct BoundQuery {
     pub binding: Binding,
     pub after: Option<SortPosition>,
     pub aggregation: Option<BoundAggregation>,
+    /// Whether it has joins or is part of one, and so must read nothing but its snapshot.
+    pub is_joined: bool,
     natural_id: Option<Path>,
 }
 
@@ -31,6 +34,10 @@ pub(super) struct BoundAggregation {
     pub order: Vec<(usize, bool)>,
     /// Each function with its field; a count has none.
     pub aggregates: Vec<(Aggregate, Option<Column>)>,
+    /// `None` if the result has all groups with just these functions.
+    pub selection: Option<Box<Selection>>,
+    /// See [`Aggregation::is_partial`].
+    pub is_partial: bool,
 }
 
 impl BoundQuery {
@@ -38,7 +45,7 @@ impl BoundQuery {
     pub fn new(
         schematic: &Schematic,
         query: Query,
-        aggregation: Option<Aggregation>,
+        aggregation: Option<&Aggregation>,
         natural_ids_match: &dyn Fn() -> bool,
     ) -> Result<Self> {
         let evaluator = schematic.evaluator(&query.collection)?;
@@ -55,6 +62,7 @@ impl BoundQuery {
                 .map(|one| BoundAggregation::new(&evaluator, one, &query.order))
                 .transpose()?,
             natural_id: None,
+            is_joined: false,
             order: SortOrder::default(),
             binding: Binding::default(),
             after: None,
@@ -149,39 +157,37 @@ impl BoundQuery {
 }
 
 impl BoundAggregation {
-    pub fn new(evaluator: &Evaluator, aggregation: Aggregation, keys: &[Order]) -> Result<Self> {
-        check_columns(aggregation.aggregates.len())?;
-        let mut aggregates = Vec::new();
-        for aggregate in aggregation.aggregates {
-            let column = match &aggregate {
-                Aggregate::Count => None,
-                Aggregate::Min(path) | Aggregate::Max(path) => {
-                    Some(evaluator.ordered_column(path)?)
-                }
-                Aggregate::Sum(path) | Aggregate::Average(path) => {
-                    let column = evaluator.column(path)?;
-                    if !column.is_number() {
-                        let (path, name) = (DisplayPath(path), aggregate.name());
-                        return Err(Error::invalid_request(format!(
-                            "`{path}` is not a number, and has no {name}"
-                        )));
-                    }
-                    Some(column)
-                }
-            };
-            aggregates.push((aggregate, column));
+    pub fn new(evaluator: &Evaluator, aggregation: &Aggregation, keys: &[Order]) -> Result<Self> {
+        check_columns(aggregation.aggregates.len().max(aggregation.group_by.len()))?;
+        let mut group_by = Vec::new();
+        for path in &aggregation.group_by {
+            group_by.push(evaluator.group_key(path)?);
         }
-        let group_by = columns(evaluator, &aggregation.group_by)?;
-        let order = group_order(evaluator, &group_by, keys)?;
+        if group_by.iter().filter(|key| key.is_each()).count() > 1 {
+            return Err(Error::invalid_request(
+                "only one key of groups can have `each`",
+            ));
+        }
+        let (functions, selection) = Selection::bind(evaluator, &group_by, aggregation)?;
+        check_columns(functions.len())?;
+        let mut aggregates = Vec::with_capacity(functions.len());
+        for function in functions {
+            let column = evaluator.argument(&function)?;
+            aggregates.push((function, column));
+        }
         Ok(Self {
+            order: group_order(evaluator, &group_by, keys)?,
             group_by,
-            order,
             aggregates,
+            selection,
+            is_partial: aggregation.is_partial,
         })
     }
 
     fn is_count(&self) -> bool {
-        self.group_by.is_empty() && self.aggregates.iter().all(|(_, column)| column.is_none())
+        self.group_by.is_empty()
+            && self.selection.is_none()
+            && self.aggregates.iter().all(|(_, column)| column.is_none())
     }
 }
 
@@ -234,7 +240,7 @@ fn has_range_on(predicate: &Predicate, field: &[Segment]) -> bool {
     }
 }
 
-fn check_columns(count: usize) -> Result<()> {
+pub(super) fn check_columns(count: usize) -> Result<()> {
     if count > QUERY_COLUMNS_MAX {
         return Err(Error::limit_exceeded(format!(
             "a query can sort by, group by, aggregate or select at most {QUERY_COLUMNS_MAX} \

@@ -184,6 +184,10 @@ impl<'a> Chooser<'a> {
         Ok(plans.swap_remove(cheapest(bound, &plans, &counts, total)))
     }
 
+    fn is_frozen(&self) -> bool {
+        self.pinned.is_some_and(|pinned| pinned.is_frozen)
+    }
+
     fn is_warm(&self, plan: &Plan) -> bool {
         let mut numbers = plan.paths.iter().filter_map(|path| path.index);
         let is_warm = |view| {
@@ -216,13 +220,14 @@ impl<'a> Chooser<'a> {
                 Some(pinned) => pinned.index(self.context, view)?.snapshot.index.clone(),
                 None => view.caught_up(self.context)?.index,
             };
-            let limit = if path.ids.is_some() {
+            let limit = if path.ids.is_some() || self.is_frozen() {
                 COUNTED_IDS_MAX
             } else {
                 FEW_ROWS
             };
             match count_up_to(&index, view.entries_at(&index)?, path, limit)? {
                 Some(count) => Ok(count),
+                None if self.is_frozen() => Ok(limit + 1),
                 None if path.ids.is_some() => {
                     let runs = (0..path.runs()).filter_map(|run| path.range_of(&path.prefix(run)));
                     view.count(self.context, &runs.collect::<Vec<_>>())
@@ -237,6 +242,9 @@ impl<'a> Chooser<'a> {
 
     /// Returns the number of documents. It prefers an index that has just been counted.
     fn total(&self, plans: &[Plan]) -> Result<u64, Failure> {
+        if self.is_frozen() {
+            return Ok(ASSUMED_ROWS);
+        }
         if self.bound.is_scoped() {
             // All its plans have been counted.
             return Ok(ASSUMED_ROWS);
@@ -374,7 +382,7 @@ fn cheapest(bound: &BoundQuery, plans: &[Plan], counts: &[Option<u64>], total: u
 }
 
 /// Counts the rows of a path one by one, or returns `None` if they are more than `limit`.
-fn count_up_to(
+pub(super) fn count_up_to(
     snapshot: &Snapshot,
     table: TableId,
     path: &AccessPath,

@@ -102,6 +102,22 @@ impl Delta {
         self.version(id, count).is_some()
     }
 
+    /// Returns the last version of a document, if it has one. That may be its deletion.
+    pub(super) fn last(&self, id: &[u8]) -> Option<&Option<OwnedDocument>> {
+        Some(&self.versions[*self.latest.get(&DocumentId::try_from(id).ok()?)?].document)
+    }
+
+    /// Adds some versions of another delta of the same snapshot.
+    pub fn copy_from(&mut self, other: &Self, versions: std::ops::Range<usize>) {
+        for version in &other.versions[versions] {
+            self.push(
+                version.id.clone(),
+                version.document.clone(),
+                version.is_stored,
+            );
+        }
+    }
+
     fn version(&self, id: &DocumentId, count: usize) -> Option<usize> {
         let last = self.latest.get(id).copied();
         std::iter::successors(last, |number| self.versions[*number].previous)

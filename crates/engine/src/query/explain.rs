@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bonsaidb_core::find::{Explanation, SortMethod};
 use bonsaidb_core::internal::expr::evaluate::Predicate;
 use bonsaidb_core::internal::expr::syntax::DisplayPath;
-use bonsaidb_core::internal::request::query::Projection;
+use bonsaidb_core::internal::request::query::{GroupSelection, Projection};
 
 use super::access_path::AccessPath;
 use super::aggregate::aggregate;
@@ -34,6 +34,7 @@ impl Prepared {
                 explanation.indexes.push(view.name.clone());
             }
         }
+        let reads = explanation.steps.len();
         let (rows, counters) = if let Some((groups, counters)) = self.reduce(context)? {
             explanation
                 .steps
@@ -48,6 +49,10 @@ impl Prepared {
         (explanation.rows, explanation.sort) = (rows as u64, counters.sort);
         (explanation.entries_read, explanation.documents_read) =
             (counters.entries, counters.documents);
+        self.describe_groups(counters.has_spilled_groups, &mut explanation.steps);
+        if let Some(joins) = &self.joins {
+            joins.describe(&mut explanation, reads);
+        }
         let is_direct = !explanation.is_scan
             && bound.aggregation.is_none()
             && plan.bounded.count_ones() as usize == bound.conjuncts().len()
@@ -123,6 +128,34 @@ impl Prepared {
         if bound.aggregation.is_some() {
             steps.push(format!("compute {}", self.aggregates()));
         }
+    }
+
+    fn describe_groups(&self, has_spilled: bool, steps: &mut Vec<String>) {
+        steps.extend(has_spilled.then(|| "merge the groups by an external sort".to_owned()));
+        let Some(selection) = self
+            .bound
+            .aggregation
+            .as_ref()
+            .and_then(|one| one.selection.as_ref())
+        else {
+            return;
+        };
+        let GroupSelection {
+            having,
+            order,
+            limit,
+            ..
+        } = &selection.query;
+        if !having.conjuncts().is_empty() {
+            steps.push(format!("keep the groups with {:.200}", having.to_string()));
+        }
+        if !order.is_empty() {
+            steps.push(format!(
+                "sort the groups by {}",
+                list(order.iter().map(ToString::to_string))
+            ));
+        }
+        steps.extend(limit.map(|limit| format!("keep {limit} of the groups")));
     }
 
     fn aggregates(&self) -> String {

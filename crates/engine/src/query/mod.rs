@@ -14,6 +14,7 @@
 //!    Neither its plan nor its counters depend on other scopes.
 //! 7. A list of a range of ids has a trivial plan, [`IdScan`], which skips all these steps. With scopes it is planned like any query.
 //! 8. Within a closure, a query by a unique key leaves its plan for the next one, as a [`Lookup`].
+//! 9. A plan reads one collection. Its rows look up the documents of others, in the same snapshot: see [`join`].
 
 mod access_path;
 mod aggregate;
@@ -22,7 +23,9 @@ mod choose;
 mod delta;
 mod entries;
 mod explain;
+mod groups;
 mod id_scan;
+mod join;
 mod lookup;
 mod matches;
 mod order;
@@ -43,7 +46,9 @@ pub use choose::Views;
 #[cfg(not(feature = "search"))]
 pub(crate) use choose::search_disabled;
 pub(crate) use delta::{Base, Delta};
+pub use groups::finish_groups;
 pub use id_scan::IdScan;
+pub(crate) use join::{Deltas, PinnedQuery};
 pub(crate) use lookup::Lookup;
 pub(crate) use pinned::Pinned;
 pub use prepared::{Overlay, Prepared};

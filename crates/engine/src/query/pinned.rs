@@ -3,14 +3,14 @@
 //! A lazy index lags behind the snapshot, and cannot catch up within it. If it lags by much, a newer state of the index is pinned
 //! instead. Either way, the queries evaluate the documents directly that have changed between the two.
 
-use std::cell::RefCell;
 use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_store::Snapshot;
 
 use crate::context::Context;
+use crate::sync::lock;
 use crate::views::{ViewIndex, ViewSnapshot};
 use crate::{Error, Result};
 
@@ -20,7 +20,9 @@ const LAG_MAX: usize = 24;
 pub struct Pinned {
     /// The snapshot of the documents.
     pub documents: Snapshot,
-    indexes: RefCell<Vec<(Arc<ViewIndex>, Arc<PinnedIndex>)>>,
+    indexes: Mutex<Vec<(Arc<ViewIndex>, Arc<PinnedIndex>)>>,
+    /// Whether its queries must update no index and no reduce tree, because they run within a commit or within another query.
+    pub(super) is_frozen: bool,
 }
 
 /// A state of an index.
@@ -34,13 +36,23 @@ impl Pinned {
     pub const fn new(documents: Snapshot) -> Self {
         Self {
             documents,
-            indexes: RefCell::new(Vec::new()),
+            indexes: Mutex::new(Vec::new()),
+            is_frozen: false,
+        }
+    }
+
+    /// Returns a copy whose queries use only the indexes that are pinned by now, or that need no update.
+    pub fn frozen(&self) -> Self {
+        Self {
+            documents: self.documents.clone(),
+            indexes: lock(&self.indexes).clone().into(),
+            is_frozen: true,
         }
     }
 
     /// Returns its approximate memory.
     pub fn bytes(&self) -> usize {
-        let indexes = self.indexes.borrow();
+        let indexes = lock(&self.indexes);
         let changed = indexes.iter().map(|(_, index)| index.changed.len());
         changed.sum::<usize>() * 2 * size_of::<DocumentId>()
     }
@@ -51,7 +63,7 @@ impl Pinned {
         context: &Context,
         view: &Arc<ViewIndex>,
     ) -> Result<Option<Arc<PinnedIndex>>> {
-        let all = self.indexes.borrow();
+        let all = lock(&self.indexes);
         if let Some((_, known)) = all.iter().find(|(one, _)| Arc::ptr_eq(one, view)) {
             return Ok(Some(Arc::clone(known)));
         }
@@ -70,14 +82,17 @@ impl Pinned {
         if let Some(ready) = self.ready_index(context, view)? {
             return Ok(ready);
         }
+        let outdated = || Error::OutdatedView {
+            view: view.name.clone(),
+        };
+        if self.is_frozen {
+            return Err(outdated());
+        }
         let snapshot = view.caught_up(context)?;
         let table = context.collection(&view.name.collection)?.documents;
         let log = &context.transaction_log;
         let changed = log.changed_between([&self.documents, &snapshot.documents], table)?;
-        let changed = changed.ok_or_else(|| Error::OutdatedView {
-            view: view.name.clone(),
-        })?;
-        Ok(self.pin(view, snapshot, changed))
+        Ok(self.pin(view, snapshot, changed.ok_or_else(outdated)?))
     }
 
     fn pin(
@@ -87,7 +102,7 @@ impl Pinned {
         changed: BTreeSet<DocumentId>,
     ) -> Arc<PinnedIndex> {
         let index = Arc::new(PinnedIndex { snapshot, changed });
-        (self.indexes.borrow_mut()).push((Arc::clone(view), Arc::clone(&index)));
+        lock(&self.indexes).push((Arc::clone(view), Arc::clone(&index)));
         index
     }
 }

@@ -4,14 +4,16 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
+use bonsaidb_core::internal::expr::syntax::Joined;
 use bonsaidb_core::internal::request::page::{Page, Token};
 use bonsaidb_core::internal::request::query::HitDetails;
-use bonsaidb_core::internal::request::query::{Aggregation, Group, Projection, Query};
+use bonsaidb_core::internal::request::query::{Aggregation, Group, Projection, Query, Yields};
 use bonsaidb_store::Snapshot;
 
 use super::aggregate::aggregate;
 use super::bind::{BoundAggregation, BoundQuery};
 use super::choose::{Sources, Views, choose};
+use super::join::Joins;
 use super::pinned::Pinned;
 use super::plan::Plan;
 use super::rows::Stored;
@@ -28,14 +30,13 @@ pub type Overlay = BTreeMap<DocumentId, Option<OwnedDocument>>;
 
 pub(super) static NO_OVERLAY: Overlay = Overlay::new();
 
-type Planner<'a> = dyn Fn(&BoundQuery) -> Result<(Plan, Sources)> + 'a;
-
 /// A query that is ready to run, any number of times.
 pub struct Prepared {
     pub(super) bound: BoundQuery,
     pub(super) plan: Plan,
     pub(super) sources: Sources,
     expired: Option<Expired>,
+    pub(super) joins: Option<Arc<Joins>>,
     rows_read: u64,
     /// The ranges of the plan, each with the position of its path.
     pub(super) ranges: OnceLock<Vec<(usize, EntryRange)>>,
@@ -50,6 +51,7 @@ pub(super) struct Execution<'a> {
     pub sources: &'a Sources,
     pub overlay: &'a Overlay,
     pub expired: Option<&'a Expired>,
+    pub joins: Option<&'a Arc<Joins>>,
 }
 
 impl Prepared {
@@ -58,38 +60,56 @@ impl Prepared {
         context: &Arc<Context>,
         views: &Views,
         query: Query,
-        aggregation: Option<Aggregation>,
+        yields: Yields<'_>,
     ) -> Result<Self> {
         query.refuse_search()?;
-        Self::planned(context, (query, aggregation), None, &|bound| {
-            choose(context, views, bound, None)
-        })
+        if (&query, &yields).has_joins() {
+            return Self::joined(context, views, query, yields);
+        }
+        Self::planned(context, views, None, query, yields.aggregation())
     }
 
-    /// Like [`new`](Self::new), on a pinned snapshot.
+    /// Like [`new`](Self::new), on a pinned snapshot and without joins.
     pub(crate) fn at(
         context: &Arc<Context>,
         views: &Views,
         pinned: &Pinned,
         query: Query,
-        aggregation: Option<Aggregation>,
+        aggregation: Option<&Aggregation>,
     ) -> Result<Self> {
         query.refuse_search()?;
-        Self::planned(
-            context,
-            (query, aggregation),
-            Some(&pinned.documents),
-            &|bound| choose(context, views, bound, Some(pinned)),
-        )
+        Self::planned(context, views, Some(pinned), query, aggregation)
     }
 
-    pub(super) fn planned(
-        context: &Context,
-        (query, aggregation): (Query, Option<Aggregation>),
-        pinned: Option<&Snapshot>,
-        planner: &Planner<'_>,
+    fn planned(
+        context: &Arc<Context>,
+        views: &Views,
+        pinned: Option<&Pinned>,
+        query: Query,
+        aggregation: Option<&Aggregation>,
     ) -> Result<Self> {
         let collection = context.collection(&query.collection)?;
+        let bound = Self::bind(
+            context,
+            collection,
+            query,
+            aggregation,
+            pinned.map(|pinned| &pinned.documents),
+        )?;
+        let (plan, sources) = choose(context, views, &bound, pinned)?;
+        let expired = find_expired(&bound, collection, &sources.documents)?;
+        Ok(Self::of(bound, (plan, sources), expired))
+    }
+
+    /// Binds a query, and checks its token.
+    #[inline]
+    pub(super) fn bind(
+        context: &Context,
+        collection: &Collection,
+        query: Query,
+        aggregation: Option<&Aggregation>,
+        pinned: Option<&Snapshot>,
+    ) -> Result<BoundQuery> {
         let all_match =
             || natural_ids::all_match(&context.store.snapshot()?, &context.schematic, collection);
         let mut bound = user_code::call("the query", || {
@@ -109,16 +129,24 @@ impl Prepared {
         if let Some(token) = token {
             bound.resume(token)?;
         }
-        let (plan, sources) = planner(&bound)?;
-        let expired = find_expired(&bound, collection, &sources.documents)?;
-        Ok(Self {
+        Ok(bound)
+    }
+
+    #[inline]
+    pub(super) fn of(
+        bound: BoundQuery,
+        (plan, sources): (Plan, Sources),
+        expired: Option<Expired>,
+    ) -> Self {
+        Self {
             bound,
             plan,
             sources,
             expired,
+            joins: None,
             rows_read: 0,
             ranges: OnceLock::new(),
-        })
+        }
     }
 
     /// Reads the clock again, and returns whether documents of the snapshot may have expired.
@@ -164,6 +192,12 @@ impl Prepared {
                 .map(|(row, key)| size_of_val(row) + row.contents.len() + key.len());
             budget.spend(sizes.sum())?;
             budget.spend(page.hits().iter().map(HitDetails::bytes).sum())?;
+            let included = page.included.iter().flat_map(|one| &one.documents);
+            budget.spend(
+                included
+                    .map(|one| size_of_val(one) + one.contents.len())
+                    .sum(),
+            )?;
             pages.push(page);
             Ok(())
         })?;
@@ -209,13 +243,14 @@ impl Prepared {
             sources,
             overlay,
             expired: self.expired.as_ref(),
+            joins: self.joins.as_ref(),
         })
     }
 }
 
 /// A query with scopes always tests for expiry. Otherwise the expired documents of others would change its counters.
 #[inline]
-fn find_expired(
+pub(super) fn find_expired(
     bound: &BoundQuery,
     collection: &Collection,
     snapshot: &Snapshot,

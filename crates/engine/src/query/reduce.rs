@@ -10,9 +10,9 @@ use bonsaidb_core::internal::request::query::{Aggregate, Group, Partial, Query};
 use bonsaidb_core::serialization::Value;
 
 use super::access_path::AccessPath;
-use super::aggregate::{Groups, offer};
 use super::bind::BoundQuery;
 use super::entries::direction;
+use super::groups::{Groups, offer};
 use super::plan::uncovered;
 use super::prepared::{Execution, NO_OVERLAY, Prepared};
 use super::rows::Counters;
@@ -43,7 +43,7 @@ enum Origin {
 impl ReducePlan {
     /// Returns `None` unless the ranges hold exactly the matches, once each, and the index has all aggregates.
     pub fn new(bound: &BoundQuery, path: &AccessPath) -> Option<Self> {
-        let aggregation = bound.aggregation.as_ref()?;
+        let aggregation = bound.aggregation.as_ref().filter(|_| !bound.is_joined)?;
         let is_exact = uncovered(bound, path.bounded).next().is_none() && !path.has_duplicates();
         (is_exact && path.index.is_some() && path.ids.is_none() && !bound.query.is_partial())
             .then_some(())?;
@@ -95,6 +95,7 @@ pub(super) fn computes(stored: &IndexReduction, aggregate: &Aggregate, column: &
         Aggregate::Min(_) => ReductionKind::Min,
         Aggregate::Max(_) => ReductionKind::Max,
         Aggregate::Average(_) => ReductionKind::Average,
+        Aggregate::CountDistinct(_) | Aggregate::Computed(_) => return false,
     };
     stored.kind == kind && stored.path == column.path() && column.is_key()
 }
@@ -117,10 +118,11 @@ impl Prepared {
     /// Returns the query for the one row that has its only aggregate, if that is a minimum or maximum at an end of an index.
     pub(crate) fn edge_query(&self) -> Option<Query> {
         let (plan, aggregation) = (self.plan.reduce.as_ref()?, self.bound.aggregation.as_ref()?);
-        let ([Origin::Edge], [], [(aggregate, Some(column))]) = (
+        let ([Origin::Edge], [], [(aggregate, Some(column))], None) = (
             &plan.origins[..],
             &plan.group_slots[..],
             &aggregation.aggregates[..],
+            &aggregation.selection,
         ) else {
             return None;
         };
@@ -166,18 +168,13 @@ struct Reducer<'a> {
 impl Reducer<'_> {
     /// Skips from group to group through the ranges.
     fn run(&self, execution: &Execution<'_>) -> Result<(Vec<Group>, Counters)> {
-        let (mut groups, mut counters) = (Groups::new(execution)?, Counters::default());
+        let aggregation = execution.aggregation()?;
+        let (mut groups, mut counters) =
+            (Groups::new(execution, aggregation)?, Counters::default());
         let mut add = |keys: &[Vec<u8>], range: &EntryRange| {
             counters.entries += 1;
             counters.entries_left(execution)?;
-            let parts = self.results(&groups.aggregation.aggregates, range)?;
-            let merge = |results: &mut [Partial]| {
-                results
-                    .iter_mut()
-                    .zip(parts)
-                    .try_for_each(|(result, part)| result.merge(part))
-            };
-            user_code::call("the key of a group", || groups.update(keys, &[], merge))
+            groups.merge_results(keys, self.results(&aggregation.aggregates, range)?)
         };
         for mut range in self.path.all_ranges() {
             if self.plan.group_slots.is_empty() {
@@ -196,7 +193,7 @@ impl Reducer<'_> {
                 )?;
             }
         }
-        Ok((groups.finish(), counters))
+        Ok((groups.finish()?, counters))
     }
 
     /// Takes the entries off `range` that share `depth` columns with its first one. Returns that one's fields, and their range.
@@ -293,9 +290,9 @@ fn from_state(aggregate: &Aggregate, column: &Column, state: &Value) -> core::Re
         (Aggregate::Average(_), _) => result = Partial::Average(state.deserialize_as()?),
         // A sum of floats, and its rounding error.
         (Aggregate::Sum(_), Value::List(parts)) => {
-            parts.iter().try_for_each(|part| result.add(part))?;
+            parts.iter().try_for_each(|part| result.add_sum(part))?;
         }
-        (Aggregate::Sum(_), _) => result.add(state)?,
+        (Aggregate::Sum(_), _) => result.add_sum(state)?,
         (_, Value::None) => {}
         (_, Value::List(only))
             if only.len() == 1

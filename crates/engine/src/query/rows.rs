@@ -7,7 +7,9 @@ use ::bonsaidb_core as core;
 use bonsaidb_core::document::{DocumentId, Header, OwnedDocument};
 use bonsaidb_core::find::SortMethod;
 use bonsaidb_core::internal::error::display;
-use bonsaidb_core::internal::expr::evaluate::{Column, Contents, Evaluator, Row};
+use bonsaidb_core::internal::expr::evaluate::{
+    Column, Contents, Evaluator, Numeric, Row, bytes_of,
+};
 use bonsaidb_core::internal::request::page::DamagedDocument;
 use bonsaidb_core::serialization::Value;
 use bonsaidb_pot::Dictionary;
@@ -37,6 +39,7 @@ pub(super) struct Counters {
     /// The evaluator's steps, if the query has a scan budget.
     pub steps: u64,
     pub sort: SortMethod,
+    pub has_spilled_groups: bool,
     /// Whether the scan budget has stopped it.
     pub is_over_budget: bool,
 }
@@ -47,6 +50,7 @@ pub(super) struct Wanted<'a> {
     pub sort_key: bool,
     pub keys: &'a [Column],
     pub values: &'a [Column],
+    pub numbers: &'a [Column],
     pub document: Option<DocumentPart>,
 }
 
@@ -67,6 +71,7 @@ pub(super) struct Extracted {
     pub cutoff: Option<Vec<u8>>,
     pub keys: Vec<Vec<u8>>,
     pub values: Vec<Value>,
+    pub numbers: Vec<Option<Numeric>>,
     pub document: Option<OwnedDocument>,
     /// The bytes of its score, if the query is a search.
     pub score: [u8; SCORE_BYTES],
@@ -147,7 +152,7 @@ impl Wanted<'_> {
     }
 
     const fn has_columns(&self) -> bool {
-        !self.keys.is_empty() || !self.values.is_empty()
+        !self.keys.is_empty() || !self.values.is_empty() || !self.numbers.is_empty()
     }
 }
 
@@ -198,6 +203,10 @@ impl Extracted {
             bytes += self.values.last().map_or(0, bytes_of);
             check_size(bytes)?;
             self.values.push(row.value(column)?);
+        }
+        self.numbers.clear();
+        for column in wanted.numbers {
+            self.numbers.push(row.number(column)?);
         }
         Ok(true)
     }
@@ -352,7 +361,10 @@ impl RowReader {
             Stored::Overlay(document) => Contents::Plain(&document.contents),
         };
         user_code::call(Label(execution, id), || {
-            let mut row = self.evaluator.row(id, contents);
+            let mut row = self
+                .evaluator
+                .row(id, contents)
+                .with_related(Some(execution));
             match self.covered {
                 Some(0) if !bound.conjuncts().is_empty() && !row.matches(&bound.predicate)? => {
                     return Ok(false);
@@ -373,6 +385,10 @@ impl RowReader {
     /// Fails with an error that names an unreadable document, unless the query skips those.
     #[cold]
     pub fn skip(&mut self, execution: &Execution<'_>, key: &[u8], error: Error) -> Result<bool> {
+        if execution.joins.is_some_and(|joins| joins.is_over_budget()) {
+            self.counters.is_over_budget = true;
+            return Err(error);
+        }
         let id = DocumentId::try_from(key)?;
         let mut error = match error {
             Error::Core(mut error) => {
@@ -392,7 +408,9 @@ impl RowReader {
             core::Error::Storage { kind, .. } => *kind == core::StorageErrorKind::Damaged,
             other => !matches!(
                 other,
-                core::Error::LimitExceeded(_) | core::Error::Unsupported(_)
+                core::Error::InvalidRequest(_)
+                    | core::Error::LimitExceeded(_)
+                    | core::Error::Unsupported(_)
             ),
         };
         if !(is_unreadable && execution.bound.query.skip_unreadable) {
@@ -423,20 +441,6 @@ fn check_size(bytes: usize) -> core::Result<()> {
         ));
     }
     Ok(())
-}
-
-fn bytes_of(value: &Value) -> usize {
-    size_of::<Value>()
-        + match value {
-            Value::Text(text) => text.len(),
-            Value::Bytes(bytes) => bytes.len(),
-            Value::List(values) => values.iter().map(bytes_of).sum(),
-            Value::Map(entries) => entries
-                .iter()
-                .map(|(key, value)| bytes_of(key) + bytes_of(value))
-                .sum(),
-            _ => 0,
-        }
 }
 
 fn document(

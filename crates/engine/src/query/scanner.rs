@@ -8,8 +8,9 @@ use bonsaidb_core::internal::request::PAGE_BYTES;
 use bonsaidb_core::internal::request::page::Page;
 use bonsaidb_core::internal::request::query::{Projection, SortKeys};
 
-use super::aggregate::{Groups, inputs};
-use super::bind::{BoundAggregation, BoundQuery, columns};
+use super::bind::{BoundAggregation, columns};
+use super::groups::{Groups, Inputs};
+use super::join::Includes;
 use super::matches::Matches;
 use super::prepared::{Execution, NO_OVERLAY, Prepared};
 use super::rows::{Counters, DocumentPart, Wanted};
@@ -25,6 +26,7 @@ use crate::{Error, Result, user_code};
 pub struct Scanner {
     matches: Matches,
     output: Output,
+    includes: Option<Box<Includes>>,
     #[cfg(feature = "search")]
     details: Option<Box<Details>>,
     /// The rest of the limit.
@@ -36,8 +38,7 @@ enum Output {
     Documents,
     Headers,
     Fields(Vec<Column>),
-    /// With the [`inputs`] of the aggregation.
-    Group(BoundAggregation, Vec<Column>, Vec<Column>),
+    Group(Box<(BoundAggregation, Inputs)>),
 }
 
 impl Scanner {
@@ -73,12 +74,17 @@ impl Scanner {
     }
 
     fn start(execution: &Execution<'_>, projection: &Projection) -> Result<Self> {
-        let output = user_code::call("the query", || Output::bind(execution.bound, projection))?;
+        let output = user_code::call("the query", || Output::bind(execution, projection))?;
+        let includes = match projection {
+            Projection::Including(_, all) => Some(Includes::bind(execution, all)?),
+            _ => None,
+        };
         Ok(Self {
-            matches: Matches::open(execution, output.wanted())?,
+            matches: Matches::open(execution, output.wanted(includes.as_deref()))?,
             #[cfg(feature = "search")]
-            details: Details::new(execution, output.wanted().values),
+            details: Details::new(execution, output.wanted(includes.as_deref()).values),
             output,
+            includes,
             remaining: execution.bound.query.limit.unwrap_or(u64::MAX),
         })
     }
@@ -96,41 +102,49 @@ impl Scanner {
             binding: execution.bound.binding,
             ..Page::default()
         };
-        let wanted = self.output.wanted();
+        let wanted = self.output.wanted(self.includes.as_deref());
+        let mut included = self.includes.as_deref().map(Includes::begin_page);
         #[cfg(feature = "search")]
         let (wanted, mut hits) = match self.details.as_deref_mut() {
             Some(Details { values, hits }) => (Wanted { values, ..wanted }, Some(hits)),
             None => (wanted, None),
         };
-        let visited =
-            self.matches
-                .visit(execution, wanted, self.remaining, &mut |id, row| {
-                    let Some(mut document) = row.document.take() else {
-                        return Err(Error::InternalCommunication);
-                    };
-                    #[cfg(feature = "search")]
-                    if let Some(hits) = &mut hits {
-                        capacity.bytes = capacity.bytes.saturating_sub(hits.push(row));
+        let visited = self
+            .matches
+            .visit(execution, wanted, self.remaining, &mut |id, row| {
+                let Some(mut document) = row.document.take() else {
+                    return Err(Error::InternalCommunication);
+                };
+                #[cfg(feature = "search")]
+                if let Some(hits) = &mut hits {
+                    capacity.bytes = capacity.bytes.saturating_sub(hits.push(row));
+                }
+                let computed = match &self.output {
+                    Output::Documents | Output::Headers => None,
+                    Output::Fields(_) => Some(bonsaidb_pot::to_vec(&row.values)),
+                    Output::Group(bound) => {
+                        let mut groups = Groups::new(execution, &bound.0)?;
+                        groups.add(id, row)?;
+                        Some(bonsaidb_pot::to_vec(&groups.finish()?))
                     }
-                    let computed = match &self.output {
-                        Output::Documents | Output::Headers => None,
-                        Output::Fields(_) => Some(bonsaidb_pot::to_vec(&row.values)),
-                        Output::Group(aggregation, ..) => Some(bonsaidb_pot::to_vec(
-                            &Groups::of_row(execution, aggregation, id, row)?,
-                        )),
-                    };
-                    if let Some(contents) = computed {
-                        document.contents = contents.map_err(core::Error::from)?.into();
-                    }
-                    let bytes =
-                        id.len() + REVISION_BYTES + document.contents.len() + row.sort_key.len();
-                    page.documents.push(document);
-                    page.sort_keys.push(&row.sort_key);
-                    self.remaining -= 1;
-                    capacity.bytes = capacity.bytes.saturating_sub(bytes);
-                    capacity.is_full = capacity.bytes == 0 && self.remaining > 0;
-                    Ok(continue_if(self.remaining > 0 && !capacity.is_full))
-                });
+                };
+                if let Some(included) = &mut included {
+                    capacity.bytes = capacity
+                        .bytes
+                        .saturating_sub(included.push(execution, &row.keys)?);
+                }
+                if let Some(contents) = computed {
+                    document.contents = contents.map_err(core::Error::from)?.into();
+                }
+                let bytes =
+                    id.len() + REVISION_BYTES + document.contents.len() + row.sort_key.len();
+                page.documents.push(document);
+                page.sort_keys.push(&row.sort_key);
+                self.remaining -= 1;
+                capacity.bytes = capacity.bytes.saturating_sub(bytes);
+                capacity.is_full = capacity.bytes == 0 && self.remaining > 0;
+                Ok(continue_if(self.remaining > 0 && !capacity.is_full))
+            });
         let reader = &mut self.matches.reader;
         match &self.matches.position {
             Some(position) if reader.counters.is_over_budget => {
@@ -139,6 +153,9 @@ impl Scanner {
             _ => visited?,
         }
         page.damaged = mem::take(&mut reader.skipped);
+        if let Some(included) = included {
+            page.included = included.finish();
+        }
         #[cfg(feature = "search")]
         if let Some((hits, search)) = hits.zip(execution.sources.search.as_ref()) {
             let may_continue = self.remaining == 0 || capacity.is_full || page.paused_at.is_some();
@@ -150,36 +167,39 @@ impl Scanner {
 }
 
 impl Output {
-    fn bind(query: &BoundQuery, projection: &Projection) -> core::Result<Self> {
-        let evaluator = &query.evaluator;
+    fn bind(execution: &Execution<'_>, projection: &Projection) -> core::Result<Self> {
+        let (evaluator, query) = (&execution.bound.evaluator, &execution.bound.query);
         Ok(match projection {
             Projection::Documents => Self::Documents,
             Projection::Headers => Self::Headers,
-            Projection::Fields(paths) => Self::Fields(columns(evaluator, paths)?),
+            Projection::Including(paths, _) if paths.is_empty() => Self::Documents,
+            Projection::Fields(paths) | Projection::Including(paths, _) => {
+                Self::Fields(columns(evaluator, paths)?)
+            }
             Projection::Group(aggregation) => {
-                let bound =
-                    BoundAggregation::new(evaluator, (**aggregation).clone(), &query.query.order)?;
-                let (keys, values) = inputs(&bound);
-                Self::Group(bound, keys, values)
+                let bound = BoundAggregation::new(evaluator, aggregation, &query.order)?;
+                let inputs = Inputs::of(&bound);
+                Self::Group(Box::new((bound, inputs)))
             }
         })
     }
 
-    fn wanted(&self) -> Wanted<'_> {
-        let (keys, values): (&[_], &[_]) = match self {
-            Self::Documents | Self::Headers => (&[], &[]),
-            Self::Fields(values) => (&[], values),
-            Self::Group(_, keys, values) => (keys, values),
-        };
+    fn wanted<'a>(&'a self, includes: Option<&'a Includes>) -> Wanted<'a> {
+        let mut parts = Wanted::default();
+        match self {
+            Self::Documents | Self::Headers => {}
+            Self::Fields(values) => parts.values = values,
+            Self::Group(bound) => parts = bound.1.wanted(),
+        }
         Wanted {
             sort_key: true,
-            keys,
-            values,
+            keys: includes.map_or(parts.keys, Includes::columns),
             document: Some(match self {
                 Self::Documents => DocumentPart::Whole,
                 Self::Headers => DocumentPart::Header,
                 Self::Fields(_) | Self::Group(..) => DocumentPart::Id,
             }),
+            ..parts
         }
     }
 }

@@ -1,6 +1,8 @@
 //! The test of a document against the scopes that access rules allow. A query needs it only where no index entry tells the scope.
 
 use bonsaidb_core::internal::expr::evaluate::{Contents, Evaluator, Predicate};
+use bonsaidb_core::internal::expr::syntax::{Joined, Segment};
+use bonsaidb_core::internal::request::query::{Query, Scopes, Yields};
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_store::{Read, Snapshot};
 
@@ -57,6 +59,29 @@ impl ScopeTest<'_> {
             .or_else(|| self.bound.query.skip_unreadable.then_some(false))
             .ok_or_else(|| unknown_scope(&self.collection.name))
     }
+}
+
+/// Gives a query the scopes of its collection, and of those that it joins. All documents of one that the rules deny are hidden.
+pub(crate) fn confine(
+    query: &mut Query,
+    yields: Yields<'_>,
+    scopes: &dyn Fn(&CollectionName) -> Result<Option<Box<Scopes>>>,
+) -> Result<()> {
+    query.scopes = scopes(&query.collection)?;
+    query.joined_scopes.clear();
+    for relation in (&*query, &yields).relations() {
+        let found = match scopes(&relation.collection) {
+            Err(Error::Core(bonsaidb_core::Error::PermissionDenied(_))) => Some(Box::new(Scopes {
+                path: vec![Segment::Id],
+                keys: Vec::new(),
+            })),
+            found => found?,
+        };
+        query
+            .joined_scopes
+            .extend(found.map(|scopes| (relation.collection, scopes)));
+    }
+    Ok(())
 }
 
 /// Tests the scope of a document, also of one that does not decode. Returns `None` if that field cannot be read either.

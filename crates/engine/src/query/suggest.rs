@@ -92,7 +92,11 @@ impl<'a> Proposal<'a> {
         if let Some(range) = range {
             proposal.push_test(range);
         }
-        if may_reduce && proposal.columns.len() == all.len() && !bound.query.is_partial() {
+        if may_reduce
+            && !bound.is_joined
+            && proposal.columns.len() == all.len()
+            && !bound.query.is_partial()
+        {
             proposal.add_aggregation(bound, range.is_some());
         }
         proposal
@@ -110,7 +114,10 @@ impl<'a> Proposal<'a> {
             .iter()
             .filter_map(|(aggregate, column)| Some((aggregate, column.as_ref()?)));
         self.reductions = fields
-            .map(|(aggregate, column)| Some((aggregate, column, name(column)?)))
+            .map(|(aggregate, column)| match aggregate {
+                Aggregate::CountDistinct(_) => None,
+                _ => Some((aggregate, column, name(column)?)),
+            })
             .collect::<Option<_>>()?;
         for column in &aggregation.group_by {
             self.push_field(column, false);

@@ -3,13 +3,15 @@
 //! Lazy indexes lag behind the head, and cannot catch up within a plan. So a query takes its snapshot beforehand. The transaction
 //! log then names the documents that have changed since, and those that match the filter before or after overlay the snapshot.
 
+use std::collections::BTreeSet;
+
 use bonsaidb_core as core;
 use bonsaidb_core::document::{DocumentId, OwnedDocument, Revision};
 use bonsaidb_core::internal::error::display;
 use bonsaidb_core::internal::expr::evaluate::{Contents, Evaluator, Predicate};
 use bonsaidb_core::internal::expr::syntax::Filter;
 use bonsaidb_core::internal::request::query::Query;
-use bonsaidb_store::{ALL_KEYS, Plan};
+use bonsaidb_store::{ALL_KEYS, Plan, Snapshot};
 
 use super::Writer;
 use super::work::Work;
@@ -45,7 +47,7 @@ impl<'a, T> HeadQuery<'a, T> {
             context,
             matcher: Matcher::new(context, collection, &query.filter)?,
             has_budget: query.scan_budget.is_some(),
-            prepared: Prepared::new(context, &writer.views, query, None)?,
+            prepared: Prepared::new(context, &writer.views, query, None.into())?,
             overlaid: Vec::new(),
             result: None,
         })
@@ -83,13 +85,7 @@ impl<'a, T> HeadQuery<'a, T> {
     /// Returns the changes from the snapshot to `plan` that can affect the result.
     fn changes(&mut self, plan: &Plan<'_>, work: &mut Work) -> Result<Overlay> {
         let (snapshot, collection) = (self.prepared.snapshot(), self.matcher.collection);
-        let range = [snapshot.sequence(), plan.sequence()];
-        let mut ids = (self.context.transaction_log)
-            .changed(plan, range, collection.documents)?
-            .ok_or_else(|| conflict(self.context, collection))?;
-        for id in plan.written_keys(collection.documents) {
-            ids.insert(id.try_into()?);
-        }
+        let ids = changed_ids(self.context, collection, snapshot, plan)?;
         let (before, mut overlay) = (
             Documents {
                 reader: snapshot,
@@ -116,6 +112,23 @@ impl<'a, T> HeadQuery<'a, T> {
         }
         Ok(overlay)
     }
+}
+
+/// Returns the documents of a collection that may differ between a snapshot and a plan.
+pub(super) fn changed_ids(
+    context: &Context,
+    collection: &Collection,
+    snapshot: &Snapshot,
+    plan: &Plan<'_>,
+) -> Result<BTreeSet<DocumentId>> {
+    let range = [snapshot.sequence(), plan.sequence()];
+    let mut ids = (context.transaction_log)
+        .changed(plan, range, collection.documents)?
+        .ok_or_else(|| conflict(context, collection))?;
+    for id in plan.written_keys(collection.documents) {
+        ids.insert(id.try_into()?);
+    }
+    Ok(ids)
 }
 
 /// A filter that is bound to a collection.

@@ -18,6 +18,7 @@ mod governed;
 #[path = "governed/disabled.rs"]
 mod governed;
 mod guard;
+mod head_join;
 mod head_query;
 mod hook;
 mod integrity;

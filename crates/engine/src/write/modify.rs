@@ -10,14 +10,16 @@ use bonsaidb_core as core;
 use bonsaidb_core::document::{DocumentId, OwnedDocument, Revision};
 use bonsaidb_core::internal::catalog::ViewKind;
 use bonsaidb_core::internal::expr::evaluate::{Edited, Predicate, Updater};
-use bonsaidb_core::internal::expr::syntax::Segment;
-use bonsaidb_core::internal::request::query::{Projection, Query};
+use bonsaidb_core::internal::expr::syntax::{Joined, Segment};
+use bonsaidb_core::internal::request::query::{Projection, Query, values};
 use bonsaidb_core::internal::request::write::{Modification, Modified, Mutation, Target};
+use bonsaidb_core::serialization::Value;
 use bonsaidb_core::transaction::OperationResult;
 use bonsaidb_store::Plan;
 
 use super::Writer;
 use super::contents::LONG_BYTES;
+use super::head_join::HeadJoin;
 use super::head_query::{HeadQuery, Matcher, check_collection};
 use super::transaction::{TransactionPlanner, check_natural_id};
 use crate::documents::{Collection, packed};
@@ -44,6 +46,7 @@ pub(super) struct Modifier<'a> {
 enum Candidates<'a> {
     Ids(Vec<DocumentId>),
     Query(Box<HeadQuery<'a, Vec<DocumentId>>>),
+    Joined(Box<HeadJoin>),
 }
 
 impl<'a> Modifier<'a> {
@@ -64,6 +67,17 @@ impl<'a> Modifier<'a> {
             Mutation::Delete => None,
         };
         let (candidates, matcher) = match &modification.target {
+            target if modification.has_joins() => {
+                let mut query = limited(writer, target.to_query(&collection.name));
+                check_collection(&query, collection)?;
+                if !matches!(target, Target::Query(_)) {
+                    query.restrict_budget(super::work::rows_max(context));
+                }
+                (
+                    Candidates::Joined(HeadJoin::new(writer, query, &modification.mutation)?),
+                    None,
+                )
+            }
             Target::Id(id) => (Candidates::Ids(vec![id.clone()]), None),
             Target::Ids(ids, filter) => {
                 let mut seen = BTreeSet::new();
@@ -80,12 +94,7 @@ impl<'a> Modifier<'a> {
                 if let Some(id) = only_id(&matcher.predicate).filter(|_| is_plain(query)) {
                     (Candidates::Ids(vec![id]), Some(matcher))
                 } else {
-                    // One document too many is enough to fail.
-                    let (mut query, excess) = (
-                        query.clone(),
-                        (memory_bytes(writer) / DOCUMENT_BYTES + 1) as u64,
-                    );
-                    query.limit = Some(query.limit.map_or(excess, |limit| limit.min(excess)));
+                    let query = limited(writer, query.clone());
                     (
                         Candidates::Query(Box::new(HeadQuery::new(writer, collection, &query)?)),
                         None,
@@ -112,8 +121,17 @@ impl<'a> Modifier<'a> {
             &writes.writer.context,
             writes.collections[position as usize].collection,
         );
+        let joined;
+        let mut inputs = Vec::new();
         let ids = match &mut self.candidates {
             Candidates::Ids(ids) => &*ids,
+            Candidates::Joined(query) => {
+                (joined, inputs) = query.run(writes, plan)?;
+                if let (Target::Id(id), []) = (&self.modification.target, &joined[..]) {
+                    return Err(not_found(collection, id));
+                }
+                &joined
+            }
             Candidates::Query(query) => {
                 query.run(plan, &mut writes.work, |prepared, overlay| {
                     let rows = prepared
@@ -134,7 +152,7 @@ impl<'a> Modifier<'a> {
             || writes.hook.is_some();
         let mut modified = Modified::default();
         writes.modified_bytes += ids.len() * DOCUMENT_BYTES;
-        for id in ids {
+        for (number, id) in ids.iter().enumerate() {
             // Checked before each document, so that a single one may have any size.
             check_memory(writes, collection)?;
             let stored = match writes.collections[position as usize].read_existing(plan, id) {
@@ -148,11 +166,7 @@ impl<'a> Modifier<'a> {
                 && !hook.is_visible(plan, &collection.name, old)?
             {
                 if is_single {
-                    return Err(core::Error::DocumentNotFound(
-                        collection.name.clone(),
-                        Box::new(id.clone()),
-                    )
-                    .into());
+                    return Err(not_found(collection, id));
                 }
                 continue;
             }
@@ -166,7 +180,18 @@ impl<'a> Modifier<'a> {
             }
             let revision = document.as_ref().map(|old| old.header.revision);
             let result = if let (Some(updater), Some(document)) = (&self.updater, &mut document) {
-                update(writes, plan, position, updater, &stored, document)?
+                let inputs = inputs
+                    .get(number)
+                    .map(|row| values(&row.contents))
+                    .transpose()?;
+                update(
+                    writes,
+                    plan,
+                    position,
+                    (updater, inputs.as_deref()),
+                    &stored,
+                    document,
+                )?
             } else {
                 if let Some((hook, old)) = writes.hook.as_mut().zip(document.as_ref()) {
                     hook.check_removal(plan, &collection.name, old)?;
@@ -193,12 +218,16 @@ impl<'a> Modifier<'a> {
     }
 }
 
+fn not_found(collection: &Collection, id: &DocumentId) -> Error {
+    core::Error::DocumentNotFound(collection.name.clone(), Box::new(id.clone())).into()
+}
+
 /// Updates `document`, whose row is `stored`, and plans its write.
 fn update(
     writes: &mut TransactionPlanner<'_>,
     plan: &mut Plan<'_>,
     position: u32,
-    updater: &Updater,
+    (updater, inputs): (&Updater, Option<&[Value]>),
     stored: &[u8],
     document: &mut OwnedDocument,
 ) -> Result<OperationResult> {
@@ -207,7 +236,7 @@ fn update(
     planner.check_known(id, &document.contents)?;
     let is_only_writer = planner.is_only_writer(plan)?;
     let (edited, steps) = user_code::call("the update", || {
-        updater.apply_to(&collection.name, document, is_only_writer)
+        updater.apply_to(&collection.name, document, inputs, is_only_writer)
     })?;
     writes.work.spend_steps(&writes.writer.context, steps)?;
     let contents = planner.keep_edit(plan, id, &document.contents, edited)?;
@@ -261,6 +290,13 @@ fn update(
         (document.header.revision, document.contents) = (header.revision, contents.into());
     }
     Ok(result)
+}
+
+/// Limits a query to the documents that a transaction can hold. One too many is enough to fail.
+fn limited(writer: &Writer, mut query: Query) -> Query {
+    let excess = (memory_bytes(writer) / DOCUMENT_BYTES + 1) as u64;
+    query.limit = Some(query.limit.map_or(excess, |limit| limit.min(excess)));
+    query
 }
 
 /// Returns the memory that the documents which a transaction selects may take.

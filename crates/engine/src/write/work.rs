@@ -10,6 +10,15 @@ use crate::query::{STEP_ROWS_MIN, STEPS_PER_ROW};
 /// The scan budgets that one attempt may spend.
 const BUDGETS_MAX: u64 = 4;
 
+/// Returns the rows that one attempt may read.
+pub(super) fn rows_max(context: &Context) -> u64 {
+    context
+        .options
+        .scan_budget
+        .max(STEP_ROWS_MIN)
+        .saturating_mul(BUDGETS_MAX)
+}
+
 /// The work so far, in steps of the evaluator.
 #[derive(Default)]
 pub(super) struct Work(u64);

@@ -313,7 +313,6 @@ fn subject(request: &[u8]) -> Option<String> {
         | Request::IdCounter(collection) => Some(collection.to_string()),
         Request::Select(Selection::Find { query, .. })
         | Request::Aggregate(query, _)
-        | Request::Include(query, _)
         | Request::PinSearch(query, _)
         | Request::Explain(query, _) => Some(query.collection.to_string()),
         Request::Select(Selection::Mappings { query, .. }) | Request::Reduce(query, _) => {

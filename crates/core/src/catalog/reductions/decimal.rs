@@ -8,6 +8,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 #[cfg(feature = "rust_decimal")]
 use super::{Number, Summand};
+use crate::expr::evaluate::Numeric;
 use crate::value::key::decimal;
 
 const PLACES: u32 = 28;
@@ -33,7 +34,24 @@ impl DecimalSum {
         }
     }
 
+    /// Returns the sum of one number, unless that is a float.
+    #[inline]
+    pub(crate) fn of(number: Numeric) -> Option<Self> {
+        let (whole, fraction) = number.parts()?;
+        let scale = if let Numeric::Decimal(_, places) = number {
+            places
+        } else {
+            0
+        };
+        Some(Self {
+            whole,
+            fraction,
+            scale,
+        })
+    }
+
     /// Returns `None` at the limits of `i128`.
+    #[inline]
     pub(crate) fn checked_add(&self, other: &Self) -> Option<Self> {
         let fraction = self.fraction + other.fraction;
         let carry = i128::from(fraction >= ONE);

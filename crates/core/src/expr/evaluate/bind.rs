@@ -6,6 +6,7 @@ use std::ops::Bound::{Excluded, Included, Unbounded};
 use std::sync::{Arc, OnceLock};
 
 use super::affinity::Keys;
+use super::derived::GroupBinder;
 use super::dynamic::SOME;
 use super::errors::{refused, uncheckable};
 use super::fuel::Fuel;
@@ -27,7 +28,11 @@ const SEGMENT_BYTES_MAX: usize = 4 << 10;
 const CONSTANT_BYTES_MAX: usize = 64 << 20;
 
 pub(super) struct Binder<'a> {
-    source: &'a Source,
+    pub source: &'a Source,
+    /// Set if paths name the keys and aggregates of groups, instead of fields.
+    pub groups: Option<&'a GroupBinder>,
+    /// Whether the document is the target of a reference, and so may be missing.
+    pub is_target: bool,
     pub fuel: Fuel,
     constant_bytes: Cell<usize>,
 }
@@ -36,9 +41,33 @@ impl<'a> Binder<'a> {
     pub const fn new(source: &'a Source) -> Self {
         Self {
             source,
+            groups: None,
+            is_target: false,
             fuel: Fuel::new(),
             constant_bytes: Cell::new(0),
         }
+    }
+
+    /// Binds a part of the expression to the documents of a collection, within the same limits.
+    pub fn within<T>(
+        &self,
+        source: &Source,
+        bind: impl FnOnce(&mut Binder<'_>) -> Result<T>,
+    ) -> Result<T> {
+        let mut inner = Binder {
+            fuel: self.fuel.clone(),
+            constant_bytes: self.constant_bytes.clone(),
+            ..Binder::new(source)
+        };
+        let bound = bind(&mut inner);
+        self.fuel.take_over(&inner.fuel);
+        self.constant_bytes.set(inner.constant_bytes.get());
+        bound
+    }
+
+    /// Whether a path is more than a way to a field.
+    fn is_derived(&self, scope: &Location, path: &[Segment]) -> bool {
+        path.iter().any(Segment::is_derived) || (self.groups.is_some() && scope.path.is_empty())
     }
 
     /// Accounts for the memory of a constant, which can be many times its serialized size.
@@ -95,6 +124,9 @@ impl<'a> Binder<'a> {
     }
 
     pub fn column(&self, scope: &Location, path: &[Segment]) -> Result<Column> {
+        if self.is_derived(scope, path) {
+            return self.derived(scope, path);
+        }
         let (path, function) = match path {
             [path @ .., function @ (Segment::Lower | Segment::Length)] => (path, Some(function)),
             _ => (path, None),
@@ -191,7 +223,11 @@ impl<'a> Binder<'a> {
             }
             Test::Contains(literal) => self.contains(column()?, literal),
             Test::Any(filter) => self.any(column()?, filter),
-            Test::IsMissing => is_missing(Column::at(self.location(scope, path)?, usize::MAX)),
+            Test::IsMissing if self.is_derived(scope, path) => self.is_derived_missing(scope, path),
+            Test::IsMissing => match Column::at(self.location(scope, path)?, usize::MAX) {
+                column if column.options == 0 && self.is_target => Ok(Predicate::Or(Vec::new())),
+                column => is_missing(column),
+            },
         }
     }
 
@@ -230,8 +266,12 @@ impl<'a> Binder<'a> {
         let element = column.leaf.element();
         let mut scope = Location::new(Some(element), column.location.may_trace);
         if !column.is_container() || (element.codec().is_none() && element.key().is_none()) {
-            column.location.make_dynamic(&self.fuel)?;
-            *column = Column::at(column.location.clone(), column.field_steps);
+            if column.is_derived() {
+                column.forget_type();
+            } else {
+                column.location.make_dynamic(&self.fuel)?;
+                *column = Column::at(column.location.clone(), column.field_steps);
+            }
             scope = Location::new(None, column.location.may_trace);
             scope.slots = column.location.slots.elements();
         }
@@ -295,6 +335,7 @@ impl Column {
             is_untyped: false,
             is_ordered: false,
             equality: OnceLock::new(),
+            derived: None,
         }
     }
 
@@ -312,7 +353,7 @@ impl Column {
         self.leaf.is::<String>() || self.leaf.is::<Cow<'static, str>>() || is_untyped_id
     }
 
-    fn may_be_text(&self) -> bool {
+    pub(super) fn may_be_text(&self) -> bool {
         self.is_string() || (!self.is_container() && self.slots().allow(Slot::may_be_text))
     }
 
@@ -333,7 +374,7 @@ fn folded(test: &Test) -> Test {
     }
 }
 
-fn compare(
+pub(super) fn compare(
     binder: &Binder<'_>,
     mut column: Column,
     comparison: Comparison,
@@ -341,6 +382,9 @@ fn compare(
 ) -> Result<Predicate> {
     let mut ranges = Vec::with_capacity(literals.len());
     for literal in literals {
+        if column.is_derived() {
+            column.check_period(literal)?;
+        }
         let before = ranges.len();
         column.append_ranges(comparison, literal, &mut ranges)?;
         for bound in ranges[before..]
@@ -384,6 +428,9 @@ fn compare_fields(
 ) -> Result<Predicate> {
     let is_same_type = left.leaf.id().is_some() && left.leaf.id() == right.leaf.id();
     let is_order = !matches!(comparison, Comparison::Equal | Comparison::NotEqual);
+    if !is_same_type && left.is_compared_as_decimal(&right) {
+        return Ok(Residual::Numbers(left, comparison, Box::new(right)).into());
+    }
     let is_same_meaning = !is_same_type && left.bind_equality_with(&mut right);
     let both = |test| left.slots().allow(test) && right.slots().allow(test);
     let is_comparable = is_same_type

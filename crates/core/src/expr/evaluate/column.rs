@@ -4,6 +4,7 @@ use std::any::Any;
 use std::borrow::Cow;
 use std::sync::{Arc, OnceLock};
 
+use super::derived::Derived;
 use super::dynamic::{self, NULL, SOME};
 use super::equality::Equality;
 use super::errors::refused;
@@ -41,6 +42,8 @@ pub struct Column {
     pub(super) is_ordered: bool,
     /// It is found at the first comparison of a value that is no key.
     pub(super) equality: OnceLock<Arc<Equality>>,
+    /// The way to a value that is no field of the document. The other members then only describe its type.
+    pub(super) derived: Option<Arc<Derived>>,
 }
 
 /// The value of a column in one document.
@@ -111,6 +114,7 @@ impl Column {
     /// Returns the Rust names of the path, without a final `lower`, if it consists of fields of structs, which may be optional.
     pub fn rust_names(&self) -> Option<Vec<&'static str>> {
         if self.location.tail.is_some()
+            || self.is_derived()
             || matches!(self.path(), [] | [Segment::Id, ..] | [.., Segment::Length])
         {
             return None;
@@ -168,12 +172,24 @@ impl Column {
         }
     }
 
+    /// Binds it for its order.
+    pub(super) fn ordered(mut self) -> Result<Self> {
+        self.is_ordered = true;
+        self.require_order().map(|()| self)
+    }
+
     pub(super) fn require_order(&self) -> Result<()> {
         self.require_order_unless(|_| false)
     }
 
     /// Fails unless its keys have the order of its type, in each slot that is not exempt.
     pub(super) fn require_order_unless(&self, is_exempt: fn(&Slot) -> bool) -> Result<()> {
+        if self.is_choice_of_unknown_type() {
+            return Err(refused(
+                self.path(),
+                &"has no known order: choose among numbers or texts",
+            ));
+        }
         if self.is_key()
             || self.meaning().is_some_and(Meaning::is_ordered)
             || (self.slots()).are_ordered(&|slot| slot.has_stored_order() || is_exempt(slot))

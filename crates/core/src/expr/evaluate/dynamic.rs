@@ -34,9 +34,18 @@ pub(super) const fn is_ordered(class: u8) -> bool {
 /// Returns whether a comparison holds between two keys. Those of different classes have no order.
 pub(super) fn holds(left: &[u8], comparison: Comparison, right: &[u8]) -> bool {
     let order = (left[0] == right[0] && is_ordered(left[0])).then(|| left.cmp(right));
+    is_satisfied(comparison, left == right, order)
+}
+
+/// Returns whether a comparison holds between two values, which may be equal without having an order.
+pub(super) fn is_satisfied(
+    comparison: Comparison,
+    is_equal: bool,
+    order: Option<Ordering>,
+) -> bool {
     match comparison {
-        Comparison::Equal => left == right,
-        Comparison::NotEqual => left != right,
+        Comparison::Equal => is_equal,
+        Comparison::NotEqual => !is_equal,
         Comparison::Less => order.is_some_and(Ordering::is_lt),
         Comparison::LessOrEqual => order.is_some_and(Ordering::is_le),
         Comparison::Greater => order.is_some_and(Ordering::is_gt),
@@ -136,7 +145,7 @@ pub(super) fn time(nanos: i128, key: &mut Vec<u8>) {
     key.extend_from_slice(&(nanos ^ i128::MIN).to_be_bytes());
 }
 
-fn time_of(entries: &[(Value, Value)]) -> Option<i128> {
+pub(super) fn time_of(entries: &[(Value, Value)]) -> Option<i128> {
     let [
         (first, Value::Unsigned(seconds)),
         (second, Value::Unsigned(nanos @ ..1_000_000_000)),

@@ -197,7 +197,7 @@ fn may_be_respelt(text: &str, slot: Option<&Slot>) -> bool {
 /// Returns whether the derive has seen each list in a type below `slot`. It `is_custom` if other code serializes it.
 fn has_true_lists(slot: &Slot, ty: Levels, is_custom: bool, seen: &mut Vec<TypeId>) -> bool {
     match ty.shape() {
-        Shape::Leaf => {
+        Shape::Leaf | Shape::Reference(_) => {
             let is_list = |one: &Type| matches!(one, Type::List(_));
             ty.codec().is_some() && !has_part(ty.describe(slot.may_trace), &is_list)
         }

@@ -1,14 +1,16 @@
 //! `Evaluator`: the entry point for binding expressions to one collection, and the state that its rows share.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 
 use super::affinity::Variants;
 use super::bind::Binder;
+use super::derived::{Links, Memo};
 use super::stored::StoredReader;
 use super::{Column, Contents, Predicate, Row, Updater, path_of};
 use crate::expr::reflect::{Boxed, Format, Levels, Reflection};
 use crate::expr::syntax::{Filter, Path, Segment, Update};
 use crate::value::key::KeyLayout;
+use crate::value::names::CollectionName;
 use crate::value::serialization::Value;
 use crate::{Error, Result};
 
@@ -28,6 +30,8 @@ pub(crate) struct Source {
     pub patch: Option<Patch>,
     /// The cached result of [`Reflection::is_plain`].
     pub is_plain: OnceLock<bool>,
+    /// Its name and the other collections, once the schema is complete.
+    pub links: OnceLock<(CollectionName, Weak<Links>)>,
 }
 
 crate::support::debug_fields!(self => Source { id_layout: self.id_layout, version: self.version });
@@ -89,6 +93,8 @@ impl Source {
 pub(super) struct Budget {
     pub steps: u64,
     limit: u64,
+    /// The steps by which related rows have raised it.
+    raised: u64,
 }
 
 impl Budget {
@@ -113,8 +119,17 @@ impl Budget {
         self.steps += 1;
     }
 
+    /// Adds the steps of a related row, which had a limit of its own. Its value may take as many again.
+    pub fn add_row(&mut self, steps: u64) {
+        let more = (2 * steps).min(64 * Self::ROW_STEPS - self.raised);
+        self.steps += steps;
+        self.limit += more;
+        self.raised += more;
+    }
+
     #[inline]
     pub fn begin_row(&mut self, bytes: usize) {
+        self.raised = 0;
         self.limit = self.steps + Self::ROW_STEPS + 4 * bytes as u64;
     }
 }
@@ -138,6 +153,7 @@ pub struct Evaluator {
     /// A buffer for key bytes.
     pub(super) key: Vec<u8>,
     pub(super) variants: Variants,
+    pub(super) memo: Option<Box<Memo>>,
 }
 
 impl Clone for Evaluator {
@@ -154,6 +170,7 @@ impl Evaluator {
             stored: StoredReader::default(),
             key: Vec::new(),
             variants: Variants::new(),
+            memo: None,
         }
     }
 
@@ -198,9 +215,7 @@ impl Evaluator {
     ///
     /// Those of [`column`](Self::column), also for a type without an order.
     pub fn ordered_column(&self, path: &[Segment]) -> Result<Column> {
-        let mut column = self.column(path)?;
-        column.is_ordered = true;
-        column.require_order().map(|()| column)
+        self.column(path)?.ordered()
     }
 
     /// Binds an update.

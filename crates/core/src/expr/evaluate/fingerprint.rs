@@ -47,6 +47,12 @@ impl Column {
 
     /// Appends what decides where the value is, and whether it is there.
     fn append_path(&self, bytes: &mut Vec<u8>) -> Result<()> {
+        if self.is_derived() {
+            return Err(super::errors::refused(
+                self.path(),
+                &"is computed, and cannot be part of an index",
+            ));
+        }
         append_steps(self.location.root, &self.location.steps, bytes)?;
         let Some(tail) = &self.location.tail else {
             return Ok(());
@@ -184,7 +190,7 @@ impl Predicate {
                 Residual::Any(list, inner) => {
                     list.append_path(bytes).and(inner.append_fingerprint(bytes))
                 }
-                Residual::Fields(one, _, other, _) => one
+                Residual::Fields(one, _, other, _) | Residual::Numbers(one, _, other) => one
                     .append_fingerprint(bytes)
                     .and(other.append_fingerprint(bytes)),
             },

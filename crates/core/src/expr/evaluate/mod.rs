@@ -14,6 +14,7 @@ mod affinity;
 mod bind;
 mod coerce;
 mod column;
+mod derived;
 #[cfg(feature = "json")]
 mod dropped;
 mod dynamic;
@@ -38,6 +39,8 @@ mod stored;
 mod updater;
 
 pub use self::column::Column;
+pub(crate) use self::derived::Links;
+pub use self::derived::{GroupBinder, Numeric, Related, bytes_of, element_keys};
 pub use self::edited::{Before, Edited};
 pub(crate) use self::errors::edit_distance;
 pub use self::evaluator::Evaluator;

@@ -54,6 +54,8 @@ pub(super) enum Residual {
     Any(Column, Predicate),
     /// A comparison of two keys of one type if true, and otherwise of two dynamic values.
     Fields(Column, Comparison, Box<Column>, bool),
+    /// A comparison of a decimal with a number of another type.
+    Numbers(Column, Comparison, Box<Column>),
     Missing(Column),
     /// A comparison with one of these constants, by [affinity](super::affinity).
     Untyped(Column, Comparison, Vec<Keys>),
@@ -76,6 +78,7 @@ impl OtherTest {
             Residual::Text(column, ..)
             | Residual::Any(column, _)
             | Residual::Fields(column, ..)
+            | Residual::Numbers(column, ..)
             | Residual::Untyped(column, ..)
             | Residual::Missing(column) => column.path(),
         }
@@ -137,7 +140,9 @@ impl RangeTest {
     pub(super) fn into_predicate(self) -> Predicate {
         if self.ranges.is_empty() {
             Predicate::Or(Vec::new())
-        } else if self.is_each() || (self.column.is_key() && !self.column.is_dynamic()) {
+        } else if self.is_each()
+            || (self.column.is_key() && !self.column.is_dynamic() && !self.column.is_derived())
+        {
             Predicate::Ranges(self)
         } else {
             Residual::Ranges(self).into()
@@ -146,6 +151,12 @@ impl RangeTest {
 }
 
 impl Predicate {
+    /// Returns the conjunction of both.
+    #[must_use]
+    pub fn and(self, other: Self) -> Self {
+        Self::junction(true, vec![self, other])
+    }
+
     /// Returns true if `other` holds wherever this does. It may miss an implication, and never invents one.
     pub fn implies(&self, other: &Self) -> bool {
         self.implies_within(other, &mut 100_000)

@@ -11,9 +11,9 @@ use super::dynamic::{self, SOME};
 use super::predicate::Residual;
 use super::ranges::{self, KeyRange};
 use super::stored::{Kind, OMITTED, StoredField, UNREADABLE, slot};
-use super::{Column, Evaluator, Predicate, RangeTest};
+use super::{Column, Evaluator, Predicate, RangeTest, Related};
 use crate::expr::reflect::{Boxed, Shape};
-use crate::expr::syntax::{Number, Segment};
+use crate::expr::syntax::Segment;
 use crate::value::key::append_field;
 use crate::value::serialization::Value;
 use crate::{Error, Result};
@@ -33,14 +33,16 @@ pub enum Contents<'a> {
 ///
 /// Its methods fail if what they read does not decode, and with [`Error::LimitExceeded`] after about 64 passes over the document.
 /// The errors do not name the document.
-#[derive(Debug)]
 pub struct Row<'a> {
-    evaluator: &'a mut Evaluator,
-    id: &'a [u8],
-    contents: Contents<'a>,
+    pub(super) evaluator: &'a mut Evaluator,
+    pub(super) id: &'a [u8],
+    pub(super) contents: Contents<'a>,
+    pub(super) related: Option<&'a dyn Related>,
     fields: Option<FieldCursor<'a>>,
     decoded: Option<Boxed>,
 }
+
+crate::support::debug_fields!(self => Row<'_> { id: self.id, contents: self.contents });
 
 #[allow(clippy::missing_errors_doc)] // They are those of the type.
 impl<'a> Row<'a> {
@@ -54,9 +56,18 @@ impl<'a> Row<'a> {
             evaluator,
             id,
             contents,
+            related: None,
             fields,
             decoded: None,
         }
+    }
+
+    /// Gives it the documents that joins read. They must be the same for all rows of an evaluator.
+    #[inline]
+    #[must_use]
+    pub const fn with_related(mut self, related: Option<&'a dyn Related>) -> Self {
+        self.related = related;
+        self
     }
 
     /// Returns whether the document matches.
@@ -80,14 +91,14 @@ impl<'a> Row<'a> {
     /// Checks a value that is compared with other stored values. Against a constant, the check of the constant suffices.
     #[inline]
     fn require_canonical(&mut self, column: &Column) -> Result<()> {
-        if column.is_doubtful() {
+        if column.is_doubtful() && !column.is_each() {
             column.require_canonical(&self.value(column)?)?;
         }
         Ok(())
     }
 
     #[inline]
-    fn append_key(&mut self, column: &Column, key: &mut Vec<u8>) -> Result<()> {
+    pub(super) fn append_key(&mut self, column: &Column, key: &mut Vec<u8>) -> Result<()> {
         match (self.word(column), &column.stored) {
             (
                 Some(word),
@@ -140,6 +151,9 @@ impl<'a> Row<'a> {
                 .spend(text.len())
                 .map(|()| text.into());
         }
+        if column.is_derived() {
+            return self.derived_value(column);
+        }
         let mut value = Value::None;
         self.visit(column, &mut |evaluator, found| {
             value = match found {
@@ -152,37 +166,6 @@ impl<'a> Row<'a> {
             Ok(true)
         })?;
         Ok(value)
-    }
-
-    /// Calls `each` with the [key](Column::element_key) of each element of a column. A single value is one element, and `None` has none.
-    pub(crate) fn element_keys(
-        &mut self,
-        column: &Column,
-        each: &mut dyn FnMut(&[u8]) -> Result<()>,
-    ) -> Result<()> {
-        let visited = self.visit(column, &mut |_, found| {
-            let (Lookup::Some(value), Some(codec)) = (found, column.element_key()) else {
-                return Ok(true);
-            };
-            let mut result = Ok(());
-            let mut fails = |element: &dyn Any| {
-                result = (codec.encode)(element).and_then(|key| each(&key));
-                result.is_err()
-            };
-            match column.leaf.shape() {
-                Shape::List(list) | Shape::Set(list) if column.leaf.key().is_none() => {
-                    _ = (list.visit)(value, &mut fails);
-                }
-                _ => _ = fails(value),
-            }
-            result.map(|()| true)
-        });
-        visited.map(drop)
-    }
-
-    /// Returns the value of a column if it is a number.
-    pub fn number(&mut self, column: &Column) -> Result<Option<Number>> {
-        Ok(Number::of(&self.value(column)?))
     }
 
     #[inline]
@@ -218,7 +201,7 @@ impl<'a> Row<'a> {
                 each: Some((element, _)),
                 ranges,
                 ..
-            }) => return self.any(column, &|row| row.is_in(element, ranges)),
+            }) => return self.any(column, &mut |row| row.is_in(element, ranges)),
             Predicate::Ranges(test) => return self.is_in(&test.column, &test.ranges),
             Predicate::Other(other) => &*other.residual,
         };
@@ -236,7 +219,7 @@ impl<'a> Row<'a> {
                     _ => Ok(false),
                 }),
             },
-            Residual::Any(column, inner) => self.any(column, &|row| row.matches(inner)),
+            Residual::Any(column, inner) => self.any(column, &mut |row| row.matches(inner)),
             Residual::Fields(left, comparison, right, is_same_type) => {
                 let (left, right) = (
                     self.comparable(left, *is_same_type)?,
@@ -247,6 +230,9 @@ impl<'a> Row<'a> {
             Residual::Untyped(column, comparison, constants) => {
                 let value = self.value(column)?;
                 column.compare_untyped(&value, *comparison, constants, self.evaluator)
+            }
+            Residual::Numbers(left, comparison, right) => {
+                self.compare_numbers(left, *comparison, right)
             }
             Residual::Missing(column) => {
                 self.visit(column, &mut |_, found| Ok(matches!(found, Lookup::Missing)))
@@ -292,7 +278,7 @@ impl<'a> Row<'a> {
         Ok(ranges::contains(ranges, self.buffered_key(column)?))
     }
 
-    fn buffered_key(&mut self, column: &Column) -> Result<&[u8]> {
+    pub(super) fn buffered_key(&mut self, column: &Column) -> Result<&[u8]> {
         let mut key = take(&mut self.evaluator.key);
         key.clear();
         self.append_key(column, &mut key)?;
@@ -301,21 +287,24 @@ impl<'a> Row<'a> {
     }
 
     /// Returns whether an element of a column passes a test.
-    fn any(
+    pub(super) fn any(
         &mut self,
         column: &Column,
-        test: &dyn Fn(&mut Row<'_>) -> Result<bool>,
+        test: &mut dyn FnMut(&mut Row<'_>) -> Result<bool>,
     ) -> Result<bool> {
+        let related = self.related;
         self.visit(column, &mut |evaluator, found| {
             let Lookup::Some(value) = found else {
                 return Ok(false);
             };
             let mut result = Ok(false);
             let mut decides = |element: &dyn Any| {
-                result = evaluator
-                    .budget
-                    .spend(0)
-                    .and_then(|()| test(&mut Row::new(evaluator, &[], Contents::Decoded(element))));
+                result = evaluator.budget.spend(0).and_then(|()| {
+                    test(
+                        &mut Row::new(evaluator, &[], Contents::Decoded(element))
+                            .with_related(related),
+                    )
+                });
                 !matches!(result, Ok(false))
             };
             match (column.leaf.shape(), value.downcast_ref()) {
@@ -382,6 +371,7 @@ impl<'a> Row<'a> {
             _ if column.is_untyped && column.is_ordered => {
                 key.append(&mut column.affinity_key(&self.comparable_value(column)?));
             }
+            _ if column.is_derived() => self.append_derived_key(column, key)?,
             _ => _ = decode(self, key)?,
         }
         self.evaluator.budget.spend(key.len() - start)
@@ -390,7 +380,7 @@ impl<'a> Row<'a> {
     /// Returns the stored form of a field, if the fast path applies.
     #[inline(always)]
     #[allow(clippy::inline_always)] // A scan spends most of its time here.
-    fn scalar(&mut self, field: &StoredField) -> Option<Scalar<'a>> {
+    pub(super) fn scalar(&mut self, field: &StoredField) -> Option<Scalar<'a>> {
         let fields = self.fields.as_mut()?;
         match self
             .evaluator
@@ -423,11 +413,14 @@ impl<'a> Row<'a> {
     }
 
     /// Calls `visitor` with the value of a column, and decodes as little as it can.
-    fn visit(
+    pub(super) fn visit(
         &mut self,
         column: &Column,
         visitor: &mut dyn FnMut(&mut Evaluator, Lookup<'_>) -> Result<bool>,
     ) -> Result<bool> {
+        if column.is_derived() {
+            return self.visit_derived(column, visitor);
+        }
         let mut visit = |evaluator: &mut Evaluator, start: &dyn Any, skipped| {
             let mut computed = Computed::default();
             let found = column.find(start, skipped, &mut computed, &mut evaluator.budget)?;

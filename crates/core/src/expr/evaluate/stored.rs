@@ -14,6 +14,7 @@ use std::time::SystemTime;
 use bonsaidb_pot::{Dictionary, Extractor, FieldCursor, Scalar};
 use ordered_varint::Variable;
 
+use super::derived::Class;
 use super::dynamic::{SOME, TIME_FIELDS, float_key};
 use super::step::Step;
 use super::{Column, Source};
@@ -48,6 +49,7 @@ pub(super) enum Kind {
     },
     Bool,
     F64,
+    Decimal,
     String,
     SystemTime,
     Timestamp,
@@ -82,6 +84,7 @@ impl StoredField {
                 _ if id == TypeId::of::<bool>() => Kind::Bool,
                 _ if id == TypeId::of::<f64>() => Kind::F64,
                 _ if id == TypeId::of::<String>() => Kind::String,
+                _ if Some(id) == Class::Decimal.ty().id() => Kind::Decimal,
                 _ if id == TypeId::of::<SystemTime>() => Kind::SystemTime,
                 _ if id == TypeId::of::<Timestamp>() => Kind::Timestamp,
                 _ => integer_kinds!(id, u8, u16, u32, u64, i8, i16, i32, i64),

@@ -12,7 +12,7 @@ use super::errors::refused;
 use super::evaluator::Budget;
 use super::slot::Slot;
 use super::step::{Step, walk_mut};
-use super::{Column, Source, dynamic};
+use super::{Column, Contents, Evaluator, Source, dynamic};
 use crate::error::display;
 use crate::expr::reflect::{Codec, Format, Levels, Shape};
 use crate::expr::syntax::{CHANGES_MAX, Edit, Literal, Number, Path, Segment, Update, UpdateStep};
@@ -32,6 +32,8 @@ pub struct Updater {
 #[derive(Clone, Debug)]
 enum BoundChange {
     Field(Box<FieldEdit>),
+    /// A field, and the value that it gets.
+    Assign(Path, Box<Column>),
     MergePatch(String),
 }
 
@@ -77,6 +79,13 @@ impl Updater {
         }
         let binder = Binder::new(source);
         let changes = update.changes.iter().map(|change| match change {
+            UpdateStep::Field(path, Edit::Assign(input)) => {
+                require_field(path)?;
+                Ok(BoundChange::Assign(
+                    path.clone(),
+                    Box::new(binder.assigned(path, input)?),
+                ))
+            }
             UpdateStep::Field(path, edit) => Ok(BoundChange::Field(Box::new(FieldEdit::bind(
                 &binder, path, edit,
             )?))),
@@ -95,7 +104,8 @@ impl Updater {
 
     /// Like [`apply`](Self::apply), with errors that name the document. Also returns its [steps](super::Evaluator::steps).
     ///
-    /// If the type `is_only_writer` of the collection, a changed number needs no serialization before the edit.
+    /// If the type `is_only_writer` of the collection, a changed number needs no serialization before the edit. The values of its
+    /// [inputs](Update::inputs) must be given if they have joins.
     ///
     /// # Errors
     ///
@@ -104,11 +114,17 @@ impl Updater {
         &self,
         collection: &CollectionName,
         document: &OwnedDocument,
+        inputs: Option<&[Value]>,
         is_only_writer: bool,
     ) -> Result<(Edited, u64)> {
         let name = display::Document(collection, &document.header.id);
         let mut budget = Budget::default();
-        let applied = self.apply_within(&document.contents, is_only_writer, &mut budget);
+        let applied = self.apply_within(
+            (&document.header.id, &document.contents),
+            inputs,
+            is_only_writer,
+            &mut budget,
+        );
         applied
             .map(|edited| (edited, budget.steps))
             .map_err(|error| match error {
@@ -127,13 +143,41 @@ impl Updater {
     /// [`Error::LimitExceeded`], and the errors of decoding the contents. They do not name the document.
     pub fn apply(&self, contents: &[u8]) -> Result<Vec<u8>> {
         Ok(self
-            .apply_within(contents, false, &mut Budget::default())?
+            .apply_within((&[], contents), None, false, &mut Budget::default())?
             .after)
+    }
+
+    /// Returns the edits that the assignments are for one document.
+    fn assignments(
+        &self,
+        (id, contents): (&[u8], &[u8]),
+        given: Option<&[Value]>,
+        budget: &mut Budget,
+    ) -> Result<Vec<FieldEdit>> {
+        let (mut evaluator, mut edits) = (Evaluator::new(self.source.clone()), Vec::new());
+        let (mut row, binder) = (
+            evaluator.row(id, Contents::Plain(contents)),
+            Binder::new(&self.source),
+        );
+        for change in &self.changes {
+            if let BoundChange::Assign(path, input) = change {
+                let value = given.and_then(|all| all.get(edits.len()).cloned());
+                let value = value.map_or_else(|| row.value(input), Ok)?;
+                edits.push(FieldEdit::bind(
+                    &binder,
+                    path,
+                    &Edit::Set(Literal::of(&value)),
+                )?);
+            }
+        }
+        budget.steps += row.steps();
+        Ok(edits)
     }
 
     fn apply_within(
         &self,
-        contents: &[u8],
+        (id, contents): (&[u8], &[u8]),
+        inputs: Option<&[Value]>,
         is_only_writer: bool,
         budget: &mut Budget,
     ) -> Result<Edited> {
@@ -177,8 +221,22 @@ impl Updater {
         }
         let mut document = deserialize(contents)?;
         let (before, mut may_reorder) = (serialize(&*document)?, false);
+        let mut assignments = Vec::new().into_iter();
+        if self
+            .changes
+            .iter()
+            .any(|one| matches!(one, BoundChange::Assign(..)))
+        {
+            assignments = self
+                .assignments((id, contents), inputs, budget)?
+                .into_iter();
+        }
         for change in &self.changes {
             may_reorder |= match change {
+                BoundChange::Assign(..) => {
+                    let edit = assignments.next().expect("each assignment has an edit");
+                    edit.apply(&mut *document, budget)? == Effect::Rebuilt
+                }
                 BoundChange::Field(edit) => edit.apply(&mut *document, budget)? == Effect::Rebuilt,
                 BoundChange::MergePatch(json) => {
                     let patch = self.source.patch.as_ref().expect("binding has checked it");
@@ -215,14 +273,20 @@ fn format(source: &Source) -> Result<Format> {
     })
 }
 
+fn require_field(path: &[Segment]) -> Result<()> {
+    let problem = match path {
+        _ if path.iter().any(Segment::is_derived) => {
+            "cannot be changed: an update changes only the fields of its own documents"
+        }
+        [Segment::Id, ..] | [.., Segment::Lower | Segment::Length] => "cannot be changed",
+        _ => return Ok(()),
+    };
+    Err(refused(path, &problem))
+}
+
 impl FieldEdit {
     fn bind(binder: &Binder<'_>, path: &[Segment], edit: &Edit) -> Result<Self> {
-        if matches!(
-            path,
-            [Segment::Id, ..] | [.., Segment::Lower | Segment::Length]
-        ) {
-            return Err(refused(path, &"cannot be changed"));
-        }
+        require_field(path)?;
         if let Edit::Set(literal)
         | Edit::Increment(literal)
         | Edit::Decrement(literal)
@@ -254,6 +318,7 @@ impl FieldEdit {
             Edit::Set(literal) => Operation::Set(column.coerce(literal)?),
             Edit::Unset if tail.is_empty() => Operation::Set(Value::None),
             Edit::Unset => Operation::RemoveEntry,
+            Edit::Assign(_) => return Err(Error::internal("an assignment has no value yet")),
             Edit::Increment(amount) => Operation::add(&column, amount, false)?,
             Edit::Decrement(amount) => Operation::add(&column, amount, true)?,
             Edit::Push(literal) | Edit::Remove(literal) => {

@@ -46,6 +46,8 @@ pub trait Reflect: 'static {
 #[derive(Clone, Copy, Debug)]
 pub enum Shape {
     Leaf,
+    /// A leaf that is the id of a document of this collection.
+    Reference(fn() -> crate::value::names::CollectionName),
     Option(&'static Wrapper),
     Pointer(&'static Wrapper),
     List(&'static Container),

@@ -6,7 +6,7 @@ use std::ops::Range;
 use serde::de::{DeserializeOwned, Deserializer, Error as _, Visitor};
 
 use super::{Attributes, Level, Levels, Reflect};
-use crate::expr::path::Segment;
+use crate::expr::syntax::path::Segment;
 use crate::value::serialization::Error;
 
 /// The table of a struct or enum.

@@ -2,8 +2,10 @@
 
 use std::fmt::{self, Display, Formatter};
 
-use super::{Comparison, DisplayPath, Filter, Literal, Order, Test};
-use crate::expr::path::Quoted;
+use super::path::{Quoted, is_identifier};
+use super::{
+    Aggregate, Comparison, DisplayPath, Expression, Filter, Literal, Order, Path, Referrers, Test,
+};
 use crate::value::serialization::Value;
 
 impl Display for Filter {
@@ -79,6 +81,65 @@ impl Display for Literal {
 impl Display for Order {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         let sign = if self.descending { "-" } else { "" };
-        write!(f, "{sign}{}", DisplayPath(&self.path))
+        write!(f, "{sign}{}", Operand(&self.path))
     }
+}
+
+/// A path, in parentheses if it has an operator.
+struct Operand<'a>(&'a Path);
+
+impl Display for Operand<'_> {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        match Expression::of(self.0) {
+            Some(call @ Expression::Call(function, _)) if function.is_operator() => {
+                write!(f, "({call})")
+            }
+            _ => write!(f, "{}", DisplayPath(self.0)),
+        }
+    }
+}
+
+impl Display for Expression {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        let operands = || list(self.operands().0.iter().map(|path| DisplayPath(path)));
+        match self {
+            Self::Constant(literal) => literal.fmt(f),
+            Self::Call(function, all) => match (function.name(), &all[..]) {
+                (name, [left, right]) if function.is_operator() => {
+                    write!(f, "{} {name} {}", Operand(left), Operand(right))
+                }
+                (name, _) => write!(f, "{name}({})", operands()),
+            },
+            Self::Choice(condition, _) => write!(f, "if({condition}, {})", operands()),
+            Self::Aggregate(Aggregate::Count) => f.write_str("count()"),
+            Self::Aggregate(aggregate) => aggregate.fmt(f),
+            Self::Subquery(referrers, Aggregate::Count) => write!(f, "{referrers}.count()"),
+            Self::Subquery(referrers, aggregate) => write!(f, "{referrers}.{aggregate}"),
+        }
+    }
+}
+
+impl Display for Referrers {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        let (name, field) = (self.collection.to_string(), DisplayPath(&self.field));
+        match name.strip_prefix("private.").unwrap_or(&name) {
+            name if is_identifier(name) => write!(f, "referrers({name}, {field})")?,
+            name => write!(f, "referrers({}, {field})", Quoted(name))?,
+        }
+        if self.filter != Filter::TRUE {
+            write!(f, ".where({})", self.filter)?;
+        }
+        if !self.order.is_empty() {
+            write!(f, ".order({})", list(self.order.iter()))?;
+        }
+        self.limit
+            .map_or(Ok(()), |limit| write!(f, ".limit({limit})"))
+    }
+}
+
+fn list(items: impl Iterator<Item = impl Display>) -> String {
+    items
+        .map(|item| item.to_string())
+        .collect::<Vec<_>>()
+        .join(", ")
 }

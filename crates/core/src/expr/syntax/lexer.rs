@@ -4,9 +4,9 @@ use super::parse::ParseError;
 use super::{Literal, Number};
 
 /// Operators and punctuation, longest first.
-const SYMBOLS: [&str; 18] = [
+const SYMBOLS: [&str; 22] = [
     "$id", "::", "==", "!=", "<=", ">=", "&&", "||", "<", ">", "!", "(", ")", "[", "]", ",", ".",
-    "@",
+    "@", "+", "*", "/", "%",
 ];
 
 #[derive(Clone, Debug, PartialEq)]
@@ -22,8 +22,18 @@ pub(super) fn tokens(text: &str) -> Result<Vec<(usize, Token<'_>)>, ParseError> 
     let (mut tokens, mut rest) = (Vec::new(), text.trim_start());
     while !rest.is_empty() {
         let offset = text.len() - rest.len();
-        let (token, length) =
-            token(rest).map_err(|expected| ParseError::new(text, offset, expected))?;
+        let follows_operand = matches!(
+            tokens.last(),
+            Some((
+                _,
+                Token::Name(_) | Token::Literal(_) | Token::Symbol(")" | "]" | "@" | "$id")
+            ))
+        );
+        let (token, length) = if follows_operand && rest.starts_with('-') {
+            (Token::Symbol("-"), 1)
+        } else {
+            token(rest).map_err(|expected| ParseError::new(text, offset, expected))?
+        };
         tokens.push((offset, token));
         rest = rest[length..].trim_start();
     }
@@ -48,8 +58,11 @@ fn token(text: &str) -> Result<(Token<'_>, usize), &'static str> {
             Ok((Token::Symbol("-"), 1))
         }
         Some('-' | '0'..='9') => {
-            let length =
-                length_of(|letter| letter.is_ascii_alphanumeric() || "+-.".contains(letter));
+            let is_part = |pair: &&[u8]| {
+                pair[1].is_ascii_alphanumeric()
+                    || matches!(pair, [_, b'.'] | [b'e' | b'E', b'+' | b'-'])
+            };
+            let length = 1 + text.as_bytes().windows(2).take_while(is_part).count();
             let number = Number::parse(&text[..length]).ok_or("a number")?;
             Ok((Token::Literal(Literal::Number(number)), length))
         }

@@ -6,7 +6,7 @@ use std::marker::PhantomData;
 
 use serde::de::{Deserialize, Deserializer, Error as _, SeqAccess, Visitor};
 
-use super::{Filter, Test};
+use super::{Expression, Filter, Literal, Segment, Test};
 use crate::{Error, Result};
 
 /// The maximum depth of a filter's tree. A chain of `&`, or one of `|`, is one level.
@@ -49,10 +49,15 @@ impl Filter {
                 one.parts(depth).map(|parts| sum + parts)
             })?,
             Self::Not(inner) => 1 + inner.parts(depth)?,
-            Self::Field(path, Test::Any(inner)) => path.len() + 1 + inner.parts(depth)?,
-            Self::Field(path, Test::In(literals)) => path.len() + literals.len(),
-            Self::Field(path, Test::CompareField(_, other)) => path.len() + other.len(),
-            Self::Field(path, _) => path.len(),
+            Self::Field(path, test) => {
+                path_parts(path, depth)?
+                    + match test {
+                        Test::Any(inner) => 1 + inner.parts(depth)?,
+                        Test::In(literals) => literals.len(),
+                        Test::CompareField(_, other) => path_parts(other, depth)?,
+                        _ => 0,
+                    }
+            }
             Self::Invalid(reason) => return Err(reason),
         };
         if parts > PARTS_MAX {
@@ -61,6 +66,52 @@ impl Filter {
             Ok(parts)
         }
     }
+}
+
+impl Expression {
+    /// Like [`Filter::nestable`].
+    pub(super) fn nestable(self) -> Self {
+        match self.parts(DEPTH_MAX - 4) {
+            Ok(_) => self,
+            Err(reason) => Self::Constant(Literal::Invalid(reason.to_owned())),
+        }
+    }
+
+    fn parts(&self, depth: usize) -> Result<usize, &str> {
+        // The list of operands is one level, and each of its paths another.
+        let depth = depth
+            .checked_sub(2)
+            .ok_or("a computed value is nested more than 32 levels deep")?;
+        let (operands, mut condition) = self.operands();
+        let mut paths = Vec::from_iter(operands);
+        if let Self::Subquery(referrers, aggregate) = self {
+            condition = Some(&referrers.filter);
+            paths.extend(
+                referrers
+                    .order
+                    .iter()
+                    .map(|key| &key.path)
+                    .chain(aggregate.path()),
+            );
+        }
+        let mut parts = condition.map_or(Ok(0), |condition| condition.parts(depth))?;
+        for path in paths {
+            parts += path_parts(path, depth)?;
+        }
+        if parts > PARTS_MAX {
+            Err(TOO_LARGE)
+        } else {
+            Ok(parts)
+        }
+    }
+}
+
+fn path_parts(path: &[Segment], depth: usize) -> Result<usize, &str> {
+    path.iter()
+        .try_fold(path.len(), |sum, segment| match segment {
+            Segment::Compute(expression) => Ok(sum + expression.parts(depth)?),
+            _ => Ok(sum),
+        })
 }
 
 thread_local! {

@@ -55,6 +55,11 @@ impl Literal {
         }
     }
 
+    /// Returns the constant as an operand.
+    pub(crate) fn into_path(self) -> super::Path {
+        super::Expression::Constant(self).into_path()
+    }
+
     /// Returns the constant for a comparison with `lower(..)`.
     pub(crate) fn folded(&self) -> Self {
         let text = match self {

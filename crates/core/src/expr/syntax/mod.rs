@@ -4,7 +4,10 @@
 //! they are also parsed from text, such as `status == "Open" && labels.contains("ui")`. The guide `docs/guide/filters.md` in the
 //! repository has the syntax and the meaning.
 
+mod aggregate;
 mod display;
+mod expression;
+mod joins;
 #[cfg(feature = "json")]
 mod lexer;
 pub(crate) mod limits;
@@ -12,19 +15,23 @@ mod literal;
 mod number;
 #[cfg(feature = "json")]
 mod parse;
+pub(crate) mod path;
 mod update;
 
 use std::ops::{BitAnd, BitOr, Not};
 
 use serde::{Deserialize, Serialize};
 
+pub use self::aggregate::Aggregate;
+pub use self::expression::{Expression, Function, Referrers};
+pub use self::joins::{Join, JoinVisitor, Joined, Relation};
 pub use self::limits::{CHANGES_MAX, DEPTH_MAX, PARTS_MAX, SEGMENTS_MAX};
 pub use self::literal::Literal;
 pub use self::number::Number;
 #[cfg(feature = "json")]
-pub use self::parse::{ParseError, parse_paths};
+pub use self::parse::{ParseError, parse_includes, parse_paths};
+pub use self::path::{DisplayPath, Path, Segment};
 pub use self::update::{Edit, Update, UpdateStep};
-pub use crate::expr::path::{DisplayPath, Path, Segment};
 
 /// A condition on a document that the compiler has not checked. `&`, `|` and `!` combine filters.
 ///
@@ -101,11 +108,30 @@ pub struct Order {
     pub descending: bool,
 }
 
+impl Order {
+    /// Returns the sort key that goes before this one to put `None` last or first, unless it is there already.
+    pub(crate) fn of_none(&self, is_last: bool) -> Option<Self> {
+        // A derived value can be compared with `None` even if its field cannot.
+        let value = Function::Coalesce.of(self.path.clone(), Literal::Null.into_path());
+        let is_none = Filter::Field(value, Test::Compare(Comparison::Equal, Literal::Null));
+        (is_last != self.descending).then(|| Self {
+            path: is_none.into_path(),
+            descending: self.descending,
+        })
+    }
+}
+
 impl Filter {
     /// The filter that matches every document.
     pub const TRUE: Self = Self::And(Vec::new());
     /// The filter that matches no document.
     pub const FALSE: Self = Self::Or(Vec::new());
+
+    /// Returns whether it holds, as a value.
+    pub(crate) fn into_path(self) -> Path {
+        let branches = [true, false].map(|value| Literal::Bool(value).into_path());
+        Expression::Choice(self, branches.into()).into_path()
+    }
 
     /// Returns the conditions that must all hold.
     #[doc(hidden)]

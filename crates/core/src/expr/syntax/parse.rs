@@ -1,10 +1,15 @@
 //! The parser of document filter expressions such as `total > 10 && paid`: recursive descent with one token of
 //! lookahead, so it takes linear time.
 
+mod values;
+
 use std::str::FromStr;
 
 use super::lexer::{Token, tokens};
-use super::{Comparison, Filter, Literal, Number, Order, Path, Segment, Test};
+use super::{
+    Aggregate, Comparison, Expression, Filter, Literal, Number, Order, Path, Referrers, Segment,
+    Test,
+};
 
 /// The maximum nesting of parentheses and negations.
 const BRACKETS_MAX: usize = 32;
@@ -16,6 +21,9 @@ const TEXT_BYTES_MAX: usize = 16 << 10;
 /// [`SEGMENT_BYTES`].
 const PATH_BYTES_MAX: usize = 2_048;
 const SEGMENT_BYTES: usize = 64;
+
+const FIELD: &str = "a field, as in `total > 10`";
+const VALUE: &str = "a value (text needs quotes, another field `@.`)";
 
 /// Each operator, and its mirror for swapped operands.
 const COMPARISONS: [(&str, Comparison, Comparison); 6] = [
@@ -78,28 +86,54 @@ impl FromStr for Filter {
 }
 
 impl Order {
-    /// Parses sort keys, such as `-created, lower(name), $id`. A `-` means descending.
+    /// Parses sort keys, such as `-created, lower(name), $id`. A `-` means descending, and `none last` or `none first` may follow a key.
+    ///
+    /// # Errors
+    ///
+    /// [`ParseError`].
+    pub fn parse_list(text: &str) -> Result<Vec<Self>, ParseError> {
+        Ok(Parser::new(text)?.separated(Parser::sort_keys)?.concat())
+    }
+}
+
+impl Aggregate {
+    /// Parses aggregates, such as `count, sum(votes) / 2`.
     ///
     /// # Errors
     ///
     /// [`ParseError`].
     pub fn parse_list(text: &str) -> Result<Vec<Self>, ParseError> {
         Parser::new(text)?.separated(|parser| {
-            Ok(Self {
-                descending: parser.symbol("-"),
-                path: parser.path()?,
+            Ok(match parser.sum()? {
+                path if path == ["count".into()] => Self::Count,
+                path => path.into(),
             })
         })
     }
 }
 
-/// Parses paths, such as `title, address.city`.
+/// Parses what a query includes, such as `member, referrers(notes, booking).limit(3)`. Referrers come with an empty path.
+///
+/// # Errors
+///
+/// [`ParseError`].
+pub fn parse_includes(text: &str) -> Result<Vec<(Path, Option<Referrers>)>, ParseError> {
+    Parser::new(text)?.separated(|parser| {
+        Ok(if parser.call("referrers") {
+            (Vec::new(), Some(parser.referrers()?))
+        } else {
+            (parser.path()?, None)
+        })
+    })
+}
+
+/// Parses values, such as `title, address.city, price * 2`.
 ///
 /// # Errors
 ///
 /// [`ParseError`].
 pub fn parse_paths(text: &str) -> Result<Vec<Path>, ParseError> {
-    Parser::new(text)?.separated(Parser::path)
+    Parser::new(text)?.separated(Parser::sum)
 }
 
 struct Parser<'a> {
@@ -173,14 +207,14 @@ impl<'a> Parser<'a> {
         }
     }
 
-    fn nested(&mut self, parse: fn(&mut Self) -> Parsed<Filter>) -> Parsed<Filter> {
+    fn nested<T>(&mut self, parse: fn(&mut Self) -> Parsed<T>) -> Parsed<T> {
         if self.depth == BRACKETS_MAX {
             return Err(self.expected("fewer levels of brackets"));
         }
         self.depth += 1;
-        let filter = parse(self);
+        let parsed = parse(self);
         self.depth -= 1;
-        filter
+        parsed
     }
 
     fn or(&mut self) -> Parsed<Filter> {
@@ -206,22 +240,17 @@ impl<'a> Parser<'a> {
         if self.symbol("!") {
             return Ok(Filter::Not(Box::new(self.nested(Self::unary)?)));
         }
-        if self.symbol("(") {
+        if !self.is_value_in_brackets() && self.symbol("(") {
             let filter = self.nested(Self::or)?;
             return self.expect(")", "`)`").map(|()| filter);
         }
-        if let Some(literal) = self.literal() {
-            return self.after_literal(literal);
-        }
         let has_root = *self.peek(0) == Token::Symbol("@");
-        let path = self.path()?;
+        let path = self.sum()?;
+        if let Some(Expression::Constant(literal)) = Expression::of(&path) {
+            return self.after_literal(literal.clone());
+        }
         let test = if let Some((comparison, _)) = self.comparison() {
-            match (self.peek(0), self.peek(1)) {
-                (Token::Symbol("@" | "$id"), _) | (Token::Name(_), Token::Symbol("(")) => {
-                    Test::CompareField(comparison, self.path()?)
-                }
-                _ => Test::Compare(comparison, self.value()?),
-            }
+            self.right_side(comparison)?
         } else if self.take(&Token::Name("in")) {
             Test::In(self.list()?)
         } else if self.symbol(".") {
@@ -233,10 +262,26 @@ impl<'a> Parser<'a> {
         } else if has_root {
             // JSONPath would test its existence, and `done` alone tests its value.
             return Err(self.expected("a test, such as `== true` or `.is_missing()`"));
+        } else if let Some(condition) = values::as_condition(&path) {
+            return Ok(condition.clone());
         } else {
             Test::Compare(Comparison::Equal, Literal::Bool(true))
         };
         Ok(Filter::Field(path, test))
+    }
+
+    /// A single name is refused: it is mostly text that lacks its quotes.
+    fn right_side(&mut self, comparison: Comparison) -> Parsed<Test> {
+        let (start, is_name) = (self.next, matches!(self.peek(0), Token::Name(_)));
+        let other = match self.sum() {
+            Err(_) if self.next == start => return Err(self.expected(VALUE)),
+            other => other?,
+        };
+        match Expression::of(&other) {
+            Some(Expression::Constant(literal)) => Ok(Test::Compare(comparison, literal.clone())),
+            _ if is_name && self.next == start + 1 => Err(self.expected_at(start, VALUE)),
+            _ => Ok(Test::CompareField(comparison, other)),
+        }
     }
 
     /// `10 < total`, or `"ui" in labels`.
@@ -248,7 +293,11 @@ impl<'a> Parser<'a> {
             None if literal == Literal::Bool(false) => return Ok(Filter::FALSE),
             None => return Err(self.expected("an operator such as `==`")),
         };
-        Ok(Filter::Field(self.path()?, test))
+        let (start, path) = (self.next, self.sum()?);
+        match Expression::of(&path) {
+            Some(Expression::Constant(_)) => Err(self.expected_at(start, FIELD)),
+            _ => Ok(Filter::Field(path, test)),
+        }
     }
 
     fn comparison(&mut self) -> Option<(Comparison, Comparison)> {
@@ -259,31 +308,29 @@ impl<'a> Parser<'a> {
     }
 
     fn path(&mut self) -> Parsed<Path> {
-        let function = match (self.peek(0), self.peek(1)) {
-            (Token::Name("lower"), Token::Symbol("(")) => Segment::Lower,
-            (Token::Name("len"), Token::Symbol("(")) => Segment::Length,
-            _ => return self.plain_path(),
-        };
-        self.next += 2;
-        let mut path = self.plain_path()?;
-        path.push(function);
-        self.expect(")", "`)`").map(|()| path)
-    }
-
-    fn plain_path(&mut self) -> Parsed<Path> {
-        let mut path = match self.peek(0) {
+        let path = match self.peek(0) {
             Token::Symbol("@") => Vec::new(),
             Token::Symbol("$id") => vec![Segment::Id],
             Token::Name(name) => vec![Segment::Name((*name).to_owned())],
-            _ => return Err(self.expected("a field, as in `total > 10`")),
+            _ => return Err(self.expected(FIELD)),
         };
         self.next += 1;
+        self.steps(path)
+    }
+
+    /// Parses the further steps of a path.
+    fn steps(&mut self, mut path: Path) -> Parsed<Path> {
         loop {
             if self.outer_bytes + path_bytes(&path) > PATH_BYTES_MAX {
                 return Err(self.expected("a shorter path"));
             }
             let (segment, tokens) = match (self.peek(0), self.peek(1), self.peek(2)) {
+                (Token::Symbol("."), Token::Name("referrers"), Token::Symbol("(")) => {
+                    self.next += 3;
+                    return self.subquery(path);
+                }
                 (Token::Symbol("."), Token::Name(_), Token::Symbol("(")) => return Ok(path),
+                (Token::Symbol("."), Token::Symbol("$id"), _) => (Some(Segment::Id), 2),
                 (Token::Symbol("."), Token::Name(name), _) => {
                     (Some(Segment::Name((*name).to_owned())), 2)
                 }
@@ -360,8 +407,7 @@ impl<'a> Parser<'a> {
     }
 
     fn value(&mut self) -> Parsed<Literal> {
-        self.literal()
-            .ok_or_else(|| self.expected("a value (text needs quotes, another field `@.`)"))
+        self.literal().ok_or_else(|| self.expected(VALUE))
     }
 }
 

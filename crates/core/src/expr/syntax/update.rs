@@ -40,9 +40,19 @@ pub enum Edit {
     Remove(Literal),
     /// Removes the entry of a map, or sets an option to `None`.
     Unset,
+    /// Replaces the value by the one at this path, as it was before the whole update.
+    Assign(#[serde(deserialize_with = "limits::list")] Path),
 }
 
 impl Update {
+    /// Iterates over the values that it assigns.
+    pub fn inputs(&self) -> impl Iterator<Item = &Path> {
+        self.changes.iter().filter_map(|change| match change {
+            UpdateStep::Field(_, Edit::Assign(input)) => Some(input),
+            _ => None,
+        })
+    }
+
     /// Returns the update of one field.
     pub fn field(path: Path, edit: Edit) -> Self {
         Self {

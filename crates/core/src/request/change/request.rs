@@ -6,9 +6,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::auth::builtin::{DatabaseAction, DocumentAction, TransactionAction};
-use crate::expr::syntax::{Filter, limits};
+use crate::expr::syntax::{Filter, Joined, Relation, limits};
 use crate::request::limits::LIST_TRANSACTIONS_MAX_RESULTS;
-use crate::request::query::include::Include;
 use crate::request::{Needs, Request, Resource};
 use crate::value::names::CollectionName;
 
@@ -44,10 +43,10 @@ pub enum Subject {
     Documents(Matching),
     /// The key-value store, including changes that are not flushed yet.
     Keys,
-    /// Like [`Documents`](Self::Documents), and all documents of the collections that a query of them includes.
+    /// Like [`Documents`](Self::Documents), and all documents of the collections that a query of them joins.
     Including(
         Matching,
-        #[serde(deserialize_with = "limits::list")] Vec<Include>,
+        #[serde(deserialize_with = "limits::list")] Vec<Relation>,
     ),
 }
 
@@ -63,9 +62,9 @@ pub struct Matching {
 }
 
 impl Matching {
-    /// Returns all documents of each collection that is included, for the same owner.
-    pub fn targets<'a>(&'a self, includes: &'a [Include]) -> impl Iterator<Item = Self> + 'a {
-        let names = includes.iter().map(|include| &include.target);
+    /// Returns all documents of each collection that is joined, for the same owner.
+    pub fn targets<'a>(&'a self, relations: &'a [Relation]) -> impl Iterator<Item = Self> + 'a {
+        let names = relations.iter().map(|relation| &relation.collection);
         names.collect::<BTreeSet<_>>().into_iter().map(|name| Self {
             collection: name.clone(),
             filter: Filter::TRUE,
@@ -116,13 +115,39 @@ impl From<ChangeRequest> for Request {
 }
 
 impl Subject {
-    /// Returns the subject of the documents that match a filter.
-    pub const fn documents(collection: CollectionName, filter: Filter) -> Self {
-        Self::Documents(Matching {
+    /// Returns the subject of the documents that match a filter. A condition with a join is replaced by all documents that it may read.
+    pub fn documents(collection: CollectionName, mut filter: Filter) -> Self {
+        let relations = filter.relations();
+        if !relations.is_empty() {
+            filter = Filter::And(
+                filter
+                    .conjuncts()
+                    .iter()
+                    .filter(|one| !one.has_joins())
+                    .cloned()
+                    .collect(),
+            );
+        }
+        let mut subject = Self::Documents(Matching {
             collection,
             filter,
             owner: None,
-        })
+        });
+        subject.include(&relations);
+        subject
+    }
+
+    /// Adds all documents of these collections to a subject of documents.
+    pub fn include(&mut self, relations: &[Relation]) {
+        for relation in relations {
+            match self {
+                Self::Documents(documents) => {
+                    *self = Self::Including(documents.clone(), vec![relation.clone()])
+                }
+                Self::Including(_, all) if !all.contains(relation) => all.push(relation.clone()),
+                _ => {}
+            }
+        }
     }
 
     /// Whether its positions are versions. Shards add theirs, and each replica has its own.
@@ -146,8 +171,8 @@ impl Subject {
                 Document(DocumentAction::List),
                 Resource::Collection(&documents.collection),
             ),
-            Self::Including(documents, includes) => {
-                Needs::Include(&documents.collection, includes.as_slice())
+            Self::Including(documents, relations) => {
+                Needs::Related(&documents.collection, relations.as_slice())
             }
         }
     }

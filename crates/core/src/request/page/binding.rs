@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::catalog::{Schematic, Serialized};
 use crate::expr::evaluate::Column;
-use crate::expr::syntax::{Comparison, Filter, Literal, Number, Segment, Test};
+use crate::expr::syntax::{Comparison, Expression, Filter, Literal, Number, Order, Segment, Test};
 use crate::request::query::{Query, SerializedQueryKey, ViewQuery};
 use crate::value::names::CollectionName;
 
@@ -25,9 +25,7 @@ impl Binding {
     pub fn of_query(query: &Query, schematic: &Schematic) -> Self {
         let mut state = State::of_collection(&query.collection, schematic);
         state.write(&query.prefix);
-        for key in &query.order {
-            (&key.path, key.descending).hash(&mut state);
-        }
+        state.add_order(&query.order);
         if let Some(search) = &query.search {
             (&search.text, search.as_you_type).hash(&mut state);
         }
@@ -113,10 +111,51 @@ impl State {
             Filter::And(all) | Filter::Or(all) => self.add_set(all, Self::add_filter),
             Filter::Not(one) => self.add_filter(one),
             Filter::Field(path, test) => {
-                path.hash(self);
+                self.add_path(path);
                 self.add_test(test);
             }
             Filter::Invalid(_) => {}
+        }
+    }
+
+    fn add_order(&mut self, keys: &[Order]) {
+        for key in keys {
+            self.add_path(&key.path);
+            key.descending.hash(self);
+        }
+    }
+
+    fn add_path(&mut self, path: &[Segment]) {
+        path.hash(self);
+        for segment in path {
+            if let Segment::Compute(expression) = segment {
+                self.add_expression(expression);
+            }
+        }
+    }
+
+    #[inline(never)]
+    fn add_expression(&mut self, expression: &Expression) {
+        for operand in expression.operands().0 {
+            self.add_path(operand);
+        }
+        match expression {
+            Expression::Constant(literal) => self.add_literal(literal),
+            Expression::Call(function, _) => function.name().hash(self),
+            Expression::Choice(condition, _) => self.add_filter(condition),
+            Expression::Aggregate(_) => {}
+            Expression::Subquery(referrers, aggregate) => {
+                (
+                    &referrers.collection,
+                    &referrers.field,
+                    referrers.limit,
+                    aggregate.name(),
+                )
+                    .hash(self);
+                self.add_filter(&referrers.filter);
+                self.add_order(&referrers.order);
+                self.add_path(aggregate.path().map_or(&[], Vec::as_slice));
+            }
         }
     }
 
@@ -129,7 +168,10 @@ impl State {
                     self.add_literal(literal);
                 }
             }
-            Test::CompareField(comparison, path) => (discriminant(comparison), path).hash(self),
+            Test::CompareField(comparison, path) => {
+                discriminant(comparison).hash(self);
+                self.add_path(path);
+            }
             Test::In(all) => self.add_set(all, Self::add_literal),
             Test::StartsWith(part) | Test::EndsWith(part) => part.hash(self),
             Test::Contains(literal) => self.add_literal(literal),

@@ -1,12 +1,15 @@
 //! The iterator over one fetched batch of a streaming query's results, which tracks the position for the pagination
 //! token. Items are decoded lazily, so an unreadable or damaged one is a single error, and the stream continues.
 
+use std::any::Any;
 use std::borrow::Cow;
 use std::collections::VecDeque;
 use std::fmt::Debug;
+use std::sync::Arc;
 
 use super::{DamagedDocument, FlatDocuments, Page, Position, Selection, Token};
 use crate::Result;
+use crate::request::query::include::Included;
 use crate::request::query::{IdRange, Sort, SortKeys};
 use crate::value::document::{DocumentId, Header, OwnedDocument};
 use crate::value::mapping::Serialized;
@@ -33,10 +36,27 @@ pub(crate) struct PageCursor {
     pub hits: std::vec::IntoIter<crate::request::query::HitDetails>,
     #[cfg(feature = "search")]
     pub is_truncated: bool,
+    pub included: Vec<IncludedCursor>,
     flat: FlatDocuments,
     damaged: VecDeque<DamagedDocument>,
     /// The number of documents consumed.
-    consumed: usize,
+    pub consumed: usize,
+}
+
+/// The documents of one include, each of which is decoded at most once.
+#[derive(Debug)]
+pub struct IncludedCursor {
+    pub(crate) included: Included,
+    pub(crate) decoded: Vec<Option<Arc<dyn Any + Send + Sync>>>,
+}
+
+impl From<Included> for IncludedCursor {
+    fn from(included: Included) -> Self {
+        Self {
+            decoded: vec![None; included.documents.len()],
+            included,
+        }
+    }
 }
 
 impl PageCursor {
@@ -145,6 +165,7 @@ impl<T> Items<T> {
                 .map(|search| search.hits.into_iter())
                 .unwrap_or_default(),
             flat: page.flat,
+            included: page.included.into_iter().map(Into::into).collect(),
             damaged: page.damaged.into(),
             consumed: 0,
         };

@@ -22,7 +22,9 @@ use bonsaidb_macros::twin;
 pub use self::binding::Binding;
 pub use self::filtered::Filtered;
 pub use self::flat::FlatDocuments;
-pub(crate) use self::items::{ItemKey, Items, NextItem, PageCursor, PositionedItem};
+pub(crate) use self::items::{
+    IncludedCursor, ItemKey, Items, NextItem, PageCursor, PositionedItem,
+};
 #[cfg(feature = "async")]
 pub use self::pages::AsyncPages;
 pub use self::pages::{DamagedDocument, Page, Pages, Selection};

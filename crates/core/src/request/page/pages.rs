@@ -11,6 +11,7 @@ use bonsaidb_macros::twin;
 use serde::{Deserialize, Serialize};
 
 use super::{Binding, SnapshotId};
+use crate::request::query::include::Included;
 use crate::request::query::{HitDetails, IdRange, Projection, Query, SearchResults, SortKeys};
 use crate::request::query::{Sort, ViewQuery};
 use crate::value::document::{DocumentId, Header, OwnedDocument};
@@ -120,6 +121,8 @@ pub struct Page {
     pub paused_at: Option<Bytes>,
     /// The scores and snippets of the documents, if the query is a [search](Query::search).
     pub search: Option<Box<SearchResults>>,
+    /// The documents of each include of the [projection](Projection::Including).
+    pub included: Box<[Included]>,
     /// Replaces `documents` in the pages of [`Pages::next_flat_page`].
     #[doc(hidden)]
     #[serde(skip)]
@@ -153,6 +156,13 @@ impl Page {
             whole.mappings.extend(page.mappings);
             whole.documents.extend(page.documents);
             whole.damaged.extend(page.damaged);
+            if whole.included.is_empty() {
+                whole.included = page.included;
+            } else {
+                for (all, more) in whole.included.iter_mut().zip(page.included) {
+                    all.append(more);
+                }
+            }
             match (&mut whole.search, page.search) {
                 (Some(all), Some(more)) => all.hits.extend(more.hits),
                 (Some(_), None) => {}

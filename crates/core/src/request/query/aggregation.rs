@@ -1,71 +1,70 @@
 //! `Aggregation`: the grouping and the aggregate functions of a query.
 
-use std::fmt::{self, Display};
-
 use serde::{Deserialize, Serialize};
 
-use crate::expr::syntax::{DisplayPath, Path, limits};
+use crate::expr::syntax::{Aggregate, Filter, JoinVisitor, Joined, Order, Path, limits};
 
 /// The aggregates of the documents that a query selects.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Aggregation {
-    /// The fields whose values form the groups. Without any, there is exactly one group.
+    /// The values that form the groups. Without any, there is exactly one group.
     #[serde(deserialize_with = "limits::paths")]
     pub group_by: Vec<Path>,
     /// The results of each group.
     #[serde(deserialize_with = "limits::list")]
     pub aggregates: Vec<Aggregate>,
+    /// The groups to return, unless these are all.
+    pub selection: Option<Box<GroupSelection>>,
+    /// Whether to return the input of a merge of shards: all groups, with all that their results and their selection need.
+    pub is_partial: bool,
+}
+
+/// A query of groups, whose paths name their keys and aggregates.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct GroupSelection {
+    /// The condition on a group.
+    pub having: Filter,
+    /// The sort keys. The key of a group breaks ties.
+    #[serde(deserialize_with = "limits::list")]
+    pub order: Vec<Order>,
+    /// The number of groups to omit at the beginning.
+    pub skip: u64,
+    /// The greatest number of groups.
+    pub limit: Option<u64>,
+}
+
+impl Aggregation {
+    /// Returns the aggregation with all groups.
+    pub const fn new(group_by: Vec<Path>, aggregates: Vec<Aggregate>) -> Self {
+        Self {
+            group_by,
+            aggregates,
+            selection: None,
+            is_partial: false,
+        }
+    }
+
+    /// Whether its result is only the number of documents.
+    pub fn is_count(&self) -> bool {
+        self.group_by.is_empty()
+            && matches!(self.aggregates[..], [Aggregate::Count])
+            && self.selection.is_none()
+    }
 }
 
 impl From<Aggregate> for Aggregation {
     fn from(aggregate: Aggregate) -> Self {
-        Self {
-            group_by: Vec::new(),
-            aggregates: vec![aggregate],
-        }
+        Self::new(Vec::new(), vec![aggregate])
     }
 }
 
-/// An aggregate function. Those of a field skip `None`.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub enum Aggregate {
-    /// The number of documents.
-    Count,
-    /// The sum: exact for integers and decimals, and compensated for floats.
-    Sum(#[serde(deserialize_with = "limits::list")] Path),
-    /// The smallest value that is not NaN.
-    Min(#[serde(deserialize_with = "limits::list")] Path),
-    /// The greatest value that is not NaN.
-    Max(#[serde(deserialize_with = "limits::list")] Path),
-    /// The mean, as a float.
-    Average(#[serde(deserialize_with = "limits::list")] Path),
-}
-
-impl Aggregate {
-    /// Returns the name of the function, as `#[index(reduce = ..)]` spells it.
-    pub const fn name(&self) -> &'static str {
-        match self {
-            Self::Count => "count",
-            Self::Sum(_) => "sum",
-            Self::Min(_) => "min",
-            Self::Max(_) => "max",
-            Self::Average(_) => "average",
+impl Joined for Aggregation {
+    fn visit_joins<'a>(&'a self, visit: JoinVisitor<'a, '_>) {
+        self.group_by.visit_joins(visit);
+        self.aggregates.visit_joins(visit);
+        if let Some(selection) = &self.selection {
+            selection.having.visit_joins(visit);
+            selection.order.visit_joins(visit);
         }
-    }
-
-    /// Returns the aggregated field.
-    pub const fn path(&self) -> Option<&Path> {
-        match self {
-            Self::Count => None,
-            Self::Sum(path) | Self::Min(path) | Self::Max(path) | Self::Average(path) => Some(path),
-        }
-    }
-}
-
-impl Display for Aggregate {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name())?;
-        self.path()
-            .map_or(Ok(()), |path| write!(f, "({})", DisplayPath(path)))
     }
 }

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Aggregate;
 use crate::catalog::reductions::{Average, DecimalSum, Reduction, Sum};
+use crate::expr::evaluate::Numeric;
 use crate::value::serialization::{Value, to_vec};
 use crate::{Error, Result};
 
@@ -52,6 +53,7 @@ impl Group {
             Partial::Min(Some((key, value))) | Partial::Max(Some((key, value))) => {
                 size_of::<Partial>() + key.0.capacity() + value.0.capacity()
             }
+            Partial::Computed(value) => size_of::<Partial>() + value.len(),
             _ => size_of::<Partial>(),
         });
         size_of::<Self>() + self.key.len() + self.values.0.capacity() + results.sum::<usize>()
@@ -76,13 +78,16 @@ pub enum Partial {
     Max(Option<(Bytes, Bytes)>),
     /// The mean.
     Average(Average),
+    /// A final value, in the [default format](crate::serialization).
+    Computed(Bytes),
 }
 
 impl Partial {
     /// Returns the state over no documents.
     pub fn empty(aggregate: &Aggregate) -> Self {
         match aggregate {
-            Aggregate::Count => Self::Count(0),
+            Aggregate::Count | Aggregate::CountDistinct(_) => Self::Count(0),
+            Aggregate::Computed(_) => Self::Computed(Bytes::default()),
             Aggregate::Sum(_) => Self::Sum {
                 exact: DecimalSum::default(),
                 floats: None,
@@ -111,7 +116,9 @@ impl Partial {
             } => exact
                 .to_integer()
                 .map_or_else(|| Value::Text(exact.to_string()), Value::from),
-            Self::Min(Some((_, value))) | Self::Max(Some((_, value))) => Value::from_slice(value)?,
+            Self::Min(Some((_, value))) | Self::Max(Some((_, value))) | Self::Computed(value) => {
+                Value::from_slice(value)?
+            }
             Self::Min(None) | Self::Max(None) => Value::None,
             Self::Average(average) => average.get().map_or(Value::None, Value::Float),
         })
@@ -155,9 +162,26 @@ impl Partial {
         Ok(())
     }
 
-    /// Adds a number to a sum or a mean. A decimal is text.
+    /// Adds a number to a sum or a mean.
     #[doc(hidden)]
-    pub fn add(&mut self, value: &Value) -> Result<()> {
+    #[inline]
+    pub fn add(&mut self, number: Numeric) -> Result<()> {
+        match self {
+            Self::Sum { exact, floats } => match DecimalSum::of(number) {
+                Some(more) => *exact = exact.checked_add(&more).ok_or_else(overflow)?,
+                None => floats
+                    .get_or_insert_default()
+                    .append(&Sum::of(number.to_f64())),
+            },
+            Self::Average(average) => average.append(&Average::of(number.to_f64())),
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// Adds a stored sum, which may have more digits than one number. A decimal is text.
+    #[doc(hidden)]
+    pub fn add_sum(&mut self, value: &Value) -> Result<()> {
         let no_number = || Error::serialization("a value to add is not a number");
         let (exact, float) = match value {
             Value::None | Value::Unit | Value::Some(_) => return Ok(()),
@@ -170,12 +194,9 @@ impl Partial {
             Value::Text(text) => (DecimalSum::parse(text).ok_or_else(no_number)?, None),
             _ => return Err(no_number()),
         };
-        self.merge(match self {
-            Self::Average(_) => Self::Average(Average::of(float.unwrap_or_else(|| exact.to_f64()))),
-            _ => Self::Sum {
-                exact,
-                floats: float.map(Sum::of),
-            },
+        self.merge(Self::Sum {
+            exact,
+            floats: float.map(Sum::of),
         })
     }
 

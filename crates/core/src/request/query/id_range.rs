@@ -10,7 +10,7 @@
 
 use std::ops::Deref;
 
-use super::{Aggregate, Aggregation, Query, Sort};
+use super::{Aggregation, Query, Sort};
 use crate::Result;
 use crate::expr::syntax::Comparison::{Greater, GreaterOrEqual, Less, LessOrEqual};
 use crate::expr::syntax::{Filter, Literal, Order, Segment, Test};
@@ -103,9 +103,7 @@ impl Query {
 
     /// Like [`as_list`](Self::as_list), if the aggregation only counts.
     pub fn as_counted_list(&self, aggregation: &Aggregation) -> Option<IdRange<'_>> {
-        self.as_list().filter(|_| {
-            aggregation.group_by.is_empty() && aggregation.aggregates == [Aggregate::Count]
-        })
+        self.as_list().filter(|_| aggregation.is_count())
     }
 }
 

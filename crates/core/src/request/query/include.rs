@@ -1,15 +1,12 @@
-//! The untyped form of `include` (eager loading): the ids in the reference fields of a query's rows, and their documents.
-
-use std::collections::BTreeSet;
+//! The untyped form of `include` (eager loading): the documents that are related to the rows of a page.
 
 use serde::{Deserialize, Serialize};
 
 use crate::catalog::Schematic;
-use crate::error::display;
-use crate::expr::evaluate::{Column, Contents, Evaluator};
-use crate::expr::syntax::{DisplayPath, Path};
-use crate::request::page::Page;
-use crate::request::query::Query;
+use crate::expr::evaluate::{Column, Evaluator, element_keys};
+use crate::expr::syntax::{
+    Aggregate, DisplayPath, Join, JoinVisitor, Joined, Path, Referrers, Segment, limits,
+};
 use crate::value::document::{DocumentId, OwnedDocument};
 use crate::value::names::CollectionName;
 use crate::{Error, Result};
@@ -17,126 +14,119 @@ use crate::{Error, Result};
 /// The most fields that one query includes.
 const INCLUDES_MAX: usize = 8;
 
-/// A field whose targets a query reads with its rows.
+/// Documents that a query reads with each of its rows.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Include {
-    /// The field: an id, an option of one, or a list of them.
-    pub path: Path,
-    /// The collection that it refers to.
-    pub target: CollectionName,
+pub enum Include {
+    /// Those of this collection that a field names: an id, an option of one, or a list of them.
+    Targets(
+        #[serde(deserialize_with = "limits::list")] Path,
+        CollectionName,
+    ),
+    /// Those that refer to the document at this path. The empty one is the row itself.
+    Referrers(
+        #[serde(deserialize_with = "limits::list")] Path,
+        Box<Referrers>,
+    ),
 }
 
-/// The rows of a query, and the targets of their references.
-#[derive(Debug, Serialize, Deserialize)]
+/// The documents of one [`Include`] for the rows of one page.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Included {
-    /// The rows.
-    pub page: Page,
-    /// One item for each [`Include`].
-    pub fields: Vec<IncludedField>,
-}
-
-/// The targets of one field.
-#[derive(Debug, Serialize, Deserialize)]
-pub struct IncludedField {
-    /// The collection of the targets.
-    pub target: CollectionName,
-    /// The ids in each row.
-    pub ids: Vec<Vec<DocumentId>>,
-    /// The targets that exist, by ascending id.
+    /// For each row, the positions of its documents.
+    pub rows: Vec<Vec<usize>>,
+    /// The documents, which rows may share.
     pub documents: Vec<OwnedDocument>,
 }
 
-impl IncludedField {
-    /// Returns the ids of all rows, each once, ascending.
-    pub fn distinct_ids(&self) -> Vec<DocumentId> {
-        self.ids
-            .iter()
-            .flatten()
-            .collect::<BTreeSet<_>>()
-            .into_iter()
-            .cloned()
-            .collect()
+impl Included {
+    /// Appends those of the next page.
+    pub fn append(&mut self, mut next: Self) {
+        for position in next.rows.iter_mut().flatten() {
+            *position = position.saturating_add(self.documents.len());
+        }
+        self.rows.append(&mut next.rows);
+        self.documents.append(&mut next.documents);
     }
 }
 
-/// The includes of a query, bound to its collection. Its functions run user code.
-#[doc(hidden)]
-#[derive(Debug)]
-pub struct BoundIncludes {
-    collection: CollectionName,
-    evaluator: Evaluator,
-    columns: Vec<(Column, CollectionName)>,
-    skips_unreadable: bool,
-    /// The most references in all rows.
-    budget: u64,
-}
+impl Include {
+    /// Returns the collection of its documents.
+    pub fn collection(&self) -> &CollectionName {
+        match self {
+            Self::Targets(_, target) => target,
+            Self::Referrers(_, referrers) => &referrers.collection,
+        }
+    }
 
-#[doc(hidden)]
-impl BoundIncludes {
-    /// Fails unless each field holds ids of its target.
-    pub fn new(schematic: &Schematic, query: &Query, includes: Vec<Include>) -> Result<Self> {
-        if includes.len() > INCLUDES_MAX {
+    /// Returns for each the column that has [the ids](Self::ids) of its targets, or the id that its referrers name. Runs user code.
+    ///
+    /// # Errors
+    ///
+    /// Those of binding a path, also for a field that does not hold such ids.
+    pub fn bind(all: &[Self], schematic: &Schematic, evaluator: &Evaluator) -> Result<Vec<Column>> {
+        if all.len() > INCLUDES_MAX {
             return Err(Error::limit_exceeded(format!(
                 "a query can include at most {INCLUDES_MAX} fields"
             )));
         }
-        let (evaluator, mut columns) = (schematic.evaluator(&query.collection)?, Vec::new());
-        for Include { path, target } in includes {
-            let column = evaluator.column(&path)?;
-            let layout = &schematic.collection(&target)?.layout;
-            if column
-                .element_key()
-                .is_none_or(|key| (key.layout)() != *layout)
-            {
-                let path = DisplayPath(&path);
-                return Err(Error::invalid_request(format!(
-                    "`{path}` cannot be included: it is not known to hold ids of `{target}`"
-                )));
+        let below = |path: &Path, step| evaluator.group_key(&[path, &[step][..]].concat());
+        let bind = |one: &Self| match one {
+            Self::Targets(path, target) => {
+                let (column, layout) = (
+                    evaluator.column(path)?,
+                    &schematic.collection(target)?.layout,
+                );
+                if column
+                    .element_key()
+                    .is_none_or(|key| (key.layout)() != *layout)
+                {
+                    let path = DisplayPath(path);
+                    return Err(Error::invalid_request(format!(
+                        "`{path}` cannot be included: it is not known to hold ids of `{target}`"
+                    )));
+                }
+                if column.is_key() {
+                    Ok(column)
+                } else {
+                    below(path, Segment::Each)
+                }
             }
-            columns.push((column, target));
-        }
-        Ok(Self {
-            collection: query.collection.clone(),
-            evaluator,
-            columns,
-            skips_unreadable: query.skip_unreadable,
-            budget: query.scan_budget.unwrap_or(u64::MAX),
-        })
+            Self::Referrers(parent, referrers) => {
+                evaluator.column(
+                    &referrers
+                        .clone()
+                        .aggregate(parent.clone(), Aggregate::Count),
+                )?;
+                below(parent, Segment::Id)
+            }
+        };
+        all.iter().map(bind).collect()
     }
 
-    /// Finds the ids in the rows. The caller then reads their documents.
-    pub fn collect_ids(mut self, page: Page) -> Result<Included> {
-        let fields = self.columns.iter().map(|(_, target)| IncludedField {
-            target: target.clone(),
-            ids: Vec::new(),
-            documents: Vec::new(),
-        });
-        let (mut fields, mut count) = (fields.collect::<Vec<_>>(), 0);
-        for OwnedDocument { header, contents } in &page.documents {
-            let mut row = self.evaluator.row(&header.id, Contents::Plain(contents));
-            for ((column, _), field) in self.columns.iter().zip(&mut fields) {
-                let mut ids = Vec::new();
-                let read = row.element_keys(column, &mut |id| {
-                    count += 1;
-                    if count > self.budget {
-                        return Err(Error::limit_exceeded(format!(
-                            "the query includes more references than its scan budget of {}: set a \
-                             limit",
-                            self.budget
-                        )));
-                    }
-                    ids.extend(DocumentId::try_from(id)); // No document has a longer id.
-                    Ok(())
-                });
-                match read {
-                    Err(Error::Other { .. }) if self.skips_unreadable => {}
-                    read => read.map_err(|error| {
-                        error.context(|| display::unreadable(&self.collection, &header.id))
-                    })?,
-                }
-                field.ids.push(ids);
+    /// Iterates over the ids in the key of such a column.
+    pub fn ids(column: &Column, key: &[u8]) -> impl Iterator<Item = DocumentId> {
+        let (only, list) = if column.is_each() {
+            (None, key)
+        } else {
+            (Some(key), &[][..])
+        };
+        // No document has a longer id.
+        only.into_iter()
+            .chain(element_keys(list))
+            .filter_map(|key| column.bare_key(key)?.try_into().ok())
+    }
+}
+
+impl Joined for Include {
+    fn visit_joins<'a>(&'a self, visit: JoinVisitor<'a, '_>) {
+        let (Self::Targets(path, _) | Self::Referrers(path, _)) = self;
+        path.visit_joins(visit);
+        match self {
+            Self::Targets(_, target) => visit(Join::Documents(target)),
+            Self::Referrers(_, referrers) => {
+                visit(Join::Referrers(referrers, None));
+                referrers.visit_joins(visit);
             }
         }
-        Ok(Included { page, fields })
     }
 }

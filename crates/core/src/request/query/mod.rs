@@ -14,12 +14,13 @@ mod snippet;
 mod sort_keys;
 mod view_query;
 
-pub use aggregation::{Aggregate, Aggregation};
+pub use crate::expr::syntax::Aggregate;
+pub use aggregation::{Aggregation, GroupSelection};
 pub use explanation::{Explanation, SortMethod};
 pub use group::{Group, Partial};
 pub use id_range::IdRange;
 pub use options::{AccessPolicy, Sort};
-pub use query::{Projection, Query, Scopes, values};
+pub use query::{JoinedScopes, Projection, Query, Scopes, Yields, values};
 pub use query_key::{QueryKey, SerializedQueryKey};
 pub use search::{HitDetails, SearchContext, SearchQuery, SearchResults, SearchStatistics};
 pub use snippet::Snippet;

@@ -3,7 +3,7 @@
 use arc_bytes::serde::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::expr::syntax::{Filter, Literal, Order, Path, Test, limits};
+use crate::expr::syntax::{Filter, JoinVisitor, Joined, Literal, Order, Path, Test, limits};
 use crate::value::names::CollectionName;
 use crate::value::serialization::Value;
 use crate::{Error, Result};
@@ -44,7 +44,14 @@ pub struct Query {
     #[doc(hidden)]
     #[serde(skip)]
     pub scopes: Option<Box<Scopes>>,
+    /// The same for the collections that it joins.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub joined_scopes: JoinedScopes,
 }
+
+/// The scopes of each joined collection that access rules confine.
+pub type JoinedScopes = Vec<(CollectionName, Box<Scopes>)>;
 
 /// The values that the scope of a visible document can have.
 #[doc(hidden)]
@@ -82,6 +89,7 @@ impl Query {
             prefix: Bytes(Vec::new()),
             search: None,
             scopes: None,
+            joined_scopes: Vec::new(),
         }
     }
 
@@ -129,8 +137,76 @@ pub enum Projection {
     Headers,
     /// The [`values`] at these paths.
     Fields(#[serde(deserialize_with = "limits::paths")] Vec<Path>),
-    /// The [`Group`](super::Group) of this document alone, in Pot. A merge of shards adds up those of the rows that it keeps.
+    /// The partial [groups](super::Group) of this document alone, in Pot. A merge of shards adds up those of the rows that it keeps.
     Group(Box<super::Aggregation>),
+    /// The values at these paths, or without any the stored contents. Each page also has the related documents of its rows.
+    Including(
+        #[serde(deserialize_with = "limits::paths")] Vec<Path>,
+        #[serde(deserialize_with = "limits::list")] Vec<super::include::Include>,
+    ),
+}
+
+impl Projection {
+    /// Whether the rows have the stored contents.
+    pub const fn is_whole(&self) -> bool {
+        matches!(self, Self::Documents)
+            || matches!(self, Self::Including(fields, _) if fields.is_empty())
+    }
+}
+
+/// The kind of result that a request wants of its query.
+#[derive(Clone, Copy, Debug)]
+pub enum Yields<'a> {
+    /// Its rows.
+    Rows(&'a Projection),
+    /// Its groups.
+    Groups(&'a super::Aggregation),
+}
+
+impl<'a> Yields<'a> {
+    /// Returns the aggregation of its groups.
+    pub const fn aggregation(self) -> Option<&'a super::Aggregation> {
+        match self {
+            Self::Rows(_) => None,
+            Self::Groups(aggregation) => Some(aggregation),
+        }
+    }
+}
+
+impl<'a> From<Option<&'a super::Aggregation>> for Yields<'a> {
+    fn from(aggregation: Option<&'a super::Aggregation>) -> Self {
+        aggregation.map_or(Self::Rows(&Projection::Headers), Self::Groups)
+    }
+}
+
+impl Joined for Query {
+    fn visit_joins<'a>(&'a self, visit: JoinVisitor<'a, '_>) {
+        self.filter.visit_joins(visit);
+        self.order.visit_joins(visit);
+    }
+}
+
+impl Joined for Projection {
+    fn visit_joins<'a>(&'a self, visit: JoinVisitor<'a, '_>) {
+        match self {
+            Self::Documents | Self::Headers => {}
+            Self::Fields(paths) => paths.visit_joins(visit),
+            Self::Group(aggregation) => aggregation.visit_joins(visit),
+            Self::Including(paths, includes) => {
+                paths.visit_joins(visit);
+                includes.visit_joins(visit);
+            }
+        }
+    }
+}
+
+impl Joined for Yields<'_> {
+    fn visit_joins<'a>(&'a self, visit: JoinVisitor<'a, '_>) {
+        match self {
+            Self::Rows(projection) => projection.visit_joins(visit),
+            Self::Groups(aggregation) => aggregation.visit_joins(visit),
+        }
+    }
 }
 
 /// Decodes the contents of a [`Projection::Fields`]: a list with one value for each path.

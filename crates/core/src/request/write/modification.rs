@@ -5,7 +5,7 @@ use std::slice;
 use serde::{Deserialize, Serialize};
 
 use super::{Command, Operation};
-use crate::expr::syntax::{Filter, Update};
+use crate::expr::syntax::{Filter, JoinVisitor, Joined, Literal, Segment, Test, Update};
 use crate::request::query::Query;
 use crate::value::document::{DocumentId, OwnedDocument};
 use crate::value::names::CollectionName;
@@ -71,7 +71,32 @@ impl Modification {
     }
 }
 
+impl Joined for Modification {
+    fn visit_joins<'a>(&'a self, visit: JoinVisitor<'a, '_>) {
+        match &self.target {
+            Target::Id(_) => {}
+            Target::Ids(_, filter) => filter.visit_joins(visit),
+            Target::Query(query) => query.visit_joins(visit),
+        }
+        if let Mutation::Update(update) = &self.mutation {
+            update.visit_joins(visit);
+        }
+    }
+}
+
 impl Target {
+    /// Returns the query of its documents, which are those of `collection`.
+    pub fn to_query(&self, collection: &CollectionName) -> Query {
+        let filter = match self {
+            Self::Id(_) => Filter::TRUE,
+            Self::Ids(_, filter) => filter.clone(),
+            Self::Query(query) => return query.clone(),
+        };
+        let ids = self.ids().iter().map(|id| Literal::Key(id.to_vec().into()));
+        Query::new(collection.clone())
+            .and(Filter::Field(vec![Segment::Id], Test::In(ids.collect())) & filter)
+    }
+
     /// Returns the ids that it lists. A query lists none.
     pub fn ids(&self) -> &[DocumentId] {
         match self {

@@ -17,7 +17,7 @@ use arc_bytes::serde::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::request::page::Page;
-use crate::request::query::{Aggregation, Group, Projection, Query};
+use crate::request::query::{Aggregation, Group, Projection, Query, Yields};
 use crate::support::one_or_many::OneOrMany;
 use crate::value::document::{DocumentId, OwnedDocument, Revision};
 use crate::value::names::{CollectionName, ViewName};
@@ -129,6 +129,8 @@ pub struct QueryRead {
     pub output: Output,
     /// The transaction's writes to the collection since its previous query there.
     pub writes: Vec<OwnWrite>,
+    /// The same for each other collection that it joins.
+    pub joined_writes: Vec<(CollectionName, Vec<OwnWrite>)>,
 }
 
 /// A write that the queries of its transaction must see.
@@ -149,6 +151,16 @@ pub enum Output {
     Rows(Projection),
     /// A list of groups.
     Groups(Aggregation),
+}
+
+impl Output {
+    /// Returns its borrowed form.
+    pub const fn yields(&self) -> Yields<'_> {
+        match self {
+            Self::Rows(projection) => Yields::Rows(projection),
+            Self::Groups(aggregation) => Yields::Groups(aggregation),
+        }
+    }
 }
 
 /// The result of a [`ClosureRead`].

@@ -4,6 +4,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 
 use super::reads::{AttemptId, Known, Reads, Referrers};
 use super::{Command, Modified, Operation, OperationResult, Target, Transaction};
+use crate::expr::syntax::Joined;
 use crate::request::Effect;
 use crate::request::keyvalue::{KeyCondition, KeyOperation, KeyTransaction, Output};
 use crate::request::query::{Query, ViewQuery};
@@ -164,7 +165,8 @@ impl Write {
     /// Returns the number of queries by filter that it may execute.
     pub fn count_queries(&self) -> usize {
         let by_filter = self.operations.iter().filter(|one| {
-            matches!(&one.command, Command::Modify(how) if matches!(how.target, Target::Query(_)))
+            matches!(&one.command, Command::Modify(how)
+                if matches!(how.target, Target::Query(_)) || how.has_joins())
         });
         by_filter.count() + usize::from(self.referrers().is_some())
     }

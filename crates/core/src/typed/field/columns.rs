@@ -54,13 +54,27 @@ pub trait Orders<C> {
 }
 
 /// A field of a document `C`, with a direction.
-pub struct SortKey<C>(Order, PhantomData<fn(C)>);
+pub struct SortKey<C>(Order, Option<bool>, PhantomData<fn(C)>);
+
+impl<C> SortKey<C> {
+    /// Sorts `None` after all values. No index gives that order for an ascending key.
+    #[must_use]
+    pub fn none_last(self) -> Self {
+        Self(self.0, Some(true), PhantomData)
+    }
+
+    /// Sorts `None` before all values. No index gives that order for a descending key.
+    #[must_use]
+    pub fn none_first(self) -> Self {
+        Self(self.0, Some(false), PhantomData)
+    }
+}
 
 crate::support::debug_fields!([C] self => SortKey<C> { order: self.0 });
 
 impl<C> Clone for SortKey<C> {
     fn clone(&self) -> Self {
-        Self(self.0.clone(), PhantomData)
+        Self(self.0.clone(), self.1, PhantomData)
     }
 }
 
@@ -72,6 +86,7 @@ impl<C, T, P: AsRef<[Segment]>> Field<C, T, P> {
                 path: self.path(),
                 descending: false,
             },
+            None,
             PhantomData,
         )
     }
@@ -83,6 +98,7 @@ impl<C, T, P: AsRef<[Segment]>> Field<C, T, P> {
                 path: self.path(),
                 descending: true,
             },
+            None,
             PhantomData,
         )
     }
@@ -90,7 +106,10 @@ impl<C, T, P: AsRef<[Segment]>> Field<C, T, P> {
 
 impl<C> Orders<C> for SortKey<C> {
     fn into_orders(self) -> Vec<Order> {
-        vec![self.0]
+        match self.1.and_then(|is_last| self.0.of_none(is_last)) {
+            Some(first) => vec![first, self.0],
+            None => vec![self.0],
+        }
     }
 }
 
@@ -111,10 +130,12 @@ fn decode<T: DeserializeOwned>(values: &[Value], index: usize) -> Result<T> {
 
 #[cold]
 fn undecodable(value: &Value, index: usize, error: &serialization::Error) -> Error {
-    let remedy = if *value == Value::None {
-        ": select a field that can be absent with `.optional()`"
-    } else {
-        ""
+    let remedy = match value {
+        Value::None => ": select a field that can be absent with `.optional()`",
+        Value::Unsigned(_) | Value::Negative(_) => {
+            ": if a computed value overflows its type, `cast` it to a wider one"
+        }
+        _ => "",
     };
     Error::serialization(format_args!("column {}: {error}{remedy}", index + 1))
 }

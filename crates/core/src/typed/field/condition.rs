@@ -225,7 +225,7 @@ impl<C, T, P: AsRef<[Segment]>> Field<C, T, P> {
         self.test(Test::EndsWith(suffix.as_ref().to_owned()))
     }
 
-    /// Returns the text in [lower case](crate::key::lowercase). Constants are taken as they are, so pass them in lower case.
+    /// Returns the text in [lower case](crate::key::lowercase). Constants that it is compared with are folded too.
     pub fn lower(&self) -> Field<C, T, Path>
     where
         T: Text,

@@ -2,9 +2,7 @@
 
 use std::cmp::Ordering;
 
-use super::{Field, Fields, Static};
-use crate::catalog::Collection;
-use crate::typed::schema::Ref;
+use super::Field;
 
 /// The right side of `==` or `<` after a field. No type implements it.
 #[diagnostic::on_unimplemented(
@@ -23,22 +21,5 @@ impl<C, T, P, R: UseMethod> PartialEq<R> for Field<C, T, P> {
 impl<C, T, P, R: UseMethod> PartialOrd<R> for Field<C, T, P> {
     fn partial_cmp(&self, _: &R) -> Option<Ordering> {
         None
-    }
-}
-
-/// The paths below a [`Ref`]. There are none, and the compiler lists this field as the only available one.
-#[derive(Debug)]
-pub struct BehindRef {
-    /// The advice.
-    pub a_ref_is_only_an_id_so_use_include_or_a_second_query: (),
-}
-
-impl<D: Collection + 'static> Fields for Ref<D> {
-    type Paths<C: 'static> = BehindRef;
-
-    fn paths<C: 'static>(_: Static) -> Self::Paths<C> {
-        BehindRef {
-            a_ref_is_only_an_id_so_use_include_or_a_second_query: (),
-        }
     }
 }

@@ -26,20 +26,27 @@
 //! assert_eq!(good.to_string(), r#"stars >= 4 && address.town == "Bern""#);
 //! ```
 
+mod arithmetic;
 mod columns;
+mod computed;
 mod condition;
 mod hints;
 mod kinds;
 mod operand;
 mod paths;
+mod references;
+mod time;
 mod update;
 
 pub use bonsaidb_macros::Fields;
 
+pub use self::arithmetic::{Number, Promote, Term};
 pub use self::columns::{AsField, Columns, Orders, SortKey};
+pub use self::computed::{Branch, constant};
 pub use self::condition::{Condition, Element, IntoCondition};
 pub use self::kinds::{Contains, Elements, Indexed, List, Map, Numeric, Text};
 pub use self::operand::{Constant, Operand};
 pub use self::paths::{Field, Fields, Root, Static, Variant, root};
+pub use self::time::{Time, Zoned};
 pub use self::update::FieldUpdate;
 pub use crate::expr::syntax::{Path, Segment};

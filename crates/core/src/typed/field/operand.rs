@@ -6,12 +6,12 @@ use std::borrow::Cow;
 use serde::Serialize;
 
 use super::Field;
-use crate::expr::syntax::{Comparison, Literal, Segment, Test};
+use crate::expr::syntax::{Comparison, Literal, Path, Segment, Test};
 use crate::typed::document::CollectionDocument;
-use crate::typed::schema::{Ref, SerializedCollection};
+use crate::typed::schema::{Collection, Ref, SerializedCollection};
 use crate::value::serialization::to_vec;
 
-/// A value for a field of the type `T`: a `T` or a reference to one, `&str` for text, a document for a [`Ref`], and a plain value for an option.
+/// A value for a field of the type `T`: a `T` or a reference to one, `&str` for text, a document or an id for a [`Ref`], and a plain value for an option.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` is no value for a field of the type `{T}`",
     label = "expected `{T}`",
@@ -31,9 +31,23 @@ pub trait Constant<T> {
             the type needs `Serialize`"
 )]
 pub trait Operand<C, T> {
-    /// Returns the untyped test.
+    /// Returns the constant, or else the path.
     #[doc(hidden)]
-    fn to_test(&self, comparison: Comparison) -> Test;
+    fn to_untyped(&self) -> Result<Literal, Path>;
+
+    #[doc(hidden)]
+    fn to_test(&self, comparison: Comparison) -> Test {
+        match self.to_untyped() {
+            Ok(literal) => Test::Compare(comparison, literal),
+            Err(path) => Test::CompareField(comparison, path),
+        }
+    }
+
+    #[doc(hidden)]
+    fn to_path(&self) -> Path {
+        self.to_untyped()
+            .map_or_else(|path| path, Literal::into_path)
+    }
 }
 
 fn literal<T: Serialize + 'static>(value: &T) -> Literal {
@@ -60,8 +74,8 @@ macro_rules! constants {
 
         #[diagnostic::do_not_recommend]
         impl<C, $($generics)*> Operand<C, $field> for $given {
-            fn to_test(&self, comparison: Comparison) -> Test {
-                Test::Compare(comparison, Constant::<$field>::to_literal(self))
+            fn to_untyped(&self) -> Result<Literal, Path> {
+                Ok(Constant::<$field>::to_literal(self))
             }
         }
     )*};
@@ -84,6 +98,33 @@ constants! {
     [] &str => Cow<'static, str>, |this| Literal::Text((*this).to_owned());
 }
 
+/// The usual types of ids. An implementation for all would overlap with the first above: [`Field::id`] serves the others.
+macro_rules! ids {
+    ($($id:ty),*) => {
+        constants! {$(
+            [D: Collection<PrimaryKey = $id>] $id => Ref<D>, |this| literal(this);
+            [D: Collection<PrimaryKey = $id>] &$id => Ref<D>, |this| literal(*this);
+            [D: Collection<PrimaryKey = $id>] $id => Option<Ref<D>>, |this| some(this);
+            [D: Collection<PrimaryKey = $id>] &$id => Option<Ref<D>>, |this| some(*this);
+        )*}
+    };
+}
+
+ids!(u8, u16, u32, u64, u128, i16, i32, i64, String);
+#[cfg(feature = "uuid")]
+ids!(uuid::Uuid);
+
+constants! {
+    [D: Collection<PrimaryKey = String>] &str => Ref<D>, |this| Literal::of(this);
+    [D: Collection<PrimaryKey = String>] &str => Option<Ref<D>>, |this| Literal::of(this);
+}
+
+#[cfg(feature = "rust_decimal")]
+constants! {
+    [] i32 => rust_decimal::Decimal, |this| literal(&rust_decimal::Decimal::from(*this));
+    [] i32 => Option<rust_decimal::Decimal>, |this| some(&rust_decimal::Decimal::from(*this));
+}
+
 fn some<T: Serialize + 'static>(value: &T) -> Literal {
     Literal::serialized(to_vec(&Some(value)), is_text(TypeId::of::<T>()))
 }
@@ -92,8 +133,8 @@ macro_rules! fields {
     ($($given:ty => $field:ty,)*) => {$(
         #[diagnostic::do_not_recommend]
         impl<C, T, P: AsRef<[Segment]>> Operand<C, $field> for $given {
-            fn to_test(&self, comparison: Comparison) -> Test {
-                Test::CompareField(comparison, self.path())
+            fn to_untyped(&self) -> Result<Literal, Path> {
+                Err(self.path())
             }
         }
     )*};

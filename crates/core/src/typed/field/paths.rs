@@ -53,7 +53,7 @@ impl AsRef<[Segment]> for Static {
 }
 
 impl Static {
-    fn new(path: Path) -> Self {
+    pub(super) fn new(path: Path) -> Self {
         Self(Box::leak(Box::new((path, OnceLock::new()))))
     }
 
@@ -82,7 +82,7 @@ pub(super) fn joined(path: &[Segment], more: &[Segment]) -> Path {
 
 /// The path from a document `C` to a value of the type `T`.
 ///
-/// If `T` has [`Fields`], so has its path, also through `Option`, `Box` and `Arc`. `P` is [`Path`] for a computed path, whose
+/// If `T` has [`Fields`], so has its path, also through `Option`, `Box`, `Arc` and [`Ref`](crate::schema::Ref). `P` is [`Path`] for a computed path, whose
 /// fields are reached by [`field`](Self::field).
 pub struct Field<C, T, P = Static> {
     segments: P,
@@ -95,6 +95,10 @@ impl<C, T, P: AsRef<[Segment]>> Field<C, T, P> {
             segments: path,
             types: PhantomData,
         }
+    }
+
+    pub(crate) const fn origin(&self) -> &P {
+        &self.segments
     }
 
     pub(super) fn segments(&self) -> &[Segment] {
@@ -110,7 +114,8 @@ impl<C, T, P: AsRef<[Segment]>> Field<C, T, P> {
         self.segments().to_vec()
     }
 
-    /// Returns the same path as an option. Select this if the path leads through an option, a variant or an element.
+    /// Returns the same path as an option. Select this if the path leads through an option, a variant, an element, or a reference
+    /// whose target may be missing.
     pub fn optional(&self) -> Field<C, Option<T>, Path> {
         self.join(&[])
     }

@@ -3,7 +3,7 @@
 use std::marker::PhantomData;
 use std::ops::{BitAnd, BitAndAssign};
 
-use super::{Constant, Field, List, Map, Numeric};
+use super::{Constant, Field, List, Map, Numeric, Operand};
 use crate::expr::syntax::{Edit, Segment, Update};
 
 /// Changes to the fields of a document `C`. `&` joins them, and they are applied in order. The default changes nothing.
@@ -59,9 +59,10 @@ impl<C, T, P: AsRef<[Segment]>> Field<C, T, P> {
         Update::field(self.path(), edit).into()
     }
 
-    /// Replaces the value, or inserts the entry of a map.
-    pub fn set(&self, value: impl Constant<T>) -> FieldUpdate<C> {
-        self.edit(Edit::Set(value.to_literal()))
+    /// Replaces the value, or inserts the entry of a map. The new one may be computed: `b.price.set(b.slots * b.court.price)`.
+    /// As in SQL, that reads the documents as they were before the whole update.
+    pub fn set(&self, value: impl Operand<C, T>) -> FieldUpdate<C> {
+        self.edit(value.to_untyped().map_or_else(Edit::Assign, Edit::Set))
     }
 
     /// Adds to a number. `None` and a missing entry of a map count as 0. The update fails if the result does not fit the type.

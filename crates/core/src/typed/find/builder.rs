@@ -11,12 +11,12 @@ use super::{Explanation, PageToken, ResultPage, Select};
 use crate::Result;
 use crate::catalog::other_types::typed_name;
 use crate::expr::syntax::{Filter, Order};
-use crate::request::Request;
-use crate::request::page::Page;
 use crate::request::query::{Projection, Query, values};
 #[cfg(feature = "async")]
 use crate::typed::connection::{AsyncLowLevelConnection, AsyncStream};
-use crate::typed::connection::{LowLevelConnection, Stream, cannot_watch, collection_document};
+use crate::typed::connection::{
+    HasSchema, LowLevelConnection, Stream, cannot_watch, collection_document,
+};
 use crate::typed::document::{CollectionDocument, CollectionHeader};
 use crate::typed::field::{Columns, IntoCondition, Orders, Root, root};
 use crate::typed::schema::{Collection, SerializedCollection};
@@ -44,11 +44,13 @@ impl<C: Collection + 'static> Findable for C {}
 /// Every method that runs the query can fail with:
 ///
 /// - [`Error::UnknownField`](crate::Error::UnknownField) for a field that the type does not have.
-/// - [`Error::InvalidRequest`](crate::Error::InvalidRequest) for a constant of another type, the token of another
+/// - [`Error::InvalidRequest`](crate::Error::InvalidRequest) for a constant of another type, an overflow, a division by zero, the token of another
 ///   query, or a scan despite [`require_index`](Self::require_index);
 /// - [`Error::Expired`](crate::Error::Expired) for a token from a state that the database has lost;
-/// - [`Error::LimitExceeded`](crate::Error::LimitExceeded) beyond the [scan budget](Self::scan_budget), or for too many groups;
-/// - [`Error::PermissionDenied`](crate::Error::PermissionDenied) unless the session may list the collection;
+/// - [`Error::LimitExceeded`](crate::Error::LimitExceeded) beyond the [scan budget](Self::scan_budget);
+/// - [`Error::PermissionDenied`](crate::Error::PermissionDenied) unless the session may list the collection and those of referrers, and get
+///   all documents that references may name;
+/// - [`Error::Unsupported`](crate::Error::Unsupported) for a join in a sharded database;
 /// - an error that names a damaged or undecodable document, unless the query [skips these](Self::skip_unreadable).
 #[must_use]
 #[twin(optional)]
@@ -66,22 +68,55 @@ impl<Cn, C: 'static> AsyncFind<'_, Cn, C> {
         self,
         condition: impl FnOnce(&'static Root<C>) -> R,
     ) -> Self {
-        self.matching(condition(root::<C>()).into_condition().into_filter())
+        self.and(condition(root::<C>()).into_condition().into_filter())
     }
 
     /// Adds a condition that the compiler has not checked, such as a parsed one.
-    pub fn matching(mut self, filter: Filter) -> Self {
+    #[cfg_attr(not(feature = "json"), allow(unused_mut))]
+    pub fn matching(self, mut filter: Filter) -> Self
+    where
+        Cn: HasSchema,
+    {
+        #[cfg(feature = "json")]
+        self.resolve(&mut |evaluator| evaluator.resolve_filter(&mut filter));
+        self.and(filter)
+    }
+
+    pub(super) fn and(mut self, filter: Filter) -> Self {
         self.query = self.query.map(|query| query.and(filter));
         self
     }
 
+    /// Finds the references in parsed text, if the schema has the collection.
+    #[cfg(feature = "json")]
+    fn resolve(&self, resolve: &mut dyn FnMut(&crate::expr::evaluate::Evaluator))
+    where
+        Cn: HasSchema,
+    {
+        if let Ok(query) = &self.query
+            && let Ok(evaluator) = self.connection.schematic().evaluator(&query.collection)
+        {
+            resolve(&evaluator);
+        }
+    }
+
     /// Adds sort keys: a field, its `desc()`, or a tuple of these. `None` sorts first. The id breaks ties, in the direction of the last key.
     pub fn order_by<O: Orders<C>>(self, keys: impl FnOnce(&'static Root<C>) -> O) -> Self {
-        self.ordered(keys(root::<C>()).into_orders())
+        let keys = keys(root::<C>()).into_orders();
+        self.with(|query| query.order.extend(keys))
     }
 
     /// Adds sort keys that the compiler has not checked, such as parsed ones.
-    pub fn ordered(self, keys: impl IntoIterator<Item = Order>) -> Self {
+    #[cfg_attr(not(feature = "json"), allow(unused_mut))]
+    pub fn ordered(self, keys: impl IntoIterator<Item = Order>) -> Self
+    where
+        Cn: HasSchema,
+    {
+        let mut keys = Vec::from_iter(keys);
+        #[cfg(feature = "json")]
+        for key in &mut keys {
+            self.resolve(&mut |evaluator| evaluator.resolve_path(&mut key.path));
+        }
         self.with(|query| query.order.extend(keys))
     }
 
@@ -111,7 +146,8 @@ impl<Cn, C: 'static> AsyncFind<'_, Cn, C> {
         self.with(|query| query.skip_unreadable = true)
     }
 
-    /// Fails instead of reading more than `rows` documents, or index entries, on one shard. It cannot raise the budget of a session.
+    /// Fails instead of reading more than `rows` documents, or index entries, on one shard. Its joins may read as many again.
+    /// It cannot raise the budget of a session.
     pub fn scan_budget(self, rows: u64) -> Self {
         self.with(|query| query.scan_budget = Some(rows))
     }
@@ -173,8 +209,8 @@ impl<'a, Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncFi
 
     /// Returns the ids and revisions of the documents.
     pub async fn headers(self) -> Result<Vec<CollectionHeader<C::PrimaryKey>>> {
-        let request = Request::Select(self.query?.select(Projection::Headers));
-        let page = Page::try_from(self.connection.execute_request(request).await?)?;
+        let page =
+            super::select::read_async(&self.connection, self.query?, Projection::Headers).await?;
         page.documents
             .into_iter()
             .map(|document| document.header.try_into())
@@ -190,7 +226,7 @@ impl<'a, Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncFi
             connection: self.connection,
             query: self.query,
             projection: Projection::Fields(fields(root::<C>()).paths()),
-            decode: |_, contents| S::decode(&values(contents)?),
+            decode: |row, _, _| S::decode(&values(&row.contents)?),
             take: |page| page.document(|_, contents| S::decode(&values(&contents)?)),
         }
     }
@@ -218,7 +254,7 @@ impl<'a, Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncFi
             connection: self.connection,
             query: self.query,
             projection: Projection::Documents,
-            decode: CollectionDocument::decode,
+            decode: |row, _, _| CollectionDocument::decode(&row.header, &row.contents),
             take: collection_document,
         }
     }

@@ -3,33 +3,31 @@
 use std::ops::Deref;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use crate::request::query::include::Include;
+use crate::expr::syntax::{Joined, Relation};
 
 pub(crate) enum ConnectionRef<'a, Cn> {
     Borrowed(&'a Cn),
     Owned(Arc<(Arc<Cn>, Targets)>),
 }
 
-/// One field for each collection that a run of a live query has included.
+/// The collections that the runs of a live query have joined.
 #[derive(Clone, Default)]
-pub(crate) struct Targets(Arc<Mutex<Vec<Include>>>);
+pub(crate) struct Targets(Arc<Mutex<Vec<Relation>>>);
 
 impl Targets {
-    pub fn lock(&self) -> MutexGuard<'_, Vec<Include>> {
+    pub fn lock(&self) -> MutexGuard<'_, Vec<Relation>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl<Cn> ConnectionRef<'_, Cn> {
-    /// Tells a live query about the targets that its result has.
-    pub(super) fn record(&self, includes: &[Include]) {
+    /// Tells a live query about the joins of a request.
+    pub(super) fn record(&self, request: &dyn Joined) {
         let Self::Owned(owned) = self else { return };
         let mut all = owned.1.lock();
-        for include in includes {
-            if all.iter().all(|one| one.target != include.target) {
-                all.push(include.clone());
-            }
-        }
+        all.extend(request.relations());
+        all.sort();
+        all.dedup();
     }
 }
 

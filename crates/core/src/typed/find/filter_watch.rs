@@ -5,9 +5,8 @@ use std::time::Duration;
 use bonsaidb_macros::twin;
 
 use crate::Result;
-use crate::expr::syntax::Filter;
+use crate::expr::syntax::{Filter, Relation};
 use crate::request::change::{Change, ChangeRequest, Subject};
-use crate::request::query::include::Include;
 #[cfg(feature = "async")]
 use crate::typed::connection::AsyncLowLevelConnection;
 use crate::typed::connection::LowLevelConnection;
@@ -23,17 +22,13 @@ pub struct FilterWatch(ChangeRequest);
 impl FilterWatch {
     /// Returns a watch, which subscribes at its first use.
     #[must_use]
-    pub const fn new(collection: CollectionName, filter: Filter) -> Self {
+    pub fn new(collection: CollectionName, filter: Filter) -> Self {
         Self(ChangeRequest::new(Subject::documents(collection, filter)))
     }
 
-    /// Also watches the collections of these targets. If one is new, the next call reports a change.
-    pub(super) fn include(&mut self, includes: &[Include]) {
-        if let Subject::Documents(documents) | Subject::Including(documents, _) = &self.0.subject
-            && !includes.is_empty()
-        {
-            self.0.subject = Subject::Including(documents.clone(), includes.to_vec());
-        }
+    /// Also watches these collections. If one is new, the next call reports a change.
+    pub(super) fn include(&mut self, relations: &[Relation]) {
+        self.0.subject.include(relations);
     }
 
     /// Makes the next call report a change. The version stays `Some`, with which a client waits for its server.

@@ -1,39 +1,59 @@
 //! The typed aggregate functions, and their tuples.
 
-use std::marker::PhantomData;
-
 use serde::de::DeserializeOwned;
 
+use crate::expr::syntax::{Expression, Path, Segment};
 use crate::request::query::{Aggregate, Partial};
-use crate::typed::field::{AsField, Numeric};
+use crate::typed::field::{AsField, Columns, Field, Numeric};
 use crate::typed::schema::reductions::{Shape, Summand};
 use crate::value::serialization::Value;
 use crate::{Error, Result};
 
 /// An aggregate function on the collection `C`, with a result of the type `T`.
-#[must_use]
-pub struct Function<C, T> {
+///
+/// It is a value of a group, and has the conditions, orders and arithmetic of a field: `sum(b.slots).gt(100)`, `count().desc()`.
+pub type Function<C, T> = Field<C, T, Aggregated<T>>;
+
+/// The path of an aggregate function, with the way to read its result.
+#[derive(Clone, Debug)]
+pub struct Aggregated<T> {
     aggregate: Aggregate,
+    /// Only an expression needs it.
+    path: std::sync::OnceLock<Path>,
     decode: fn(&Partial) -> Result<T>,
-    collection: PhantomData<fn() -> C>,
 }
 
-impl<C, T> Function<C, T> {
-    const fn new(aggregate: Aggregate, decode: fn(&Partial) -> Result<T>) -> Self {
-        Self {
-            aggregate,
-            decode,
-            collection: PhantomData,
-        }
+impl<T> AsRef<[Segment]> for Aggregated<T> {
+    fn as_ref(&self) -> &[Segment] {
+        self.path
+            .get_or_init(|| Expression::Aggregate(self.aggregate.clone()).into_path())
     }
+}
+
+const fn function<C, T>(aggregate: Aggregate, decode: fn(&Partial) -> Result<T>) -> Function<C, T> {
+    Field::new(Aggregated {
+        aggregate,
+        path: std::sync::OnceLock::new(),
+        decode,
+    })
 }
 
 /// The number of documents.
 pub fn count<C>() -> Function<C, u64> {
-    Function::new(Aggregate::Count, |result| match result {
+    function(Aggregate::Count, number)
+}
+
+/// The number of distinct values of a field. It skips `None`.
+#[allow(clippy::needless_pass_by_value)] // fields are `Copy`
+pub fn count_distinct<C, F: AsField<C>>(field: F) -> Function<C, u64> {
+    function(Aggregate::CountDistinct(field.path()), number)
+}
+
+fn number(result: &Partial) -> Result<u64> {
+    match result {
         Partial::Count(count) => Ok(*count),
         _ => Err(mismatch()),
-    })
+    }
 }
 
 /// The sum of a field, in a [wider type](Summand). `None` adds nothing.
@@ -43,25 +63,25 @@ pub fn count<C>() -> Function<C, u64> {
 pub fn sum<C, F: AsField<C, Value: Numeric + Summand>>(
     field: F,
 ) -> Function<C, <F::Value as Summand>::Total> {
-    Function::new(Aggregate::Sum(field.path()), total::<F::Value>)
+    function(Aggregate::Sum(field.path()), total::<F::Value>)
 }
 
 /// The smallest value of a field, if there is one. It skips `None` and NaN, so the result for an option can be flattened.
 #[allow(clippy::needless_pass_by_value)]
 pub fn min<C, F: AsField<C, Value: DeserializeOwned>>(field: F) -> Function<C, Option<F::Value>> {
-    Function::new(Aggregate::Min(field.path()), optional)
+    function(Aggregate::Min(field.path()), optional)
 }
 
 /// The greatest value of a field, if there is one. It skips `None` and NaN, so the result for an option can be flattened.
 #[allow(clippy::needless_pass_by_value)]
 pub fn max<C, F: AsField<C, Value: DeserializeOwned>>(field: F) -> Function<C, Option<F::Value>> {
-    Function::new(Aggregate::Max(field.path()), optional)
+    function(Aggregate::Max(field.path()), optional)
 }
 
 /// The mean of a field, if it has a value. It skips `None`.
 #[allow(clippy::needless_pass_by_value)]
 pub fn average<C, F: AsField<C, Value: Numeric>>(field: F) -> Function<C, Option<f64>> {
-    Function::new(Aggregate::Average(field.path()), optional)
+    function(Aggregate::Average(field.path()), optional)
 }
 
 fn optional<T: DeserializeOwned>(result: &Partial) -> Result<Option<T>> {
@@ -85,41 +105,61 @@ fn total<T: Summand>(result: &Partial) -> Result<T::Total> {
     Ok(T::total(&sum?))
 }
 
-/// A [`Function`], or a tuple of up to eight.
+/// A [`Function`], a value that is computed from such functions and from the keys of a group, or a tuple of up to eight of these.
 pub trait Aggregates<C> {
     /// The result, or the tuple of results.
     type Output;
 
     #[doc(hidden)]
-    fn aggregates(&self) -> Vec<Aggregate>;
+    fn push_to(&self, aggregates: &mut Vec<Aggregate>);
 
+    /// Takes its results off the front.
     #[doc(hidden)]
-    fn decode(&self, results: &[Partial]) -> Result<Self::Output>;
+    fn decode(&self, results: &mut &[Partial]) -> Result<Self::Output>;
 }
 
 impl<C, T> Aggregates<C> for Function<C, T> {
     type Output = T;
 
-    fn aggregates(&self) -> Vec<Aggregate> {
-        vec![self.aggregate.clone()]
+    fn push_to(&self, aggregates: &mut Vec<Aggregate>) {
+        aggregates.push(self.origin().aggregate.clone());
     }
 
-    fn decode(&self, results: &[Partial]) -> Result<T> {
-        (self.decode)(results.first().ok_or_else(mismatch)?)
+    fn decode(&self, results: &mut &[Partial]) -> Result<T> {
+        (self.origin().decode)(results.split_off_first().ok_or_else(mismatch)?)
     }
 }
 
-macro_rules! impl_tuples {
-    ($(($($type:ident.$index:tt),+))+) => {$(
-        impl<C, $($type),+> Aggregates<C> for ($(Function<C, $type>,)+) {
-            type Output = ($($type,)+);
+macro_rules! impl_values {
+    ($($field:ty),+) => {$(
+        impl<C, T: DeserializeOwned> Aggregates<C> for $field {
+            type Output = T;
 
-            fn aggregates(&self) -> Vec<Aggregate> {
-                vec![$(self.$index.aggregate.clone()),+]
+            fn push_to(&self, aggregates: &mut Vec<Aggregate>) {
+                aggregates.push(Aggregate::Computed(self.path()));
             }
 
-            fn decode(&self, results: &[Partial]) -> Result<Self::Output> {
-                Ok(($(self.$index.decode(results.get($index..).unwrap_or_default())?,)+))
+            fn decode(&self, results: &mut &[Partial]) -> Result<T> {
+                let value = results.split_off_first().ok_or_else(mismatch)?.value()?;
+                <Self as Columns<C>>::decode(&[value])
+            }
+        }
+    )+};
+}
+
+impl_values!(Field<C, T>, Field<C, T, Path>);
+
+macro_rules! impl_tuples {
+    ($(($($type:ident.$index:tt),+))+) => {$(
+        impl<C, $($type: Aggregates<C>),+> Aggregates<C> for ($($type,)+) {
+            type Output = ($($type::Output,)+);
+
+            fn push_to(&self, aggregates: &mut Vec<Aggregate>) {
+                $(self.$index.push_to(aggregates);)+
+            }
+
+            fn decode(&self, results: &mut &[Partial]) -> Result<Self::Output> {
+                Ok(($(Aggregates::decode(&self.$index, results)?,)+))
             }
         }
     )+};

@@ -1,77 +1,89 @@
-//! The typed form of `include` (eager loading): a query that returns each document with the targets of its references.
+//! The typed form of `include` (eager loading): a query that returns each row with its related documents.
 
+use std::marker::PhantomData;
 use std::sync::Arc;
 
 use bonsaidb_macros::twin;
 
-#[cfg(feature = "async")]
-use super::AsyncFind;
 use super::functions::mismatch;
-use super::select::{Pager, only_first};
-use super::{Find, PageToken, ResultPage};
+#[cfg(feature = "async")]
+use super::{AsyncFind, AsyncSelect};
+use super::{Find, PageToken, Referrers, ResultPage, Select};
 use crate::Result;
 use crate::catalog::other_types::typed_name;
-use crate::expr::syntax::Segment;
-use crate::request::Request;
-use crate::request::query::Query;
-use crate::request::query::include::{Include, Included, IncludedField};
+use crate::expr::syntax::{Comparison, Filter, Literal, Segment, Test};
+use crate::request::page::{IncludedCursor, PageCursor, PositionedItem};
+use crate::request::query::include::Include;
+use crate::request::query::{Projection, values};
 #[cfg(feature = "async")]
-use crate::typed::connection::AsyncLowLevelConnection;
-use crate::typed::connection::LowLevelConnection;
-use crate::typed::document::CollectionDocument;
-use crate::typed::field::{Field, Root, root};
+use crate::typed::connection::{AsyncLowLevelConnection, AsyncStream};
+use crate::typed::connection::{LowLevelConnection, Stream};
+use crate::typed::document::{CollectionDocument, DocumentId, Header};
+use crate::typed::field::{Columns, Field, Root, root};
 use crate::typed::schema::{Reference, SerializedCollection};
+use crate::value::key::KeyEncoding;
 
-/// A [`Reference`] field of a document `C`, or a tuple of up to eight.
+/// A [`Reference`] field of a document `C`, its [`Referrers`], or a tuple of up to eight of these.
 #[diagnostic::on_unimplemented(
-    message = "`include` takes a field of `Ref`s, or a tuple of such fields"
+    message = "`include` takes a field of `Ref`s, referrers, or a tuple of these"
 )]
 pub trait Includes<C> {
-    /// The targets of one document: an `Option<Arc<CollectionDocument<_>>>`, a `Vec` for a list, or a tuple of these.
+    /// The documents of one row: an `Option<Arc<CollectionDocument<_>>>`, a `Vec` for a list and for referrers, or a tuple of these.
     type Output;
 
     #[doc(hidden)]
     fn push_to(&self, includes: &mut Vec<Include>);
 
-    /// Takes its fields off the front, and returns the targets of the first `rows` rows.
+    /// Takes its includes off the front, and returns their documents for one row.
     #[doc(hidden)]
-    fn decode(fields: &mut &[IncludedField], rows: usize) -> Result<Vec<Self::Output>>;
+    fn decode(all: &mut &mut [IncludedCursor], row: usize) -> Result<Self::Output>;
 }
 
-impl<C, R: Reference<Target: SerializedCollection>, P: AsRef<[Segment]>> Includes<C>
+impl<C, R: Reference<Target: SerializedCollection + 'static>, P: AsRef<[Segment]>> Includes<C>
     for Field<C, R, P>
 {
     type Output = R::Targets<Arc<CollectionDocument<R::Target>>>;
 
     fn push_to(&self, includes: &mut Vec<Include>) {
-        includes.push(Include {
-            path: self.path(),
-            target: typed_name::<R::Target>(),
-        });
+        includes.push(Include::Targets(self.path(), typed_name::<R::Target>()));
     }
 
-    fn decode(fields: &mut &[IncludedField], rows: usize) -> Result<Vec<Self::Output>> {
-        let field = fields.split_off_first().ok_or_else(mismatch)?;
-        let (mut decoded, mut output) =
-            (vec![None; field.documents.len()], Vec::with_capacity(rows));
-        for ids in field.ids.get(..rows).ok_or_else(mismatch)? {
-            let mut targets = Vec::new();
-            for position in ids.iter().flat_map(|id| {
-                field
-                    .documents
-                    .binary_search_by(|one| one.header.id.cmp(id))
-            }) {
-                if decoded[position].is_none() {
-                    decoded[position] = Some(Arc::new(CollectionDocument::try_from(
-                        &field.documents[position],
-                    )?));
-                }
-                targets.extend(decoded[position].clone());
-            }
-            output.push(R::targets(targets));
-        }
-        Ok(output)
+    fn decode(all: &mut &mut [IncludedCursor], row: usize) -> Result<Self::Output> {
+        documents(all, row).map(R::targets)
     }
+}
+
+impl<C, D: SerializedCollection + 'static> Includes<C> for Referrers<C, D> {
+    type Output = Vec<Arc<CollectionDocument<D>>>;
+
+    fn push_to(&self, includes: &mut Vec<Include>) {
+        includes.push(Include::Referrers(
+            self.parent.clone(),
+            Box::new(self.untyped.clone()),
+        ));
+    }
+
+    fn decode(all: &mut &mut [IncludedCursor], row: usize) -> Result<Self::Output> {
+        documents(all, row)
+    }
+}
+
+fn documents<D: SerializedCollection + 'static>(
+    all: &mut &mut [IncludedCursor],
+    row: usize,
+) -> Result<Vec<Arc<CollectionDocument<D>>>> {
+    let IncludedCursor { included, decoded } = all.split_off_first_mut().ok_or_else(mismatch)?;
+    let mut documents = Vec::new();
+    for &position in included.rows.get(row).ok_or_else(mismatch)? {
+        let shared = match decoded.get_mut(position).ok_or_else(mismatch)? {
+            Some(known) => known,
+            new => new.insert(Arc::new(CollectionDocument::<D>::try_from(
+                &included.documents[position],
+            )?)),
+        };
+        documents.push(Arc::clone(shared).downcast().map_err(|_| mismatch())?);
+    }
+    Ok(documents)
 }
 
 impl<C, I: Includes<C>> Includes<C> for &I {
@@ -81,8 +93,8 @@ impl<C, I: Includes<C>> Includes<C> for &I {
         I::push_to(self, includes);
     }
 
-    fn decode(fields: &mut &[IncludedField], rows: usize) -> Result<Vec<Self::Output>> {
-        I::decode(fields, rows)
+    fn decode(all: &mut &mut [IncludedCursor], row: usize) -> Result<Self::Output> {
+        I::decode(all, row)
     }
 }
 
@@ -95,9 +107,8 @@ macro_rules! impl_tuples {
                 $(self.$index.push_to(includes);)+
             }
 
-            fn decode(fields: &mut &[IncludedField], rows: usize) -> Result<Vec<Self::Output>> {
-                let mut columns = ($($type::decode(fields, rows)?.into_iter(),)+);
-                Ok(std::iter::from_fn(|| Some(($(columns.$index.next()?,)+))).collect())
+            fn decode(all: &mut &mut [IncludedCursor], row: usize) -> Result<Self::Output> {
+                Ok(($($type::decode(all, row)?,)+))
             }
         }
     )+};
@@ -115,55 +126,59 @@ impl_tuples! {
 
 #[twin(optional)]
 impl<'a, Cn, C: 'static> AsyncFind<'a, Cn, C> {
-    /// Also reads the documents that a field refers to, or each of a tuple of fields: in the same request and, without shards,
-    /// from the same snapshot. Missing and expired targets are omitted.
+    /// Also reads the documents that a field refers to, the [referrers](Root::referrers) of each row, or a tuple of these: in the
+    /// same request and, without shards, from the same snapshot. Missing, expired and hidden documents are omitted.
     pub fn include<I: Includes<C>>(
         self,
         fields: impl FnOnce(&'static Root<C>) -> I,
-    ) -> AsyncIncluding<'a, Cn, C, I::Output> {
+    ) -> AsyncIncluding<'a, Cn, C, I> {
         let mut includes = Vec::new();
         fields(root::<C>()).push_to(&mut includes);
-        self.connection.record(&includes);
         AsyncIncluding {
             find: self,
             includes,
-            decode: I::decode,
+            types: PhantomData,
         }
     }
 }
 
-type Decode<T> = fn(&mut &[IncludedField], usize) -> Result<Vec<T>>;
-
-/// A query whose rows are documents with their [targets](Includes::Output) `T`, from [`AsyncFind::include`].
+/// A query whose rows come with [their related documents](Includes::Output), from [`AsyncFind::include`].
 ///
-/// It has the errors of that type. It also fails unless the session may get all documents of each target collection, and for an
-/// unreadable target. The scan budget also limits the number of references.
+/// It has the errors of that type, also for an unreadable related document. The scan budget also limits the number of these.
 #[must_use]
 #[twin(optional)]
-pub struct AsyncIncluding<'a, Cn, C, T> {
+pub struct AsyncIncluding<'a, Cn, C, I> {
     find: AsyncFind<'a, Cn, C>,
     includes: Vec<Include>,
-    decode: Decode<T>,
+    types: PhantomData<fn() -> I>,
 }
 
 #[twin(optional)]
-#[allow(clippy::missing_errors_doc)] // see the type
-impl<Cn: AsyncLowLevelConnection, C: SerializedCollection, T> AsyncIncluding<'_, Cn, C, T> {
+#[allow(clippy::missing_errors_doc, clippy::type_complexity)] // see the type
+impl<'a, Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static, I: Includes<C>>
+    AsyncIncluding<'a, Cn, C, I>
+{
     /// Returns all rows.
-    pub async fn documents(self) -> Result<Vec<(CollectionDocument<C>, T)>> {
-        let query = self.find.query?;
-        let skips = query.skip_unreadable;
-        decode_rows(
-            &read_async(&*self.find.connection, query, self.includes).await?,
-            self.decode,
-            skips,
-        )
+    pub async fn documents(self) -> Result<Vec<(CollectionDocument<C>, I::Output)>> {
+        self.whole().rows().await
     }
 
     /// Returns the first row.
-    pub async fn first(mut self) -> Result<Option<(CollectionDocument<C>, T)>> {
-        self.find.query = self.find.query.map(only_first);
-        Ok(self.documents().await?.pop())
+    pub async fn first(self) -> Result<Option<(CollectionDocument<C>, I::Output)>> {
+        self.whole().first().await
+    }
+
+    /// Returns the row with this id, if it matches the filter.
+    pub async fn get(
+        mut self,
+        id: &(impl KeyEncoding<C::PrimaryKey> + ?Sized),
+    ) -> Result<Option<(CollectionDocument<C>, I::Output)>> {
+        let id = Literal::Key(DocumentId::new(id)?.to_vec().into());
+        self.find = self.find.and(Filter::Field(
+            vec![Segment::Id],
+            Test::Compare(Comparison::Equal, id),
+        ));
+        self.first().await
     }
 
     /// Returns up to `size` rows after a token, as [`AsyncFind::page`] does.
@@ -171,42 +186,53 @@ impl<Cn: AsyncLowLevelConnection, C: SerializedCollection, T> AsyncIncluding<'_,
         self,
         size: u32,
         after: impl PageToken,
-    ) -> Result<ResultPage<(CollectionDocument<C>, T)>> {
-        let mut query = self.find.query?;
-        let pager = Pager::new(&mut query, size, after.into_token())?;
-        let skips = query.skip_unreadable;
-        let mut included = read_async(&*self.find.connection, query, self.includes).await?;
-        let next = pager.finish(&mut included.page);
-        let items = decode_rows(&included, self.decode, skips)?;
-        Ok(ResultPage { items, next })
+    ) -> Result<ResultPage<(CollectionDocument<C>, I::Output)>> {
+        self.whole().page(size, after).await
     }
-}
 
-#[twin(optional)]
-async fn read_async(
-    connection: &impl AsyncLowLevelConnection,
-    query: Query,
-    includes: Vec<Include>,
-) -> Result<Included> {
-    connection
-        .execute_request(Request::Include(Box::new(query), includes))
-        .await?
-        .try_into()
-        .map(|included: Box<Included>| *included)
-}
+    /// Streams the rows from one snapshot. The related documents of one row must fit into memory.
+    pub async fn stream(self) -> Result<AsyncStream<(CollectionDocument<C>, I::Output)>> {
+        self.whole().stream().await
+    }
 
-fn decode_rows<C: SerializedCollection, T>(
-    Included { page, fields }: &Included,
-    decode: Decode<T>,
-    skips_unreadable: bool,
-) -> Result<Vec<(CollectionDocument<C>, T)>> {
-    let targets = decode(&mut &fields[..], page.documents.len())?;
-    let mut rows = Vec::with_capacity(targets.len());
-    for (document, targets) in page.documents.iter().zip(targets) {
-        match CollectionDocument::try_from(document) {
-            Err(_) if skips_unreadable => {}
-            document => rows.push((document?, targets)),
+    /// Chooses a field, or a tuple of fields, to return instead of each row's own document.
+    pub fn select<S: Columns<C>>(
+        self,
+        fields: impl FnOnce(&'static Root<C>) -> S,
+    ) -> AsyncSelect<'a, Cn, (S::Output, I::Output)> {
+        AsyncSelect {
+            connection: self.find.connection,
+            query: self.find.query,
+            projection: Projection::Including(fields(root::<C>()).paths(), self.includes),
+            decode: |row, mut all, position| {
+                Ok((
+                    S::decode(&values(&row.contents)?)?,
+                    I::decode(&mut all, position)?,
+                ))
+            },
+            take: |page| take::<C, I, _>(page, |_, contents| S::decode(&values(contents)?)),
         }
     }
-    Ok(rows)
+
+    fn whole(self) -> AsyncSelect<'a, Cn, (CollectionDocument<C>, I::Output)> {
+        AsyncSelect {
+            connection: self.find.connection,
+            query: self.find.query,
+            projection: Projection::Including(Vec::new(), self.includes),
+            decode: |row, mut all, position| Ok((row.try_into()?, I::decode(&mut all, position)?)),
+            take: |page| take::<C, I, _>(page, CollectionDocument::decode),
+        }
+    }
+}
+
+fn take<C, I: Includes<C>, T>(
+    page: &mut PageCursor,
+    decode: fn(&Header, &[u8]) -> Result<T>,
+) -> PositionedItem<(T, I::Output)> {
+    let position = page.consumed;
+    let (key, row) = page.document(|header, contents| decode(header, &contents))?;
+    Some((
+        key,
+        row.and_then(|row| Ok((row, I::decode(&mut &mut page.included[..], position)?))),
+    ))
 }

@@ -12,6 +12,7 @@ pub use self::asynchronous::AsyncLiveQuery;
 use super::Find;
 use super::connection_ref::Targets;
 use super::filter_watch::FilterWatch;
+use crate::expr::syntax::Joined;
 use crate::request::query::Query;
 #[cfg(feature = "async")]
 use crate::typed::connection::AsyncLowLevelConnection;
@@ -34,7 +35,7 @@ where
     }
 
     /// Like [`watch`](Self::watch), for any result of the query: `watch_with(|q| q.count())`. It watches the documents that
-    /// match the filter, and all of a collection that the query [includes](Self::include). It does not watch what else `run` reads.
+    /// match the filter, and all of a collection that the query joins or [includes](Self::include). It does not watch what else `run` reads.
     pub fn watch_with<'b, T>(
         self,
         mut run: impl FnMut(Find<'b, Cn, C>) -> Result<T> + Send + 'b,
@@ -131,6 +132,9 @@ struct State {
 #[twin(methods, optional)]
 impl State {
     fn new(query: Result<Query>, targets: Targets) -> Self {
+        targets
+            .lock()
+            .extend(query.iter().flat_map(Joined::relations));
         let watch = query.map(|query| FilterWatch::new(query.collection, query.filter));
         Self {
             watch,

@@ -37,17 +37,21 @@ mod builder;
 mod connection_ref;
 pub(crate) mod filter_watch;
 mod functions;
+mod grouped;
 mod include;
 mod live;
 mod modify;
 pub(crate) mod non_atomic;
+mod referrers;
 pub(crate) mod select;
 pub(crate) mod serialization;
 mod upsert;
 
-pub use self::aggregate::Grouped;
 pub use self::builder::{Find, Findable};
-pub use self::functions::{Aggregates, Function, average, count, max, min, sum};
+pub use self::functions::{
+    Aggregated, Aggregates, Function, average, count, count_distinct, max, min, sum,
+};
+pub use self::grouped::Grouped;
 #[cfg(feature = "async")]
 pub use self::include::AsyncIncluding;
 pub use self::include::{Includes, Including};
@@ -56,11 +60,12 @@ pub use self::modify::UpdateFields;
 #[cfg(feature = "async")]
 pub use self::non_atomic::AsyncNonAtomic;
 pub use self::non_atomic::NonAtomic;
+pub use self::referrers::{ReferenceTo, Referrers};
 pub use self::select::{PageToken, ResultPage, Select};
 pub use self::upsert::{Upsert, Upserted};
 #[cfg(feature = "async")]
 pub use self::{
-    aggregate::AsyncGrouped, builder::AsyncFind, live::AsyncLiveQuery, select::AsyncSelect,
+    builder::AsyncFind, grouped::AsyncGrouped, live::AsyncLiveQuery, select::AsyncSelect,
     upsert::AsyncUpsert,
 };
 

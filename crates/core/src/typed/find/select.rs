@@ -4,12 +4,12 @@ use bonsaidb_macros::twin;
 
 use super::connection_ref::ConnectionRef;
 use crate::request::Request;
-use crate::request::page::{NextItem, Page};
+use crate::request::page::{IncludedCursor, NextItem, Page};
 use crate::request::query::{Projection, Query};
 #[cfg(feature = "async")]
 use crate::typed::connection::{AsyncLowLevelConnection, AsyncStream};
 use crate::typed::connection::{LowLevelConnection, Stream, stream};
-use crate::typed::document::{Header, OwnedDocument};
+use crate::typed::document::OwnedDocument;
 use crate::{Error, Result};
 
 /// One page of a result.
@@ -51,7 +51,8 @@ impl_page_token! {
     |token: &Option<String>| token.clone().unwrap_or_default();
 }
 
-type Decode<T> = fn(&Header, &[u8]) -> Result<T>;
+/// Decodes a row, given the included documents of its page and its position there.
+type Decode<T> = fn(&OwnedDocument, &mut [IncludedCursor], usize) -> Result<T>;
 
 /// A query whose rows are chosen fields, from [`AsyncFind::select`](super::AsyncFind::select). It has the errors of that type.
 #[must_use]
@@ -72,9 +73,7 @@ impl<Cn: AsyncLowLevelConnection, T> AsyncSelect<'_, Cn, T> {
         let query = self.query?;
         let skips = query.skip_unreadable;
         decode_all(
-            &read_async(&*self.connection, query, self.projection)
-                .await?
-                .documents,
+            read_async(&self.connection, query, self.projection).await?,
             self.decode,
             skips,
         )
@@ -93,17 +92,19 @@ impl<Cn: AsyncLowLevelConnection, T> AsyncSelect<'_, Cn, T> {
             Pager::new(&mut query, size, after.into_token())?,
             query.skip_unreadable,
         );
-        let mut page = read_async(&*self.connection, query, self.projection).await?;
+        let mut page = read_async(&self.connection, query, self.projection).await?;
         let next = pager.finish(&mut page);
         Ok(ResultPage {
-            items: decode_all(&page.documents, self.decode, skips)?,
+            items: decode_all(page, self.decode, skips)?,
             next,
         })
     }
 
     /// Streams the rows from one snapshot, in bounded memory.
     pub async fn stream(self) -> Result<AsyncStream<T>> {
-        let selection = self.query?.select(self.projection);
+        let query = self.query?;
+        self.connection.record(&(&query, &self.projection));
+        let selection = query.select(self.projection);
         stream::open_async(&*self.connection, selection, self.take).await
     }
 }
@@ -151,24 +152,22 @@ pub(crate) fn only_first(mut query: Query) -> Query {
 
 #[twin(optional)]
 pub(crate) async fn read_async(
-    connection: &impl AsyncLowLevelConnection,
+    connection: &ConnectionRef<'_, impl AsyncLowLevelConnection>,
     query: Query,
     projection: Projection,
 ) -> Result<Page> {
+    connection.record(&(&query, &projection));
     connection
         .execute_request(Request::Select(query.select(projection)))
         .await?
         .try_into()
 }
 
-fn decode_all<T>(
-    documents: &[OwnedDocument],
-    decode: Decode<T>,
-    skips_unreadable: bool,
-) -> Result<Vec<T>> {
-    let mut rows = Vec::with_capacity(documents.len());
-    for document in documents {
-        match decode(&document.header, &document.contents) {
+fn decode_all<T>(page: Page, decode: Decode<T>, skips_unreadable: bool) -> Result<Vec<T>> {
+    let mut rows = Vec::with_capacity(page.documents.len());
+    let mut included: Vec<_> = page.included.into_iter().map(Into::into).collect();
+    for (position, document) in page.documents.iter().enumerate() {
+        match decode(document, &mut included, position) {
             Err(_) if skips_unreadable => {}
             row => rows.push(row?),
         }

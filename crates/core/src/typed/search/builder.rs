@@ -72,7 +72,10 @@ impl<'a, Cn, C: 'static> AsyncSearch<'a, Cn, C> {
     }
 
     /// Adds a condition that the compiler has not checked, such as a parsed one.
-    pub fn matching(self, filter: Filter) -> Self {
+    pub fn matching(self, filter: Filter) -> Self
+    where
+        Cn: crate::catalog::HasSchema,
+    {
         self.map(|find| find.matching(filter))
     }
 
@@ -82,7 +85,10 @@ impl<'a, Cn, C: 'static> AsyncSearch<'a, Cn, C> {
     }
 
     /// Adds sort keys that the compiler has not checked, such as parsed ones.
-    pub fn ordered(self, keys: impl IntoIterator<Item = Order>) -> Self {
+    pub fn ordered(self, keys: impl IntoIterator<Item = Order>) -> Self
+    where
+        Cn: crate::catalog::HasSchema,
+    {
         self.map(|find| find.ordered(keys))
     }
 
@@ -144,7 +150,7 @@ impl<'a, Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncSe
     pub async fn hits(self) -> Result<Vec<Hit<C>>> {
         let query = self.find.query?;
         let skips = query.skip_unreadable;
-        let page = select::read_async(&*self.find.connection, query, Projection::Documents).await?;
+        let page = select::read_async(&self.find.connection, query, Projection::Documents).await?;
         Ok(SearchPage::decode(page, None, skips)?.items)
     }
 
@@ -165,7 +171,7 @@ impl<'a, Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncSe
         let pager = Pager::new(&mut query, size, after.into_token())?;
         query.search.get_or_insert_default().is_paged = !self.is_live;
         let mut page =
-            select::read_async(&*self.find.connection, query, Projection::Documents).await?;
+            select::read_async(&self.find.connection, query, Projection::Documents).await?;
         let next = pager.finish(&mut page);
         SearchPage::decode(page, next, skips)
     }
@@ -179,7 +185,7 @@ impl<'a, Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncSe
     /// Returns whether the end of the text is ignored. Pages and hits say so themselves; counts and aggregates need this call.
     pub async fn is_truncated(self) -> Result<bool> {
         let find = self.find.limit(0);
-        let page = select::read_async(&*find.connection, find.query?, Projection::Headers).await?;
+        let page = select::read_async(&find.connection, find.query?, Projection::Headers).await?;
         Ok(page.search.is_some_and(|results| results.is_truncated))
     }
 

@@ -7,13 +7,13 @@ use bonsaidb_macros::twin;
 use super::AsyncTx;
 use super::Tx;
 use super::workspace::Key;
+use crate::expr::syntax::Joined;
+use crate::request::Request;
 use crate::request::page::Page;
-use crate::request::query::include::{BoundIncludes, Include};
 use crate::request::query::{Projection, Query};
 use crate::request::write::reads::{
     Attempt, ClosureRead, NEW_IDS_MAX, Output, OwnWrite, QueryRead, Read, ReadResult, ReadValue,
 };
-use crate::request::{Request, Response};
 use crate::support::one_or_many::OneOrMany;
 use crate::typed::connection::HasSchema;
 use crate::typed::connection::erased::Mode;
@@ -149,16 +149,32 @@ impl AsyncTx<'_> {
         self.prefetch().await?;
         #[cfg(feature = "access")]
         self.send_memberships(&collection).await?;
-        let writes = self.state.workspace().unsent(&collection);
-        let are_whole = matches!(output, Output::Rows(Projection::Documents));
+        let mut joined = (&query, &output.yields()).relations();
+        joined.retain(|one| one.collection != collection);
+        joined.dedup_by(|one, other| one.collection == other.collection);
+        #[cfg(feature = "access")]
+        for relation in &joined {
+            self.send_memberships(&relation.collection).await?;
+        }
+        let unsent = |name| self.state.workspace().unsent(name);
+        let writes = unsent(&collection);
+        let joined_writes = joined
+            .iter()
+            .map(|one| (one.collection.clone(), unsent(&one.collection)))
+            .collect();
+        let are_whole = matches!(&output, Output::Rows(projection) if projection.is_whole());
         let read = QueryRead {
             query,
             output,
             writes,
+            joined_writes,
         };
         let found = self.read(Read::Query(Box::new(read))).await?;
         let mut workspace = self.state.workspace();
         workspace.mark_sent(&collection);
+        for relation in &joined {
+            workspace.mark_sent(&relation.collection);
+        }
         // Changing them then takes no further request.
         if let ReadValue::Page(page) = &found
             && are_whole
@@ -190,18 +206,6 @@ impl AsyncTx<'_> {
             ReadValue::Page(page) => Ok(page),
             _ => Err(other_answer()),
         }
-    }
-
-    /// Reads rows, and then their targets.
-    pub(super) async fn include(&self, query: Query, includes: Vec<Include>) -> Result<Response> {
-        let bound = BoundIncludes::new(self.schematic(), &query, includes)?;
-        let page = self.rows(query, Projection::Documents).await?;
-        let mut result = bound.collect_ids(page)?;
-        for field in &mut result.fields {
-            let targets = self.documents(&field.target, &field.distinct_ids()).await?;
-            field.documents.extend(targets);
-        }
-        Ok(Box::new(result).into())
     }
 
     /// Returns an id that no document has, in the database or in this transaction. If none is left, it reserves at least `count`.
@@ -282,6 +286,7 @@ fn empty_query(collection: &CollectionName, writes: Vec<OwnWrite>) -> Read {
         query,
         output: Output::Rows(Projection::Documents),
         writes,
+        joined_writes: Vec::new(),
     }))
 }
 

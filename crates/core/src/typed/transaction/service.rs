@@ -41,7 +41,6 @@ impl AsyncService for AsyncTx<'_> {
             Request::Select(Selection::Find { query, projection }) => {
                 self.rows(*query, projection).await?.into()
             }
-            Request::Include(query, includes) => self.include(*query, includes).await?,
             Request::Aggregate(query, aggregation) => {
                 match self.query(*query, Output::Groups(aggregation)).await? {
                     ReadValue::Groups(groups) => groups.into(),

@@ -8,8 +8,8 @@ use super::Tx;
 use super::state::Savepoint;
 use super::workspace::Source;
 use crate::expr::evaluate::Contents;
-use crate::expr::syntax::Filter;
-use crate::request::query::Projection;
+use crate::expr::syntax::{Filter, Joined};
+use crate::request::query::{Projection, values};
 use crate::request::write::reads::NEW_IDS_MAX;
 use crate::request::write::{
     Command, Modification, Modified, Mutation, Operation, OperationResult, Target, UpsertCommand,
@@ -203,6 +203,7 @@ impl AsyncTx<'_> {
         let query = match target {
             Target::Id(id) => return self.documents(name, &[id]).await,
             Target::Query(query) => query,
+            Target::Ids(_, ref filter) if filter.has_joins() => target.to_query(name),
             Target::Ids(ids, filter) => {
                 let documents = self.documents(name, &ids).await?;
                 return matching(self.schematic(), name, documents, &filter);
@@ -232,6 +233,16 @@ impl AsyncTx<'_> {
         if let Some(id) = required.filter(|_| documents.is_empty()) {
             return Err(not_found(collection, &id));
         }
+        // Only the database can read the values of related documents.
+        let mut inputs = None;
+        if let Mutation::Update(update) = &modification.mutation
+            && update.has_joins()
+        {
+            let ids = documents.iter().map(|one| one.header.id.clone()).collect();
+            let query = Target::Ids(ids, Filter::TRUE).to_query(collection);
+            let fields = Projection::Fields(update.inputs().cloned().collect());
+            inputs = Some(self.rows(query, fields).await?.documents);
+        }
         let mut workspace = self.state.workspace();
         for document in &mut documents {
             let id = document.header.id.clone();
@@ -239,7 +250,12 @@ impl AsyncTx<'_> {
                 workspace.delete(collection, &id);
                 continue;
             };
-            let (edited, _) = updater.apply_to(collection, document, false)?;
+            let own = inputs.as_ref().map(|rows| {
+                let position = rows.binary_search_by(|row| row.header.id.cmp(&id));
+                values(&rows[position.map_err(|_| not_found(collection, &id))?].contents)
+            });
+            let (edited, _) =
+                updater.apply_to(collection, document, own.transpose()?.as_deref(), false)?;
             let definition = schematic.collection(collection)?;
             let contents = definition.keep_edit(&document.contents, edited);
             workspace.put(schematic, (collection, &id), contents, Source::Typed)?;

@@ -17,11 +17,12 @@ use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::find::Explanation;
 use bonsaidb_core::internal::expr::evaluate::{Column, KeyRange, Predicate};
 use bonsaidb_core::internal::expr::syntax::DisplayPath;
+use bonsaidb_core::internal::expr::syntax::Joined;
 use bonsaidb_core::internal::request::page::Token;
-use bonsaidb_core::internal::request::query::{Aggregation, Query};
 use bonsaidb_core::internal::request::query::{
     HitDetails, SearchContext, SearchResults, SearchStatistics,
 };
+use bonsaidb_core::internal::request::query::{Query, Yields};
 use bonsaidb_search::{PartitionRange, Searcher, Statistics, TextQuery};
 use bonsaidb_store::environment::random;
 use bonsaidb_store::{Reservation, Usage};
@@ -29,9 +30,9 @@ use bonsaidb_store::{Reservation, Usage};
 pub(super) use self::details::Details;
 use super::access_path::{Conjuncts, bit};
 use super::bind::BoundQuery;
-use super::choose::Sources;
+use super::choose::{Sources, Views};
 use super::plan::{Plan, Strategy};
-use super::prepared::{Execution, NO_OVERLAY, Prepared};
+use super::prepared::{Execution, NO_OVERLAY, Prepared, find_expired};
 use super::rows::{Counters, STEP_ROWS_MIN};
 use super::scope::ScopeTest;
 use crate::context::Context;
@@ -63,32 +64,46 @@ impl Prepared {
     /// Binds a query with a search. Unless it finds its pinned snapshot, it waits until the search index is current.
     pub fn search(
         context: &Arc<Context>,
-        indexes: &Indexes,
+        (indexes, views): (&Indexes, &Views),
         query: Query,
-        aggregation: Option<Aggregation>,
+        yields: Yields<'_>,
     ) -> Result<Self> {
-        Self::planned(context, (query, aggregation), None, &|bound| {
-            let index = find_index(indexes, &bound.query)?;
-            check_within(&bound.query, index.columns().1)?;
-            let (covered, partitions) = partitions(bound, index.columns().1).unzip();
-            let search = Search::open(context, index, bound, partitions)?;
-            let plan = Plan {
-                paths: Vec::new(),
-                bounded: covered.unwrap_or(0),
-                covered: covered.unwrap_or(0),
-                strategy: Strategy::SortEntries,
-                entry_fields: bound.order.fields.len(),
-                reduce: None,
-            };
-            let sources = Sources {
-                changed: 0,
-                documents: search.snapshot.documents.clone(),
-                tables: Vec::new(),
-                unindexed: BTreeSet::new(),
-                search: Some(Box::new(search)),
-            };
-            Ok((plan, sources))
-        })
+        let collection = context.collection(&query.collection)?;
+        let bound = Self::bind(context, collection, query, yields.aggregation(), None)?;
+        let (plan, sources) = Self::plan_search(context, indexes, &bound)?;
+        let expired = find_expired(&bound, collection, &sources.documents)?;
+        let mut prepared = Self::of(bound, (plan, sources), expired);
+        if (&prepared.bound.query, &yields).has_joins() {
+            prepared.join_hits(context, views, yields)?;
+        }
+        Ok(prepared)
+    }
+
+    fn plan_search(
+        context: &Arc<Context>,
+        indexes: &Indexes,
+        bound: &BoundQuery,
+    ) -> Result<(Plan, Sources)> {
+        let index = find_index(indexes, &bound.query)?;
+        check_within(&bound.query, index.columns().1)?;
+        let (covered, partitions) = partitions(bound, index.columns().1).unzip();
+        let search = Search::open(context, index, bound, partitions)?;
+        let plan = Plan {
+            paths: Vec::new(),
+            bounded: covered.unwrap_or(0),
+            covered: covered.unwrap_or(0),
+            strategy: Strategy::SortEntries,
+            entry_fields: bound.order.fields.len(),
+            reduce: None,
+        };
+        let sources = Sources {
+            changed: 0,
+            documents: search.snapshot.documents.clone(),
+            tables: Vec::new(),
+            unindexed: BTreeSet::new(),
+            search: Some(Box::new(search)),
+        };
+        Ok((plan, sources))
     }
 
     /// Pins the snapshot of a search, and returns its statistics.

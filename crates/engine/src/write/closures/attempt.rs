@@ -6,10 +6,11 @@ use std::time::Duration;
 
 use bonsaidb_core as core;
 use bonsaidb_core::document::{DocumentId, Header, OwnedDocument, Revision};
+use bonsaidb_core::internal::expr::syntax::Joined;
 use bonsaidb_core::internal::request::page::Page;
-use bonsaidb_core::internal::request::query::{Aggregation, Group, Projection, Query};
+use bonsaidb_core::internal::request::query::{Aggregation, Group, Projection, Query, Scopes};
 use bonsaidb_core::internal::request::write::reads::{
-    AttemptId, Output, QueryRead, Read, ReadValue,
+    AttemptId, Output, OwnWrite, QueryRead, Read, ReadValue,
 };
 use bonsaidb_core::internal::support::one_or_many::OneOrMany;
 use bonsaidb_core::schema::CollectionName;
@@ -19,8 +20,10 @@ use bonsaidb_store::{Priority, Read as _, Snapshot, TableId, environment};
 
 use super::ReadRules;
 use super::contention::{ContentionManager, QueueId, Turn};
+use super::joined::KeptJoin;
 use super::new_scopes::NewScopes;
 use super::priority::{Caller, Failures, Share};
+use crate::context::Context;
 use crate::documents::Collection;
 use crate::limits::Budget;
 use crate::query::{Base, Delta, Lookup, Pinned, Prepared};
@@ -47,13 +50,14 @@ pub(super) struct Attempt {
     /// False if it writes nothing.
     records_reads: bool,
     pub parts: Vec<Part>,
-    new_scopes: NewScopes,
+    pub joins: Vec<KeptJoin>,
+    pub new_scopes: NewScopes,
     /// The number of the last read.
     last_read: u64,
     failures: Failures,
     priority: Option<(Priority, Share)>,
     /// The memory of the reads, without the own writes.
-    read_bytes: usize,
+    pub read_bytes: usize,
     /// The memory that it has added to that of all attempts of other processes.
     counted: Option<(Arc<AtomicUsize>, usize)>,
 }
@@ -140,6 +144,7 @@ impl Attempt {
             began: alarm::now(),
             records_reads: true,
             parts: Vec::new(),
+            joins: Vec::new(),
             new_scopes: NewScopes::default(),
             last_read: 0,
             failures: Failures::default(),
@@ -207,6 +212,9 @@ impl Attempt {
         self.check_memory(writer)?;
         let found = Expired::as_of(self.began, || match read {
             Read::Documents(keys) => self.documents(writer, keys, rules),
+            Read::Query(read) if (&read.query, &read.output.yields()).has_joins() => {
+                self.joined_query(writer, read, rules)
+            }
             Read::Query(read) => self.query(writer, read, rules),
             Read::NewIds(..) => Err(crate::Error::InternalCommunication),
         });
@@ -218,7 +226,7 @@ impl Attempt {
         }
     }
 
-    const fn response_budget(&self) -> Budget {
+    pub const fn response_budget(&self) -> Budget {
         if self.caller.is_local {
             Budget::UNLIMITED
         } else {
@@ -268,11 +276,7 @@ impl Attempt {
     }
 
     /// Returns the position of a collection that is about to be read.
-    fn part(
-        &mut self,
-        context: &crate::context::Context,
-        collection: &Collection,
-    ) -> Result<usize> {
+    fn part(&mut self, context: &Context, collection: &Collection) -> Result<usize> {
         let names = &collection.packing.names;
         // Only a durable state fills the cache.
         if !self.is_durable() && !names.is_cached() {
@@ -297,25 +301,35 @@ impl Attempt {
         })
     }
 
-    fn query(
-        &mut self,
-        writer: &Writer,
-        read: &QueryRead,
-        rules: Option<&dyn ReadRules>,
-    ) -> Result<ReadValue> {
-        let context = &writer.context;
-        let (collection, mut scopes) = (context.collection(&read.query.collection)?, None);
-        if let Some(rules) = rules {
-            scopes = rules.scopes_at(self.snapshot(), &collection.name)?;
-            let now = rules.scopes_at(&context.store.snapshot()?, &collection.name)?;
-            if let (Some(then), Some(now)) = (&scopes, now)
-                && !then.keys.iter().all(|key| now.keys.contains(key))
-            {
-                return Err(conflict(context, collection));
+    /// Returns the scopes that a query of a collection reads. A snapshot outlasts no membership.
+    pub fn scopes(
+        &self,
+        context: &Context,
+        rules: &dyn ReadRules,
+        collection: &Collection,
+    ) -> Result<Option<Box<Scopes>>> {
+        let scopes = rules.scopes_at(self.snapshot(), &collection.name)?;
+        match (
+            &scopes,
+            rules.scopes_at(&context.store.snapshot()?, &collection.name)?,
+        ) {
+            (Some(then), Some(now)) if !then.keys.iter().all(|key| now.keys.contains(key)) => {
+                Err(conflict(context, collection))
             }
+            _ => Ok(scopes),
         }
+    }
+
+    /// Adds the own writes that a query has brought, and returns the position of their part.
+    pub fn add_writes(
+        &mut self,
+        context: &Context,
+        collection: &Collection,
+        writes: &[OwnWrite],
+        rules: Option<&dyn ReadRules>,
+    ) -> Result<usize> {
         let position = self.part(context, collection)?;
-        for write in &read.writes {
+        for write in writes {
             let document = write.new.clone().map(|(revision, contents)| {
                 let id = write.id.clone();
                 let header = Header { id, revision };
@@ -334,6 +348,19 @@ impl Attempt {
             }
             (self.parts[position].own).push(write.id.clone(), document, is_stored);
         }
+        Ok(position)
+    }
+
+    fn query(
+        &mut self,
+        writer: &Writer,
+        read: &QueryRead,
+        rules: Option<&dyn ReadRules>,
+    ) -> Result<ReadValue> {
+        let context = &writer.context;
+        let collection = context.collection(&read.query.collection)?;
+        let scopes = rules.map_or(Ok(None), |rules| self.scopes(context, rules, collection))?;
+        let position = self.add_writes(context, collection, &read.writes, rules)?;
         if rules.is_none()
             && let Some(page) = self.repeat_lookup((writer, collection), position, read)
         {
@@ -343,7 +370,7 @@ impl Attempt {
         }
         let mut query = read.query.clone();
         (query.pauses_at_budget, query.scopes) = (false, scopes);
-        self.new_scopes.check(&query)?;
+        self.new_scopes.check(&query, &query.collection)?;
         let projection = match &read.output {
             Output::Rows(projection) => projection,
             Output::Groups(aggregation) => {
@@ -396,9 +423,8 @@ impl Attempt {
     ) -> Result<Vec<Group>> {
         let (context, views) = (&writer.context, &writer.views);
         let collection = context.collection(&query.collection)?;
-        let prepare = |pinned: &Pinned, query| {
-            Prepared::at(context, views, pinned, query, Some(aggregation.clone()))
-        };
+        let prepare =
+            |pinned: &Pinned, query| Prepared::at(context, views, pinned, query, Some(aggregation));
         let mut prepared = prepare(&self.pinned, query)?;
         if let Some(query) = prepared.edge_query() {
             let mut edge = prepare(&self.pinned, query)?;

@@ -10,6 +10,7 @@
 
 mod attempt;
 mod contention;
+mod joined;
 mod new_scopes;
 mod priority;
 mod registry;

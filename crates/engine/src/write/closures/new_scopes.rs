@@ -39,9 +39,8 @@ impl NewScopes {
         Ok(bytes)
     }
 
-    /// Fails if the result of a query could be incomplete.
-    pub fn check(&self, query: &Query) -> Result<()> {
-        let name = &query.collection;
+    /// Fails if the result of a query could be incomplete, because it reads this collection.
+    pub fn check(&self, query: &Query, name: &CollectionName) -> Result<()> {
         match self.0.get(name).and_then(BTreeSet::first) {
             Some((written, _)) if query.limit != Some(0) => Err(core::Error::unsupported(format!(
                 "the closure has written to `{written}` in a scope that the user cannot read \

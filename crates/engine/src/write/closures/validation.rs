@@ -54,7 +54,12 @@ impl<'a> Validator<'a> {
         let size = |part: &Part| {
             part.documents.len() + (part.lookups.len() + part.queries.len()) * INLINE_READS_MAX * 2
         };
-        if wait == WaitPolicy::Inline && parts.map(size).sum::<usize>() > INLINE_READS_MAX {
+        let has_joins = attempt
+            .as_ref()
+            .is_some_and(|attempt| !attempt.joins.is_empty());
+        if wait == WaitPolicy::Inline
+            && (has_joins || parts.map(size).sum::<usize>() > INLINE_READS_MAX)
+        {
             return Err(bonsaidb_store::Error::WouldBlock.into());
         }
         Ok(Self {
@@ -146,7 +151,10 @@ fn validate_attempt(
         }
         guard(plan, part);
     }
-    Ok(())
+    if attempt.joins.is_empty() {
+        return Ok(());
+    }
+    attempt.validate_joins(writer, plan, hook, &mut work)
 }
 
 /// Returns the documents of each part that have changed since the snapshot, or `None` if any may have.

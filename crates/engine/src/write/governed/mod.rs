@@ -16,6 +16,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bonsaidb_core::internal::catalog::CallerTypes;
+use bonsaidb_core::internal::expr::syntax::Joined;
 use bonsaidb_core::internal::request::query::Query;
 use bonsaidb_core::internal::request::write::Write;
 use bonsaidb_core::internal::request::write::reads::{ClosureRead, ReadResult};
@@ -63,7 +64,10 @@ impl Writer {
         if let Some(name) = write.collections_of_options().find(is_ruled) {
             return Err(checks.rights.denied(name, DocumentAction::Insert));
         }
-        let is_concerned = |one: &Operation| self.concerns(actor, &one.collection);
+        let is_concerned = |one: &Operation| {
+            let has_joins = matches!(&one.command, Command::Modify(change) if change.has_joins());
+            self.concerns(actor, &one.collection) || (has_joins && !actor.is_operator)
+        };
         let has_checks = write.operations.iter().any(is_concerned);
         if !has_checks && (actor.is_operator || write.reads.is_none()) {
             return self.submit(submission);

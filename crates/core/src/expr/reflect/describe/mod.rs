@@ -112,7 +112,7 @@ impl Describer {
         let (at, element) = (own.as_ref().unwrap_or(outer), levels.element());
         let inner = |this: &mut Self, at: Position| this.below(|this| this.describe(element, &at));
         match levels.shape() {
-            Shape::Leaf => match levels.id().filter(|_| self.may_trace) {
+            Shape::Leaf | Shape::Reference(_) => match levels.id().filter(|_| self.may_trace) {
                 Some(id) => self.trace_whole(id, at),
                 None => self.trace(at),
             },

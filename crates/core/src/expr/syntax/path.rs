@@ -1,11 +1,16 @@
 //! Paths to the fields of a document, and their text form.
 
 use std::fmt::{self, Display};
+use std::sync::Arc;
 
 use arc_bytes::serde::Bytes;
 use serde::{Deserialize, Serialize};
 
-/// The steps from a document to one of its values. The empty path is the document itself.
+use super::Expression;
+use crate::value::names::CollectionName;
+
+/// The steps from a document to a value: one of its own, one of a related document, or a computed one. The empty path is the
+/// document itself.
 pub type Path = Vec<Segment>;
 
 /// A step of a [`Path`].
@@ -26,9 +31,23 @@ pub enum Segment {
     Lower,
     /// The number of elements of a list or map, or of bytes of a text. It can only be the last step. As text, `len(path)`.
     Length,
+    /// The document of this collection that a reference names. The next step is again a first one. Text does not spell it.
+    Target(Arc<CollectionName>),
+    /// Each element of a list, as a key of groups. As text, `each(path)`.
+    Each,
+    /// A computed value. It can only be the first step.
+    #[doc(hidden)]
+    Compute(Arc<Expression>),
 }
 
 impl Segment {
+    /// Whether it leads beyond the fields of the document.
+    #[doc(hidden)]
+    #[inline]
+    pub const fn is_derived(&self) -> bool {
+        matches!(self, Self::Target(_) | Self::Each | Self::Compute(_))
+    }
+
     /// Returns about the number of bytes that looking it up examines.
     pub(crate) fn size(&self) -> usize {
         match self {
@@ -55,12 +74,17 @@ impl Display for DisplayPath<'_> {
             match segment {
                 Segment::Lower => f.write_str("lower(")?,
                 Segment::Length => f.write_str("len(")?,
+                Segment::Each => f.write_str("each(")?,
                 _ => {}
             }
         }
         let is_bare = |name| is_identifier(name) && !matches!(name, "true" | "false" | "null");
         let (first, rest) = match self.0 {
             [Segment::Id, rest @ ..] => ("$id", rest),
+            [Segment::Compute(expression), rest @ ..] => {
+                write!(f, "{expression}")?;
+                ("", rest)
+            }
             [Segment::Name(name), rest @ ..] if is_bare(name) && !f.alternate() => (&**name, rest),
             all => ("@", all),
         };
@@ -76,12 +100,14 @@ impl Display for DisplayPath<'_> {
             Segment::Member(name) if is_identifier(name) => write!(f, "::{name}"),
             Segment::Member(name) => write!(f, "::{}", Quoted(name)),
             Segment::Id => f.write_str(".$id"),
-            Segment::Lower | Segment::Length => f.write_str(")"),
+            Segment::Lower | Segment::Length | Segment::Each => f.write_str(")"),
+            Segment::Target(_) => Ok(()),
+            Segment::Compute(expression) => write!(f, ".{expression}"),
         })
     }
 }
 
-fn is_identifier(name: &str) -> bool {
+pub(super) fn is_identifier(name: &str) -> bool {
     name.starts_with(|first: char| first.is_alphabetic() || first == '_')
         && name
             .chars()

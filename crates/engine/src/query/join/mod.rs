@@ -1,0 +1,253 @@
+//! Joins. A plan reads one collection, and each of its rows looks up related documents: a target by its id, and referrers by a
+//! correlated subquery. To start from the other side, the [planner](planner) first narrows the plan to some ids.
+//!
+//! Invariants:
+//! 1. All collections are read in one pinned snapshot, with the same uncommitted writes on top.
+//! 2. Only the collections that the request names can be read, and each only within its scopes.
+//! 3. A hidden or expired target gives the same value, and spends the same budget, as a missing one.
+//! 4. A lookup updates no index.
+
+mod include;
+mod lookups;
+mod ordered;
+mod pinned_query;
+mod planner;
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, Mutex, Weak};
+
+use bonsaidb_core as core;
+use bonsaidb_core::internal::expr::evaluate::Column;
+use bonsaidb_core::internal::expr::syntax::{DisplayPath, Join, Joined, Path, Referrers, Segment};
+use bonsaidb_core::internal::request::query::{Query, Yields};
+use bonsaidb_core::schema::CollectionName;
+use bonsaidb_pot::Dictionary;
+
+pub(super) use self::include::Includes;
+pub(crate) use self::pinned_query::PinnedQuery;
+use super::access_path::has_field;
+use super::bind::BoundQuery;
+use super::prepared::find_expired;
+use super::rows::Counters;
+use super::{Delta, Pinned, Prepared, Views};
+use crate::context::Context;
+use crate::views::{Expired, ViewIndex};
+use crate::{Error, Result, user_code};
+
+/// The uncommitted writes of each collection that has any.
+pub(crate) type Deltas = Arc<Mutex<BTreeMap<CollectionName, Delta>>>;
+
+/// The state that a query with joins shares with all its lookups.
+pub(super) struct Joins {
+    context: Weak<Context>,
+    pinned: Pinned,
+    deltas: Option<Deltas>,
+    sides: BTreeMap<CollectionName, Side>,
+    scan_budget: Option<u64>,
+    /// The part of that budget which is spent. Planning and execution have one each.
+    spent: AtomicU64,
+    entries: AtomicU64,
+    documents: AtomicU64,
+    /// The steps that the planner has taken, for an explanation.
+    steps: Mutex<Vec<String>>,
+}
+
+/// One of the collections.
+struct Side {
+    /// The query of all its visible documents.
+    all: BoundQuery,
+    expired: Option<Expired>,
+    names: Arc<Dictionary>,
+    is_target: bool,
+    /// Each field by which its documents are looked up as referrers, with the indexes for that.
+    references: Vec<(Path, Column, Views)>,
+}
+
+impl Joins {
+    /// Opens the collections of a query, and pins the indexes of its subqueries.
+    fn open(
+        context: &Arc<Context>,
+        views: &Views,
+        pinned: &Pinned,
+        (query, yields): (&Query, Yields<'_>),
+        deltas: Option<Deltas>,
+    ) -> Result<Arc<Self>> {
+        let (parts, mut joins) = ((query, &yields), Vec::new());
+        parts.visit_joins(&mut |join| joins.push(join));
+        let open = |name| Side::open(context, pinned, query, name);
+        let mut sides = BTreeMap::from([(query.collection.clone(), open(&query.collection)?)]);
+        for join in joins {
+            let name = join.collection();
+            let mut side = sides.remove(name).map_or_else(|| open(name), Ok)?;
+            match join {
+                Join::Referrers(referrers, _) => {
+                    side.pin_indexes(context, views, pinned, referrers)?
+                }
+                Join::Target(..) | Join::Documents(_) => side.is_target = true,
+            }
+            sides.insert(name.clone(), side);
+        }
+        Ok(Arc::new(Self {
+            context: Arc::downgrade(context),
+            pinned: pinned.frozen(),
+            deltas,
+            sides,
+            scan_budget: query.scan_budget,
+            spent: 0.into(),
+            entries: 0.into(),
+            documents: 0.into(),
+            steps: Mutex::default(),
+        }))
+    }
+
+    fn side(&self, name: &CollectionName) -> Result<&Side> {
+        self.sides.get(name).ok_or(Error::InternalCommunication)
+    }
+
+    /// Returns the query of the visible documents of a collection.
+    fn query(&self, name: &CollectionName) -> Result<Query> {
+        Ok(self.side(name)?.all.query.clone())
+    }
+
+    /// Charges the work of a lookup, which is at least one row.
+    fn spend(&self, counters: &Counters) -> Result<()> {
+        self.entries.fetch_add(counters.entries, Relaxed);
+        self.documents.fetch_add(counters.documents, Relaxed);
+        self.spent.fetch_add(counters.spent().max(1), Relaxed);
+        if !self.is_over_budget() {
+            return Ok(());
+        }
+        Err(core::Error::limit_exceeded(format!(
+            "the query reads more related documents than its scan budget of {} allows: narrow \
+             the filter, set a limit, or raise the budget",
+            self.scan_budget.unwrap_or_default()
+        ))
+        .into())
+    }
+
+    pub fn is_over_budget(&self) -> bool {
+        self.scan_budget
+            .is_some_and(|budget| self.spent.load(Relaxed) > budget)
+    }
+
+    /// Adds its steps and its counters to the explanation of a plan that begins with `reads` steps of its own.
+    pub fn describe(&self, explanation: &mut core::find::Explanation, reads: usize) {
+        let mut lookups = Vec::new();
+        for (name, side) in &self.sides {
+            lookups.extend(side.is_target.then(|| format!("look up `{name}` by id")));
+            for (field, _, views) in &side.references {
+                lookups.push(format!(
+                    "look up `{name}` by {}, with an index",
+                    DisplayPath(field)
+                ));
+                explanation
+                    .indexes
+                    .retain(|index| !views.contains_key(index));
+                explanation.indexes.extend(views.keys().cloned());
+            }
+        }
+        explanation.steps.splice(reads..reads, lookups);
+        explanation
+            .steps
+            .splice(..0, crate::sync::lock(&self.steps).clone());
+        explanation.entries_read += self.entries.load(Relaxed);
+        explanation.documents_read += self.documents.load(Relaxed);
+    }
+}
+
+impl Side {
+    fn open(
+        context: &Context,
+        pinned: &Pinned,
+        outer: &Query,
+        name: &CollectionName,
+    ) -> Result<Self> {
+        let (collection, mut all) = (context.collection(name)?, Query::new(name.clone()));
+        let joined = outer.joined_scopes.iter().find(|(other, _)| other == name);
+        all.scopes = if *name == outer.collection {
+            outer.scopes.clone()
+        } else {
+            joined.map(|(_, scopes)| scopes.clone())
+        };
+        (all.scan_budget, all.skip_unreadable, all.require_index) = (
+            outer.scan_budget,
+            outer.skip_unreadable,
+            outer.require_index,
+        );
+        let all = Prepared::bind(context, collection, all, None, None)?;
+        Ok(Self {
+            expired: find_expired(&all, collection, &pinned.documents)?,
+            names: collection.packing.names.covering(&pinned.documents)?,
+            is_target: false,
+            references: Vec::new(),
+            all,
+        })
+    }
+
+    /// Finds the indexes that begin with the field of referrers. Under access rules they begin with the scope, and the field should follow.
+    fn pin_indexes(
+        &mut self,
+        context: &Context,
+        views: &Views,
+        pinned: &Pinned,
+        Referrers {
+            collection, field, ..
+        }: &Referrers,
+    ) -> Result<()> {
+        if self.references.iter().any(|(known, ..)| known == field) {
+            return Ok(());
+        }
+        let column = user_code::call("the query", || self.all.evaluator.column(field))?;
+        let with = |prefix: &[&[Segment]]| {
+            let found = views
+                .iter()
+                .filter(|(_, view)| begins_with(view, collection, prefix));
+            found
+                .map(|(name, view)| (name.clone(), Arc::clone(view)))
+                .collect::<Views>()
+        };
+        let mut found = match &self.all.query.scopes {
+            None => with(&[column.path()]),
+            Some(scopes) => Some(with(&[&scopes.path, column.path()]))
+                .filter(|all| !all.is_empty())
+                .unwrap_or_else(|| with(&[&scopes.path])),
+        };
+        let mut failure = None;
+        found.retain(|_, view| {
+            pinned
+                .index(context, view)
+                .map_err(|error| failure = Some(error))
+                .is_ok()
+        });
+        match failure {
+            Some(error) if found.is_empty() => Err(error),
+            None if found.is_empty() && !self.all.is_scoped() && *field != [Segment::Id] => {
+                Err(core::Error::invalid_request(format!(
+                    "the referrers in `{collection}` need an index that begins with `{}`: add \
+                 `#[references]` or `#[index(..)]`",
+                    DisplayPath(field)
+                ))
+                .into())
+            }
+            _ => {
+                self.references.push((field.clone(), column, found));
+                Ok(())
+            }
+        }
+    }
+}
+
+/// Whether a view is an index of a collection that has no condition, and these first columns.
+fn begins_with(view: &ViewIndex, collection: &CollectionName, fields: &[&[Segment]]) -> bool {
+    view.name.collection == *collection
+        && view.definition.as_ref().is_some_and(|index| {
+            let mut columns = index.columns.iter();
+            index.condition.is_none()
+                && fields.iter().all(|field| {
+                    columns
+                        .next()
+                        .is_some_and(|column| has_field(column, field))
+                })
+        })
+}

@@ -1,0 +1,97 @@
+//! The selection of a deletion or an update that has joins. Like a [query without any](super::head_query), it reads a snapshot with
+//! the changes up to the head on top, but those of all its collections.
+
+use bonsaidb_core::document::{DocumentId, OwnedDocument};
+use bonsaidb_core::internal::request::query::{Projection, Query};
+use bonsaidb_core::internal::request::write::Mutation;
+use bonsaidb_core::internal::request::write::reads::{Output, ReadValue};
+use bonsaidb_core::schema::CollectionName;
+use bonsaidb_store::{ALL_KEYS, Plan, Snapshot};
+
+use super::Writer;
+use super::head_query::{changed_ids, conflict};
+use super::modify::memory_bytes;
+use super::transaction::TransactionPlanner;
+use crate::limits::Budget;
+use crate::query::{Delta, Deltas, Pinned, PinnedQuery, STEP_ROWS_MIN};
+use crate::sync::lock;
+use crate::{Error, Result};
+
+pub(super) struct HeadJoin {
+    query: PinnedQuery,
+    pinned: Pinned,
+}
+
+impl HeadJoin {
+    /// Takes the snapshot. It may update an index, so it must not be called within a plan.
+    pub fn new(writer: &Writer, query: Query, mutation: &Mutation) -> Result<Box<Self>> {
+        let inputs = match mutation {
+            Mutation::Update(update) => update.inputs().cloned().collect(),
+            Mutation::Delete => Vec::new(),
+        };
+        let query = PinnedQuery::new(query, Output::Rows(Projection::Fields(inputs)))?;
+        Ok(Box::new(Self {
+            pinned: query.pin(&writer.context, &writer.views)?,
+            query,
+        }))
+    }
+
+    /// Returns the selected ids, and a row for each with the values that the update assigns.
+    pub fn run(
+        &mut self,
+        writes: &mut TransactionPlanner<'_>,
+        plan: &mut Plan<'_>,
+    ) -> Result<(Vec<DocumentId>, Vec<OwnedDocument>)> {
+        let (writer, deltas) = (writes.writer, Deltas::default());
+        for name in &self.query.collections {
+            let delta = guarded_changes(writer, name, &self.pinned.documents, plan)?;
+            writes
+                .work
+                .spend_rows(&writer.context, delta.len() as u64)?;
+            lock(&deltas).insert(name.clone(), delta);
+        }
+        if let Some(hook) = &writes.hook {
+            self.query.confine(&|name| hook.scopes(plan, name))?;
+        }
+        let found = self.query.run(
+            (&writer.context, &writer.views),
+            &self.pinned,
+            &deltas,
+            Budget::RESPONSE,
+        )?;
+        // A budget above the default counts as one.
+        let default = writer.context.options.scan_budget.max(STEP_ROWS_MIN);
+        writes
+            .work
+            .spend_rows(&writer.context, self.query.rows_read.min(default))?;
+        let ReadValue::Page(page) = found else {
+            return Err(Error::InternalCommunication);
+        };
+        Ok((
+            page.documents
+                .iter()
+                .map(|row| row.header.id.clone())
+                .collect(),
+            page.documents,
+        ))
+    }
+}
+
+/// Returns the changes of a collection from a snapshot to a plan. A concurrent write to it causes another plan.
+pub(super) fn guarded_changes(
+    writer: &Writer,
+    name: &CollectionName,
+    snapshot: &Snapshot,
+    plan: &mut Plan<'_>,
+) -> Result<Delta> {
+    let (collection, mut delta) = (writer.context.collection(name)?, Delta::default());
+    plan.guard_range(collection.documents, ALL_KEYS);
+    for id in changed_ids(&writer.context, collection, snapshot, plan)? {
+        let document = collection.read_live(plan, &id)?;
+        delta.push(id, document, true);
+        if delta.bytes() > memory_bytes(writer) {
+            return Err(conflict(&writer.context, collection));
+        }
+    }
+    Ok(delta)
+}
