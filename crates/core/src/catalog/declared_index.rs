@@ -37,6 +37,8 @@ pub(crate) struct BoundIndex {
     pub definition: Option<IndexDefinition>,
     /// A hash of what determines the entries, and is not in the text that the derive sees.
     pub version: u64,
+    /// Whether a foreign key has made it eager.
+    pub is_shared: bool,
     condition: Option<(Evaluator, Predicate)>,
 }
 
@@ -92,6 +94,7 @@ impl Declaration {
         Ok(BoundIndex {
             version: self.version(&evaluator, filter.as_ref().zip(predicate.as_ref()))?,
             definition: self.definition(&evaluator, &keys, filter),
+            is_shared: false,
             condition: predicate.map(|predicate| (evaluator, predicate)),
         })
     }

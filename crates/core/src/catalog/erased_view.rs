@@ -30,6 +30,9 @@ pub trait Serialized: Send + Sync {
 
     /// Returns the update policy.
     fn update_policy(&self) -> ViewUpdatePolicy;
+    /// Makes an `#[index(..)]` eager, because a foreign key uses it.
+    #[doc(hidden)]
+    fn make_eager(&mut self) {}
     /// Returns the version of the view's functions.
     fn version(&self) -> u64;
     /// Returns whether reduced values may depend on how mappings are grouped.

@@ -1,8 +1,13 @@
 //! The run-time definition of a foreign key (a field with `#[references]`), and its validation against the schema.
 
-use crate::catalog::Schematic;
+use std::ops::Bound::Unbounded;
+use std::sync::Arc;
+
+use crate::catalog::shared_index::SharedIndex;
+use crate::catalog::{Schematic, Serialized};
 use crate::value::document::DocumentId;
 use crate::value::key::KeyLayout;
+use crate::value::key::range::Range;
 use crate::value::names::{CollectionName, ViewName};
 use crate::{BrokenReference, Error, Result};
 
@@ -23,7 +28,7 @@ pub enum OnDelete {
 /// A field whose ids must exist in a target collection.
 #[derive(Clone, Debug)]
 pub struct ForeignKey {
-    /// The index of the field. Its name includes the referring collection.
+    /// The eager index that begins with the field. Its name includes the referring collection.
     pub index: ViewName,
     /// The Rust name of the field.
     pub field: &'static str,
@@ -35,15 +40,50 @@ pub struct ForeignKey {
     pub is_optional: bool,
     /// The effect of deleting a target.
     pub on_delete: OnDelete,
+    pub(super) shared: Option<Arc<SharedIndex>>,
 }
 
 impl ForeignKey {
-    /// Returns the index key of the references to `id`.
+    /// Returns whether its index is a declared one, whose keys are not those of the [field](Self::field_index).
+    pub const fn shares_index(&self) -> bool {
+        self.shared.is_some()
+    }
+
+    /// Returns the index of the field alone, to map documents with. It need not be stored.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::ViewNotFound`] for another schema.
+    pub fn field_index<'a>(&'a self, schematic: &'a Schematic) -> Result<&'a dyn Serialized> {
+        (self.shared.as_ref()).map_or_else(
+            || schematic.view_by_name(&self.index),
+            |shared| Ok(&*shared.own),
+        )
+    }
+
+    /// Returns the keys of the references to `id` in a shared index. `None` if it is not shared, or if there can be none.
+    pub fn shared_range(&self, id: &[u8]) -> Option<Range<Vec<u8>>> {
+        let definition = &self.shared.as_ref()?.definition;
+        definition.key_range(&[&self.index_key(id)], (Unbounded, Unbounded))
+    }
+
+    /// Converts the ascending keys of a document in its index to the ascending keys of the field.
+    pub fn field_keys(&self, keys: Vec<Vec<u8>>) -> Vec<Vec<u8>> {
+        let Some(shared) = &self.shared else {
+            return keys;
+        };
+        let first = |key: &Vec<u8>| shared.definition.split_key(key)?.into_iter().next();
+        let mut fields = keys.iter().filter_map(first).collect::<Vec<_>>();
+        fields.sort_unstable();
+        fields
+    }
+
+    /// Returns the key of the references to `id` in the [index of the field](Self::field_index).
     pub fn index_key(&self, id: &[u8]) -> Vec<u8> {
         [self.key_prefix(), id].concat()
     }
 
-    /// Returns the id in an index key, or `None` for an empty reference.
+    /// Returns the id in such a key, or `None` for an empty reference.
     pub fn target_id<'k>(&self, key: &'k [u8]) -> Option<&'k [u8]> {
         key.strip_prefix(self.key_prefix())
     }

@@ -27,6 +27,7 @@ pub mod rules;
 mod schema;
 mod schematic;
 pub mod search;
+mod shared_index;
 pub mod steps;
 mod summary;
 pub mod unknown_fields;

@@ -194,6 +194,7 @@ impl Declaration {
             id_layout: K::layout(),
             is_optional: F::CARDINALITY == Cardinality::Optional,
             on_delete: self.on_delete,
+            shared: None,
         });
         schema.add_untyped_view(Box::new(ImplicitIndex {
             name,

@@ -160,6 +160,13 @@ fn blocking_reference(
     ))
 }
 
+/// Whether an index is that of the scope of its collection's rules or memberships.
+pub(super) fn is_index_of_scope(schematic: &Schematic, index: &ViewName) -> bool {
+    let of_rules = (schematic.rules(&index.collection)).and_then(|rules| rules.scope.as_ref());
+    let of_members = (schematic.membership(&index.collection)).map(|members| &members.scope);
+    (of_rules.into_iter().chain(of_members)).any(|scope| scope.index.as_ref() == Some(index))
+}
+
 /// Returns the collection that a scope refers to.
 fn scope_target<'a>(schematic: &'a Schematic, scope: &ScopeField) -> Option<&'a CollectionName> {
     let index = scope.index.as_ref()?;

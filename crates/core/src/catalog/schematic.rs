@@ -9,6 +9,7 @@ use crate::catalog::definition::{CollectionDefinition, CollectionFunctions, Desc
 use crate::catalog::foreign_key::{self, ForeignKey};
 use crate::catalog::other_types::OtherTypes;
 use crate::catalog::search::SearchDefinition;
+use crate::catalog::shared_index::{self, SharedIndex};
 use crate::catalog::steps::{self, Rename, Step};
 use crate::catalog::upgrade::BeginUpgrade;
 use crate::catalog::{CallerTypes, Collection, Schema, Serialized, View};
@@ -61,7 +62,28 @@ impl Schematic {
         super::rules::check(&schematic)?;
         #[cfg(feature = "access")]
         super::attachments::protect(&mut schematic);
+        for position in 0..schematic.foreign_keys.len() {
+            schematic.share_index(position);
+        }
         Ok(schematic)
+    }
+
+    /// Replaces the index of a foreign key by a [declared one](shared_index), if there is one.
+    fn share_index(&mut self, position: usize) -> Option<()> {
+        let name = self.foreign_keys[position].index.clone();
+        #[cfg(feature = "access")]
+        if super::rules::is_index_of_scope(self, &name) {
+            return None;
+        }
+        let declared = (self.view_types.values())
+            .filter(|view| view.collection == name.collection)
+            .filter_map(|view| self.find_view(view));
+        let (index, definition) = shared_index::find(self.find_view(&name)?, declared)?;
+        self.views.get_mut(&index)?.make_eager();
+        (self.views_by_collection.get_mut(&name.collection)?).retain(|view| *view != name);
+        let (own, key) = (self.views.remove(&name)?, &mut self.foreign_keys[position]);
+        (key.index, key.shared) = (index, Some(Arc::new(SharedIndex { definition, own })));
+        Some(())
     }
 
     /// Builds a read-only catalog from a database's stored description.

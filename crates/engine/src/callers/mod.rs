@@ -256,7 +256,7 @@ impl<'a> TypeCheck<'a> {
         let Some(source) = self.context.collections.get(&key.index.collection) else {
             return Ok(());
         };
-        let index = self.context.schematic.view_by_name(&key.index)?;
+        let index = key.field_index(&self.context.schematic)?;
         Caller::of(self.context, None, source, plan)?.check_index(index)
     }
 

@@ -5,7 +5,7 @@ use bonsaidb_store::{Direction, Plan, Read};
 
 use crate::Result;
 use crate::views::entry::EntryRange;
-use crate::views::{ViewIndex, emitted};
+use crate::views::{ViewIndex, emitted, key_part};
 
 impl ViewIndex {
     /// Returns the keys of a document in this eager index, ascending.
@@ -32,14 +32,27 @@ impl ViewIndex {
         key: &[u8],
         limit: usize,
     ) -> Result<Vec<DocumentId>> {
-        let (tables, range) = (self.tables()?, EntryRange::of_key(key));
+        self.documents_in(plan, &EntryRange::of_key(key), limit)
+    }
+
+    /// Like [`documents_with_key`](Self::documents_with_key), for a range of keys. The index must not be unique.
+    pub(crate) fn documents_in(
+        &self,
+        plan: &mut Plan<'_>,
+        range: &EntryRange,
+        limit: usize,
+    ) -> Result<Vec<DocumentId>> {
+        let tables = self.tables()?;
         self.skipped.check_complete(plan, tables, |_| true)?;
         plan.guard_range(tables.entries, range.bounds());
         let rows = plan
             .range(tables.entries, range.bounds(), Direction::Ascending)?
             .keys(limit)?;
         rows.iter()
-            .map(|row| Ok(row[range.start.len()..].try_into()?))
+            .map(|row| {
+                let key = key_part(row).ok_or_else(|| self.damaged_entry())?;
+                Ok(row[key.len()..].try_into()?)
+            })
             .collect()
     }
 }

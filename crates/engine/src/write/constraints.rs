@@ -15,7 +15,7 @@ use bonsaidb_store::Plan;
 use super::expiry_fence;
 use crate::Result;
 use crate::documents::Collection;
-use crate::views::{Expired, ViewIndex};
+use crate::views::{EntryRange, Expired, ViewIndex};
 
 /// A foreign key, and its open index.
 pub(super) struct Link {
@@ -41,8 +41,38 @@ impl Link {
         target: &[u8],
         limit: usize,
     ) -> Result<Vec<DocumentId>> {
-        self.index
-            .documents_with_key(plan, &self.key.index_key(target), limit)
+        let Self { key, index } = self;
+        match key.shared_range(target) {
+            Some(keys) => {
+                index.documents_in(plan, &EntryRange::of_range(&keys.map(Into::into)), limit)
+            }
+            None if key.shares_index() => Ok(Vec::new()),
+            None => index.documents_with_key(plan, &key.index_key(target), limit),
+        }
+    }
+
+    /// Returns the keys of a document's field, ascending.
+    pub fn keys_of(&self, plan: &Plan<'_>, id: &[u8]) -> Result<Vec<Vec<u8>>> {
+        Ok(self.key.field_keys(self.index.keys_of(plan, id)?))
+    }
+
+    /// Whether the document `id` refers to `target`. `keys` caches its keys, so that all tests of a long list read them once.
+    pub fn refers(
+        &self,
+        plan: &Plan<'_>,
+        id: &DocumentId,
+        target: &[u8],
+        keys: &mut Option<Vec<Vec<u8>>>,
+    ) -> Result<bool> {
+        let key = self.key.index_key(target);
+        if !self.key.shares_index() {
+            return self.index.has_entry(plan, &key, id);
+        }
+        let keys = match keys {
+            Some(keys) => keys,
+            None => keys.insert(self.keys_of(plan, id)?),
+        };
+        Ok(keys.binary_search(&key).is_ok())
     }
 }
 
@@ -187,11 +217,11 @@ impl<'a> Deferred<'a> {
         let links = &self.constraints.outgoing;
         let before = links
             .iter()
-            .map(|link| link.index.keys_of(plan, id))
+            .map(|link| link.keys_of(plan, id))
             .collect::<Result<Vec<_>>>()?;
         index(plan)?;
         for (link, before) in links.iter().zip(before) {
-            for key in link.index.keys_of(plan, id)? {
+            for key in link.keys_of(plan, id)? {
                 if let (Err(_), Some(target)) =
                     (before.binary_search(&key), link.key.target_id(&key))
                 {

@@ -101,12 +101,17 @@ impl<'a> TransactionPlanner<'a> {
             .iter_mut()
             .filter_map(|one| one.deferred.as_mut())
         {
-            for new in take(&mut deferred.new_references) {
-                let Link { key, index } = new.link;
-                if deferred.checks_references
+            let (mut all, mut keys) = (take(&mut deferred.new_references).into_iter(), None);
+            while let Some(new) = all.next() {
+                let remains = deferred.checks_references
                     && self.restored.is_none()
-                    && index.has_entry(plan, &key.index_key(&new.target), &new.id)?
+                    && new.link.refers(plan, &new.id, &new.target, &mut keys)?;
+                let next = all.as_slice().first();
+                if !next.is_some_and(|next| std::ptr::eq(next.link, new.link) && next.id == new.id)
                 {
+                    keys = None;
+                }
+                if remains {
                     remaining.push(new);
                 }
             }
@@ -238,13 +243,7 @@ impl<'a> TransactionPlanner<'a> {
             writes.replace(plan, id.clone(), &row, Revision::new(&contents), &contents)?;
         }
         // A serde default can bring the reference back.
-        if !keeps_id
-            || link
-                .index
-                .keys_of(plan, id)?
-                .iter()
-                .any(|key| is_selected(key))
-        {
+        if !keeps_id || link.keys_of(plan, id)?.iter().any(|key| is_selected(key)) {
             return Err(core::Error::user_code(format!(
                 "field `{}` of `{}` cannot be cleared: it is part of the natural id, or does not \
                  read back as it was written",

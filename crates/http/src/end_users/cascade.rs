@@ -105,7 +105,11 @@ impl Cascade<'_> {
     }
 
     async fn referrers(self, key: &ForeignKey, target: &DocumentId) -> Result<Vec<Header>> {
-        let matches = SerializedQueryKey::Matches(key.index_key(target).into());
+        let matches = match key.shared_range(target) {
+            Some(keys) => SerializedQueryKey::Range(keys.map(Into::into)),
+            None if key.shares_index() => return Ok(Vec::new()),
+            None => SerializedQueryKey::Matches(key.index_key(target).into()),
+        };
         let entries = self.database.query_by_name(
             &key.index,
             Some(matches),

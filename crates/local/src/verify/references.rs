@@ -56,7 +56,7 @@ impl<'a> ReferenceCheck<'a> {
             let targets = self
                 .snapshot
                 .find_table(&table_name(target), Scope::Replicated);
-            let emissions = map(self.schematic.view_by_name(index)?, index, &document)?;
+            let emissions = map(key.field_index(self.schematic)?, index, &document)?;
             for target_id in emissions.keys().filter_map(|one| key.target_id(one)) {
                 match targets.map_or(Ok(false), |table| has_row(self.snapshot, table, target_id)) {
                     Ok(false) => *count += 1,

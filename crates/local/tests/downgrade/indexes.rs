@@ -148,7 +148,7 @@ fn an_older_program_lists_what_it_does_not_know() {
             .views()
             .map(|view| Kind::UnknownIndex(view.view_name())),
     );
-    assert_eq!(expected.len(), 8);
+    assert_eq!(expected.len(), 7);
 
     let read_only = StorageConfiguration::new(&folder).read_only();
     assert_eq!(

@@ -74,7 +74,7 @@ fn find_dangling(
     key: &ForeignKey,
     documents: &[BorrowedDocument<'_>],
 ) -> Result<Option<Box<BrokenReference>>> {
-    let (index, mut referrers) = (schematic.view_by_name(&key.index)?, BTreeMap::new());
+    let (index, mut referrers) = (key.field_index(schematic)?, BTreeMap::new());
     for document in documents {
         let entries = catch_unwind(AssertUnwindSafe(|| index.map(document)))
             .map_err(|_| Error::UserCode("the type's `Deserialize` has panicked".to_owned()))??;

@@ -18,10 +18,10 @@ use std::sync::Arc;
 use bonsaidb_core::internal::catalog::CollectionDefinition;
 use bonsaidb_core::internal::catalog::reference_field::ForeignKey;
 use bonsaidb_core::internal::value::types::{DocumentType, Type};
-use bonsaidb_core::schema::{CollectionName, Schematic};
+use bonsaidb_core::schema::{CollectionName, Schematic, ViewName};
 
 pub(crate) use self::opening::{at_opening, log};
-use super::stored_schema::{StoredCollection, StoredSchema};
+use super::stored_schema::{IndexIdentity, StoredCollection, StoredSchema};
 use crate::documents::ComputedFields;
 use crate::schema_change::{Consequence, SchemaChange, SchemaChangeKind as Kind};
 use crate::{Error, Result};
@@ -200,8 +200,15 @@ fn stored_reference<'a>(
     target: &CollectionName,
 ) -> Option<&'a ForeignKey> {
     schematic.foreign_keys().iter().find(|key| {
+        let is_its_index = |(name, identity): &(ViewName, IndexIdentity)| {
+            // The index of a foreign key never derives keys.
+            *name == key.index && matches!(identity, IndexIdentity::View(_, _, false, _))
+                || key
+                    .field_index(schematic)
+                    .is_ok_and(|own| own.view_name() == *name)
+        };
         key.target == *target
             && stored.with_documents(&key.index.collection).is_some()
-            && stored.indexes.iter().any(|(name, _)| *name == key.index)
+            && stored.indexes.iter().any(is_its_index)
     })
 }

@@ -52,7 +52,15 @@ impl<V: SerializedView, S: MapReduce + ViewSchema<View = V>> Serialized for View
     }
 
     fn update_policy(&self) -> ViewUpdatePolicy {
-        self.schema.update_policy()
+        if self.index.is_shared {
+            ViewUpdatePolicy::Eager
+        } else {
+            self.schema.update_policy()
+        }
+    }
+
+    fn make_eager(&mut self) {
+        self.index.is_shared = true;
     }
 
     fn version(&self) -> u64 {
