@@ -13,6 +13,7 @@ use bonsaidb_core::internal::expr::evaluate::{
 use bonsaidb_core::internal::expr::syntax::Segment;
 
 use super::bind::{BoundQuery, conjuncts};
+use super::folded::folded;
 use crate::views::EntryRange;
 
 /// The most key ranges that the lists of several columns may multiply to.
@@ -83,6 +84,8 @@ pub(super) struct AccessPath {
     pub bounded: Conjuncts,
     /// These, and the conjuncts of the tests.
     pub covered: Conjuncts,
+    /// The conjuncts that narrow the ranges in [lower case](folded), and still need a test on the document.
+    pub folded: Conjuncts,
     pub order: RunOrder,
     /// The approximate memory of all ranges.
     pub bytes: usize,
@@ -115,6 +118,7 @@ impl AccessPath {
             tests: Vec::new(),
             bounded: 0,
             covered: 0,
+            folded: 0,
             bytes: 0,
             order: RunOrder::default(),
         };
@@ -140,6 +144,8 @@ impl AccessPath {
                     }
             });
             match (column.entries, test) {
+                (_, None)
+                    if column.lower && !is_scope && path.restrict_folded(slot, column, all) => {}
                 (Entries::One, None) if !is_scope => {}
                 (_, None) => return None,
                 (Entries::IfSome, Some((_, ranges))) if may_match_none(column, ranges) => {
@@ -179,6 +185,27 @@ impl AccessPath {
         } else {
             self.next = Some(ranges.to_vec());
         }
+    }
+
+    /// Restricts a column in lower case by a condition on its field itself, and returns whether there is one.
+    fn restrict_folded(&mut self, slot: usize, column: &IndexColumn, all: &[&Predicate]) -> bool {
+        let is_each = column.entries == Entries::EachElement;
+        let fits = |test: &RangeTest| test.is_each() == is_each && test.path() == column.path;
+        let Some((conjunct, exact)) = best_test(all, &fits) else {
+            return false;
+        };
+        let has_all = |ranges: &Vec<KeyRange>| {
+            column.entries != Entries::IfSome || !may_match_none(column, ranges)
+        };
+        let Some(ranges) = folded(exact).filter(has_all) else {
+            return false;
+        };
+        let tests = self.tests.len();
+        self.restrict(slot, 0, &ranges);
+        if self.tests.len() == tests {
+            self.folded |= conjunct;
+        }
+        true
     }
 
     fn restrict_ids(&mut self, bound: &BoundQuery, conjunct: Conjuncts, ranges: &[KeyRange]) {

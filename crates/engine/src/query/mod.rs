@@ -22,6 +22,7 @@ mod choose;
 mod delta;
 mod entries;
 mod explain;
+mod folded;
 mod id_scan;
 mod lookup;
 mod matches;

@@ -84,7 +84,7 @@ impl Planner<'_> {
             if path.index.is_none() || path.narrowness() > 0 || gives_order || reduce.is_some() {
                 plans.push(Plan {
                     reduce,
-                    ..Plan::new(bound, path.bounded, path.covered, vec![path])
+                    ..Plan::new(bound, path.bounded | path.folded, path.covered, vec![path])
                 });
             }
         }

@@ -83,7 +83,7 @@ fn an_index_that_lacks_matches_is_not_used() {
     );
     reads(find(db).filter(|b| b.alias.ne("a5")), "", 0, 707);
     reads(find(db).filter(|b| !b.labels.contains("ui")), "", 0, 707);
-    reads(find(db).filter(|b| b.title.eq("Bug 7")), "", 0, 707);
+    reads(find(db).filter(|b| b.title.ge("Bug 7")), "", 0, 707);
 }
 
 #[test]

@@ -1,0 +1,38 @@
+//! The ranges of an index on `lower(field)` that hold all matches of a condition on the field itself.
+//!
+//! They also hold other spellings, so the condition stays in the residual filter.
+
+use std::ops::Bound::{Excluded, Included};
+
+use bonsaidb_core::internal::expr::evaluate::KeyRange;
+use bonsaidb_core::key::lowercase;
+
+/// Returns the sorted and disjoint ranges in lower case, for texts or for one prefix. Folding does not preserve other ranges.
+pub(super) fn folded(ranges: &[KeyRange]) -> Option<Vec<KeyRange>> {
+    if let [(Included(prefix), Excluded(end))] = ranges
+        && prefix_end(prefix)? == *end
+    {
+        let prefix = fold(prefix)?;
+        let end = prefix_end(&prefix)?;
+        return Some(vec![(Included(prefix), Excluded(end))]);
+    }
+    let keys = ranges.iter().map(|range| match range {
+        (Included(start), Included(end)) if start == end => fold(start),
+        _ => None,
+    });
+    let mut keys = keys.collect::<Option<Vec<_>>>()?;
+    keys.sort_unstable();
+    keys.dedup();
+    let point = |key: Vec<u8>| (Included(key.clone()), Included(key));
+    Some(keys.into_iter().map(point).collect())
+}
+
+/// The tags of `Option`s are control characters, which folding keeps.
+fn fold(key: &[u8]) -> Option<Vec<u8>> {
+    Some(lowercase(str::from_utf8(key).ok()?).into_bytes())
+}
+
+fn prefix_end(prefix: &[u8]) -> Option<Vec<u8>> {
+    let (last, rest) = prefix.split_last()?;
+    Some([rest, &[last.checked_add(1)?]].concat())
+}
