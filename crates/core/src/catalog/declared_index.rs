@@ -126,6 +126,7 @@ impl Declaration {
                 lower: declared.lower,
                 descending: declared.descending,
                 length,
+                expiry: None,
             });
         }
         let mut reductions = Vec::new();

@@ -3,7 +3,9 @@
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use crate::Result;
+use crate::catalog::expiry_keys::{self, ExpiryKeys, KeyAt, key_of};
 use crate::catalog::implicit_index::ImplicitIndex;
+use crate::catalog::index::{Entries, IndexColumn, IndexDefinition, IndexReduction, ReductionKind};
 use crate::catalog::{Schematic, Serialized};
 use crate::value::document::{BorrowedDocument, OwnedDocument};
 use crate::value::key::time::limited::{
@@ -31,6 +33,9 @@ pub trait ExpiryTime {
     /// Whether its `Default` never expires.
     #[doc(hidden)]
     const IS_OPTIONAL: bool = false;
+    /// Set if its keys follow from its times, so that queries can use the expiry index.
+    #[doc(hidden)]
+    const KEY_AT: Option<KeyAt> = None;
 
     /// Returns the nanoseconds since the Unix epoch, negative before it. `None` never expires.
     fn unix_nanos(&self) -> Option<i128>;
@@ -39,6 +44,7 @@ pub trait ExpiryTime {
 impl<T: ExpiryTime> ExpiryTime for Option<T> {
     const INDEX_VERSION: u64 = T::INDEX_VERSION;
     const IS_OPTIONAL: bool = true;
+    const KEY_AT: Option<KeyAt> = T::KEY_AT;
 
     fn unix_nanos(&self) -> Option<i128> {
         self.as_ref()?.unix_nanos()
@@ -47,6 +53,10 @@ impl<T: ExpiryTime> ExpiryTime for Option<T> {
 
 impl ExpiryTime for SystemTime {
     const INDEX_VERSION: u64 = crate::support::platform::SYSTEM_TIME_VERSION;
+    // It has the key of its duration since 1970.
+    const KEY_AT: Option<KeyAt> = Some(|time| {
+        u64::try_from(time).map_or_else(|_| Vec::new(), |time| key_of(&Duration::from_nanos(time)))
+    });
 
     fn unix_nanos(&self) -> Option<i128> {
         let since = self.duration_since(UNIX_EPOCH);
@@ -55,12 +65,17 @@ impl ExpiryTime for SystemTime {
 }
 
 impl ExpiryTime for Timestamp {
+    const KEY_AT: Option<KeyAt> =
+        Some(|time| u64::try_from(time).map_or_else(|_| Vec::new(), expiry_keys::index_key));
+
     fn unix_nanos(&self) -> Option<i128> {
         Some(nanos((*self).into()))
     }
 }
 
 impl<R: TimeResolution, E: TimeEpoch> ExpiryTime for LimitedResolutionTimestamp<R, E> {
+    const KEY_AT: Option<KeyAt> = Some(units_key_at::<R, E>);
+
     fn unix_nanos(&self) -> Option<i128> {
         match self.signed_duration_since_unix_epoch() {
             Ok(SignedDuration::Positive(after)) => Some(nanos(after)),
@@ -74,6 +89,8 @@ impl<R: TimeResolution, E: TimeEpoch> ExpiryTime for LimitedResolutionTimestamp<
 #[cfg(feature = "jiff")]
 #[diagnostic::do_not_recommend]
 impl ExpiryTime for jiff::Timestamp {
+    const KEY_AT: Option<KeyAt> = Some(instant_key_at);
+
     fn unix_nanos(&self) -> Option<i128> {
         Some(self.as_nanosecond())
     }
@@ -82,6 +99,8 @@ impl ExpiryTime for jiff::Timestamp {
 #[cfg(feature = "jiff")]
 #[diagnostic::do_not_recommend]
 impl ExpiryTime for jiff::ZonedDateTime {
+    const KEY_AT: Option<KeyAt> = Some(instant_key_at);
+
     fn unix_nanos(&self) -> Option<i128> {
         self.timestamp().unix_nanos()
     }
@@ -90,6 +109,8 @@ impl ExpiryTime for jiff::ZonedDateTime {
 #[cfg(feature = "time")]
 #[diagnostic::do_not_recommend]
 impl ExpiryTime for time::OffsetDateTime {
+    const KEY_AT: Option<KeyAt> = Some(instant_key_at);
+
     fn unix_nanos(&self) -> Option<i128> {
         Some(self.unix_timestamp_nanos())
     }
@@ -98,6 +119,8 @@ impl ExpiryTime for time::OffsetDateTime {
 #[cfg(feature = "time")]
 #[diagnostic::do_not_recommend]
 impl ExpiryTime for time::UtcDateTime {
+    const KEY_AT: Option<KeyAt> = Some(instant_key_at);
+
     fn unix_nanos(&self) -> Option<i128> {
         Some(self.unix_timestamp_nanos())
     }
@@ -106,11 +129,40 @@ impl ExpiryTime for time::UtcDateTime {
 #[cfg(feature = "chrono")]
 #[diagnostic::do_not_recommend]
 impl<Zone: chrono::TimeZone> ExpiryTime for chrono::DateTime<Zone> {
+    const KEY_AT: Option<KeyAt> = Some(instant_key_at);
+
     fn unix_nanos(&self) -> Option<i128> {
         Some(
             i128::from(self.timestamp()) * 1_000_000_000
                 + i128::from(self.timestamp_subsec_nanos()),
         )
+    }
+}
+
+#[cfg(any(feature = "jiff", feature = "time", feature = "chrono"))]
+fn instant_key_at(time: i128) -> Vec<u8> {
+    let seconds = i64::try_from(time.div_euclid(1_000_000_000)).unwrap_or(i64::MIN);
+    let nanos = u32::try_from(time.rem_euclid(1_000_000_000)).unwrap_or_default();
+    key_of(&(seconds, if seconds == i64::MIN { 0 } else { nanos }))
+}
+
+fn units_key_at<R: TimeResolution, E: TimeEpoch>(time: i128) -> Vec<u8> {
+    let since = time - nanos(E::epoch_offset());
+    let seconds = u64::try_from(since.unsigned_abs() / 1_000_000_000).ok();
+    let nanos = u32::try_from(since.unsigned_abs() % 1_000_000_000).unwrap_or_default();
+    let sign = if since < 0 {
+        SignedDuration::Negative
+    } else {
+        SignedDuration::Positive
+    };
+    match seconds.and_then(|seconds| R::duration_to_repr(sign(Duration::new(seconds, nanos))).ok())
+    {
+        Some(units) => key_of(&LimitedResolutionTimestamp::<R, E>::from_representation(
+            units,
+        )),
+        None if since < 0 => Vec::new(),
+        // This is above the key of every integer.
+        None => vec![u8::MAX; 32],
     }
 }
 
@@ -120,11 +172,7 @@ const fn nanos(duration: Duration) -> i128 {
 
 /// Returns the index key of a time: a [`Timestamp`] between the years 1970 and 2554.
 fn index_key(unix_nanos: i128) -> Vec<u8> {
-    let since_epoch = Duration::from_nanos(u64::try_from(unix_nanos.max(0)).unwrap_or(u64::MAX));
-    (Timestamp::MIN + since_epoch)
-        .as_ord_bytes()
-        .unwrap_or_default()
-        .into_owned()
+    expiry_keys::index_key(u64::try_from(unix_nanos.max(0)).unwrap_or(u64::MAX))
 }
 
 fn index_name(collection: CollectionName) -> ViewName {
@@ -178,6 +226,7 @@ impl Schematic {
         field: &str,
         version: u64,
         after: Duration,
+        key_at: Option<KeyAt>,
         read: fn(&[u8]) -> Result<Option<i128>>,
     ) -> Result<()> {
         let key = move |time: i128| index_key(time.saturating_add(nanos(after)));
@@ -192,14 +241,56 @@ impl Schematic {
             });
         }
         let version = version ^ self.field_fingerprint(&collection, field)?;
+        let keys = key_at.map(|key_at| ExpiryKeys { key_at, after });
+        let definition = keys.and_then(|keys| self.describe_expiry_index(&collection, field, keys));
         self.add_untyped_view(Box::new(ImplicitIndex {
             name: index_name(collection),
             version,
             key: KeyDescription::for_key::<Timestamp>(),
             layout: Timestamp::layout(),
-            definition: None,
+            definition,
             keys: Box::new(move |contents| Ok(Vec::from_iter(read(contents)?.map(key)))),
         }))
+    }
+
+    /// Describes the index to the query planner, unless a declared index does the same.
+    fn describe_expiry_index(
+        &self,
+        collection: &CollectionName,
+        field: &str,
+        keys: ExpiryKeys,
+    ) -> Option<IndexDefinition> {
+        let evaluator = self.evaluator(collection).ok()?;
+        let path = evaluator.path_of(&[field])?;
+        let column = evaluator.column(&path).ok()?;
+        let is_declared = self
+            .views_in_collection(collection)
+            .filter_map(Serialized::index_definition)
+            .any(|index| {
+                index.condition.is_none()
+                    && matches!(&index.columns[..], [only] if only.path == path)
+            });
+        let entries = match column.options() {
+            _ if is_declared || !column.is_key() => return None,
+            0 => Entries::One,
+            1 => Entries::IfSome,
+            _ => return None,
+        };
+        Some(IndexDefinition {
+            columns: vec![IndexColumn {
+                path,
+                entries,
+                lower: false,
+                descending: false,
+                length: column.key_length().map(|length| length - column.options()),
+                expiry: Some(keys),
+            }],
+            condition: None,
+            reductions: vec![IndexReduction {
+                kind: ReductionKind::Count,
+                path: Vec::new(),
+            }],
+        })
     }
 
     /// Declares the time that the field of [`define_expiry`](Self::define_expiry) has in a document that lacks it.
@@ -243,7 +334,7 @@ impl Schematic {
 
 #[cfg(all(test, feature = "jiff", feature = "time", feature = "chrono"))]
 mod tests {
-    use super::ExpiryTime;
+    use super::{ExpiryTime, instant_key_at, key_of};
 
     #[test]
     fn all_libraries_agree_on_a_time_with_an_offset() {
@@ -265,6 +356,9 @@ mod tests {
                 ],
                 [Some(nanos.into()); 4]
             );
+            for key in [key_of(&jiff), key_of(&time), key_of(&chrono)] {
+                assert_eq!(key, instant_key_at(nanos.into()));
+            }
         }
     }
 }

@@ -5,6 +5,7 @@
 
 use std::ops::Bound;
 
+pub use crate::catalog::expiry_keys::ExpiryKeys;
 use crate::expr::evaluate::{FieldBits, ReadFields};
 use crate::expr::syntax::{Filter, Segment};
 use crate::value::key::range::Range;
@@ -37,6 +38,8 @@ pub struct IndexColumn {
     pub descending: bool,
     /// The length in bytes of the stored column, if it is fixed.
     pub length: Option<usize>,
+    /// Set for the only column of the expiry index. Its `length` is that of the field.
+    pub expiry: Option<ExpiryKeys>,
 }
 
 /// The number of index entries that a field yields.
@@ -73,6 +76,13 @@ pub enum ReductionKind {
 }
 
 impl IndexDefinition {
+    /// Returns whether this is the expiry index, whose keys are [clamped](ExpiryKeys).
+    #[must_use]
+    #[inline]
+    pub fn is_expiry(&self) -> bool {
+        matches!(&self.columns[..], [only] if only.expiry.is_some())
+    }
+
     /// Returns the top-level fields that the entries depend on.
     #[must_use]
     pub fn read_fields(&self, fields: &FieldBits) -> ReadFields {
@@ -146,6 +156,8 @@ impl IndexColumn {
         }
         if self.length.is_some_and(|length| length != field.len()) {
             None
+        } else if let Some(expiry) = &self.expiry {
+            expiry.stored(field)
         } else if self.descending {
             Some(descending::encode(field, self.length))
         } else {
@@ -160,7 +172,10 @@ impl IndexColumn {
             field.push(SOME);
         }
         match (self.descending, self.length) {
-            (false, _) => field.extend_from_slice(stored),
+            (false, _) => match &self.expiry {
+                None => field.extend_from_slice(stored),
+                Some(expiry) => field.extend(expiry.field_key(stored)?),
+            },
             (true, Some(_)) => field.extend(stored.iter().map(|byte| !byte)),
             (true, None) => field.extend(descending::decode(stored, None).ok()?),
         }
@@ -176,6 +191,9 @@ impl IndexColumn {
                 _ => None,
             };
             (start, end) = (start.and_then(content), end.and_then(content));
+        }
+        if let Some(expiry) = &self.expiry {
+            return expiry.stored_range(ByteRange { start, end });
         }
         if self.descending {
             let mirror = |bound: Option<_>| bound.map_or_else(Vec::new, |bound| self.mirror(bound));

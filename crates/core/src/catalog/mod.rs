@@ -9,6 +9,7 @@ pub(crate) mod declared_index;
 mod definition;
 mod erased_view;
 mod expiry;
+mod expiry_keys;
 mod foreign_key;
 mod ids;
 pub(crate) mod implicit_index;

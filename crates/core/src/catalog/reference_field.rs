@@ -226,6 +226,7 @@ impl Declaration {
             lower: false,
             descending: false,
             length,
+            expiry: None,
         };
         Some(IndexDefinition {
             columns: vec![column],

@@ -198,6 +198,7 @@ impl Declaration<'_> {
                 lower: false,
                 descending: false,
                 length: column.key_length(),
+                expiry: None,
             });
         }
         let count = IndexReduction {

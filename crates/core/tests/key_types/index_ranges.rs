@@ -19,6 +19,7 @@ fn check(shapes: &[Shape], key: &[u8], fields: &[&[u8]], bounds: (Bound<&[u8]>, 
             lower: false,
             descending,
             length,
+            expiry: None,
         });
         let index = IndexDefinition {
             columns: columns.collect(),

@@ -50,6 +50,7 @@ impl IndexInfo<'_> {
                 lower: false,
                 descending: false,
                 length: None,
+                expiry: None,
             };
             Arc::new(IndexDefinition {
                 columns: vec![id],

@@ -226,7 +226,7 @@ pub(super) fn conjuncts(predicate: &Predicate) -> &[Predicate] {
     }
 }
 
-fn has_range_on(predicate: &Predicate, field: &[Segment]) -> bool {
+pub(super) fn has_range_on(predicate: &Predicate, field: &[Segment]) -> bool {
     match predicate {
         Predicate::And(all) | Predicate::Or(all) => all.iter().any(|one| has_range_on(one, field)),
         Predicate::Ranges(test) => test.path() == field,

@@ -16,7 +16,7 @@ use bonsaidb_core::schema::view::ViewUpdatePolicy;
 use bonsaidb_store::{Snapshot, TableId};
 
 use super::access_path::{AccessPath, IndexInfo};
-use super::bind::BoundQuery;
+use super::bind::{BoundQuery, has_range_on};
 use super::pinned::Pinned;
 use super::plan::{Plan, candidates};
 use super::scope::ScopeTest;
@@ -127,6 +127,9 @@ impl<'a> Chooser<'a> {
             let Some(definition) = &view.definition else {
                 continue;
             };
+            if definition.is_expiry() && !may_use_expiry(context, bound, view, definition) {
+                continue;
+            }
             let bind = |filter| {
                 user_code::call("the condition of an index", || {
                     bound.evaluator.predicate(filter)
@@ -349,6 +352,20 @@ impl<'a> Chooser<'a> {
             search: None,
         })
     }
+}
+
+/// Whether the expiry index is worth planning with. Only a query that requires an index waits for its build.
+fn may_use_expiry(
+    context: &Context,
+    bound: &BoundQuery,
+    view: &ViewIndex,
+    definition: &IndexDefinition,
+) -> bool {
+    let field = &definition.columns[0].path;
+    let sorts = (bound.order.fields.first()).is_some_and(|first| first.column.path() == field);
+    (sorts || has_range_on(&bound.predicate, field))
+        && !bound.is_scoped()
+        && (bound.query.require_index || view.is_warm(context))
 }
 
 /// Returns the position of the cheapest plan. Plans that cannot exceed the scan budget come first.

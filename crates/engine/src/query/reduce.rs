@@ -44,7 +44,10 @@ impl ReducePlan {
     /// Returns `None` unless the ranges hold exactly the matches, once each, and the index has all aggregates.
     pub fn new(bound: &BoundQuery, path: &AccessPath) -> Option<Self> {
         let aggregation = bound.aggregation.as_ref()?;
-        let is_exact = uncovered(bound, path.bounded).next().is_none() && !path.has_duplicates();
+        // The tree may be newer than the snapshot, and have times that the expiry index has clamped.
+        let is_exact = uncovered(bound, path.bounded).next().is_none()
+            && !path.definition.is_expiry()
+            && !path.has_duplicates();
         (is_exact && path.index.is_some() && path.ids.is_none() && !bound.query.is_partial())
             .then_some(())?;
         let group_slots = aggregation

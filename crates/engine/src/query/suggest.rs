@@ -54,7 +54,8 @@ pub(super) fn suggestion(bound: &BoundQuery, schematic: &Schematic) -> Option<St
     {
         let mut indexes = schematic
             .views_in_collection(&bound.query.collection)
-            .filter_map(|view| view.index_definition());
+            .filter_map(|view| view.index_definition())
+            .filter(|index| !index.is_expiry());
         let line = proposal.line();
         if !indexes.any(|index| proposal.is_served_by(index)) && !lines.contains(&line) {
             lines.push(line);

@@ -6,8 +6,9 @@ use std::sync::atomic::Ordering;
 
 use bonsaidb_core::connection::AccessPolicy;
 use bonsaidb_core::document::{BorrowedDocument, DocumentId, OwnedDocument};
+use bonsaidb_core::internal::catalog::index::ExpiryKeys;
 use bonsaidb_core::internal::request::query::ViewQuery;
-use bonsaidb_store::{Snapshot, TableId};
+use bonsaidb_store::{Direction, Read, Snapshot, TableId};
 
 use super::State;
 use super::entry::Layout;
@@ -143,7 +144,7 @@ impl ViewIndex {
             .ok_or_else(|| self.damaged_entry())
     }
 
-    /// Adds the visible documents that the index has skipped, and all that it has not caught up with. Fails if they are many.
+    /// Adds the visible documents that the index has skipped or clamped, and all that it has not caught up with. Fails if they are many.
     pub(crate) fn list_unindexed(
         &self,
         context: &Context,
@@ -169,6 +170,17 @@ impl ViewIndex {
                     Ok(continue_if(true))
                 }
             })?;
+        }
+        if self.definition.as_ref().is_some_and(|one| one.is_expiry()) {
+            for key in ExpiryKeys::limits() {
+                let range = EntryRange::of_key(&key);
+                (index.range(
+                    self.entries_at(index)?,
+                    range.bounds(),
+                    Direction::Ascending,
+                )?)
+                .visit_all(|row, _| add(&row[range.start.len()..]))?;
+            }
         }
         if !snapshot.is_consistent && !self.policy.is_eager() {
             let state = self

@@ -109,7 +109,7 @@ impl<C: Collection + 'static> Collection for Entries<C> {
 
     fn define_views(schema: &mut Schematic) -> Result<()> {
         let collection = Self::collection_name();
-        schema.define_expiry(collection.clone(), "", 1, Duration::ZERO, |bytes| {
+        schema.define_expiry(collection.clone(), "", 1, Duration::ZERO, None, |bytes| {
             Ok(Entry::decode(bytes)?.expiry())
         })?;
         let on_delete = OnDelete::Clear(|_, _| Entry::default().encode());

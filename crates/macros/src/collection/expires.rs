@@ -69,6 +69,7 @@ fn define(input: &DeriveInput, marked: &MarkedField<'_>, core: &Path) -> Result<
             #field,
             #version ^ <#ty as #core::schema::ExpiryTime>::INDEX_VERSION,
             #after,
+            <#ty as #core::schema::ExpiryTime>::KEY_AT,
             |bytes| ::core::result::Result::Ok(
                 <#ty as #core::schema::ExpiryTime>::unix_nanos(&#contents.#name)
             ),
