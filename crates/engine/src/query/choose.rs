@@ -18,7 +18,7 @@ use bonsaidb_store::{Snapshot, TableId};
 use super::access_path::{AccessPath, IndexInfo};
 use super::bind::{BoundQuery, has_range_on};
 use super::pinned::Pinned;
-use super::plan::{Plan, candidates};
+use super::plan::{Fallback, Plan, candidates};
 use super::scope::ScopeTest;
 use super::suggest::suggestion;
 use crate::context::Context;
@@ -184,7 +184,35 @@ impl<'a> Chooser<'a> {
             }
         }
         let total = self.total(&plans)?;
-        Ok(plans.swap_remove(cheapest(bound, &plans, &counts, total)))
+        let best = cheapest(bound, &plans, &counts, total);
+        let (mut plan, rows) = (plans.swap_remove(best), counts.swap_remove(best));
+        plan.fallback = self.fallback(&plan, rows.unwrap_or(total), plans, &counts);
+        Ok(plan)
+    }
+
+    /// Returns the cheapest of the other plans that `chosen`, which has `rows`, can fall back to.
+    fn fallback(
+        &self,
+        chosen: &Plan,
+        rows: u64,
+        mut others: Vec<Plan>,
+        counts: &[Option<u64>],
+    ) -> Option<Box<Fallback>> {
+        // Whether an index is ready in a pinned snapshot depends on other scopes.
+        if self.bound.is_scoped() && self.pinned.is_some() {
+            return None;
+        }
+        let usable = others.iter().enumerate().filter_map(|(number, other)| {
+            Some((
+                chosen.falls_back_after(self.bound, rows, other, counts[number]?)?,
+                number,
+            ))
+        });
+        let (after, number) = usable.min()?;
+        let plan = others.swap_remove(number);
+        let view = |path: &AccessPath| Some(Arc::clone(self.views[path.index?]));
+        let views = plan.paths.iter().map(view).collect();
+        Some(Box::new(Fallback { plan, views, after }))
     }
 
     fn is_warm(&self, plan: &Plan) -> bool {

@@ -9,7 +9,6 @@ use bonsaidb_core::internal::request::query::Projection;
 
 use super::access_path::AccessPath;
 use super::aggregate::aggregate;
-use super::choose::Table;
 use super::plan::Strategy;
 use super::prepared::{NO_OVERLAY, Prepared};
 use super::rows::Counters;
@@ -17,6 +16,7 @@ use super::scanner::Scanner;
 use super::suggest::suggestion;
 use crate::Result;
 use crate::context::Context;
+use crate::views::ViewIndex;
 
 impl Prepared {
     /// Executes the query, and returns its plan and its counters.
@@ -27,7 +27,9 @@ impl Prepared {
             search.describe(&mut explanation);
         }
         for (path, table) in plan.paths.iter().zip(&self.sources.tables) {
-            explanation.steps.push(describe(path, table));
+            explanation
+                .steps
+                .push(describe(path, table.view.as_deref()));
             if let Some(view) = &table.view
                 && !explanation.indexes.contains(&view.name)
             {
@@ -42,6 +44,7 @@ impl Prepared {
         } else {
             let (rows, counters) = self.run(context)?;
             self.describe_rest(counters.sort, &mut explanation.steps);
+            self.describe_fallback(counters, &mut explanation);
             (rows, counters)
         };
         explanation.is_scan = plan.is_scan(bound);
@@ -125,6 +128,27 @@ impl Prepared {
         }
     }
 
+    fn describe_fallback(&self, counters: Counters, explanation: &mut Explanation) {
+        let Some(fallback) = (self.plan.fallback.as_ref()).filter(|_| counters.has_fallen_back)
+        else {
+            return;
+        };
+        let steps = &mut explanation.steps;
+        steps.push(format!(
+            "give up after {} documents, which have too few matches",
+            fallback.after
+        ));
+        for (path, view) in fallback.plan.paths.iter().zip(&fallback.views) {
+            steps.push(describe(path, view.as_deref()));
+            if let Some(view) = view
+                && !explanation.indexes.contains(&view.name)
+            {
+                explanation.indexes.push(view.name.clone());
+            }
+        }
+        steps.push("sort these matches instead".to_owned());
+    }
+
     fn aggregates(&self) -> String {
         let Some(aggregation) = &self.bound.aggregation else {
             return String::new();
@@ -147,7 +171,7 @@ impl Prepared {
     }
 }
 
-fn describe(path: &AccessPath, table: &Table) -> String {
+fn describe(path: &AccessPath, view: Option<&ViewIndex>) -> String {
     let name = |slot: usize| {
         path.definition.columns.get(slot).map_or_else(
             || "$id".to_owned(),
@@ -161,7 +185,7 @@ fn describe(path: &AccessPath, table: &Table) -> String {
             name(slot)
         )
     };
-    let mut parts = vec![match &table.view {
+    let mut parts = vec![match view {
         Some(view) => format!("read the index `{}`", view.name.name),
         None if path.next.is_some() => "read documents by id".to_owned(),
         None => "scan all documents".to_owned(),

@@ -1,5 +1,7 @@
 //! [`Matches`]: the resumable stream of the documents that match a query, in the order of its result.
 
+mod fallback;
+
 use std::collections::VecDeque;
 use std::ops::ControlFlow;
 
@@ -38,6 +40,8 @@ pub(super) struct Matches {
     pub stop_after: u64,
     /// The further ranges of a parallel read.
     queue: Option<RangeQueue>,
+    /// The number of documents after which it tries the plan's [`fallback`], and the matches so far.
+    trial: Option<(u64, u64)>,
 }
 
 enum Source {
@@ -114,6 +118,7 @@ impl Matches {
         };
         let mut matches = Self::new(execution, reader, source);
         matches.batch = batch;
+        matches.trial = plan.fallback.as_ref().map(|fallback| (fallback.after, 0));
         if query.limit == Some(0) {
             return Ok(matches);
         }
@@ -161,6 +166,7 @@ impl Matches {
             position: None,
             stop_after: u64::MAX,
             queue: None,
+            trial: None,
         }
     }
 
@@ -290,11 +296,25 @@ impl Matches {
         }
         (self.source, self.batch, self.position) =
             (Source::Sorted(output), Records::default(), None);
+        self.trial = None;
         Ok(())
     }
 
     /// Calls `visitor` with the next matches until it breaks. The caller expects to need `count`; with 0 nothing is read.
     pub fn visit(
+        &mut self,
+        execution: &Execution<'_>,
+        wanted: Wanted<'_>,
+        count: u64,
+        visitor: &mut Visitor<'_>,
+    ) -> Result<()> {
+        if self.trial.is_some() && count > 0 {
+            return self.visit_or_fall_back(execution, wanted, count, visitor);
+        }
+        self.visit_source(execution, wanted, count, visitor)
+    }
+
+    fn visit_source(
         &mut self,
         execution: &Execution<'_>,
         wanted: Wanted<'_>,
@@ -312,7 +332,7 @@ impl Matches {
         // Further entries are cheaper than a second seek.
         let entries =
             count.saturating_mul(1 + u64::from(count > 1 && self.reader.may_reject(execution)));
-        while !is_done {
+        while !is_done && !self.is_overdue() {
             match &mut self.source {
                 Source::Table(_) => return self.visit_table(execution, wanted, visitor),
                 _ if !self.batch.is_empty() => {}

@@ -1,10 +1,13 @@
 //! Query plans: their enumeration, their ranking without counts, and their cost with counts.
 
+use std::sync::Arc;
+
 use bonsaidb_core::internal::expr::evaluate::Predicate;
 
 use super::access_path::{AccessPath, Conjuncts, IndexInfo, REPEATED_BYTES_MAX, bit, bytes_of};
 use super::bind::{BoundQuery, conjuncts};
 use super::reduce::ReducePlan;
+use crate::views::ViewIndex;
 
 /// The most runs that are merged, apart from one for each scope. The entries of more are sorted.
 const MERGED_RUNS_MAX: usize = 256;
@@ -32,6 +35,17 @@ pub(super) struct Plan {
     pub entry_fields: usize,
     /// The way to get the aggregates from the index's reduce tree.
     pub reduce: Option<ReducePlan>,
+    pub fallback: Option<Box<Fallback>>,
+}
+
+/// The plan that replaces a read in result order, if that does not reach its limit as early as expected.
+pub(super) struct Fallback {
+    /// It sorts a range of known size.
+    pub plan: Plan,
+    /// The index of each path.
+    pub views: Vec<Option<Arc<ViewIndex>>>,
+    /// The number of documents that the first plan may read. They cost as much as this plan.
+    pub after: u64,
 }
 
 /// The way from index entries to the order of the result. Merging and sorting also remove duplicates.
@@ -177,6 +191,7 @@ impl Plan {
             strategy,
             entry_fields,
             reduce: None,
+            fallback: None,
         }
     }
 
@@ -225,6 +240,31 @@ impl Plan {
                 rows * (2 * entry + fetch) + matches.min(needed) * (SORT_COST + FETCH_COST)
             }
         }
+    }
+
+    /// Returns the number of its `rows` after which it should [fall back](Fallback) to a plan with `other_rows`, if that can pay.
+    pub fn falls_back_after(
+        &self,
+        bound: &BoundQuery,
+        rows: u64,
+        other: &Self,
+        other_rows: u64,
+    ) -> Option<u64> {
+        let query = &bound.query;
+        // Unreadable documents would be listed twice.
+        let may_stop = self.strategy >= Strategy::Incremental(0)
+            && query.limit.is_some()
+            && !query.skip_unreadable;
+        (may_stop && other.strategy <= Strategy::SortEntries).then_some(())?;
+        let row_cost = self
+            .primary()
+            .map_or(ENTRY_COST + FETCH_COST, |_| SCAN_COST);
+        let after = other.cost(bound, other_rows, other_rows) / row_cost;
+        // The factors allow for batches, and for documents that are read again.
+        let fits = query
+            .scan_budget
+            .is_none_or(|budget| 2 * (after + other_rows) <= budget);
+        (fits && 2 * after + other_rows < rows).then_some(after)
     }
 
     fn needs_documents(&self, bound: &BoundQuery) -> bool {

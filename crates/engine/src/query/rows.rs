@@ -39,6 +39,8 @@ pub(super) struct Counters {
     pub sort: SortMethod,
     /// Whether the scan budget has stopped it.
     pub is_over_budget: bool,
+    /// Whether it has changed to the fallback of its plan.
+    pub has_fallen_back: bool,
 }
 
 /// The parts of a matching document that the caller needs.

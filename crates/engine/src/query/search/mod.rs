@@ -79,6 +79,7 @@ impl Prepared {
                 strategy: Strategy::SortEntries,
                 entry_fields: bound.order.fields.len(),
                 reduce: None,
+                fallback: None,
             };
             let sources = Sources {
                 changed: 0,
