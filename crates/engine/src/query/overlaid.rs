@@ -83,7 +83,8 @@ impl Prepared {
             return Ok(overlay);
         }
         let expired = Expired::now(base.collection, base.snapshot)?;
-        let is_ordered = matches!(&self.plan.paths[..], [only] if only.runs() == 1 && !only.definition.is_expiry())
+        let is_ordered = matches!(&self.plan.paths[..], [only] if only.runs() == 1)
+            && !self.plan.paths[0].definition.is_expiry() // Clamped times are in no order.
             && self.plan.strategy >= Strategy::Merge
             && self.bound.after.is_none();
         let mut missing = self.bound.rows_needed().filter(|_| may_stop && is_ordered);

@@ -8,6 +8,7 @@ mod expiry_races;
 mod foreign_keys;
 mod queries;
 mod recreated;
+mod shared_indexes;
 mod upserts;
 
 use std::fmt::{Debug, Display};

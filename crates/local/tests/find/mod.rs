@@ -2,7 +2,10 @@
 
 mod aggregates;
 mod corner_cases;
+mod expiry_index;
+mod fallback;
 mod fixture;
+mod folded;
 mod generated_ids;
 mod limits;
 mod natural_ids;
