@@ -200,6 +200,7 @@ impl Declaration {
             id_layout: K::layout(),
             is_optional: F::CARDINALITY == Cardinality::Optional,
             on_delete: self.on_delete,
+            shared: None,
         });
         schema.add_untyped_view(Box::new(ImplicitIndex {
             name,
@@ -231,6 +232,7 @@ impl Declaration {
             lower: false,
             descending: false,
             length,
+            expiry: None,
         };
         Some(IndexDefinition {
             columns: vec![column],

@@ -23,6 +23,7 @@ mod choose;
 mod delta;
 mod entries;
 mod explain;
+mod folded;
 mod groups;
 mod id_scan;
 mod join;

@@ -42,6 +42,8 @@ pub(super) struct Counters {
     pub has_spilled_groups: bool,
     /// Whether the scan budget has stopped it.
     pub is_over_budget: bool,
+    /// Whether it has changed to the fallback of its plan.
+    pub has_fallen_back: bool,
 }
 
 /// The parts of a matching document that the caller needs.

@@ -6,8 +6,8 @@ use bonsaidb_core::connection::{LowLevelConnection, StorageConnection};
 use bonsaidb_core::field::root;
 use bonsaidb_core::find::UpdateFields;
 use bonsaidb_core::internal::request::Request;
-use bonsaidb_core::internal::request::query::Query;
 use bonsaidb_core::internal::request::query::include::Include;
+use bonsaidb_core::internal::request::query::{Projection, Query};
 use bonsaidb_core::schema::Ref;
 use bonsaidb_core::transaction::Transact;
 use bonsaidb_local::Storage;
@@ -126,16 +126,13 @@ fn an_include_is_authorized_typed_and_bounded() {
             .scan_budget(5)
             .include(|b| (b.team, b.watchers))
             .documents(),
-        "more references",
+        "more related documents",
     );
-    let wrong = Include {
-        path: root::<Bug>().team.path(),
-        target: Person::collection_name(),
-    };
+    let wrong = Include::Targets(root::<Bug>().team.path(), Person::collection_name());
     let request = |count| {
-        db.execute_request(Request::Include(
-            Box::new(Query::new(Bug::collection_name())),
-            vec![wrong.clone(); count],
+        let projection = Projection::Including(Vec::new(), vec![wrong.clone(); count]);
+        db.execute_request(Request::Select(
+            Query::new(Bug::collection_name()).select(projection),
         ))
     };
     refused(request(1), "`owner` cannot be included");

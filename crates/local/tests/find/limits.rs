@@ -223,7 +223,7 @@ fn lists_of_fields_are_deserialized_within_bounds() {
     let round_trip = |count| {
         let sent = Aggregation {
             group_by: vec![vec!["a".into(); 50]; count],
-            aggregates: Vec::new(),
+            ..Aggregation::default()
         };
         from_slice::<Aggregation>(&to_vec(&sent).unwrap()).is_ok_and(|received| received == sent)
     };

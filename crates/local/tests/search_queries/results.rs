@@ -6,7 +6,7 @@ use std::time::{Duration, SystemTime};
 use bonsaidb_core::connection::StorageConnection;
 use bonsaidb_core::find::{SortMethod, count, sum};
 use bonsaidb_core::internal::request::page::Page;
-use bonsaidb_core::internal::request::query::include::{Include, Included};
+use bonsaidb_core::internal::request::query::include::Include;
 use bonsaidb_core::internal::request::query::{Projection, values};
 use bonsaidb_core::internal::request::{Request, Service};
 use bonsaidb_core::schema::{Collection, SerializedCollection};
@@ -156,14 +156,11 @@ fn snippets_stay_with_their_rows_and_count_in_the_size_of_pages() {
         let votes = vec!["votes".into()];
         let fields = select(&db, query.clone(), Projection::Fields(vec![votes.clone()])).unwrap();
         assert_eq!(values(&fields.documents[0].contents).unwrap().len(), 1);
-        let include = Include {
-            path: votes,
-            target: Post::collection_name(),
-        };
-        let included = db.call(Request::Include(Box::new(query), vec![include]));
-        let included = Box::<Included>::try_from(included.unwrap()).unwrap();
-        assert_eq!(included.fields[0].documents.len(), 11);
-        for page in [Page::concat(pages), fields, included.page] {
+        let include = Include::Targets(votes, Post::collection_name());
+        let included =
+            select(&db, query, Projection::Including(Vec::new(), vec![include])).unwrap();
+        assert_eq!(included.included[0].documents.len(), 11);
+        for page in [Page::concat(pages), fields, included] {
             assert_eq!(page.hits().len(), 400);
             for (document, hit) in page.documents.iter().zip(page.hits()) {
                 let id = document.header.id.deserialize::<u64>().unwrap();

@@ -146,6 +146,7 @@ impl IdRange<'_> {
 mod tests {
     use super::*;
     use crate::request::page::Page;
+    use crate::request::query::Aggregate;
     use crate::value::names::Qualified;
 
     fn id(bytes: &[u8]) -> DocumentId {

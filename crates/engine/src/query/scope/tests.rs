@@ -66,9 +66,12 @@ fn id(comparison: Comparison, id: u64) -> Filter {
 }
 
 fn ids(db: &TestDatabase, query: Query, overlay: &Overlay) -> crate::Result<Vec<u64>> {
-    let page =
-        db.prepare(query, None)?
-            .rows(db, &Projection::Headers, overlay, Budget::UNLIMITED)?;
+    let page = db.prepare(query, None.into())?.rows(
+        db,
+        &Projection::Headers,
+        overlay,
+        Budget::UNLIMITED,
+    )?;
     Ok(page
         .documents
         .iter()
@@ -77,7 +80,11 @@ fn ids(db: &TestDatabase, query: Query, overlay: &Overlay) -> crate::Result<Vec<
 }
 
 fn explain(db: &TestDatabase, query: Query, aggregation: Option<Aggregation>) -> Explanation {
-    db.prepare(query, aggregation).unwrap().explain(db).unwrap()
+    let prepared = match aggregation {
+        Some(all) => db.prepare(query, Some(&all).into()),
+        None => db.prepare(query, None.into()),
+    };
+    prepared.unwrap().explain(db).unwrap()
 }
 
 #[test]
@@ -141,7 +148,11 @@ fn no_condition_replaces_the_scopes() {
         assert_eq!(explain(&db, query, None).entries_read, 0);
     }
     let unindexed = TestDatabase::open::<Former>();
-    assert!(unindexed.prepare(scoped([0], Filter::TRUE), None).is_err());
+    assert!(
+        unindexed
+            .prepare(scoped([0], Filter::TRUE), None.into())
+            .is_err()
+    );
 }
 
 #[test]
