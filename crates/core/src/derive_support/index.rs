@@ -1,6 +1,7 @@
 //! The traits with which the code of `#[index(..)]` names the types of nested and lower-case fields.
 
 use std::borrow::Cow;
+use std::sync::Arc;
 
 pub use crate::catalog::declared_index::{Declaration, DeclaredColumn};
 use crate::value::key::Lowercase;
@@ -91,7 +92,7 @@ macro_rules! impl_lower {
     )+};
 }
 
-impl_lower!(String, Box<str>, Cow<'_, str>);
+impl_lower!(String, Box<str>, Arc<str>, Cow<'_, str>);
 
 impl<T: Lower<Key = Lowercase>> Lower for Option<T> {
     type Key = Option<Lowercase>;

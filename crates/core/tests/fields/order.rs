@@ -86,11 +86,10 @@ fn a_type_with_an_order_of_its_own_is_refused() {
     #[derive(Debug, Serialize, Deserialize, Collection)]
     #[collection(name = "rows")]
     struct Direct {
-        path: PathBuf,
         reversed: Reverse<Points>,
         level: Level,
     }
-    for name in ["path", "reversed", "level"] {
+    for name in ["reversed", "level"] {
         let column = Evaluator::of::<Direct>().ordered_column(&[name.into()]);
         assert_refused(column, "has no known order: derive `Key`");
     }

@@ -5,6 +5,7 @@ mod decimal_queries;
 #[cfg(feature = "rust_decimal")]
 mod decimals;
 mod index_ranges;
+mod standard;
 #[cfg(all(feature = "chrono", feature = "jiff", feature = "time"))]
 mod times;
 

@@ -34,7 +34,7 @@ fn main() {
     let _ = b.plain.city.eq("a");
     let _ = b.priority.eq("high");
     let _ = b.priority.eq(b.title);
-    let _ = b.priority.starts_with("a");
+    let _ = b.priority.ends_with("a");
     let _ = b.labels.contains(1);
     let _ = b.title.increment("a");
 }

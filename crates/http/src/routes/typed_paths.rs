@@ -229,7 +229,14 @@ fn body(message: &mut Value) -> &mut Value {
 
 fn id_schema(layout: Option<&KeyLayout>) -> Value {
     match layout {
-        Some(KeyLayout::Uuid | KeyLayout::Basic(KeyKind::String)) => json!({ "type": "string" }),
+        Some(
+            KeyLayout::Uuid
+            | KeyLayout::Path
+            | KeyLayout::IpAddr
+            | KeyLayout::Ipv4Addr
+            | KeyLayout::Ipv6Addr
+            | KeyLayout::Basic(KeyKind::String),
+        ) => json!({ "type": "string" }),
         Some(KeyLayout::Basic(U8 | U16 | U32 | I8 | I16 | I32)) => json!({ "type": "integer" }),
         // Ids that JavaScript's numbers cannot hold are text.
         Some(KeyLayout::Basic(U64 | I64)) => json!({ "type": ["integer", "string"] }),

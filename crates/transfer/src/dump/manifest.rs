@@ -116,6 +116,10 @@ impl Hint {
             | KeyLayout::Char
             | KeyLayout::Lowercase
             | KeyLayout::Uuid
+            | KeyLayout::Path
+            | KeyLayout::IpAddr
+            | KeyLayout::Ipv4Addr
+            | KeyLayout::Ipv6Addr
             | KeyLayout::Decimal => Self::Text,
             KeyLayout::Basic(kind) if *kind != KeyKind::Unit => Self::Integer,
             KeyLayout::F32 | KeyLayout::F64 => Self::Real,

@@ -309,7 +309,11 @@ impl Column {
     fn is_string(&self) -> bool {
         let is_untyped_id = self.leaf.key().is_none()
             && self.id.as_deref() == Some(&KeyLayout::Basic(KeyKind::String));
-        self.leaf.is::<String>() || self.leaf.is::<Cow<'static, str>>() || is_untyped_id
+        self.leaf.is::<String>()
+            || self.leaf.is::<Cow<'static, str>>()
+            || self.leaf.is::<Box<str>>()
+            || self.leaf.is::<Arc<str>>()
+            || is_untyped_id
     }
 
     fn may_be_text(&self) -> bool {
@@ -418,11 +422,17 @@ fn is_missing(column: Column) -> Result<Predicate> {
 }
 
 fn starts_with(column: Column, prefix: &str) -> Result<Predicate> {
-    if !column.is_string() {
+    let mut start = vec![SOME; column.options];
+    if column.is_string() {
+        start.extend_from_slice(prefix.as_bytes());
+    } else if column.layout() == Some(KeyLayout::Path) {
+        start.append(&mut KeyLayout::Path.parse(prefix)?);
+    } else if column.meaning() == Some(super::normal::Meaning::Path) {
+        let test = |text: &str, folder: &str| std::path::Path::new(text).starts_with(folder);
+        return test_text(column, test, prefix);
+    } else {
         return test_text(column, |text, prefix| text.starts_with(prefix), prefix);
     }
-    let mut start = vec![SOME; column.options];
-    start.extend_from_slice(prefix.as_bytes());
     let end = prefix_end(&start)
         .filter(|_| !prefix.is_empty())
         .map_or(Unbounded, Excluded);

@@ -184,7 +184,8 @@ impl Column {
             "derive `Fields` for the types around it and `Key` for its own, and name its variant \
              if several have it"
         } else {
-            "derive `Key` for its type, or turn on the feature of its crate"
+            "derive `Key` for its type. For a type of another crate, turn on the feature of that \
+             name if there is one, or wrap it in `TextKey`"
         };
         Err(refused(
             self.path(),

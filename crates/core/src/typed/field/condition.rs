@@ -5,7 +5,7 @@ use std::marker::PhantomData;
 use std::ops::{BitAnd, BitAndAssign, BitOr, BitOrAssign, Bound, Not, RangeBounds};
 
 use super::paths::origin;
-use super::{Constant, Contains, Elements, Field, Indexed, Map, Operand, Text};
+use super::{Constant, Contains, Elements, Field, Indexed, Map, Operand, Prefix, Text};
 use crate::expr::syntax::{Comparison, Filter, Literal, Path, Segment, Test};
 use crate::value::serialization::to_vec;
 
@@ -209,12 +209,13 @@ impl<C, T, P: AsRef<[Segment]>> Field<C, T, P> {
         !self.test(Test::IsMissing)
     }
 
-    /// Tests whether the text has this prefix. An index can answer it.
-    pub fn starts_with(&self, prefix: impl AsRef<str>) -> Condition<C>
-    where
-        T: Text,
-    {
-        self.test(Test::StartsWith(prefix.as_ref().to_owned()))
+    /// Tests whether the text has this prefix, or a `PathBuf` these first components. An index can answer it.
+    pub fn starts_with(&self, prefix: impl Prefix<T>) -> Condition<C> {
+        match prefix.as_text() {
+            Some(prefix) => self.test(Test::StartsWith(prefix.to_owned())),
+            // All stored paths are Unicode.
+            None => Filter::FALSE.into(),
+        }
     }
 
     /// Tests whether the text has this suffix.

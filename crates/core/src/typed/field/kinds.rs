@@ -6,6 +6,8 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet, VecDeque};
 use std::sync::Arc;
 
+use crate::value::key::TextKey;
+
 /// A type with a length and parts: text, a list, a set or a map.
 #[diagnostic::on_unimplemented(
     message = "a field of the type `{Self}` is no text, list, set or map"
@@ -60,6 +62,7 @@ kinds! {
     [] Box<str>: String, Text;
     [] Arc<str>: String, Text;
     [] Cow<'_, str>: String, Text;
+    [T] TextKey<T>: String, Text;
     [T] Vec<T>: T, Elements, List, Indexed;
     [T] VecDeque<T>: T, Elements, List, Indexed;
     [T] Box<[T]>: T, Elements, List, Indexed;

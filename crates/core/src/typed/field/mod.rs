@@ -32,6 +32,7 @@ mod hints;
 mod kinds;
 mod operand;
 mod paths;
+mod prefix;
 mod update;
 
 pub use bonsaidb_macros::Fields;
@@ -41,5 +42,6 @@ pub use self::condition::{Condition, Element, IntoCondition};
 pub use self::kinds::{Contains, Elements, Indexed, List, Map, Numeric, Text};
 pub use self::operand::{Constant, Operand};
 pub use self::paths::{Field, Fields, Root, Static, Variant, root};
+pub use self::prefix::Prefix;
 pub use self::update::FieldUpdate;
 pub use crate::expr::syntax::{Path, Segment};

@@ -2,6 +2,7 @@
 
 use std::any::{Any, TypeId};
 use std::borrow::Cow;
+use std::path::PathBuf;
 
 use serde::Serialize;
 
@@ -9,6 +10,7 @@ use super::Field;
 use crate::expr::syntax::{Comparison, Literal, Segment, Test};
 use crate::typed::document::CollectionDocument;
 use crate::typed::schema::{Ref, SerializedCollection};
+use crate::value::key::TextKey;
 use crate::value::serialization::to_vec;
 
 /// A value for a field of the type `T`: a `T` or a reference to one, `&str` for text, a document for a [`Ref`], and a plain value for an option.
@@ -81,6 +83,14 @@ constants! {
     [] &str => Option<String>, |this| Literal::Text((*this).to_owned());
     [] &str => Box<str>, |this| Literal::Text((*this).to_owned());
     [] &str => std::sync::Arc<str>, |this| Literal::Text((*this).to_owned());
+    [] &str => Option<Box<str>>, |this| Literal::Text((*this).to_owned());
+    [] &str => Option<std::sync::Arc<str>>, |this| Literal::Text((*this).to_owned());
+    [T] &str => TextKey<T>, |this| Literal::Text((*this).to_owned());
+    [T] &str => Option<TextKey<T>>, |this| Literal::Text((*this).to_owned());
+    [] &str => PathBuf, |this| Literal::Text((*this).to_owned());
+    [] &str => Option<PathBuf>, |this| Literal::Text((*this).to_owned());
+    [] &std::path::Path => PathBuf, |this| Literal::of(this);
+    [] &std::path::Path => Option<PathBuf>, |this| Literal::of(this);
     [] &str => Cow<'static, str>, |this| Literal::Text((*this).to_owned());
 }
 

@@ -78,6 +78,16 @@ pub enum KeyLayout {
     Lowercase,
     /// A [`Reverse`](std::cmp::Reverse) of this.
     Descending(Box<KeyField>),
+    /// A duration that may be negative: nanoseconds (`i128`).
+    SignedDuration,
+    /// A [`PathBuf`](std::path::PathBuf).
+    Path,
+    /// An [`IpAddr`](std::net::IpAddr).
+    IpAddr,
+    /// An [`Ipv4Addr`](std::net::Ipv4Addr).
+    Ipv4Addr,
+    /// An [`Ipv6Addr`](std::net::Ipv6Addr).
+    Ipv6Addr,
 }
 
 /// A field of a composite key.

@@ -27,6 +27,7 @@
 //! assert_eq!(decoded, low);
 //! ```
 
+mod address;
 pub(crate) mod basic;
 mod bytes;
 mod composite;
@@ -46,11 +47,13 @@ mod layout;
 mod lowercase;
 mod non_zero;
 mod option;
+pub(crate) mod path;
 pub(crate) mod prefix;
 pub(crate) mod range;
 mod result;
 mod source;
 mod text;
+mod text_key;
 pub mod time;
 pub(crate) mod timestamp;
 mod traits;
@@ -88,6 +91,7 @@ pub use self::lowercase::{Lowercase, lowercase};
 pub use self::non_zero::NonZeroKeyError;
 pub use self::prefix::IntoPrefixRange;
 pub use self::source::ByteSource;
+pub use self::text_key::TextKey;
 pub use self::traits::UnknownEnumVariant;
 pub use self::traits::{Key, KeyEncoding, NextValueError};
 pub use self::tuple::CompositeKey;

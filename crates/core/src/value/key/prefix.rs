@@ -1,6 +1,7 @@
 //! Prefix scans: the conversion of a string or byte prefix into the half-open range of all keys that start with it.
 
 use std::borrow::{Borrow, Cow};
+use std::sync::Arc;
 
 use arc_bytes::ArcBytes;
 use arc_bytes::serde::{Bytes, CowBytes};
@@ -65,5 +66,17 @@ impl<'a> IntoPrefixRange<'a, Self> for String {
 impl<'a> IntoPrefixRange<'a, String> for str {
     fn to_prefix_range(&'a self) -> RangeRef<'a, String, Self> {
         prefix_range(self, text_prefix_end(self))
+    }
+}
+
+impl<'a> IntoPrefixRange<'a, Self> for Box<str> {
+    fn to_prefix_range(&'a self) -> RangeRef<'a, Self> {
+        prefix_range(self, text_prefix_end(self).map(Self::from))
+    }
+}
+
+impl<'a> IntoPrefixRange<'a, Self> for Arc<str> {
+    fn to_prefix_range(&'a self) -> RangeRef<'a, Self> {
+        prefix_range(self, text_prefix_end(self).map(Self::from))
     }
 }

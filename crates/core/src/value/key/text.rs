@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::str::Utf8Error;
 use std::string::FromUtf8Error;
+use std::sync::Arc;
 
 use super::converted::converted_key;
 use super::{ByteSource, Key};
@@ -44,5 +45,21 @@ macro_rules! impl_text_encoding {
 impl_text_encoding!(String, String, FromUtf8Error);
 impl_text_encoding!(str, String, FromUtf8Error);
 impl_text_encoding!(Cow<'_, str>, Self, Utf8Error);
+
+macro_rules! impl_pointer_key {
+    ($($pointer:ty),+) => {$(
+        impl_text_encoding!($pointer, Self, Utf8Error);
+
+        impl<'k> Key<'k> for $pointer {
+            const CAN_OWN_BYTES: bool = false;
+
+            fn from_ord_bytes<'e>(bytes: ByteSource<'k, 'e>) -> Result<Self, Self::Error> {
+                std::str::from_utf8(&bytes).map(Self::from)
+            }
+        }
+    )+};
+}
+
+impl_pointer_key!(Box<str>, Arc<str>);
 
 converted_key!(char as u32, Char, |this| u32::from(*this), Self::from_u32);

@@ -23,7 +23,8 @@ use crate::AnyError;
             `with_first_fields` take the first ones",
     note = "an index takes `Lowercase::new(text)` for `lower(..)`, and `Reverse(value)` for \
             `desc(..)`",
-    note = "a type of your own derives `Key`"
+    note = "a type of your own derives `Key`",
+    note = "wrap a type of another crate, as in `bonsaidb::core::key::TextKey<Url>`"
 )]
 pub trait KeyEncoding<K = Self>: Send + Sync {
     /// The error of encoding or decoding.
@@ -101,6 +102,7 @@ pub trait KeyEncoding<K = Self>: Send + Sync {
     message = "`{Self}` cannot be a key",
     label = "not a key",
     note = "a type of your own derives it: `#[derive(Key, Clone, Debug)]`",
+    note = "wrap a type of another crate, as in `bonsaidb::core::key::TextKey<Url>`",
     note = "numbers, text, bytes, times and tuples of keys are keys",
     note = "the types of `uuid`, `jiff`, `time`, `chrono` and `rust_decimal` are keys with the \
             feature of that name, if their major version matches BonsaiDb's"

@@ -3,12 +3,14 @@
 //!
 //! Values follow serde's data model, except that times, UUIDs, decimals and non-finite floats are strings.
 
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+
 use ordered_varint::{Signed, Unsigned};
 
 use crate::value::key::timestamp::Timestamp;
 use crate::value::key::{
     ByteSource, CompositeKeyDecoder, Key, KeyField, KeyKind, KeyLayout, KeyVariant,
-    UnknownEnumVariant, decimal, descending, is_fieldless,
+    UnknownEnumVariant, decimal, descending, is_fieldless, path,
 };
 use crate::value::serialization::Value;
 use crate::value::time_text;
@@ -93,6 +95,11 @@ impl KeyLayout {
             Self::DateTime => Value::Text(time(bytes, time_text::date_time_text)?),
             Self::Date => Value::Text(time_text::date_text(read::<i32>(bytes)?.into())),
             Self::TimeOfDay => Value::Text(time(bytes, time_text::time_text)?),
+            Self::SignedDuration => Value::Text(time_text::duration(read(bytes)?)),
+            Self::Path => Value::Text(path::decode(bytes).ok_or_else(|| invalid("not a path"))?),
+            Self::IpAddr => Value::Text(read::<IpAddr>(bytes)?.to_string()),
+            Self::Ipv4Addr => Value::Text(read::<Ipv4Addr>(bytes)?.to_string()),
+            Self::Ipv6Addr => Value::Text(read::<Ipv6Addr>(bytes)?.to_string()),
             Self::Lowercase => Value::Text(read(bytes)?),
             Self::Descending(field) => {
                 let ascending = descending::decode(bytes, field.length).map_err(invalid)?;

@@ -2,6 +2,7 @@
 //! bytes of a key. The inverse of [`decode`](super::decode).
 
 use std::borrow::Cow;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::str::FromStr;
 use std::time::Duration;
 
@@ -14,7 +15,7 @@ use crate::value::key::range::{Bound, Range};
 use crate::value::key::timestamp::Timestamp;
 use crate::value::key::{
     CompositeKeyEncoder, KeyEncoding, KeyField, KeyKind, KeyLayout, KeyVariant, VarInt, decimal,
-    descending, is_fieldless, lowercase,
+    descending, is_fieldless, lowercase, path,
 };
 use crate::value::serialization::Value;
 use crate::value::{prefix_end, time_text};
@@ -77,9 +78,9 @@ impl KeyLayout {
                 let units = Signed::from(time.div_euclid(i128::from((*nanos).max(1))));
                 encoded(&units)?
             }
-            Self::F32 => encoded(&self.scalar(value, "1.5", |text| text.parse::<f32>().ok())?)?,
-            Self::F64 => encoded(&self.scalar(value, "1.5", |text| text.parse::<f64>().ok())?)?,
-            Self::Char => encoded(&self.scalar(value, "a", |text| text.parse::<char>().ok())?)?,
+            Self::F32 => self.parsed::<f32>(value, "1.5")?,
+            Self::F64 => self.parsed::<f64>(value, "1.5")?,
+            Self::Char => self.parsed::<char>(value, "a")?,
             Self::Decimal => self.scalar(value, "12.50", decimal::encode)?,
             Self::Instant => {
                 time(self.scalar(value, "2031-03-20T04:31:47Z", time_text::parse_instant)?)?
@@ -92,6 +93,13 @@ impl KeyLayout {
                 encoded(&i32::try_from(days).map_err(invalid)?)?
             }
             Self::TimeOfDay => time(self.scalar(value, "04:31:47", time_text::parse_time)?)?,
+            Self::SignedDuration => {
+                encoded(&self.scalar(value, "-1.5s", time_text::parse_duration)?)?
+            }
+            Self::Path => path::encode(text_of(value)?),
+            Self::IpAddr => self.parsed::<IpAddr>(value, "10.0.0.1")?,
+            Self::Ipv4Addr => self.parsed::<Ipv4Addr>(value, "10.0.0.1")?,
+            Self::Ipv6Addr => self.parsed::<Ipv6Addr>(value, "::1")?,
             Self::Lowercase => lowercase(text_of(value)?).into_bytes(),
             Self::Descending(field) => {
                 descending::encode(&field_bytes(field, value)?, field.length)
@@ -203,9 +211,10 @@ impl KeyLayout {
                 fields.iter().map(|field| field.length).sum()
             }
             Self::Enum { length, variants } if is_fieldless(variants) => *length,
-            Self::Uuid => Some(16),
+            Self::IpAddr => Some(17),
+            Self::Uuid | Self::SignedDuration | Self::Ipv6Addr => Some(16),
             Self::Timestamp | Self::Instant | Self::DateTime | Self::TimeOfDay => Some(12),
-            Self::F32 | Self::Char | Self::Date => Some(4),
+            Self::F32 | Self::Char | Self::Date | Self::Ipv4Addr => Some(4),
             Self::F64 => Some(8),
             Self::Descending(field) => field.length,
             _ => None,
@@ -219,6 +228,11 @@ impl KeyLayout {
                 "`{value}` is not a valid {self}, such as {example}"
             ))
         })
+    }
+
+    /// Encodes a [scalar](Self::scalar) that its own type parses.
+    fn parsed<K: KeyEncoding + FromStr>(&self, value: &Value, example: &str) -> Result<Vec<u8>> {
+        encoded(&self.scalar(value, example, |text| text.parse::<K>().ok())?)
     }
 
     fn expected(&self, value: &Value) -> Error {

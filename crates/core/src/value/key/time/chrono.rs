@@ -1,10 +1,11 @@
-//! Keys for the instants, dates and civil times of the crate `chrono`.
+//! Keys for the instants, dates, civil times and durations of the crate `chrono`.
 //!
 //! A leap second has 10^9 nanoseconds or more, and sorts before the following second.
 
-use chrono::{DateTime, NaiveDate, NaiveDateTime, NaiveTime, TimeZone, Timelike, Utc};
+use chrono::{DateTime, NaiveDate, NaiveDateTime, NaiveTime, TimeDelta, TimeZone, Timelike, Utc};
 
 use crate::value::key::converted::converted_key;
+use crate::value::time_text::NANOS_PER_SECOND;
 
 fn split(time: NaiveDateTime) -> (i64, u32) {
     (time.and_utc().timestamp(), time.nanosecond())
@@ -42,4 +43,13 @@ converted_key!(
     |this| (this.num_seconds_from_midnight().into(), this.nanosecond()),
     |(seconds, nanos)| Self::from_num_seconds_from_midnight_opt(seconds.try_into().ok()?, 0)?
         .with_nanosecond(nanos)
+);
+converted_key!(
+    TimeDelta as i128,
+    SignedDuration,
+    |this| i128::from(this.num_seconds()) * NANOS_PER_SECOND + i128::from(this.subsec_nanos()),
+    |nanos| Self::new(
+        nanos.div_euclid(NANOS_PER_SECOND).try_into().ok()?,
+        nanos.rem_euclid(NANOS_PER_SECOND).try_into().ok()?
+    )
 );

@@ -1,10 +1,11 @@
-//! Keys for the instants, dates and civil times of the crate `jiff`.
+//! Keys for the instants, dates, civil times and durations of the crate `jiff`.
 
 use jiff::civil::{Date, DateTime, Time};
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp, ZonedDateTime};
 
 use crate::value::key::converted::converted_key;
+use crate::value::time_text::NANOS_PER_SECOND;
 
 const EPOCH: Date = Date::constant(1970, 1, 1);
 const EPOCH_MIDNIGHT: DateTime = EPOCH.at(0, 0, 0, 0);
@@ -57,4 +58,13 @@ converted_key!(
     TimeOfDay,
     |this| split(this.duration_since(Self::midnight())),
     |key| Self::midnight().checked_add(join(key)?).ok()
+);
+converted_key!(
+    SignedDuration as i128,
+    SignedDuration,
+    Self::as_nanos,
+    |nanos| Some(Self::new(
+        (nanos / NANOS_PER_SECOND).try_into().ok()?,
+        (nanos % NANOS_PER_SECOND).try_into().ok()?
+    ))
 );

@@ -1,8 +1,9 @@
-//! Keys for the instants, dates and civil times of the crate `time`.
+//! Keys for the instants, dates, civil times and durations of the crate `time`.
 
-use time::{Date, OffsetDateTime, PrimitiveDateTime, Time, UtcDateTime, UtcOffset};
+use time::{Date, Duration, OffsetDateTime, PrimitiveDateTime, Time, UtcDateTime, UtcOffset};
 
 use crate::value::key::converted::converted_key;
+use crate::value::time_text::NANOS_PER_SECOND;
 
 const EPOCH: Date = UtcDateTime::UNIX_EPOCH.date();
 
@@ -57,4 +58,13 @@ converted_key!(
     TimeOfDay,
     |this| split(EPOCH.with_time(*this).assume_utc()),
     |key| Some(join(key).filter(|time| time.date() == EPOCH)?.time())
+);
+converted_key!(
+    Duration as i128,
+    SignedDuration,
+    |this| this.whole_nanoseconds(),
+    |nanos| Some(Self::new(
+        (nanos / NANOS_PER_SECOND).try_into().ok()?,
+        (nanos % NANOS_PER_SECOND).try_into().ok()?
+    ))
 );
