@@ -1,6 +1,6 @@
 //! Reading and writing through function pointers, for vtables. The code around a value is then compiled once, not for each type.
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::reader::{self, Reader};
 use crate::writer::Writer;
@@ -64,6 +64,11 @@ impl<'de> Input<'_, 'de> {
     pub fn read<T: Deserialize<'de>>(self) -> Result<T, Error> {
         T::deserialize(self.0)
     }
+
+    /// Returns the deserializer, for a function that reads the value.
+    pub fn deserializer(self) -> impl Deserializer<'de, Error = Error> {
+        self.0
+    }
 }
 
 #[allow(clippy::missing_errors_doc)] // those of `to_vec`
@@ -78,5 +83,10 @@ impl Output<'_> {
     /// Writes the value.
     pub fn write<T: Serialize>(self, value: &T) -> Result<(), Error> {
         value.serialize(self.0)
+    }
+
+    /// Returns the serializer, for a function that writes the value.
+    pub fn serializer(self) -> impl Serializer<Ok = (), Error = Error> {
+        self.0
     }
 }

@@ -13,9 +13,10 @@ use serde::de::DeserializeOwned;
 
 use crate::Result;
 pub use crate::expr::reflect::{
-    Attribute, Attributes, Level, Member, Reflect, Reflection, Role, Shape, cast, cast_mut,
+    Attribute, Attributes, Codec, Form, Level, Member, Reflect, Reflection, Role, Shape, cast,
+    cast_mut,
 };
-use crate::expr::reflect::{Boxed, Codec, Format, KeyCodec, Nested, has_derived_deserialize};
+use crate::expr::reflect::{Boxed, Format, KeyCodec, Nested, has_derived_deserialize};
 pub use crate::typed::field::{Field, Fields, Static, Variant};
 use crate::typed::schema::SerializedCollection;
 use crate::value::key::Key;

@@ -1,6 +1,7 @@
 //! `#[derive(Fields)]`, which `#[derive(Collection)]` implies: the reflection table and the typed paths of a struct or enum.
 
 mod attributes;
+mod forms;
 mod members;
 mod paths;
 mod probes;
@@ -191,12 +192,14 @@ fn structure(input: &DeriveInput, members: &[Member<'_>], serde: &Serde) -> Toke
         .has(&["tag"])
         .then(|| quote!(const TAGS: &'static [&'static __::str] = &[#(#tags),*];));
     let attributes = attributes::table(input, members, serde);
+    let forms = forms::table(input, members, serde);
     quote! {
         const MEMBERS: &'static [__::Member] = &[#(#rows),*];
         const FINGERPRINTS: &'static [__::u64] = &[#(#fingerprints),*];
         const TYPES: &'static [&'static [__::Level]] = &[#(#types),*];
         #tags
         #attributes
+        #forms
         #get
         #get_mut
     }

@@ -69,7 +69,7 @@ pub fn may_borrow(input: &DeriveInput, member: &Member<'_>) -> bool {
     })
 }
 
-fn has_word(tokens: &TokenStream, test: &dyn Fn(&str) -> bool) -> bool {
+pub fn has_word(tokens: &TokenStream, test: &dyn Fn(&str) -> bool) -> bool {
     tokens
         .to_string()
         .split(|one: char| !one.is_alphanumeric() && one != '_')

@@ -25,6 +25,8 @@ mod field_key;
 mod field_sets;
 mod fingerprint;
 mod fuel;
+#[cfg(feature = "json")]
+mod json_form;
 mod location;
 #[cfg(feature = "json")]
 mod named_fields;
@@ -43,6 +45,8 @@ pub(crate) use self::errors::edit_distance;
 pub use self::evaluator::Evaluator;
 pub(crate) use self::evaluator::Source;
 pub use self::field_sets::{ChangedFields, FieldBits, ReadFields};
+#[cfg(feature = "json")]
+pub use self::json_form::Conversion;
 pub(crate) use self::location::path_of;
 #[cfg(feature = "json")]
 pub use self::named_fields::NamedField;

@@ -31,7 +31,7 @@ pub enum Attribute {
 
 impl Structure {
     /// Iterates over the attributes of a member, or of the type itself.
-    pub(super) fn attributes_of(&self, member: Option<usize>) -> impl Iterator<Item = Attribute> {
+    pub(crate) fn attributes_of(&self, member: Option<usize>) -> impl Iterator<Item = Attribute> {
         let own = self.attributes.iter().filter(move |row| row.0 == member);
         own.map(|row| row.1)
     }

@@ -14,7 +14,7 @@ use std::any::{Any, TypeId};
 pub use self::attributes::{Attribute, Attributes};
 pub use self::containers::{Container, Nested, Wrapper};
 pub(crate) use self::describe::{OPENING_MAY_TRACE, Position, absent_option};
-pub use self::structure::{Member, Role, Structure, has_derived_deserialize};
+pub use self::structure::{Form, Member, Role, Structure, has_derived_deserialize};
 pub use self::vtables::{Codec, KeyCodec};
 use crate::value::serialization::Value;
 use crate::{Error, Result};
@@ -32,6 +32,7 @@ pub trait Reflect: 'static {
     const TYPES: &'static [&'static [Level]] = &[];
     const TAGS: &'static [&'static str] = &[];
     const ATTRIBUTES: Attributes = &[];
+    const FORMS: &'static [Form] = &[];
 
     fn member(_: &dyn Any, _: usize) -> Option<&dyn Any> {
         None

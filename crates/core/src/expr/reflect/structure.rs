@@ -22,6 +22,8 @@ pub struct Structure {
     pub tags: &'static [&'static str],
     /// The other attributes of the type and its members.
     pub attributes: Attributes,
+    /// The fields that are written by functions of their own.
+    pub forms: &'static [Form],
     /// Returns the identity of the type.
     pub id: fn() -> TypeId,
     /// Returns a member by its number. That of a variant is the enum itself, if it is of that variant.
@@ -38,6 +40,7 @@ pub(super) fn of<T: Reflect + ?Sized>() -> &'static Structure {
             types: T::TYPES,
             tags: T::TAGS,
             attributes: T::ATTRIBUTES,
+            forms: T::FORMS,
             id: TypeId::of::<T>,
             get: T::member,
             get_mut: T::member_mut,
@@ -48,6 +51,10 @@ pub(super) fn of<T: Reflect + ?Sized>() -> &'static Structure {
 /// A field or variant: its Rust name, its serde name, its index in `Structure::types`, and its role.
 #[derive(Debug)]
 pub struct Member(pub &'static str, pub &'static str, pub usize, pub Role);
+
+/// A field with serde's `with` or `serialize_with`: its number, and a codec that calls those functions on values of its type.
+#[derive(Debug)]
+pub struct Form(pub usize, pub [Level; 1]);
 
 /// The way in which serde treats a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -108,6 +115,13 @@ impl Member {
 }
 
 impl Structure {
+    /// Returns the [`Form`] of a member, as a type.
+    #[cfg(feature = "json")]
+    pub(crate) fn form_of(&self, member: usize) -> Option<Levels> {
+        let form = self.forms.iter().find(|form| form.0 == member)?;
+        Some(Levels(&form.1))
+    }
+
     pub(crate) fn type_of(&self, member: usize) -> Levels {
         Levels(
             self.types

@@ -5,9 +5,9 @@ use std::borrow::Cow;
 
 use bonsaidb_pot::{Input, Output};
 use serde::Serialize;
-use serde::de::DeserializeOwned;
+use serde::de::{DeserializeOwned, Error as _};
 
-use super::{Boxed, Level, Shape, cast};
+use super::{Boxed, Level, Reflect, Shape, cast, structure};
 use crate::value::key::{ByteSource, Key, KeyLayout};
 use crate::value::serialization;
 use crate::value::serialization::{Value, to_vec};
@@ -131,6 +131,48 @@ impl Codec {
     /// Converts a serde value to the type.
     pub(crate) fn convert(&self, value: &Value) -> Serialized<Boxed> {
         self.read(&to_vec(value)?)
+    }
+}
+
+/// The parts of a [`Form`](super::Form), for the derive.
+#[allow(clippy::missing_errors_doc)] // those of the field's functions
+impl Codec {
+    /// Returns a codec with the identity of `Marker`, so that it is not described as the type of its values.
+    pub const fn with<Marker: 'static>(
+        serialize: fn(&dyn Any, Output<'_>) -> Serialized<()>,
+        deserialize: fn(Input<'_, '_>, &mut dyn Any) -> Serialized<()>,
+    ) -> Self {
+        Self {
+            id: TypeId::of::<Marker>,
+            serialize,
+            deserialize,
+        }
+    }
+
+    /// Moves what a function has read to its target.
+    pub fn store<T: Any + Send + Sync>(
+        read: Serialized<T>,
+        target: &mut dyn Any,
+    ) -> Serialized<()> {
+        match target.downcast_mut() {
+            Some(target) => *target = read?,
+            None => fill(target, Box::new(read?)),
+        }
+        Ok(())
+    }
+
+    /// Reads a member of `T` by its own type.
+    pub fn read_member<T: Reflect>(
+        member: usize,
+        input: Input<'_, '_>,
+        target: &mut dyn Any,
+    ) -> Serialized<()> {
+        match structure::of::<T>().type_of(member).codec() {
+            Some(codec) => (codec.deserialize)(input, target),
+            None => Err(serialization::Error::custom(
+                "its type lacks one of serde's traits",
+            )),
+        }
     }
 }
 

@@ -3,6 +3,8 @@
 //! A path is typed as far as its types are reflected. The rest, its *tail*, is looked up in the serde value of the last type.
 
 #[cfg(feature = "json")]
+mod form;
+#[cfg(feature = "json")]
 mod search;
 
 use super::dynamic::{key_of, unquoted};
@@ -61,6 +63,10 @@ impl Location {
             tail.push(key_of(segment).ok_or_else(unknown)?);
             self.path.push(segment.clone());
             return self.slots.enter(segment, fuel);
+        }
+        #[cfg(feature = "json")]
+        if self.enter_form(segment) {
+            return Ok(());
         }
         self.unwrap();
         if let Some(&Step::Variant(structure, variant)) = self.steps.last() {

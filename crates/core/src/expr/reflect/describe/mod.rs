@@ -58,6 +58,14 @@ impl Levels {
         })
     }
 
+    /// Returns a value that the type accepts, if one is found.
+    #[cfg(feature = "json")]
+    pub fn example(self) -> Option<&'static crate::value::serialization::Value> {
+        static FOUND: Cache<TypeId, Option<crate::value::serialization::Value>> = Cache::new();
+        let find = || Examples::new().find(&self.position());
+        FOUND.get(self.id()?, find).as_ref()
+    }
+
     /// Returns the description that an opening [may make](OPENING_MAY_TRACE).
     pub fn describe_for_opening(self) -> &'static Type {
         self.describe(OPENING_MAY_TRACE)
