@@ -22,12 +22,10 @@ pub fn parse(database: &AsyncDatabase, collection: &Collection, body: &[u8]) -> 
             changes: changes(Json::parse(body)?)?,
         };
         // An operator that does not fit the type gets the same status as a plain field.
-        match database
-            .schematic()
-            .evaluator(&collection.name)?
-            .update(&update)
-        {
-            Ok(_) => Ok(Mutation::Update(update)),
+        let evaluator = database.schematic().evaluator(&collection.name)?;
+        let update = evaluator.translate_update(update);
+        match update.and_then(|update| evaluator.update(&update).map(|_| update)) {
+            Ok(update) => Ok(Mutation::Update(update)),
             Err(Error::InvalidRequest(message) | Error::UnknownField(message)) => {
                 Err(Error::invalid_json(message).into())
             }

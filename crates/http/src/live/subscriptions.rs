@@ -83,6 +83,10 @@ impl Subscriptions {
                 .filter
                 .as_ref()
                 .and_then(|text| text.parse().ok())
+                .and_then(|filter| {
+                    let evaluator = schematic.evaluator(&collection.name).ok()?;
+                    evaluator.translate_filter(filter).ok()
+                })
                 .unwrap_or_default(),
         };
         all.add_filter(client, &collection.name, filter).await;

@@ -94,8 +94,8 @@ impl Aggregates {
             aggregates: self
                 .functions
                 .iter()
-                .map(|(function, _)| function.clone())
-                .collect(),
+                .map(|(function, _)| query.translate(function))
+                .collect::<Result<_>>()?,
         };
         if is_explained {
             return query.explain(Some(aggregation)).await;
@@ -152,7 +152,9 @@ impl Aggregates {
                 .zip(&group.results)
                 .map(|((function, field), result)| {
                     let json = result.value().and_then(|value| match (function, field) {
-                        (Aggregate::Min(_) | Aggregate::Max(_), Some(field)) => field.json(&value),
+                        (Aggregate::Min(_) | Aggregate::Max(_), Some(field)) => {
+                            field.extreme_json(&value)
+                        }
                         // A sum need not fit the type of its field.
                         _ => untyped_json(&value),
                     });

@@ -3,8 +3,9 @@
 use std::fmt::Display;
 
 use bonsaidb_core::Error;
-use bonsaidb_core::internal::expr::evaluate::Column;
+use bonsaidb_core::internal::expr::evaluate::{Column, Conversion};
 use bonsaidb_core::internal::expr::syntax::{DisplayPath, Path, Segment, parse_paths};
+use bonsaidb_core::internal::request::query::Aggregate;
 use bonsaidb_core::internal::value::json::Json;
 use bonsaidb_core::internal::value::json::{id_json, write_portable};
 use bonsaidb_core::key::KeyLayout;
@@ -20,15 +21,36 @@ pub struct Field {
     pub name: String,
     pub path: Path,
     pub column: Column,
+    /// The path as the request has it, which leads into the JSON of a document.
+    json_path: Path,
+    conversion: Option<Conversion>,
 }
 
 impl CollectionQuery {
-    pub(super) fn field(&self, path: Path) -> Result<Field> {
+    pub(super) fn field(&self, json_path: Path) -> Result<Field> {
+        let (path, conversion) = self.evaluator.translate_path(&json_path)?;
         Ok(Field {
-            name: DisplayPath(&path).to_string(),
+            name: DisplayPath(&json_path).to_string(),
             column: self.evaluator.column(&path)?,
             path,
+            json_path,
+            conversion,
         })
+    }
+
+    /// Translates a function of a value in the JSON of documents.
+    pub(super) fn translate(&self, function: &Aggregate) -> Result<Aggregate> {
+        let mut function = function.clone();
+        match &mut function {
+            Aggregate::Count => {}
+            Aggregate::Min(path) | Aggregate::Max(path) => {
+                (*path, _) = self.evaluator.translate_path(path)?
+            }
+            Aggregate::Sum(path) | Aggregate::Average(path) => {
+                *path = self.evaluator.translate_number(path)?
+            }
+        }
+        Ok(function)
     }
 
     /// Takes a parameter that lists paths.
@@ -56,7 +78,7 @@ pub fn limited<T>(fields: Vec<T>) -> Result<Vec<T>> {
 impl Field {
     /// Returns the field's part of a document's JSON, or `None` if it is absent or computed.
     pub fn within<'a>(&self, document: Json<'a>) -> Option<Json<'a>> {
-        self.path
+        self.json_path
             .iter()
             .try_fold(document, |json, segment| match segment {
                 Segment::Name(name) => Some(
@@ -80,6 +102,27 @@ impl Field {
 
     /// Returns the JSON of one of its values.
     pub fn json(&self, value: &Value) -> Result<Vec<u8>, Error> {
+        if let Some(conversion) = &self.conversion {
+            return match conversion.to_stored(value) {
+                Err(_) if *value == Value::None => untyped_json(value),
+                // A typed document has its bytes as a list.
+                Ok(Value::Bytes(bytes)) => serde_json::to_vec(&bytes).map_err(Error::internal),
+                Ok(stored @ Value::Float(_)) if stored == *value => self.own_json(value),
+                stored => untyped_json(&stored?),
+            };
+        }
+        self.own_json(value)
+    }
+
+    /// Returns the JSON of its least or greatest value. `None` means that there is none.
+    pub fn extreme_json(&self, value: &Value) -> Result<Vec<u8>, Error> {
+        match value {
+            Value::None => untyped_json(value),
+            _ => self.json(value),
+        }
+    }
+
+    fn own_json(&self, value: &Value) -> Result<Vec<u8>, Error> {
         match (self.column.layout(), value) {
             #[allow(clippy::cast_possible_truncation)] // It was an `f32`.
             (Some(KeyLayout::F32), Value::Float(number)) if number.is_finite() => {

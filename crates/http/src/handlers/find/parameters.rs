@@ -31,8 +31,11 @@ impl CollectionQuery {
         let evaluator = database.schematic().evaluator(&collection.name)?;
         let filter = parameters.take_with("where", |text| {
             let filter = text.parse::<Filter>()?;
-            run_cpu_bound(text.len() * 64, || evaluator.predicate(&filter))?;
-            Ok(filter)
+            run_cpu_bound(text.len() * 64, || {
+                let filter = evaluator.translate_filter(filter)?;
+                evaluator.predicate(&filter)?;
+                Ok(filter)
+            })
         })?;
         let ids = take_range(parameters, &collection.layout)?;
         let mut query = query::Query::new(collection.name.clone())
@@ -40,8 +43,9 @@ impl CollectionQuery {
             .within(&ids.keys.map(Bytes::into_vec));
         query.prefix = ids.prefix;
         let order = parameters.take_with("order", |text| {
-            let order = limited(Order::parse_list(text)?)?;
-            for key in &order {
+            let mut order = limited(Order::parse_list(text)?)?;
+            for key in &mut order {
+                (key.path, _) = evaluator.translate_path(&key.path)?;
                 evaluator.ordered_column(&key.path)?;
             }
             Ok(order)
