@@ -126,7 +126,13 @@ impl Fixture {
             StorageConfiguration::new(folder.path()).transactions_kept(transactions);
         let configuration = configuration.with_schema::<Shop>().unwrap();
         let storage = AsyncStorage::open(configuration).await.unwrap();
-        let fixture = Self {
+        let fixture = Self::over(storage, folder);
+        fixture.create().await;
+        fixture
+    }
+
+    pub fn over(storage: AsyncStorage, folder: TempDir) -> Self {
+        Self {
             live: Live::new(
                 storage.clone(),
                 |storage, request| {
@@ -140,9 +146,7 @@ impl Fixture {
             ),
             storage,
             _folder: folder,
-        };
-        fixture.create().await;
-        fixture
+        }
     }
 
     pub async fn create(&self) {

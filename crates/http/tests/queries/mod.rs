@@ -2,8 +2,10 @@
 
 mod bulk_insert;
 mod differential;
+mod key_types;
 mod reads;
 mod search;
+mod serde_with;
 mod untyped;
 mod upserts;
 mod writes;
@@ -121,6 +123,15 @@ impl Fixture {
                 .await;
         }
         fixture
+    }
+
+    /// Returns an empty database of another schema.
+    async fn of<S: Schema>() -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        let configuration = StorageConfiguration::new(folder.path()).with_schema::<S>();
+        let storage = AsyncStorage::open(configuration.unwrap()).await.unwrap();
+        storage.create_database::<S>("work", false).await.unwrap();
+        Self { storage, folder }
     }
 
     async fn ok(&self, request: Request) -> Value {
