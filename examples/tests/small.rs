@@ -47,6 +47,8 @@ mod recovery;
 mod several_databases;
 #[path = "../small/shop.rs"]
 mod shop;
+#[path = "../small/sports_club.rs"]
+mod sports_club;
 #[allow(dead_code)] // its test does without `main`
 #[path = "../small/static_files.rs"]
 mod static_files;

@@ -10,6 +10,7 @@ import { filterField } from "./filter.js";
 import { keyText, long } from "./format.js";
 import { listing, liveSwitch, paging, cursorOf, rangeField, rangeParameters } from "./listing.js";
 import planPanel from "./plan.js";
+import reportPanel from "./report.js";
 import { address, go, replace } from "./router.js";
 import { documentTable } from "./rows.js";
 import { searchBox } from "./search.js";
@@ -35,13 +36,14 @@ export default function documentList(changed) {
   const title = h("h2");
   const selection = rowSelection(list.rows, () => reload());
   const plan = planPanel();
+  const report = reportPanel((query) => request([...only(FILTERING), ...query]));
   const box = searchBox(searchFor, () => list.rows.querySelector("tbody a")?.focus());
   const notes = h("p", { class: "hint", role: "status", hidden: true });
   const filters = h("div", { class: "filters" });
   fill(list.bar, box.element, filters);
   list.bar.before(h("div", { class: "bar top" }, title, actions));
   list.rows.after(selection.element);
-  list.bar.after(plan.element, notes);
+  list.bar.after(report.element, plan.element, notes);
   let place;
   /** The current URL parameters that select documents. */
   let chosen;
@@ -209,6 +211,7 @@ export default function documentList(changed) {
     if (isSearch()) query.push(["snippets", SNIPPET_WORDS]);
     const to = request(query);
     const explain = only(["where", "order"]).length > 0 && request([...query, ["explain", ""]]);
+    report.clear();
     list.element.setAttribute("aria-busy", "true");
     try {
       // An editor needs the current documents, and not the snapshot of the first page.

@@ -105,7 +105,7 @@ impl Components {
                 "description": "The paths of fields, with their operands"
             });
             fields.extend(
-                ["$set", "$increment", "$push", "$remove"]
+                ["$set", "$compute", "$increment", "$push", "$remove"]
                     .map(|operator| (operator.to_owned(), operands.clone())),
             );
         }

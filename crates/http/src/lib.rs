@@ -12,6 +12,7 @@ mod end_users;
 mod gateway;
 mod handlers;
 #[cfg(feature = "schemars")]
+mod joins;
 mod json_schemas;
 mod live;
 mod lookup;

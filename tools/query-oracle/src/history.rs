@@ -178,7 +178,13 @@ impl History {
             )),
         );
 
-        let sums = find()
+        // A limit would apply to the groups.
+        let all = query.unlimited();
+        let (grouped, select) = (
+            || all.find(connection),
+            |columns: &str| format!("SELECT {columns} FROM ({})", all.sql()),
+        );
+        let sums = grouped()
             .group_by(|item| item.team)
             .sum(|item| item.votes)
             .unwrap();
@@ -187,7 +193,7 @@ impl History {
             &oracles.rows(&(select("Team, sum(Votes)") + &query.group_by(&["Team"]))),
         );
 
-        let counts = find()
+        let counts = grouped()
             .group_by(|item| (item.name, item.owner))
             .count()
             .unwrap()

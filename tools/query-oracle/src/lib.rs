@@ -9,6 +9,7 @@ mod condition;
 mod history;
 mod item;
 mod oracle;
+mod reports;
 
 use std::collections::BTreeSet;
 

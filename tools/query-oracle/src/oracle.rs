@@ -2,6 +2,7 @@
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
+use std::rc::Rc;
 
 use bonsaidb_core::connection::LowLevelConnection;
 use bonsaidb_core::find::{Find, Findable};
@@ -11,7 +12,7 @@ use crate::condition::TestCondition;
 use crate::item::{Cell, Column, Item, pick, with_field};
 
 pub struct TestQuery {
-    condition: TestCondition,
+    condition: Rc<TestCondition>,
     /// Columns, and whether each descends.
     order: Vec<(Column, bool)>,
     pub skip: u8,
@@ -42,7 +43,8 @@ impl TestQuery {
                 TestCondition::always()
             } else {
                 TestCondition::random(random, 3)
-            },
+            }
+            .into(),
             order: columns
                 .iter()
                 .map(|column| (*column, random.bool()))
@@ -71,6 +73,15 @@ impl TestQuery {
         match self.limit {
             Some(limit) => find.limit(limit.into()),
             None => find,
+        }
+    }
+
+    pub fn unlimited(&self) -> Self {
+        Self {
+            condition: Rc::clone(&self.condition),
+            order: self.order.clone(),
+            skip: 0,
+            limit: None,
         }
     }
 

@@ -141,7 +141,7 @@ impl Generator<'_> {
         Filter::And(self.several(2, |g| g.condition(kind).parse().unwrap()))
     }
 
-    fn condition(&mut self, kind: Kind) -> String {
+    pub fn condition(&mut self, kind: Kind) -> String {
         let comparison = self.pick(&["==", "==", "!=", "<", "<=", ">", ">="]);
         match self.below(14) {
             0 | 1 => format!("{} {comparison} {}", kind.scope(), self.team()),
@@ -212,10 +212,7 @@ impl Generator<'_> {
         ];
         let mut aggregates = self.several(1, |g| g.pick(&functions)(vec!["votes".into()]));
         aggregates.push(Aggregate::Count);
-        Aggregation {
-            group_by: self.several(1, |g| g.path(kind)),
-            aggregates,
-        }
+        Aggregation::new(self.several(1, |g| g.path(kind)), aggregates)
     }
 
     pub fn view_query(&mut self) -> ViewQuery {

@@ -55,6 +55,7 @@ impl World<'_> {
             self.forge_view_token();
             self.measure_cost();
             self.compare_reads(kind);
+            self.join();
         }
     }
 
@@ -129,9 +130,27 @@ impl World<'_> {
         }
     }
 
+    /// Sends queries with joins in one kind of request, and compares one with the model.
+    fn join(&mut self) {
+        let mut g = self.generate();
+        let kind = g.pick(&[Kind::Issue, Kind::Issue, Kind::Notice, Kind::Comment]);
+        let request = g.joined_request(kind);
+        match request {
+            Request::ClosureRead(read) => self.run_closure_with(kind, read.read),
+            request => drop(self.call(&request)),
+        }
+        if self.model.kinds == Kind::ALL {
+            super::joins::compare_targets(self.user, &self.model);
+        }
+    }
+
     /// Speaks the protocol of `transact`. Noise between the read and the commit must cause no conflict.
     fn run_closure(&mut self, kind: Kind) {
         let read = self.generate().read(kind);
+        self.run_closure_with(kind, read);
+    }
+
+    fn run_closure_with(&mut self, kind: Kind, read: Read) {
         let Ok(Response::ClosureRead(result)) = self.call(&first_read(read)) else {
             return;
         };
@@ -231,6 +250,7 @@ impl World<'_> {
                 query: Query::new(kind.name()),
                 output: Output::Rows(Projection::Documents),
                 writes: Vec::new(),
+                joined_writes: Vec::new(),
             };
             let response = call(first_read(Read::Query(Box::new(read))));
             let Response::ClosureRead(result) = response else {

@@ -9,6 +9,7 @@
 
 mod generate;
 mod history;
+mod joins;
 mod model;
 mod normalize;
 mod requests;

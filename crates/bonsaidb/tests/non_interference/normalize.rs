@@ -12,9 +12,6 @@ use bonsaidb::core::internal::request::write::reads::{ReadResult, ReadValue};
 pub fn describe(response: &Response) -> String {
     match response {
         Response::Page(page) => describe_page(page),
-        Response::Included(included) => {
-            format!("{} {:?}", describe_page(&included.page), included.fields)
-        }
         Response::Change(feed) => format!(
             "{:?}",
             feed.executed

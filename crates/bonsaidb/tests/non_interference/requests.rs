@@ -4,11 +4,12 @@
 
 use bonsaidb::core::arc_bytes::serde::Bytes;
 use bonsaidb::core::document::{DocumentId, Header, OwnedDocument, Revision};
-use bonsaidb::core::internal::expr::syntax::{Edit, Filter, Literal, Update, UpdateStep};
+use bonsaidb::core::internal::expr::syntax::{Edit, Filter, Literal, Relation, Update, UpdateStep};
 use bonsaidb::core::internal::request::change::{ChangeRequest, Subject};
 use bonsaidb::core::internal::request::migration::MigrationStep;
-use bonsaidb::core::internal::request::query::GroupLevel;
+use bonsaidb::core::internal::request::page::Selection;
 use bonsaidb::core::internal::request::query::include::Include;
+use bonsaidb::core::internal::request::query::{GroupLevel, Projection};
 use bonsaidb::core::internal::request::write::reads::{
     Attempt, AttemptId, ClosureRead, Output, OwnWrite, QueryRead, Read, Reads,
 };
@@ -45,6 +46,10 @@ impl Generator<'_> {
             R::Publish(..) => R::Get(name, self.id(kind)),
             R::Get(..) => R::GetMultiple(name, self.ids(kind)),
             R::GetMultiple(..) => R::Select(self.selection(kind)),
+            R::Select(Selection::Find {
+                projection: Projection::Including(..),
+                ..
+            }) => R::IdCounter(name),
             R::Select(_) => R::Reduce(self.view_query(), GroupLevel::None),
             R::Reduce(_, GroupLevel::None) => R::Reduce(self.view_query(), GroupLevel::Key),
             R::Reduce(_, GroupLevel::Key) => {
@@ -62,9 +67,9 @@ impl Generator<'_> {
                 Subject::Transactions { .. } => watch(kind, query.filter),
                 Subject::Documents(documents) => {
                     let target = self.pick(&[Kind::Issue, Kind::Notice]).name();
-                    let includes = vec![Include {
-                        path: Vec::new(),
-                        target,
+                    let includes = vec![Relation {
+                        collection: target,
+                        is_listed: self.chance(50),
                     }];
                     ChangeRequest::new(Subject::Including(documents.clone(), includes)).into()
                 }
@@ -82,15 +87,9 @@ impl Generator<'_> {
                     ("team", Kind::Team),
                     ("votes", Kind::Profile),
                 ]);
-                R::Include(
-                    query,
-                    vec![Include {
-                        path: vec![field.into()],
-                        target: target.name(),
-                    }],
-                )
+                let include = Include::Targets(vec![field.into()], target.name());
+                R::Select(query.select(Projection::Including(Vec::new(), vec![include])))
             }
-            R::Include(..) => R::IdCounter(name),
             R::IdCounter(_) => {
                 query.search = Some(Box::new(self.search()));
                 R::PinSearch(query, self.below(3))
@@ -270,6 +269,7 @@ impl Generator<'_> {
             query: self.query(kind),
             output,
             writes,
+            joined_writes: Vec::new(),
         }))
     }
 }

@@ -28,18 +28,24 @@ pub(super) struct List {
         conflicts_with = "desc"
     )]
     order: Option<String>,
-    /// Print only these fields, such as title,address.city
+    /// Print only these fields, such as 'title,customer.name,price * count'
     #[arg(long, conflicts_with_all = ["count", "reduce", "group"])]
     fields: Option<String>,
     /// Print the number of documents
     #[arg(long, conflicts_with = "reduce")]
     count: bool,
-    /// Print reductions, such as 'count,sum(votes)'; also min, max and average
+    /// Print reductions, such as 'count,sum(votes)'; also min, max, average and count_distinct
     #[arg(long, value_name = "REDUCTIONS")]
     reduce: Option<String>,
-    /// Count or reduce for each value of these fields
+    /// Count or reduce for each value of these fields; --order and --limit then apply to the groups
     #[arg(long, value_name = "FIELDS")]
     group: Option<String>,
+    /// Only groups that match, such as 'sum(total) > 100'
+    #[arg(long, value_name = "FILTER", requires = "group")]
+    having: Option<String>,
+    /// Add related documents, such as 'customer,referrers(lines, order)'
+    #[arg(long, value_name = "REFERENCES", conflicts_with_all = ["count", "reduce", "group"])]
+    include: Option<String>,
     /// Run the query, and print its plan and an index that would help
     #[arg(long, conflicts_with_all = ["watch", "table"])]
     explain: bool,
@@ -83,6 +89,8 @@ impl List {
             ("fields", self.fields),
             ("reduce", self.reduce),
             ("group", self.group),
+            ("having", self.having),
+            ("include", self.include),
             ("skip", self.skip.map(|skip| skip.to_string())),
         ];
         let flags = [

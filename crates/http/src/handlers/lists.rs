@@ -43,12 +43,12 @@ impl Items {
     pub fn add(
         &mut self,
         position: &[u8],
-        json: impl FnOnce(usize) -> Result<Vec<u8>, Error>,
+        json: impl FnOnce() -> Result<Vec<u8>, Error>,
     ) -> Result<(), Error> {
         let is_reached = |limit| self.rows.len() == limit || self.bytes >= PAGE_BYTES;
         self.is_full = self.limit.is_some_and(is_reached);
         if !self.is_full {
-            let json = json(self.rows.len())?;
+            let json = json()?;
             self.bytes += json.len();
             self.rows.push(json);
             position.clone_into(&mut self.position);
@@ -171,15 +171,6 @@ fn next_link(target: &str, after: &str) -> String {
 pub struct Pages {
     first: Option<Page>,
     rest: Option<Box<dyn AsyncPages>>,
-}
-
-impl From<Page> for Pages {
-    fn from(only: Page) -> Self {
-        Self {
-            first: Some(only),
-            rest: None,
-        }
-    }
 }
 
 impl Pages {

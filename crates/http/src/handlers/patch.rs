@@ -36,7 +36,7 @@ pub fn parse(database: &AsyncDatabase, collection: &Collection, body: &[u8]) -> 
 
 fn operator(name: &str) -> Option<fn(Literal) -> Edit> {
     Some(match name {
-        "$set" => Edit::Set,
+        "$set" | "$compute" => Edit::Set,
         "$increment" => Edit::Increment,
         "$push" => Edit::Push,
         "$remove" => Edit::Remove,
@@ -70,7 +70,20 @@ fn changes(body: Json<'_>) -> Result<Vec<UpdateStep>, Error> {
                     "a patch is limited to {CHANGES_MAX} operations"
                 )));
             }
-            changes.push(UpdateStep::Field(path, edit(Literal::of(&operand))));
+            let edit = match Literal::of(&operand) {
+                constant if name != "$compute" => edit(constant),
+                Literal::Text(text) => match parse_paths(&text).map(<[Path; 1]>::try_from) {
+                    Ok(Ok([value])) => Edit::Assign(value),
+                    Ok(Err(_)) => return Err(invalid("expected one value for each field")),
+                    Err(error) => return Err(invalid(&error.in_any_text())),
+                },
+                _ => {
+                    return Err(invalid(
+                        r#"expected text, as in {"total": "price * count"}"#,
+                    ));
+                }
+            };
+            changes.push(UpdateStep::Field(path, edit));
         }
     }
     if !plain.is_empty() {

@@ -107,7 +107,7 @@ impl Rows for Mappings {
             if let Some(last) = &self.last {
                 position.count_after(last);
             }
-            items.add(&position.encode(), |_| self.item(page, mapping))?;
+            items.add(&position.encode(), || self.item(page, mapping))?;
             self.last = Some(position);
         }
         Ok(())

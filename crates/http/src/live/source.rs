@@ -7,6 +7,7 @@ use bonsaidb_core::internal::request::change::Subject;
 use bonsaidb_local::AsyncStorage;
 
 use super::subscriptions::{Documents, Subscriptions};
+use crate::joins::JOINING;
 use crate::query::Query;
 use crate::restriction::is_restricted;
 
@@ -56,7 +57,8 @@ impl Source {
     pub fn with_parameters(mut self, mut parameters: Query) -> Self {
         if let Self::Documents(documents) = &mut self {
             documents.filter = parameters.take("where");
-            documents.include = parameters.take("include");
+            let values = JOINING.map(|name| Some((name, parameters.take(name)?)));
+            documents.joining = values.into_iter().flatten().collect();
         }
         self
     }

@@ -5,12 +5,9 @@ use std::time::Duration;
 
 use bonsaidb_core::Result;
 use bonsaidb_core::connection::HasSchema;
-use bonsaidb_core::internal::expr::syntax::{
-    Comparison, Filter, Literal, Segment, Test, parse_paths,
-};
+use bonsaidb_core::internal::expr::syntax::{Comparison, Filter, Literal, Segment, Test};
 use bonsaidb_core::internal::request::AsyncService;
 use bonsaidb_core::internal::request::change::{Change, ChangeRequest, Subject};
-use bonsaidb_core::schema::{CollectionName, Schematic};
 use bonsaidb_local::AsyncDatabase;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
@@ -29,8 +26,8 @@ pub struct Documents {
     pub id: Option<String>,
     /// The parameter `where`.
     pub filter: Option<String>,
-    /// The parameter `include`.
-    pub include: Option<String>,
+    /// The other parameters that may read further collections, with their values.
+    pub joining: Vec<(&'static str, String)>,
     pub reads_attachments: bool,
 }
 
@@ -89,34 +86,30 @@ impl Subscriptions {
                 })
                 .unwrap_or_default(),
         };
-        all.add_filter(client, &collection.name, filter).await;
-        for target in source
-            .include
-            .as_ref()
-            .and_then(|fields| included(schematic, &collection.name, fields))
-            .unwrap_or_default()
-        {
-            all.add_filter(client, target, Filter::TRUE).await;
+        let mut subject = Subject::documents(collection.name.clone(), filter);
+        if let Ok(evaluator) = schematic.evaluator(&collection.name) {
+            for (name, text) in &source.joining {
+                subject
+                    .include(&crate::joins::relations(&evaluator, name, text).unwrap_or_default());
+            }
         }
+        all.add_or_poll(client, subject).await;
         let attachments = schematic
             .attachments()
             .iter()
             .find(|one| one.documents == collection.name);
         if let (true, Some(attachments), Some(id)) = (source.reads_attachments, attachments, id) {
             let filter = equals(Segment::Name("document".into()), Literal::of(&id));
-            all.add_filter(unrestricted, &attachments.entries, filter)
-                .await;
+            all.add_or_poll(
+                unrestricted,
+                Subject::documents(attachments.entries.clone(), filter),
+            )
+            .await;
         }
         all
     }
 
-    async fn add_filter(
-        &mut self,
-        database: &AsyncDatabase,
-        collection: &CollectionName,
-        filter: Filter,
-    ) {
-        let subject = Subject::documents(collection.clone(), filter);
+    async fn add_or_poll(&mut self, database: &AsyncDatabase, subject: Subject) {
         if self.add(database, subject).await.is_err() {
             self.is_polled = true;
         }
@@ -145,27 +138,4 @@ impl Subscriptions {
 
 fn equals(field: Segment, value: Literal) -> Filter {
     Filter::Field(vec![field], Test::Compare(Comparison::Equal, value))
-}
-
-/// Returns the collections that the parameter `include` reads.
-fn included<'a>(
-    schematic: &'a Schematic,
-    collection: &CollectionName,
-    fields: &str,
-) -> Option<Vec<&'a CollectionName>> {
-    let (evaluator, paths) = (
-        schematic.evaluator(collection).ok()?,
-        parse_paths(fields).ok()?,
-    );
-    let columns: Vec<_> = paths
-        .iter()
-        .filter_map(|path| evaluator.column(path).ok())
-        .collect();
-    let keys = schematic.foreign_keys().iter().filter(|key| {
-        key.index.collection == *collection
-            && columns
-                .iter()
-                .any(|column| column.rust_names() == Some(vec![key.field]))
-    });
-    Some(keys.map(|key| &key.target).collect())
 }

@@ -196,11 +196,12 @@ pub const PLAN: &[Parameter] = &parameters! {
 pub const RESULT: &[Parameter] = &parameters! {
     Optional "skip" = "20", "The number of documents to omit before the first page";
     Optional "fields" = r#""text,color""#, "Return these fields instead of the documents";
-    Optional "include" = r#""author""#, "Add the documents that these foreign keys refer to";
+    Optional "include" = r#""author""#, "Add the targets of these references, or referrers";
     Optional "count" = "true", "Return only the count";
     Optional "reduce" = r#""count,max(text)""#,
-        "Return these reductions: `count`, and `sum`, `min`, `max` or `average` of a field";
+        "Return these reductions: `count`, `sum`, `min`, `max`, `average` or `count_distinct`";
     Optional "group" = r#""color""#, "Count or reduce for each value of these fields";
+    Optional "having" = r#""count > 1""#, "A filter that groups have to match";
     Optional "explain" = "true", "Run the query, and return its plan";
 };
 

@@ -33,7 +33,7 @@ const OPERATIONS: [(&str, &str); 8] = [
 ];
 
 /// The parameters with which a list returns no page. Only the generic operation has them.
-const OTHER_RESULTS: [&str; 4] = ["count", "group", "reduce", "explain"];
+const OTHER_RESULTS: [&str; 5] = ["count", "group", "having", "reduce", "explain"];
 
 /// Adds the custom APIs, and the collections of a database: the named one, or else the caller's first.
 pub async fn add(

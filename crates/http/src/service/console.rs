@@ -53,6 +53,7 @@ files! {
     "permissions.js"
     "plan.js"
     "reference.js"
+    "report.js"
     "router.js"
     "rows.js"
     "schema.js"

@@ -5,10 +5,10 @@ use std::time::{Duration, SystemTime};
 
 use bonsaidb_core::connection::StorageConnection;
 use bonsaidb_core::find::{SortMethod, count, sum};
+use bonsaidb_core::internal::request::Service;
 use bonsaidb_core::internal::request::page::Page;
 use bonsaidb_core::internal::request::query::include::Include;
 use bonsaidb_core::internal::request::query::{Projection, values};
-use bonsaidb_core::internal::request::{Request, Service};
 use bonsaidb_core::schema::{Collection, SerializedCollection};
 use bonsaidb_core::search::Searchable;
 use bonsaidb_local::Storage;

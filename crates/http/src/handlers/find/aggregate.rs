@@ -1,11 +1,14 @@
-//! The parameters `count`, `reduce` and `group` of a query, and their results.
+//! The parameters `count`, `reduce`, `group` and `having` of a query, and their results.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::AsyncLowLevelConnection;
-use bonsaidb_core::internal::expr::syntax::{Path, parse_paths};
+use bonsaidb_core::internal::expr::evaluate::GroupBinder;
+use bonsaidb_core::internal::expr::syntax::Order;
 use bonsaidb_core::internal::request;
 use bonsaidb_core::internal::request::query;
-use bonsaidb_core::internal::request::query::{Aggregate, Aggregation, Group, values};
+use bonsaidb_core::internal::request::query::{
+    Aggregate, Aggregation, Group, GroupSelection, values,
+};
 
 use super::CollectionQuery;
 use super::field::{Field, limited, untyped_json, write_object};
@@ -17,26 +20,43 @@ use crate::message::{Body, NDJSON};
 /// The aggregates that a request asks for.
 pub struct Aggregates {
     group_by: Vec<Field>,
-    /// Each function with its field; a count has none.
+    /// Each function as the request has it, with its field if it has one.
     functions: Vec<(Aggregate, Option<Field>)>,
+    aggregation: Aggregation,
+    /// All functions that the results and the selection need.
+    needed: Vec<Aggregate>,
     /// Whether the response is one number.
     is_count: bool,
 }
 
 impl Aggregates {
     /// Returns `None` if the request asks for documents.
-    pub fn take(query: &CollectionQuery, parameters: &mut Query) -> Result<Option<Self>> {
+    pub fn take(
+        query: &CollectionQuery,
+        parameters: &mut Query,
+        order: Option<&str>,
+    ) -> Result<Option<Self>> {
         let count = parameters.take_flag("count")?;
         let group_by = query.take_fields(parameters, "group")?;
+        let keys = group_by.iter().map(|field| field.column.clone()).collect();
+        let (binder, mut aggregates) = (
+            GroupBinder::new(&query.evaluator, keys, Vec::new()),
+            Vec::new(),
+        );
         let functions = parameters.take_with("reduce", |text| {
             let bind = |function: Aggregate| {
-                let field = function
-                    .path()
-                    .map(|path| query.field(path.clone()))
-                    .transpose()?;
+                let translated = query.evaluator.translate_aggregate(function.clone())?;
+                let field = match &translated {
+                    Aggregate::Computed(path) => binder.column(path).map(|_| None)?,
+                    _ => function
+                        .path()
+                        .map(|path| query.field(path.clone()))
+                        .transpose()?,
+                };
+                aggregates.push(translated);
                 Ok((function, field))
             };
-            limited(parse_functions(text)?)?
+            limited(Aggregate::parse_list(text)?)?
                 .into_iter()
                 .map(bind)
                 .collect()
@@ -47,7 +67,19 @@ impl Aggregates {
             ));
         }
         let is_aggregated = count || functions.is_some() || !group_by.is_empty();
+        aggregates.extend(functions.is_none().then_some(Aggregate::Count));
+        let mut aggregation = Aggregation::new(
+            group_by.iter().map(|field| field.path.clone()).collect(),
+            aggregates,
+        );
+        if !group_by.is_empty() {
+            let selection = take_selection(query, &binder, parameters, order)?;
+            aggregation.selection =
+                (selection != GroupSelection::default()).then(|| selection.into());
+        }
         Ok(is_aggregated.then(|| Self {
+            needed: [binder.into_aggregates(), aggregation.aggregates.clone()].concat(),
+            aggregation,
             is_count: count && group_by.is_empty(),
             functions: functions.unwrap_or_else(|| vec![(Aggregate::Count, None)]),
             group_by,
@@ -64,39 +96,27 @@ impl Aggregates {
         query.query.limit = parameters.take_number("limit")?;
         query.query.skip = parameters.take_number("skip")?.unwrap_or_default();
         parameters.finish()?;
-        // The planner applies them to the documents, where SQL applies them to the groups.
-        if !self.group_by.is_empty() && (query.query.is_partial() || !query.query.order.is_empty())
-        {
+        if !self.group_by.is_empty() && !query.query.order.is_empty() {
             return Err(Problem::invalid(
-                "`group` returns all groups by ascending key, and takes no `order`, `desc`, \
-                 `limit` or `skip`",
+                "`desc` is for the order of ids: write `order=-field` or `order=-count` for groups",
             ));
         }
-        let reduced = self
-            .functions
+        let needed = || {
+            self.needed
+                .iter()
+                .filter(|one| !matches!(one, Aggregate::Computed(_)))
+        };
+        let fields: Vec<_> = self
+            .aggregation
+            .group_by
             .iter()
-            .filter_map(|(_, field)| field.as_ref());
-        let fields: Vec<_> = self.group_by.iter().chain(reduced).collect();
-        let extremes: Vec<_> = self
-            .functions
-            .iter()
-            .filter(|(function, _)| matches!(function, Aggregate::Min(_) | Aggregate::Max(_)))
-            .filter_map(|(_, field)| field.as_ref())
+            .chain(needed().filter_map(Aggregate::path))
             .collect();
+        let extremes = needed().filter(|one| matches!(one, Aggregate::Min(_) | Aggregate::Max(_)));
+        let extremes: Vec<_> = extremes.filter_map(Aggregate::path).collect();
         let mut warnings = query.check_untyped(&fields, &extremes).await?;
         warnings.extend(query.search_warning().await?);
-        let aggregation = Aggregation {
-            group_by: self
-                .group_by
-                .iter()
-                .map(|field| field.path.clone())
-                .collect(),
-            aggregates: self
-                .functions
-                .iter()
-                .map(|(function, _)| query.translate(function))
-                .collect::<Result<_>>()?,
-        };
+        let aggregation = self.aggregation.clone();
         if is_explained {
             return query.explain(Some(aggregation)).await;
         }
@@ -190,45 +210,32 @@ impl CollectionQuery {
     }
 }
 
-/// Parses a list such as `count, sum(votes)`.
-fn parse_functions(text: &str) -> Result<Vec<Aggregate>> {
-    let (mut quote, mut is_escaped) = (None, false);
-    // A quoted field name may have a comma.
-    let is_separator = |character| {
-        match (quote, character) {
-            _ if std::mem::take(&mut is_escaped) => {}
-            (_, '\\') => is_escaped = true,
-            (None, '"' | '\'') => quote = Some(character),
-            _ if quote == Some(character) => quote = None,
-            _ => {}
+/// Takes the parameters that select among groups.
+fn take_selection(
+    query: &CollectionQuery,
+    binder: &GroupBinder,
+    parameters: &mut Query,
+    order: Option<&str>,
+) -> Result<GroupSelection> {
+    let having = parameters.take_with("having", |text| {
+        let filter = query.evaluator.translate_filter(text.parse()?)?;
+        binder.predicate(&filter)?;
+        Ok(filter)
+    })?;
+    let parse = |text| -> Result<_> {
+        let mut keys = limited(Order::parse_list(text)?)?;
+        for key in &mut keys {
+            (key.path, _) = query.evaluator.translate_path(&key.path)?;
+            binder.ordered_column(&key.path)?;
         }
-        quote.is_none() && character == ','
+        Ok(keys)
     };
-    let parse = |text: &str| {
-        parse_function(text.trim()).ok_or_else(|| {
-            Problem::invalid(format!(
-                "expected `count`, `sum(field)`, `min(field)`, `max(field)` or `average(field)`, \
-                 not `{text}`"
-            ))
-        })
-    };
-    text.split(is_separator).map(parse).collect()
-}
-
-fn parse_function(text: &str) -> Option<Aggregate> {
-    if text == "count" {
-        return Some(Aggregate::Count);
-    }
-    let (name, path) = text.strip_suffix(')')?.split_once('(')?;
-    let [path] = <[Path; 1]>::try_from(parse_paths(path).ok()?).ok()?;
-    let functions = [
-        Aggregate::Sum,
-        Aggregate::Min,
-        Aggregate::Max,
-        Aggregate::Average,
-    ];
-    functions
-        .into_iter()
-        .map(|function| function(path.clone()))
-        .find(|function| function.name() == name)
+    Ok(GroupSelection {
+        having: having.unwrap_or_default(),
+        order: order
+            .map_or(Ok(Vec::new()), parse)
+            .map_err(|problem| Problem::of_parameter("order", problem))?,
+        skip: parameters.take_number("skip")?.unwrap_or_default(),
+        limit: parameters.take_number("limit")?,
+    })
 }

@@ -25,7 +25,7 @@ pub async fn respond(
     is_explained: bool,
 ) -> Result<Response> {
     let fields = source.take_fields(parameters, "fields")?;
-    let mut includes = Includes::take(&source, parameters)?;
+    let includes = Includes::take(&source, parameters)?;
     let (limit, query) = (Limit::take(request, parameters)?, &mut source.query);
     query.limit = limit.items().map(u64::from);
     query.skip = parameters.take_number("skip")?.unwrap_or_default();
@@ -44,29 +44,26 @@ pub async fn respond(
         }
         None => query.pauses_at_budget = is_page,
     }
-    if !is_page && !includes.is_empty() {
-        return Err(Problem::invalid("`include` is for pages, not for NDJSON"));
-    }
     parameters.finish()?;
-    let mut warnings = source.check_untyped(&Vec::from_iter(&fields), &[]).await?;
+    let paths = Vec::from_iter(fields.iter().map(|field| &field.path));
+    let mut warnings = source.check_untyped(&paths, &[]).await?;
     if is_explained {
         return source.explain(None).await;
     }
     source.query.limit = limit.rows().map(u64::from);
-    let pages = if includes.is_empty() {
-        Pages::start(
-            &source.database,
-            source.query.clone().select(Projection::Documents),
-        )
-        .await?
-    } else {
-        includes.read(&source).await?.into()
+    let is_projected = fields.iter().any(|field| field.column.is_derived());
+    let projection = match (is_projected, includes.untyped()) {
+        (false, none) if none.is_empty() => Projection::Documents,
+        (false, all) => Projection::Including(Vec::new(), all),
+        (true, all) => Projection::Including(paths.into_iter().cloned().collect(), all),
     };
+    let pages = Pages::start(&source.database, source.query.clone().select(projection)).await?;
     warnings.extend(pages.peek().and_then(search::warning));
     let flags: Vec<_> = pages.peek().into_iter().flat_map(search::flags).collect();
     let documents = Documents {
         source,
         fields,
+        is_projected,
         includes,
     };
     let response = lists::respond(request, limit, pages, documents, &flags).await?;
@@ -93,6 +90,8 @@ struct Documents {
     source: CollectionQuery,
     /// Empty for whole documents.
     fields: Vec<Field>,
+    /// Whether the rows have the values of these, and no revisions. Only the database can compute some values.
+    is_projected: bool,
     includes: Includes,
 }
 
@@ -102,9 +101,9 @@ impl Rows for Documents {
             return self.write_list(page, ids.order, items);
         }
         for (row, key) in (0..page.documents.len()).zip(page.sort_keys.iter()) {
-            items.add(key, |number| {
+            items.add(key, || {
                 let mut item = self.item(page, row)?;
-                self.includes.extend(number, &mut item)?;
+                self.includes.extend(page, row, &mut item)?;
                 Ok(item)
             })?;
         }
@@ -121,12 +120,12 @@ impl Documents {
         let mut damaged = page.damaged.iter().peekable();
         for row in 0..=page.documents.len() {
             while let Some(one) = damaged.next_if(|damaged| damaged.after <= row) {
-                let item = |_| Ok(self.source.collection.error_item(&one.id, &one.error));
+                let item = || Ok(self.source.collection.error_item(&one.id, &one.error));
                 items.add(&IdRange::position(&one.id, order), item)?;
             }
             if let Some(document) = page.documents.get(row) {
                 let id = &document.header.id;
-                items.add(&IdRange::position(id, order), |_| {
+                items.add(&IdRange::position(id, order), || {
                     let item = self.readable_item(document);
                     Ok(item.unwrap_or_else(|error| self.source.collection.error_item(id, &error)))
                 })?;
@@ -177,6 +176,17 @@ impl Documents {
         if self.fields.is_empty() {
             collection.write_item(&header.id, header.revision, contents, &mut whole)?;
             return Ok(whole);
+        }
+        if self.is_projected {
+            let mut item =
+                format!(r#"{{"id":{},"fields":"#, collection.id_json(&header.id)).into_bytes();
+            let values = self.fields.iter().zip(query::values(contents)?);
+            write_object(
+                values.map(|(field, value)| (&field.name, field.json(&value))),
+                &mut item,
+            )?;
+            item.push(b'}');
+            return Ok(item);
         }
         // The planner's projection would lack the effect of `#[serde(with = ..)]`.
         collection.write(contents, &mut whole)?;

@@ -5,7 +5,6 @@ use std::fmt::Display;
 use bonsaidb_core::Error;
 use bonsaidb_core::internal::expr::evaluate::{Column, Conversion};
 use bonsaidb_core::internal::expr::syntax::{DisplayPath, Path, Segment, parse_paths};
-use bonsaidb_core::internal::request::query::Aggregate;
 use bonsaidb_core::internal::value::json::Json;
 use bonsaidb_core::internal::value::json::{id_json, write_portable};
 use bonsaidb_core::key::KeyLayout;
@@ -31,26 +30,11 @@ impl CollectionQuery {
         let (path, conversion) = self.evaluator.translate_path(&json_path)?;
         Ok(Field {
             name: DisplayPath(&json_path).to_string(),
-            column: self.evaluator.column(&path)?,
+            column: self.evaluator.group_key(&path)?,
             path,
             json_path,
             conversion,
         })
-    }
-
-    /// Translates a function of a value in the JSON of documents.
-    pub(super) fn translate(&self, function: &Aggregate) -> Result<Aggregate> {
-        let mut function = function.clone();
-        match &mut function {
-            Aggregate::Count => {}
-            Aggregate::Min(path) | Aggregate::Max(path) => {
-                (*path, _) = self.evaluator.translate_path(path)?
-            }
-            Aggregate::Sum(path) | Aggregate::Average(path) => {
-                *path = self.evaluator.translate_number(path)?
-            }
-        }
-        Ok(function)
     }
 
     /// Takes a parameter that lists paths.

@@ -1,96 +1,56 @@
-//! The parameter `include`: the documents that the reference fields of a page refer to, read in the same request.
+//! The parameter `include`: the documents that the rows of a query refer to, or that refer to them, read in the same request.
 
 use bonsaidb_core::Error;
-use bonsaidb_core::connection::{AsyncLowLevelConnection, HasSchema};
-use bonsaidb_core::document::DocumentId;
-use bonsaidb_core::internal::request;
+use bonsaidb_core::connection::HasSchema;
 use bonsaidb_core::internal::request::page::Page;
-use bonsaidb_core::internal::request::query::include::{Include, Included, IncludedField};
+use bonsaidb_core::internal::request::query::include::{Include, Included};
 
 use super::CollectionQuery;
-use super::field::{Field, write_object};
-use crate::handlers::{Problem, Query, Result};
+use super::field::write_object;
+use crate::handlers::{Query, Result};
+use crate::joins::{Named, includes};
 use crate::lookup::Collection;
 
 /// The size limit of the targets of one field of one document. A list may name a large target many times.
 const TARGETS_BYTES_MAX: usize = 32 << 20;
 
-/// The included fields of a request, each with the collection that it refers to.
-pub struct Includes {
-    fields: Vec<(Field, Collection)>,
-    /// Their targets, once they are read.
-    targets: Vec<IncludedField>,
-}
+/// The includes of a request, each with the collection of its documents.
+pub struct Includes(Vec<(Named, Collection)>);
 
 impl Includes {
     pub fn take(source: &CollectionQuery, parameters: &mut Query) -> Result<Self> {
-        let schematic = source.database.schematic();
-        let resolve = |field: Field| {
-            let mut keys = schematic.foreign_keys().iter();
-            let key = keys.find(|key| {
-                key.index.collection == source.collection.name
-                    && field.column.rust_names() == Some(vec![key.field])
-            });
-            let Some(key) = key else {
-                let detail = format!(
-                    "`{}` is not known as a foreign key: it needs `#[references]` without \
-                     `unchecked`",
-                    field.name
-                );
-                return Err(Problem::of_parameter("include", Problem::invalid(detail)));
-            };
-            Ok((field, Collection::of(schematic, &key.target)))
+        let all = parameters.take_with("include", |text| includes(&source.evaluator, text))?;
+        let with_collection = |one: Named| {
+            let collection = Collection::of(source.database.schematic(), one.include.collection());
+            (one, collection)
         };
-        let fields = source
-            .take_fields(parameters, "include")?
-            .into_iter()
-            .map(resolve)
-            .collect::<Result<_>>()?;
-        Ok(Self {
-            fields,
-            targets: Vec::new(),
-        })
+        Ok(Self(
+            all.into_iter().flatten().map(with_collection).collect(),
+        ))
     }
 
-    pub const fn is_empty(&self) -> bool {
-        self.fields.is_empty()
-    }
-
-    /// Runs the query. Returns all its documents, and keeps their targets.
-    pub async fn read(&mut self, source: &CollectionQuery) -> Result<Page, Error> {
-        let includes = self.fields.iter().map(|(field, target)| Include {
-            path: field.path.clone(),
-            target: target.name.clone(),
-        });
-        let request = request::Request::Include(Box::new(source.query.clone()), includes.collect());
-        let result: Box<Included> = source.database.execute_request(request).await?.try_into()?;
-        self.targets = result.fields;
-        Ok(result.page)
+    pub fn untyped(&self) -> Vec<Include> {
+        self.0.iter().map(|(one, _)| one.include.clone()).collect()
     }
 
     /// Adds `included` to the item of a row.
-    pub fn extend(&self, row: usize, item: &mut Vec<u8>) -> Result<(), Error> {
-        if self.is_empty() {
+    pub fn extend(&self, page: &Page, row: usize, item: &mut Vec<u8>) -> Result<(), Error> {
+        if self.0.is_empty() {
             return Ok(());
         }
         item.pop();
         item.extend_from_slice(br#","included":"#);
         let fields = self
-            .fields
+            .0
             .iter()
-            .zip(&self.targets)
-            .map(|((field, collection), targets)| {
-                let json = items(
-                    targets.ids.get(row).map_or(&[], Vec::as_slice),
-                    targets,
-                    collection,
-                )
-                .map(|items| match field.column.is_key() {
-                    true if items.is_empty() => b"null".to_vec(),
-                    true => items,
-                    false => [b"[", &*items, b"]"].concat(),
+            .zip(&page.included)
+            .map(|((one, collection), included)| {
+                let json = items(included, row, collection).map(|items| match one.is_list {
+                    true => [b"[", &*items, b"]"].concat(),
+                    false if items.is_empty() => b"null".to_vec(),
+                    false => items,
                 });
-                (&field.name, json)
+                (&one.name, json)
             });
         write_object(fields, item)?;
         item.push(b'}');
@@ -98,21 +58,12 @@ impl Includes {
     }
 }
 
-/// Returns the items of those `ids` that exist, between commas.
-fn items(
-    ids: &[DocumentId],
-    targets: &IncludedField,
-    collection: &Collection,
-) -> Result<Vec<u8>, Error> {
+/// Returns the items of one row's documents, between commas.
+fn items(included: &Included, row: usize, collection: &Collection) -> Result<Vec<u8>, Error> {
     let mut json = Vec::new();
-    for id in ids {
-        let Ok(position) = targets
-            .documents
-            .binary_search_by(|target| target.header.id.cmp(id))
-        else {
-            continue;
-        };
-        let (target, start) = (&targets.documents[position], json.len());
+    let positions = included.rows.get(row).into_iter().flatten();
+    for target in positions.filter_map(|position| included.documents.get(*position)) {
+        let (id, start) = (&target.header.id, json.len());
         if start > TARGETS_BYTES_MAX {
             return Err(Error::limit_exceeded("one field includes more than 32 MiB"));
         }

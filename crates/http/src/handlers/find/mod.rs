@@ -33,6 +33,7 @@ const PLANNED: &[&str] = &[
     "skip",
     "reduce",
     "group",
+    "having",
     "scan_budget",
     "explain",
     "require_index",
@@ -46,10 +47,15 @@ pub async fn find(context: RequestContext<'_>, parameters: &mut Query) -> Result
     let is_limited_count = parameters.has_any(&["count"]) && parameters.has_any(&["limit"]);
     let is_list = !(is_limited_count || parameters.has_any(PLANNED));
     let is_explained = parameters.take_flag("explain")?;
+    // With groups, it is theirs.
+    let order = parameters
+        .has_any(&["group"])
+        .then(|| parameters.take("order"))
+        .flatten();
     let mut query = CollectionQuery::take(database, collection, parameters)?;
     query.query.is_list = is_list;
     query.take_search(parameters)?;
-    match aggregate::Aggregates::take(&query, parameters)? {
+    match aggregate::Aggregates::take(&query, parameters, order.as_deref())? {
         Some(aggregates) => {
             aggregates
                 .respond(context.request, query, parameters, is_explained)

@@ -54,7 +54,7 @@ impl Source {
     }
 
     /// Returns another collection of its schema.
-    pub(super) fn other(&self, name: &CollectionName) -> Result<Arc<Self>> {
+    pub(in crate::expr::evaluate) fn other(&self, name: &CollectionName) -> Result<Arc<Self>> {
         let (_, links) = self.linked()?;
         match links.sources.iter().find(|(other, _)| other == name) {
             Some((_, source)) if source.contents().is_some() => Ok(Arc::clone(source)),

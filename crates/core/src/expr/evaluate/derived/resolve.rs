@@ -26,7 +26,7 @@ impl Evaluator {
     }
 
     /// Makes the joins of parsed referrers explicit, and completes the name of their collection.
-    pub fn resolve_referrers(&self, referrers: &mut Referrers) {
+    pub(crate) fn resolve_referrers(&self, referrers: &mut Referrers) {
         let _ = Binder::new(&self.source).resolve_referrers(referrers, None);
     }
 }

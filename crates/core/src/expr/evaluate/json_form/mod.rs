@@ -5,6 +5,7 @@
 //! value. A constant does not show which form it has, so an expression must be translated exactly once.
 
 mod conversion;
+mod derived;
 mod target;
 
 pub use self::conversion::Conversion;
@@ -14,7 +15,8 @@ use super::bind::Binder;
 use super::location::Location;
 use crate::Result;
 use crate::expr::syntax::{
-    Comparison, Edit, Filter, Literal, Path, Segment, Test, Update, UpdateStep,
+    Aggregate, Comparison, Edit, Filter, Literal, Path, Referrers, Segment, Test, Update,
+    UpdateStep,
 };
 
 #[allow(clippy::missing_errors_doc)] // They are among those of binding.
@@ -22,6 +24,7 @@ impl Evaluator {
     /// Translates a filter.
     pub fn translate_filter(&self, mut filter: Filter) -> Result<Filter> {
         filter.check()?;
+        self.resolve_filter(&mut filter);
         let binder = Binder::new(&self.source);
         translate_filter(&binder, &binder.root(), &mut filter)?;
         // Without fuel, a path stays as it is.
@@ -32,7 +35,19 @@ impl Evaluator {
     pub fn translate_update(&self, mut update: Update) -> Result<Update> {
         let binder = Binder::new(&self.source);
         for change in &mut update.changes {
-            if let UpdateStep::Field(path, edit) = change {
+            if let UpdateStep::Field(path, Edit::Assign(input)) = change {
+                let (field, value) = (
+                    Target::resolve(&binder, &binder.root(), path)?,
+                    self.target(input)?,
+                );
+                // A computed number is in the unit that documents show.
+                *path = if value.conversion().is_some() {
+                    field.path
+                } else {
+                    field.stored_unless(Conversion::keeps_numbers)
+                };
+                *input = value.path;
+            } else if let UpdateStep::Field(path, edit) = change {
                 *path = translate_edit(Target::resolve(&binder, &binder.root(), path)?, edit)?;
             }
         }
@@ -41,17 +56,34 @@ impl Evaluator {
 
     /// Translates a path to select, sort or group by. Also returns the conversion that its values need.
     pub fn translate_path(&self, path: &[Segment]) -> Result<(Path, Option<Conversion>)> {
-        let binder = Binder::new(&self.source);
-        let target = Target::resolve(&binder, &binder.root(), path)?;
+        let target = self.target(path)?;
         let conversion = target.conversion();
         Ok((target.path, conversion))
     }
 
-    /// Translates a path to calculate with.
-    pub fn translate_number(&self, path: &[Segment]) -> Result<Path> {
-        let binder = Binder::new(&self.source);
-        let target = Target::resolve(&binder, &binder.root(), path)?;
-        Ok(target.stored_unless(Conversion::keeps_numbers))
+    /// Translates an aggregate.
+    pub fn translate_aggregate(&self, mut aggregate: Aggregate) -> Result<Aggregate> {
+        if let Some(path) = aggregate.path_mut() {
+            self.resolve_path(path);
+        }
+        derived::translate_aggregate(&Binder::new(&self.source), &mut aggregate).map(|_| aggregate)
+    }
+
+    /// Translates the referrers to include.
+    pub fn translate_referrers(&self, mut referrers: Referrers) -> Result<Referrers> {
+        self.resolve_referrers(&mut referrers);
+        derived::translate_subquery(
+            &Binder::new(&self.source),
+            &mut referrers,
+            &mut Aggregate::Count,
+        )
+        .map(|_| referrers)
+    }
+
+    fn target(&self, path: &[Segment]) -> Result<Target> {
+        let (binder, mut path) = (Binder::new(&self.source), path.to_vec());
+        self.resolve_path(&mut path);
+        Target::resolve(&binder, &binder.root(), &path)
     }
 }
 
@@ -155,7 +187,7 @@ fn translate_edit(target: Target, edit: &mut Edit) -> Result<Path> {
         (Edit::Increment(_) | Edit::Decrement(_), _) => {
             return Ok(target.stored_unless(Conversion::keeps_numbers));
         }
-        (Edit::Unset, _) => {}
+        (Edit::Unset | Edit::Assign(_), _) => {}
     }
     Ok(target.path)
 }

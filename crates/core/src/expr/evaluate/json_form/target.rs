@@ -1,13 +1,14 @@
 //! `Target`: a path into the JSON of a document, resolved to one that the binder takes.
 
 use super::conversion::Conversion;
+use super::derived::translate_expression;
 use crate::Result;
 use crate::expr::evaluate::bind::Binder;
 use crate::expr::evaluate::errors::unknown_field;
 use crate::expr::evaluate::location::Location;
 use crate::expr::evaluate::step::Step;
 use crate::expr::reflect::Shape;
-use crate::expr::syntax::{Path, Segment};
+use crate::expr::syntax::{Expression, Path, Segment};
 
 /// The deepest nesting of flattened fields that is searched for a name.
 const FLATTENED_DEPTH_MAX: usize = 4;
@@ -28,10 +29,39 @@ impl Target {
             form: None,
             location: Some(scope.clone()),
         };
-        for segment in path {
-            target.enter(binder, segment)?;
+        for (position, segment) in path.iter().enumerate() {
+            let rest = &path[position + 1..];
+            match segment {
+                Segment::Compute(expression) => {
+                    let mut expression = Expression::clone(expression);
+                    let conversion = translate_expression(binder, scope, &mut expression)?;
+                    target.path.extend(expression.into_path());
+                    (target.form, target.location) =
+                        (conversion.map(|one| (one, target.path.len())), None);
+                }
+                Segment::Target(name) => {
+                    let inner = binder.within(&*binder.source.other(name)?, |inner| {
+                        Self::resolve(inner, &inner.root(), rest)
+                    })?;
+                    return Ok(target.followed_by(segment, inner));
+                }
+                Segment::Each if target.form.is_none() => {
+                    let elements = binder.elements(&mut binder.column(scope, &target.path)?)?;
+                    return Ok(target.followed_by(segment, Self::resolve(binder, &elements, rest)?));
+                }
+                _ => target.enter(binder, segment)?,
+            }
         }
         Ok(target)
+    }
+
+    fn followed_by(mut self, step: &Segment, mut rest: Self) -> Self {
+        self.path.push(step.clone());
+        self.form = rest
+            .form
+            .map(|(conversion, length)| (conversion, self.path.len() + length));
+        self.path.append(&mut rest.path);
+        self
     }
 
     pub fn conversion(&self) -> Option<Conversion> {
@@ -69,7 +99,7 @@ impl Target {
             return self.enter_plain(binder, &own.into());
         }
         match (segment, conversion.elements()) {
-            (Segment::Index(_) | Segment::Name(_), Some(elements)) => {
+            (Segment::Index(_) | Segment::Name(_) | Segment::Each, Some(elements)) => {
                 self.push(binder, segment);
                 self.form = Some((elements, length));
                 return Ok(());

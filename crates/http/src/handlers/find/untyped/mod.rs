@@ -12,7 +12,7 @@ use std::collections::HashSet;
 
 use bonsaidb_core::Error;
 use bonsaidb_core::document::OwnedDocument;
-use bonsaidb_core::internal::expr::syntax::Filter;
+use bonsaidb_core::internal::expr::syntax::{Filter, Path};
 use bonsaidb_core::internal::request::query;
 use bonsaidb_core::internal::request::query::Group;
 use bonsaidb_core::serialization::Value;
@@ -28,11 +28,7 @@ const PROBES_MAX: usize = 64;
 
 impl CollectionQuery {
     /// Checks a read that also returns `fields`, and the least or greatest of `extremes`. Returns its warnings.
-    pub async fn check_untyped(
-        &self,
-        fields: &[&Field],
-        extremes: &[&Field],
-    ) -> Result<Vec<String>> {
+    pub async fn check_untyped(&self, fields: &[&Path], extremes: &[&Path]) -> Result<Vec<String>> {
         self.check(fields, extremes, false).await
     }
 
@@ -67,8 +63,8 @@ impl CollectionQuery {
 
     async fn check(
         &self,
-        fields: &[&Field],
-        extremes: &[&Field],
+        fields: &[&Path],
+        extremes: &[&Path],
         is_write: bool,
     ) -> Result<Vec<String>> {
         if self.evaluator.has_type() || self.query.is_list {

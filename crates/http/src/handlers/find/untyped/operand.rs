@@ -7,8 +7,6 @@ use bonsaidb_core::internal::expr::syntax::{
 };
 use bonsaidb_core::internal::request::query::Query;
 
-use super::Field;
-
 #[derive(Default)]
 pub struct Operand {
     /// The lists around the field, from the outside in. Each path begins at an element of the list before it.
@@ -63,24 +61,35 @@ pub struct Operands(Vec<Operand>);
 
 impl Operands {
     /// Returns the operands of a query, other than the id.
-    pub fn of(query: &Query, fields: &[&Field], extremes: &[&Field]) -> Vec<Operand> {
+    pub fn of(query: &Query, fields: &[&Path], extremes: &[&Path]) -> Vec<Operand> {
         let mut all = Self(Vec::new());
         all.add_filter(&[], &query.filter);
         for field in fields {
-            all.entry(&[], &field.path);
+            all.entry(&[], field);
         }
         let sorted = query.order.iter().map(|key| &key.path);
-        for path in sorted.chain(extremes.iter().map(|field| &field.path)) {
+        for path in sorted.chain(extremes.iter().copied()) {
             all.entry(&[], path)
                 .compare(Comparison::Less, &[])
                 .is_sorted = true;
         }
+        all.0
+            .retain(|one| !one.path.iter().any(Segment::is_derived));
         all.0
             .retain(|one| one.lists.first().unwrap_or(&one.path).first() != Some(&Segment::Id));
         all.0
     }
 
     fn entry(&mut self, lists: &[Path], path: &[Segment]) -> &mut Operand {
+        if let Some(Segment::Compute(expression)) = path.first() {
+            let (operands, condition) = expression.operands();
+            for operand in operands {
+                self.entry(lists, operand);
+            }
+            condition.inspect(|condition| self.add_filter(lists, condition));
+        } else if let Some(at) = path.iter().position(Segment::is_derived) {
+            self.entry(lists, &path[..at]);
+        }
         // The field below a function or an index may be absent too.
         if let [
             argument @ ..,

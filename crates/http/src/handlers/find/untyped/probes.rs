@@ -9,7 +9,7 @@ use bonsaidb_core::internal::expr::syntax::{
     Comparison, DisplayPath, Filter, Literal, Path, Segment, Test,
 };
 
-use super::{CollectionQuery, Field, limit_probes};
+use super::{CollectionQuery, limit_probes};
 use crate::handlers::{Problem, Result};
 
 /// For a write, the outcome of a condition that selects documents: false below a negation. `None` for a read.
@@ -27,13 +27,13 @@ struct Probe {
 impl CollectionQuery {
     /// Fails if no document has one of `fields`, or a field of the filter or the order. A write also fails if it selects documents
     /// for lacking a field or a text that none has, such as a misspelt variant.
-    pub(super) async fn probe(&self, fields: &[&Field], selects: Selects) -> Result<()> {
+    pub(super) async fn probe(&self, fields: &[&Path], selects: Selects) -> Result<()> {
         let ordered = self.query.order.iter().map(|key| &key.path);
         let mut all = probes(&self.query.filter, selects);
         all.extend(
             ordered
-                .chain(fields.iter().map(|field| &field.path))
-                .filter_map(|path| existence(path)),
+                .chain(fields.iter().copied())
+                .flat_map(|path| existence(path)),
         );
         let mut seen = HashSet::new();
         all.retain(|probe| seen.insert(probe.lacking.clone()));
@@ -92,7 +92,7 @@ fn probes(filter: &Filter, selects: Selects) -> Vec<Probe> {
         }
         _ => return Vec::new(),
     };
-    let mut all = Vec::from_iter(existence(path));
+    let mut all = existence(path);
     let any = |filter| Filter::Field(path.clone(), Test::Any(Box::new(filter)));
     let in_elements = |probe: Probe| Probe {
         premise: if probe.premise == Filter::TRUE {
@@ -155,7 +155,27 @@ fn probes(filter: &Filter, selects: Selects) -> Vec<Probe> {
     all
 }
 
-fn existence(mut path: &[Segment]) -> Option<Probe> {
+/// Returns the probes for the fields that a value reads.
+fn existence(path: &[Segment]) -> Vec<Probe> {
+    let Some(Segment::Compute(expression)) = path.first() else {
+        return Vec::from_iter(
+            path.split(Segment::is_derived)
+                .next()
+                .and_then(field_existence),
+        );
+    };
+    let (operands, condition) = expression.operands();
+    let tested = condition
+        .into_iter()
+        .flat_map(|condition| probes(condition, None));
+    operands
+        .iter()
+        .flat_map(|operand| existence(operand))
+        .chain(tested)
+        .collect()
+}
+
+fn field_existence(mut path: &[Segment]) -> Option<Probe> {
     while let [
         field @ ..,
         Segment::Lower | Segment::Length | Segment::Index(_),
