@@ -35,6 +35,7 @@ mod program_bank;
 mod program_blog;
 mod program_keys;
 mod remote_transfer;
+mod reports;
 mod restore_downgraded;
 mod restore_handles;
 mod restore_identity;

@@ -40,6 +40,28 @@ async fn lists_are_filtered_arranged_exported_and_imported() -> Result<()> {
     export_delete_and_import(&mut page).await
 }
 
+#[tokio::test]
+#[ignore = "needs Chromium and axe-core, which `.ci/ignored` installs"]
+async fn a_report_groups_by_a_field_of_the_target() -> Result<()> {
+    let mut page = Console::open().await?;
+    page.expect(TEXTS, "Saw, Wire, Pot").await?;
+    page.run("document.querySelector('.report summary').click()")
+        .await?;
+    for (name, text) in [
+        ("group", "customer.name"),
+        ("values", "count, max(left(title, 2))"),
+        ("having", "count > 1"),
+    ] {
+        page.enter(&format!(".report [name={name}]"), text).await?;
+    }
+    page.click(&["Run"]).await?;
+    page.expect_texts(".report td", "Ben Okri, 2, Wi").await?;
+    page.audit().await?;
+    page.enter(".report [name=group]", "customer.nmae").await?;
+    page.click(&["Run"]).await?;
+    page.see("nmae").await
+}
+
 async fn export_delete_and_import(page: &mut Console) -> Result<()> {
     page.run(
         "URL.createObjectURL = blob => { window.saved = blob; }; \

@@ -3,6 +3,7 @@
 //! Rustdoc compiles all of them into one program, and runs each in a process of its own.
 
 pub mod bugs;
+pub mod club;
 #[cfg(test)]
 mod settings;
 
@@ -76,6 +77,7 @@ chapters! {
     Queries "queries.md"
     Reduce "reduce.md"
     References "references.md"
+    Reports "reports.md"
     Server "server.md"
     Settings "settings.md"
     Transactions "transactions.md"

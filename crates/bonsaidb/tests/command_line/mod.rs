@@ -294,6 +294,12 @@ async fn commands_and_clients_create_and_use_sharded_databases() {
         .trim(),
         "30"
     );
+    let groups =
+        "list notes -d three --group number%5 --having count>2 --order -sum(number) --limit 1";
+    assert_eq!(
+        command(groups, ""),
+        [r#"{"key":{"number % 5":1},"value":{"count":3}}"#]
+    );
     let atomic = run(
         folder.path(),
         &[&url, "delete", "notes", "-d", "two", "--all"],

@@ -82,6 +82,20 @@ fn check_all(db: &impl Connection) {
     let guests = || Old::find(db).filter(|p| p.age.eq(2));
     assert_eq!(guests().documents().unwrap().len(), 1);
     refused("`tel`", guests().include(|p| p.host).documents());
+    refused("`tel`", guests().filter(|p| p.host.tel.is_none()).count());
+    refused("`tel`", guests().filter(|p| p.host.tel.is_none()).delete());
+    refused("`tel`", guests().select(|p| p.host.tel.left(1)).rows());
+    refused(
+        "`tel`",
+        guests().update(|p| p.name.set(p.host.tel.unwrap_or(""))),
+    );
+    refused(
+        "`tel`",
+        guests()
+            .select(|p| p.referrers::<Old>(|g| g.host).count_distinct(|g| g.tel))
+            .rows(),
+    );
+    assert_eq!(guests().sum(|p| p.host.age).unwrap(), 1);
     refused("`tel`", db.transact(|tx| Old::get(&1, tx).map(drop)));
     refused("`tel`", db.transact(|tx| Old::find(tx).documents()));
     refused("`tel`", Old::find(db).filter(|p| p.tel.is_none()).delete());

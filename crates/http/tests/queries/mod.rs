@@ -4,6 +4,7 @@ mod bulk_insert;
 mod differential;
 mod key_types;
 mod reads;
+mod reports;
 mod search;
 mod serde_with;
 mod untyped;

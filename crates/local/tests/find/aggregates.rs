@@ -157,11 +157,14 @@ fn groups_follow_an_order_by_their_fields() {
     for shards in [1, 3] {
         let db = create(in_memory(), shards, 300);
         let find = Bug::find(&db).filter(|b| b.status.lt(2) & b.priority.lt(2));
-        for find in [find.clone(), find.skip(1)] {
+        for (find, skipped) in [(find.clone(), 0), (find.skip(1), 1)] {
             let groups = find
                 .order_by(|b| b.priority.desc())
                 .group_by(|b| (b.status, b.priority));
-            assert_eq!(groups.keys().unwrap(), [(0, 1), (1, 1), (0, 0), (1, 0)]);
+            assert_eq!(
+                groups.keys().unwrap(),
+                [(0, 1), (1, 1), (0, 0), (1, 0)][skipped..]
+            );
         }
         let from_tree = Bug::find(&db)
             .order_by(|b| b.status.desc())

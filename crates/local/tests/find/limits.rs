@@ -1,4 +1,4 @@
-//! Scan budgets, the memory of groups, and permissions.
+//! Scan budgets and permissions.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::document::CollectionHeader;
@@ -16,7 +16,7 @@ use bonsaidb_local::Database;
 use bonsaidb_local::config::Builder;
 use serde::{Deserialize, Serialize};
 
-use super::fixture::{Bug, bug, bugs, create, fails_with, in_memory};
+use super::fixture::{Bug, bugs, create, fails_with, in_memory};
 
 #[test]
 fn a_budget_counts_rejected_documents_and_entries() {
@@ -112,32 +112,6 @@ fn a_paused_query_resumes_without_a_gap() {
         assert!(pauses > 5);
         assert_eq!(find.headers().unwrap(), seen);
     }
-}
-
-#[test]
-fn too_many_groups_are_an_error() {
-    let db = create(in_memory().memory_bytes(8 << 20), 1, 0);
-    Bug::push_all(
-        (0..1_500).map(|id| Bug {
-            title: format!("{id:1000}"),
-            ..bug(1)
-        }),
-        &db,
-    )
-    .unwrap();
-    fails_with(
-        Bug::find(&db).group_by(|b| b.title).count(),
-        "groups do not fit",
-    );
-    assert_eq!(
-        Bug::find(&db)
-            .limit(100)
-            .group_by(|b| b.title)
-            .count()
-            .unwrap()
-            .len(),
-        100
-    );
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Conformance tests of document expiry, foreign keys and `include`.
+//! Conformance tests of document expiry, foreign keys, `include` and joins.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::find::Findable;
@@ -14,6 +14,7 @@ behaviours! { $ constraints:
     a_deletion_cascades_and_clears,
     an_expired_document_is_absent_and_then_deleted,
     referenced_documents_are_included,
+    a_query_follows_references_in_both_directions,
 }
 
 fn folder(parent: Option<u64>, links: &[u64]) -> Folder {
@@ -85,6 +86,15 @@ mod behaviours_async {
             pause_async().await;
         }
         panic!("the expiry has not cascaded");
+    }
+
+    pub async fn a_query_follows_references_in_both_directions<F: AsyncFixture>(fixture: &F) {
+        let db = folders_async(fixture).await;
+        let groups = Folder::find_async(&db)
+            .group_by(|f| f.referrers::<Folder>(|other| other.links).count());
+        assert_eq!(groups.count().await.unwrap(), [(0, 1), (1, 2)]);
+        let linking = Folder::find_async(&db).filter(|f| f.links.any(|link| link.parent.eq(1)));
+        assert_eq!(linking.delete().await.unwrap(), 1);
     }
 
     pub async fn referenced_documents_are_included<F: AsyncFixture>(fixture: &F) {

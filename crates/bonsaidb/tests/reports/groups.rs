@@ -1,0 +1,96 @@
+//! Groups by the elements of a list, and groups that spill.
+
+use bonsaidb::core::find::{count, count_distinct, sum};
+use bonsaidb::prelude::*;
+
+use super::club::{Booking, Club, Result, booking, fails_with, in_memory, open, text};
+
+#[test]
+fn a_document_counts_once_for_each_distinct_element() -> Result {
+    let db = open()?;
+    assert_eq!(
+        text(
+            Booking::find(&db)
+                .group_by(|b| b.tags.each())
+                .sum(|b| b.slots)?
+        ),
+        "[(clay, 201), (red, 3)]"
+    );
+    let guests = Booking::find(&db).group_by(|b| b.guests.each().field(|m| m.name).optional());
+    assert_eq!(
+        text(guests.count()?),
+        "[(None, 1), (Some(Ben), 1), (Some(Cy), 2)]"
+    );
+    fails_with(
+        "each(tags)",
+        Booking::find(&db)
+            .filter(|b| b.tags.each().eq("red"))
+            .count(),
+    );
+    Ok(())
+}
+
+#[test]
+fn a_search_has_facets_and_joins() -> Result {
+    let db = open()?;
+    let facets = Booking::search(&db, "red")
+        .group_by(|b| b.tags.each())
+        .order_by(|_| count().desc());
+    assert_eq!(text(facets.count()?), "[(red, 2), (clay, 1)]");
+    assert_eq!(
+        Booking::search(&db, "clay")
+            .filter(|b| b.member.name.eq("Ben"))
+            .hits()?
+            .len(),
+        1
+    );
+    assert_eq!(
+        Booking::search(&db, "clay")
+            .group_by(|b| b.member.name)
+            .keys()?,
+        ["Ada", "Ben"]
+    );
+    Ok(())
+}
+
+#[test]
+fn a_value_of_single_documents_is_none_of_a_group() -> Result {
+    let db = open()?;
+    let groups = || Booking::find(&db).group_by(|b| b.member);
+    fails_with("slots", groups().having(|b| b.slots.gt(1)).count());
+    fails_with("slots", groups().order_by(|b| b.slots).count());
+    fails_with(
+        "having",
+        Booking::find(&db).filter(|_| count().gt(1)).count(),
+    );
+    Ok(())
+}
+
+#[test]
+fn groups_and_distinct_values_exceed_the_memory_budget() -> Result {
+    let db = Database::open::<Club>(in_memory())?;
+    // The 2,500 notes have 10 MB. Each comes twice, far apart, and the first three once more.
+    let all = (0..5_003).map(|n| Booking {
+        note: format!("{:<4000}", n % 2_500),
+        ..booking(n / 5_000, 2)
+    });
+    Booking::push_all(all, &db)?;
+    assert_eq!(
+        Booking::find(&db).aggregate(|b| count_distinct(b.note))?,
+        2_500
+    );
+    let groups = || Booking::find(&db).group_by(|b| b.note);
+    let largest = groups()
+        .order_by(|_| count().desc())
+        .skip(2)
+        .limit(2)
+        .aggregate(|b| (sum(b.slots), count_distinct(b.member)))?;
+    let largest: Vec<_> = largest
+        .iter()
+        .map(|(note, sums)| (note.trim(), *sums))
+        .collect();
+    assert_eq!(largest, [("2", (6, 2)), ("10", (4, 1))]);
+    assert_eq!(groups().having(|_| count().ne(2)).keys()?.len(), 3);
+    assert_eq!(groups().keys()?.len(), 2_500);
+    Ok(())
+}
