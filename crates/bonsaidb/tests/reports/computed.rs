@@ -47,8 +47,8 @@ fn an_overflow_or_a_division_by_zero_is_an_error() -> Result {
         "overflow",
         all().max(|b| b.slots.cast::<i128>() * i128::MAX),
     );
-    fails_with("slots * 2", all().select(|b| b.slots * 2).rows());
-    fails_with("slots - 1", all().select(|b| b.slots - 1).rows());
+    fails_with("overflows", all().select(|b| b.slots * 2).rows());
+    fails_with("overflows", all().select(|b| b.slots - 1).rows());
 
     assert_eq!(all().select(|b| b.slots * 2 / 4).rows()?, [0, 1, 100, 0]);
     assert_eq!(all().min(|b| b.slots.cast::<i64>() - 1)?, Some(-1));

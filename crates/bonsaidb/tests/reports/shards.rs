@@ -45,7 +45,7 @@ fn joins_are_refused() -> Result {
 fn groups_computed_values_and_included_targets_are_those_of_one_database() -> Result {
     let report = |db: Database| -> Result<String> {
         for n in 5..60 {
-            booking((n % 4).into(), n % 11).insert_into(&n.into(), &db)?;
+            booking((n % 4).into(), n % 11).insert_into(&u64::from(n), &db)?;
         }
         let groups = Booking::find(&db)
             .group_by(|b| b.slots / 2)

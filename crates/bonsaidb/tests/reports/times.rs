@@ -33,7 +33,7 @@ fn open(times: &[&str]) -> Result<Database> {
             civil,
             chrono,
             date: Some(civil.date()),
-            system: SystemTime::from(instant).max(SystemTime::UNIX_EPOCH),
+            system: SystemTime::UNIX_EPOCH + instant.as_duration().unsigned_abs(),
             naive: chrono.naive_utc(),
             seconds: chrono.to_utc(),
             time: time::OffsetDateTime::from_unix_timestamp(instant.as_second())?,

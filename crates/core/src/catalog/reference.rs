@@ -8,7 +8,7 @@ use std::hash::{Hash, Hasher};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::catalog::Collection;
-use crate::expr::reflect::{Reflect, Shape};
+use crate::expr::reflect::{Referenced, Reflect, Shape};
 use crate::value::key::{ByteSource, Key, KeyEncoding, KeyLayout, KeyVisitor};
 
 /// The id of a document of the collection `C`. It is stored, sorted and shown as that id.
@@ -49,7 +49,10 @@ impl<C: Collection> Ref<C> {
 }
 
 impl<C: Collection + 'static> Reflect for Ref<C> {
-    const SHAPE: Shape = Shape::Reference(C::collection_name);
+    const SHAPE: Shape = Shape::Reference(&Referenced {
+        collection: C::collection_name,
+        id: std::any::TypeId::of::<C::PrimaryKey>,
+    });
 }
 
 // Derives would put their bounds on the collection, not on its id.

@@ -61,9 +61,14 @@ fn fraction(nanos: u128) -> String {
 /// Converts days since 1970 to a Gregorian year, month and day, as Howard Hinnant's `civil_from_days` does. Years begin
 /// in March, so the leap day comes last.
 #[allow(clippy::cast_possible_truncation, clippy::cast_sign_loss)] // a day within 400 years
+#[inline]
 pub(crate) fn date(days: i128) -> (i128, i128, i128) {
     let days = days + FROM_MARCH_OF_YEAR_0_TO_1970;
-    let era = days.div_euclid(DAYS_IN_400_YEARS);
+    // A division of 128 bits is slow.
+    let era = match u32::try_from(days) {
+        Ok(days) => (days / DAYS_IN_400_YEARS as u32).into(),
+        Err(_) => days.div_euclid(DAYS_IN_400_YEARS),
+    };
     let day = (days - era * DAYS_IN_400_YEARS) as u32;
     let year = (day - day / 1460 + day / 36_524 - day / 146_096) / 365;
     let day = day - (365 * year + year / 4 - year / 100);
@@ -165,21 +170,19 @@ pub(crate) fn parse_seconds(text: &str) -> Option<i128> {
 }
 
 /// Converts a date to days since 1970, if it is valid.
+#[inline]
 pub(crate) fn days_since_1970(year: i128, month: i128, day: i128) -> Option<i128> {
-    if !(1..=12).contains(&month) {
+    let (month @ 1..=12, day @ 1..) = (u8::try_from(month).ok()?, u8::try_from(day).ok()?) else {
         return None;
-    }
-    // From March on, as above.
-    let (of_year, of_month) = if month > 2 {
-        (year, month - 3)
-    } else {
-        (year - 1, month + 9)
     };
-    let (era, of_era) = (of_year.div_euclid(400), of_year.rem_euclid(400));
-    let of_year = (153 * of_month + 2) / 5 + day - 1;
-    let days = era * DAYS_IN_400_YEARS + of_era * 365 + of_era / 4 - of_era / 100 + of_year;
-    let days = days - FROM_MARCH_OF_YEAR_0_TO_1970;
-    (date(days) == (year, month, day)).then_some(days)
+    // From March on, as above.
+    let years = i64::try_from(year - i128::from(month <= 2)).ok()?;
+    let (era, of_era) = (years.div_euclid(400), years.rem_euclid(400));
+    let of_year = (153 * i64::from((month + 9) % 12) + 2) / 5 + i64::from(day) - 1;
+    let of_era = of_era * 365 + of_era / 4 - of_era / 100 + of_year;
+    let days =
+        i128::from(era) * DAYS_IN_400_YEARS + i128::from(of_era) - FROM_MARCH_OF_YEAR_0_TO_1970;
+    (day <= 28 || date(days) == (year, month.into(), day.into())).then_some(days)
 }
 
 #[cfg(test)]

@@ -73,7 +73,7 @@ fn every_window_has_the_results_of_one_shard() {
                 window().count().unwrap(),
                 window().min(|item| item.amount).unwrap(),
                 window()
-                    .group_by(|item| item.group)
+                    .group_by(|item| (item.group, item.amount))
                     .sum(|item| item.amount)
                     .unwrap(),
             )

@@ -313,15 +313,12 @@ impl<'a, Cn: Connection> Report<'a, Cn> {
     }
 }
 
-/// Parses a filter, and checks that its displayed text is a valid filter too.
+/// Parses a filter, and then its displayed text, which must mean the same.
 fn filter(evaluator: &Evaluator, text: &str) -> Filter {
     println!("filter: {text}");
     let filter = evaluator.translate_filter(text.parse().unwrap()).unwrap();
     let shown = filter.to_string().parse::<Filter>().unwrap();
-    evaluator
-        .predicate(&evaluator.translate_filter(shown).unwrap())
-        .unwrap();
-    filter
+    evaluator.translate_filter(shown).unwrap()
 }
 
 /// Numbers are compared by their values, and decimals are text.

@@ -38,6 +38,7 @@ mod row;
 mod slot;
 mod step;
 mod stored;
+mod stored_time;
 mod updater;
 
 pub use self::column::Column;

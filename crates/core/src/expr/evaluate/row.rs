@@ -112,6 +112,9 @@ impl<'a> Row<'a> {
                 key.truncate(end);
                 Ok(())
             }
+            (_, None) if column.is_derived() && !column.is_untyped => {
+                self.append_derived_key(column, key)
+            }
             _ => self.long_key(column, key),
         }
     }
@@ -371,7 +374,7 @@ impl<'a> Row<'a> {
             _ if column.is_untyped && column.is_ordered => {
                 key.append(&mut column.affinity_key(&self.comparable_value(column)?));
             }
-            _ if column.is_derived() => self.append_derived_key(column, key)?,
+            _ if column.is_derived() => return self.append_derived_key(column, key),
             _ => _ = decode(self, key)?,
         }
         self.evaluator.budget.spend(key.len() - start)

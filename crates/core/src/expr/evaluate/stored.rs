@@ -17,6 +17,7 @@ use ordered_varint::Variable;
 use super::derived::Class;
 use super::dynamic::{SOME, TIME_FIELDS, float_key};
 use super::step::Step;
+use super::stored_time::TimeText;
 use super::{Column, Source};
 use crate::expr::reflect::{Boxed, Codec, Role, Shape};
 use crate::expr::syntax::Segment;
@@ -53,20 +54,21 @@ pub(super) enum Kind {
     String,
     SystemTime,
     Timestamp,
+    Time(TimeText),
     /// The whole field, of any other type.
     Other,
     /// A part or function of the field.
     Part,
 }
 
-macro_rules! integer_kinds {
+macro_rules! word_kinds {
     ($id:expr, $($type:ty),*) => {
         match $id {
             $(id if id == TypeId::of::<$type>() => Kind::Integer {
                 min: i128::from(<$type>::MIN).try_into().ok()?,
                 span: u64::MAX >> (64 - <$type>::BITS),
             },)*
-            _ => Kind::Other,
+            id => TimeText::of(id).map_or(Kind::Other, Kind::Time),
         }
     };
 }
@@ -78,7 +80,11 @@ impl StoredField {
         else {
             return None;
         };
-        let kind = match column.leaf.id() {
+        let id = match column.leaf.shape() {
+            Shape::Reference(target) => Some((target.id)()),
+            _ => column.leaf.id(),
+        };
+        let kind = match id {
             Some(id) if below.is_empty() && column.options <= 1 => match id {
                 _ if !column.is_key() => Kind::Other,
                 _ if id == TypeId::of::<bool>() => Kind::Bool,
@@ -87,7 +93,7 @@ impl StoredField {
                 _ if Some(id) == Class::Decimal.ty().id() => Kind::Decimal,
                 _ if id == TypeId::of::<SystemTime>() => Kind::SystemTime,
                 _ if id == TypeId::of::<Timestamp>() => Kind::Timestamp,
-                _ => integer_kinds!(id, u8, u16, u32, u64, i8, i16, i32, i64),
+                _ => word_kinds!(id, u8, u16, u32, u64, i8, i16, i32, i64),
             },
             _ => Kind::Part,
         };
@@ -98,7 +104,10 @@ impl StoredField {
             some: 0,
             word_bytes: 0,
         };
-        if matches!(kind, Kind::Integer { .. } | Kind::Bool | Kind::F64) {
+        if matches!(
+            kind,
+            Kind::Integer { .. } | Kind::Bool | Kind::F64 | Kind::Time(_)
+        ) {
             field.word_bytes = column.key_length()?;
             field.some = (column.options as u128) << (8 * (field.word_bytes - 1));
         }
@@ -123,6 +132,7 @@ impl StoredField {
             }
             (Scalar::Bool(value), Kind::Bool) => value.into(),
             (Scalar::Float(float), Kind::F64) => float_key(float),
+            (Scalar::Text(text), Kind::Time(form)) => return Some(self.some | form.word(text)?),
             (Scalar::None, _) if self.some != 0 => return Some(0),
             _ => return None,
         };

@@ -47,8 +47,8 @@ pub trait Reflect: 'static {
 #[derive(Clone, Copy, Debug)]
 pub enum Shape {
     Leaf,
-    /// A leaf that is the id of a document of this collection.
-    Reference(fn() -> crate::value::names::CollectionName),
+    /// A leaf that is the id of a document, with the key and the serde form of that id.
+    Reference(&'static Referenced),
     Option(&'static Wrapper),
     Pointer(&'static Wrapper),
     List(&'static Container),
@@ -57,6 +57,13 @@ pub enum Shape {
     Map(&'static Container, &'static Codec),
     /// A function, since a type can contain itself.
     Structure(fn() -> &'static Structure),
+}
+
+/// The collection that a reference points into, and the type of its ids.
+#[derive(Debug)]
+pub struct Referenced {
+    pub(crate) collection: fn() -> crate::value::names::CollectionName,
+    pub(crate) id: fn() -> std::any::TypeId,
 }
 
 /// The traits that one type implements: `Key`, serde's, and [`Reflect`].

@@ -37,7 +37,7 @@ fn compare(bookings: u32, members: u32) -> Result {
          first call | MB | SQLite |\n|---|--:|--:|--:|--:|--:|--:|--:|"
     );
     for (number, (name, ..)) in REPORTS.iter().enumerate() {
-        let figures = |side| -> Result<Vec<f64>> {
+        let figures = |side: &str| -> Result<Vec<f64>> {
             let mut child = Command::new(env::current_exe()?);
             let output = child
                 .args([side, &number.to_string()])

@@ -85,7 +85,25 @@ impl Row<'_> {
         column: &Column,
         key: &mut Vec<u8>,
     ) -> Result<()> {
-        column.append_datum(self.datum(column, Form::Key)?, key)
+        let start = key.len();
+        // The usual keys of groups take no allocation.
+        match column.derived.as_ref().map(|derived| (derived, &**derived)) {
+            Some((_, Derived::Period(time, period))) => match time.read(self)? {
+                Some(time) => period.append(time, key).map_err(|fault| fault.of(column))?,
+                None => column.append_null(0, key),
+            },
+            Some((derived, Derived::Target(target))) => {
+                self.target(derived, target, Form::Key, |datum| match datum {
+                    Datum::Key(own) => {
+                        key.extend_from_slice(own);
+                        Ok(())
+                    }
+                    other => column.append_datum(other.clone(), key),
+                })?
+            }
+            _ => column.append_datum(self.datum(column, Form::Key)?, key)?,
+        }
+        self.evaluator.budget.spend(key.len() - start)
     }
 
     #[inline(never)]
@@ -141,10 +159,15 @@ impl Row<'_> {
                 }
                 _ => Datum::Null,
             }),
-            Derived::Period(time, period) => time
-                .read(self)?
-                .map_or(Ok(Datum::Null), |time| period.of(time))
-                .map_err(|fault| fault.of(column)),
+            Derived::Period(time, period) => {
+                let (Some(time), mut key) = (time.read(self)?, Vec::new()) else {
+                    return Ok(Datum::Null);
+                };
+                period
+                    .append(time, &mut key)
+                    .map_err(|fault| fault.of(column))?;
+                Ok(Datum::Key(key))
+            }
             Derived::AddSeconds(time, seconds) => match time.read(self)?.zip(self.number(seconds)?)
             {
                 Some((start, Numeric::Integer(seconds))) => time.after(start, seconds),
@@ -162,7 +185,9 @@ impl Row<'_> {
             }
             Derived::Part(whole, part) => self.part(whole, part, form),
             Derived::Each(list, element) => self.each(list, element, form),
-            Derived::Target(target) => self.target(derived, target, form),
+            Derived::Target(target) => {
+                self.target(derived, target, form, |datum| Ok(datum.clone()))
+            }
             Derived::Subquery(referrers, aggregate) => self
                 .related()?
                 .aggregate(referrers, aggregate, self.id)

@@ -74,8 +74,10 @@ impl Source {
             column.leaf.element().shape(),
             column.definition(),
         ) {
-            (Shape::Reference(name), ..)
-            | (Shape::List(_) | Shape::Set(_), Shape::Reference(name), _) => Some(name()),
+            (Shape::Reference(target), ..)
+            | (Shape::List(_) | Shape::Set(_), Shape::Reference(target), _) => {
+                Some((target.collection)())
+            }
             (.., Some(Derived::Target(target))) => target.source.target_of(&target.value),
             _ => {
                 let ((own, links), contents) = (self.linked().ok()?, self.contents()?);

@@ -30,29 +30,35 @@ impl<'a> Row<'a> {
             .ok_or_else(|| Error::unsupported("only a query can follow a reference"))
     }
 
-    pub(super) fn target(
+    /// Passes the value at a path through a reference to `take`.
+    #[inline]
+    pub(super) fn target<T>(
         &mut self,
         derived: &Arc<Derived>,
         target: &Target,
         form: Form,
-    ) -> Result<Datum> {
+        take: impl FnOnce(&Datum) -> Result<T>,
+    ) -> Result<T> {
         let mut key = mem::take(&mut self.memo().key);
         key.clear();
         self.append_key(&target.reference, &mut key)?;
         let length = key.len();
         key.extend_from_slice(&(Arc::as_ptr(derived).addr() + form as usize).to_le_bytes());
-        let datum = if let Some(known) = self.memo().values.get(&key) {
-            known.clone()
+        let take = |datum: &Datum| match datum {
+            Datum::Value(value) => (take(datum), bytes_of(value) as u64 / 64),
+            _ => (take(datum), 0),
+        };
+        let (result, steps) = if let Some(known) = self.memo().values.get(&key) {
+            take(known)
         } else {
             let datum = self.read_target(derived, target, &key[..length], form)?;
-            self.memo().insert(key.clone(), datum.clone());
-            datum
+            let taken = take(&datum);
+            self.memo().insert(key.clone(), datum);
+            taken
         };
         self.memo().key = key;
-        if let Datum::Value(value) = &datum {
-            self.evaluator.budget.steps += bytes_of(value) as u64 / 64;
-        }
-        Ok(datum)
+        self.evaluator.budget.steps += steps;
+        result
     }
 
     /// Returns the key that a column would have if its [reference](Column::reference) had this one.
@@ -74,6 +80,7 @@ impl<'a> Row<'a> {
         Ok(key)
     }
 
+    #[inline]
     fn memo(&mut self) -> &mut Memo {
         self.evaluator.memo.get_or_insert_default()
     }

@@ -180,9 +180,9 @@ impl Period {
         Ok(Derived::Period(time, period).of_type(Levels::STRING))
     }
 
-    /// Returns the period of a time.
+    /// Appends the key of a time's period.
     #[allow(clippy::cast_possible_truncation, clippy::cast_sign_loss)] // at most four digits
-    pub(super) fn of(&self, (seconds, _): Instant) -> Result<Datum, Fault> {
+    pub(super) fn append(&self, (seconds, _): Instant, out: &mut Vec<u8>) -> Result<(), Fault> {
         const YEARS: Fault = Fault("lies outside of the years 0 to 9999");
         #[cfg(feature = "time-zones")]
         let seconds = match &self.zone {
@@ -215,7 +215,8 @@ impl Period {
             key[6] = b'W';
             key[7..9].copy_from_slice(&pair((i128::from(days) - first) as u16 / 7 + 1));
         }
-        Ok(Datum::Key(key[..=self.example().len()].to_vec()))
+        out.extend_from_slice(&key[..=self.example().len()]);
+        Ok(())
     }
 
     const fn example(&self) -> &'static str {
