@@ -18,7 +18,7 @@ use bonsaidb_local::AsyncStorage;
 use crate::handlers::events;
 pub use crate::live::{Live, ResponseFuture};
 pub use crate::message::{
-    Body, BodyStream, EVENT_STREAM, Method, NDJSON, Request, Response, WARNING,
+    Body, BodyStream, EVENT_STREAM, JOINED, Method, NDJSON, Request, Response, WARNING,
 };
 pub use crate::problem::Problem;
 use crate::query::Query;

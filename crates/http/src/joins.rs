@@ -55,7 +55,7 @@ pub fn includes(evaluator: &Evaluator, text: &str) -> Result<Vec<Named>> {
     Ok(all)
 }
 
-/// Returns the collections that one of the [`JOINING`] parameters reads.
+/// Returns the collections that one of the [`JOINING`] parameters reads, or `where`.
 pub fn relations(evaluator: &Evaluator, name: &str, text: &str) -> Result<Vec<Relation>> {
     let mut paths = match name {
         "include" => {
@@ -64,7 +64,7 @@ pub fn relations(evaluator: &Evaluator, name: &str, text: &str) -> Result<Vec<Re
                 .flat_map(|one| one.include.relations())
                 .collect());
         }
-        "having" => return Ok(evaluator.translate_filter(text.parse()?)?.relations()),
+        "having" | "where" => return Ok(evaluator.translate_filter(text.parse()?)?.relations()),
         "order" => Order::parse_list(text)?
             .into_iter()
             .map(|key| key.path)

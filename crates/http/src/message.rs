@@ -12,6 +12,9 @@ pub const NDJSON: &str = "application/x-ndjson";
 /// The header of a response whose result may differ from that of a program with the documents' type.
 pub const WARNING: &str = "bonsaidb-warning";
 
+/// The header with a further collection that a query reads. It may be repeated, and is sent if the request accepts NDJSON.
+pub const JOINED: &str = "bonsaidb-joined";
+
 const WARNING_BYTES_MAX: usize = 2_000;
 
 /// The media type of server-sent events.

@@ -9,7 +9,7 @@ use crate::problem::{Problem, Result};
 const PARAMETERS_MAX: usize = 256;
 
 /// The query parameters of a request. Reading one removes it, so that unused ones can be reported.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Query(Vec<(String, String)>);
 
 impl Query {

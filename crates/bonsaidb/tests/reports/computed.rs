@@ -1,6 +1,7 @@
 //! Computed numbers and text: their exact values, and their errors.
 
 use bonsaidb::core::field::{constant, root};
+use bonsaidb::core::find::min;
 use bonsaidb::prelude::*;
 use rust_decimal::Decimal;
 
@@ -103,5 +104,52 @@ fn a_huge_expression_is_refused() -> Result {
     for value in [deep, wide] {
         assert!(Booking::find(&db).sum(|_| value).is_err());
     }
+    Ok(())
+}
+
+#[test]
+fn numbers_of_different_types_are_compared_and_assigned() -> Result {
+    let db = open()?;
+    let all = || Booking::find(&db).filter(|b| b.slots.gt(b.member.fee));
+    assert_eq!(
+        all()
+            .filter(|b| b.slots.gt(b
+                .member
+                .referrers::<Booking>(|b| b.member)
+                .average(|b| b.slots)))
+            .count()?,
+        1
+    );
+    fails_with("slots", all().update(|b| b.slots.set(b.slots * 1.25)));
+    all().update(|b| b.slots.set((b.slots * 1.25).round(0)) & b.paid.set(b.slots))?;
+    assert_eq!(
+        text(all().select(|b| (b.slots, b.paid)).rows()?),
+        "[(1, 1), (3, 2), (250, 200)]"
+    );
+    Ok(())
+}
+
+#[test]
+fn whatever_is_taken_from_lower_case_ignores_case() -> Result {
+    let db = open()?;
+    let all = || Member::find(&db);
+    assert_eq!(
+        all().filter(|m| m.name.lower().left(2).eq("Ad")).count()?,
+        1
+    );
+    assert_eq!(all().filter(|m| m.name.lower().eq(m.name)).count()?, 3);
+    assert_eq!(
+        all()
+            .filter(|m| m.sponsor.name.lower().optional().unwrap_or("ADA").eq("Ada"))
+            .count()?,
+        2
+    );
+    assert_eq!(
+        all()
+            .group_by(|m| m.id())
+            .having(|m| min(m.name.lower()).eq("Ben"))
+            .keys()?,
+        [2]
+    );
     Ok(())
 }

@@ -3,7 +3,7 @@
 use bonsaidb::core::find::{count, count_distinct, sum};
 use bonsaidb::prelude::*;
 
-use super::club::{Booking, Club, Result, booking, fails_with, in_memory, open, text};
+use super::club::{Booking, Club, Member, Result, booking, fails_with, in_memory, open, text};
 
 #[test]
 fn a_document_counts_once_for_each_distinct_element() -> Result {
@@ -75,10 +75,7 @@ fn groups_and_distinct_values_exceed_the_memory_budget() -> Result {
         ..booking(n / 5_000, 2)
     });
     Booking::push_all(all, &db)?;
-    assert_eq!(
-        Booking::find(&db).aggregate(|b| count_distinct(b.note))?,
-        2_500
-    );
+    assert_eq!(Booking::find(&db).count_distinct(|b| b.note)?, 2_500);
     let groups = || Booking::find(&db).group_by(|b| b.note);
     let largest = groups()
         .order_by(|_| count().desc())
@@ -92,5 +89,53 @@ fn groups_and_distinct_values_exceed_the_memory_budget() -> Result {
     assert_eq!(largest, [("2", (6, 2)), ("10", (4, 1))]);
     assert_eq!(groups().having(|_| count().ne(2)).keys()?.len(), 3);
     assert_eq!(groups().keys()?.len(), 2_500);
+    Ok(())
+}
+
+#[test]
+fn a_field_named_count_is_not_the_size_of_its_group() -> Result {
+    #[derive(Debug, serde::Serialize, serde::Deserialize, Collection)]
+    #[collection(name = "lines")]
+    struct Line {
+        item: u8,
+        count: u8,
+    }
+
+    let db = Database::open::<Line>(in_memory())?;
+    fails_with(
+        "`count()`",
+        Line::find(&db)
+            .group_by(|l| l.item)
+            .having(|l| l.count.gt(9))
+            .keys(),
+    );
+    Ok(())
+}
+
+#[test]
+fn groups_follow_an_earlier_order_that_their_keys_decide() -> Result {
+    let db = open()?;
+    let all = || Member::find(&db);
+    assert_eq!(
+        all()
+            .order_by(|m| m.sponsor.asc().none_last())
+            .group_by(|m| m.sponsor.id())
+            .keys()?,
+        [Some(1), Some(2), None]
+    );
+    assert_eq!(
+        all()
+            .order_by(|m| m.sponsor.name.desc())
+            .group_by(|m| m.sponsor.id())
+            .keys()?,
+        [Some(2), Some(1), None]
+    );
+    assert_eq!(
+        all()
+            .order_by(|m| m.name.desc())
+            .group_by(|m| m.name.left(1))
+            .keys()?,
+        ["C", "B", "A"]
+    );
     Ok(())
 }

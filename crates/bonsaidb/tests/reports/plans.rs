@@ -3,7 +3,7 @@
 use bonsaidb::core::find::Explanation;
 use bonsaidb::prelude::*;
 
-use super::club::{Booking, Member, Result, booking, fails_with, large};
+use super::club::{Booking, Club, Member, Result, booking, fails_with, large, member};
 
 #[track_caller]
 fn check(plan: &Explanation, step: &str, documents_max: u64) {
@@ -65,6 +65,29 @@ fn the_scan_budget_covers_the_other_side() -> Result {
         members(1_000)
             .include(|m| m.referrers::<Booking>(|b| b.member))
             .documents(),
+    );
+    Ok(())
+}
+
+#[test]
+fn the_documents_that_an_index_lacks_are_not_read_for_each_lookup() -> Result {
+    let folder = tempfile::tempdir()?;
+    let configuration = || StorageConfiguration::new(&folder);
+    let count = |db: &Database| {
+        Member::find(db)
+            .scan_budget(1_500)
+            .sum(|m| m.referrers::<Booking>(|b| b.member).count())
+    };
+    let db = Database::open::<Club>(configuration())?;
+    Member::push_all(vec![member(""); 100], &db)?;
+    assert_eq!(count(&db)?, 0);
+    Booking::push_all(vec![booking(1, 1); 20], &db)?;
+    assert_eq!(count(&db)?, 20);
+    Booking::push_all(vec![booking(2, 1); 80], &db)?;
+    drop(db);
+    assert_eq!(
+        count(&Database::open::<Club>(configuration().read_only())?)?,
+        100
     );
     Ok(())
 }

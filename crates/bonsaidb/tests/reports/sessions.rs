@@ -173,7 +173,7 @@ fn a_collection_without_rules_is_no_way_to_a_hidden_document() -> Result {
         assert_eq!(
             text(Link::find(&db).select(|l| l.copy).rows()),
             "Ok([Some(own), None])"
-        )
+        );
     };
     Link::find(&db).update(|l| l.copy.set(l.diary.text.optional()))?;
     check();
@@ -183,5 +183,46 @@ fn a_collection_without_rules_is_no_way_to_a_hidden_document() -> Result {
     check();
     let secret = Link::find(&db).filter(|l| l.diary.text.eq("secret"));
     assert_eq!((secret.clone().count()?, secret.delete()?), (0, 0));
+    Ok(())
+}
+
+#[test]
+fn the_referrers_of_a_scope_are_read_once() -> Result {
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "tasks")]
+    #[access(scope = user, read = owner, write = owner)]
+    struct Task {
+        user: u64,
+        #[references]
+        parent: Option<Ref<Task>>,
+    }
+
+    let users = Permissions::from(allow("bonsaidb.db", "Database"));
+    let storage = Storage::open(
+        in_memory()
+            .authenticated_permissions(users)
+            .with_schema::<Task>()?,
+    )?;
+    let (owner, user) = (
+        storage.create_database::<Task>("db", false)?,
+        storage.create_user("ada")?,
+    );
+    let task = |user, parent: u64| Task {
+        user,
+        parent: (parent > 0).then(|| Ref::new(parent)),
+    };
+    Task::push_all((0..200).map(|n| task(user, n / 2)), &owner)?;
+    let db = storage
+        .assume_identity(IdentityReference::user(user)?)?
+        .database::<Task>("db")?;
+    let children = bonsaidb::core::field::root::<Task>()
+        .referrers::<Task>(|t| t.parent)
+        .count();
+    assert_eq!(Task::find(&db).scan_budget(2_000).sum(|_| &children)?, 198);
+    let with_own_write = db.transact(|tx| {
+        task(user, 7).push_into(tx)?;
+        Task::find(tx).scan_budget(2_000).sum(|_| &children)
+    });
+    assert_eq!(with_own_write?, 199);
     Ok(())
 }

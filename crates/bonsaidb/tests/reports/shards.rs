@@ -61,6 +61,10 @@ fn groups_computed_values_and_included_targets_are_those_of_one_database() -> Re
         Ok(text((
             groups.aggregate(|b| (count_distinct(b.member), sum(b.slots) / 2.0))?,
             rows.collect::<Vec<_>>(),
+            Booking::find(&db)
+                .order_by(|b| b.slots % 3)
+                .group_by(|b| b.slots)
+                .count()?,
         )))
     };
     assert_eq!(report(sharded()?)?, report(open()?)?);

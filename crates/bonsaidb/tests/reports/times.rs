@@ -93,6 +93,10 @@ fn mistakes_are_errors() -> Result {
         all().max(|e| e.instant.in_zone("Europe/Zurch").day()),
     );
     fails_with(
+        "lose its offset",
+        all().update(|e| e.chrono.set(e.chrono.add_seconds(1))),
+    );
+    fails_with(
         "takes no time zone",
         all().max(|e| e.civil.in_zone("UTC").day()),
     );
@@ -103,6 +107,23 @@ fn mistakes_are_errors() -> Result {
     fails_with(
         "overflow",
         all().max(|e| e.instant.add_seconds(1_i64 << 40)),
+    );
+    Ok(())
+}
+
+#[test]
+fn a_distance_from_the_current_time_can_be_paged() -> Result {
+    let db = open(&["2031-03-29T22:30:00Z"; 2])?;
+    let later =
+        |now: jiff::Timestamp| Event::find(&db).filter(|e| e.instant.seconds_since(now).gt(60));
+    let first = later("2030-01-01T00:00Z".parse()?).page(1, None)?;
+    assert_eq!(
+        later("2030-01-01T00:01Z".parse()?)
+            .page(1, &first.next)?
+            .items[0]
+            .header
+            .id,
+        2
     );
     Ok(())
 }

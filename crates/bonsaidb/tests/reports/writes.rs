@@ -86,3 +86,29 @@ fn a_closure_runs_again_if_the_other_side_changes_its_result() -> Result {
     }
     Ok(())
 }
+
+#[test]
+fn batches_join_only_other_collections() -> Result {
+    let db = open()?;
+    fails_with(
+        "each batch",
+        Member::find(&db)
+            .filter(|m| m.sponsor.fee.gt(0))
+            .non_atomic()
+            .delete(),
+    );
+    fails_with(
+        "each batch",
+        Member::find(&db)
+            .non_atomic()
+            .update(|m| m.sponsor.set(m.sponsor.sponsor)),
+    );
+    assert_eq!(
+        Booking::find(&db)
+            .filter(|b| b.member.fee.gt(0))
+            .non_atomic()
+            .delete()?,
+        3
+    );
+    Ok(())
+}

@@ -2,7 +2,8 @@
 
 use anyhow::Result;
 use bonsaidb_core::internal::value::json::Json;
-use bonsaidb_http::internal::gateway::{Body, NDJSON, Request};
+use bonsaidb_core::schema::CollectionName;
+use bonsaidb_http::internal::gateway::{Body, JOINED, NDJSON, Request};
 use clap::Args;
 use indicatif::HumanCount;
 
@@ -81,8 +82,12 @@ impl Presentation {
         if target.is_local() {
             return Err(cannot_watch());
         }
-        // Subscribe first, so that no change is missed.
-        let follow = get(["db", database, "events"]).with_query("changes", collection);
+        let mut follow = get(["db", database, "events"]).with_query("changes", collection);
+        let headers = target.request(request.clone()).await?.headers;
+        for (_, joined) in headers.iter().filter(|(name, _)| name == JOINED) {
+            follow = follow.with_query("changes", &joined.parse::<CollectionName>()?.to_string());
+        }
+        // Subscribe before the result is read, so that no change is missed.
         let Body::Stream(mut changes) = target.request(follow).await?.body else {
             return Ok(());
         };

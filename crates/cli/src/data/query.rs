@@ -34,7 +34,7 @@ pub(super) struct List {
     /// Print the number of documents
     #[arg(long, conflicts_with = "reduce")]
     count: bool,
-    /// Print reductions, such as 'count,sum(votes)'; also min, max, average and count_distinct
+    /// Print reductions, such as 'count,sum(votes)'; also min, max, average and `count_distinct`
     #[arg(long, value_name = "REDUCTIONS")]
     reduce: Option<String>,
     /// Count or reduce for each value of these fields; --order and --limit then apply to the groups

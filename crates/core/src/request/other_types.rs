@@ -68,7 +68,7 @@ impl Request {
                 Read::Query(read) => match &read.output {
                     Output::Rows(projection) => visit_query(&read.query, projection, &mut visit),
                     Output::Groups(aggregation) => {
-                        visit_query(&read.query, aggregation, &mut visit)
+                        visit_query(&read.query, aggregation, &mut visit);
                     }
                 },
                 Read::NewIds(name, _) => visit(name, Depends::Documents),
@@ -79,13 +79,13 @@ impl Request {
                 }
             },
             Self::Select(Selection::Find { query, projection }) => {
-                visit_query(query, projection, &mut visit)
+                visit_query(query, projection, &mut visit);
             }
             Self::Aggregate(query, aggregation) | Self::Explain(query, Some(aggregation)) => {
-                visit_query(query, aggregation, &mut visit)
+                visit_query(query, aggregation, &mut visit);
             }
             Self::Explain(query, None) | Self::PinSearch(query, _) => {
-                visit_query(query, &Projection::Headers, &mut visit)
+                visit_query(query, &Projection::Headers, &mut visit);
             }
             Self::Change(request) => match &request.subject {
                 Subject::Documents(matching) | Subject::Including(matching, _) => {

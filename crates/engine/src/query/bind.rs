@@ -2,7 +2,7 @@
 
 use std::slice;
 
-use bonsaidb_core::internal::expr::evaluate::{Column, Evaluator, Predicate};
+use bonsaidb_core::internal::expr::evaluate::{Column, Evaluator, GroupBinder, Predicate};
 use bonsaidb_core::internal::expr::syntax::{Filter, Order, Path, Segment};
 use bonsaidb_core::internal::request::page::{Binding, Token};
 use bonsaidb_core::internal::request::query::{Aggregate, Aggregation, Query};
@@ -168,7 +168,8 @@ impl BoundAggregation {
                 "only one key of groups can have `each`",
             ));
         }
-        let (functions, selection) = Selection::bind(evaluator, &group_by, aggregation)?;
+        let (order, computed) = group_order(evaluator, &group_by, keys)?;
+        let (functions, selection) = Selection::bind(evaluator, &group_by, aggregation, computed)?;
         check_columns(functions.len())?;
         let mut aggregates = Vec::with_capacity(functions.len());
         for function in functions {
@@ -176,7 +177,7 @@ impl BoundAggregation {
             aggregates.push((function, column));
         }
         Ok(Self {
-            order: group_order(evaluator, &group_by, keys)?,
+            order,
             group_by,
             aggregates,
             selection,
@@ -192,12 +193,14 @@ impl BoundAggregation {
 }
 
 /// Returns the order of groups: by those of their fields that the first sort keys name, and then by the others, ascending.
+/// If one of those sort keys is only computed from their fields, it also returns them all.
+#[allow(clippy::type_complexity)]
 fn group_order(
     evaluator: &Evaluator,
     groups: &[Column],
     keys: &[Order],
-) -> Result<Vec<(usize, bool)>> {
-    let mut order = Vec::new();
+) -> Result<(Vec<(usize, bool)>, Vec<Order>)> {
+    let (mut order, mut usable, mut is_computed) = (Vec::new(), Vec::new(), false);
     let mut add = |position, descending| {
         if order.iter().all(|(other, _)| *other != position) {
             order.push((position, descending));
@@ -209,15 +212,35 @@ fn group_order(
         .filter(|_| !groups.is_empty())
     {
         let column = evaluator.column(&key.path)?;
-        match groups.iter().position(|one| one.path() == column.path()) {
-            Some(position) => add(position, key.descending),
-            None => break,
+        let (same, mut key) = (
+            groups.iter().position(|one| one.path() == column.path()),
+            key.clone(),
+        );
+        if let Some(position) = same {
+            add(position, key.descending);
+        } else if groups.iter().any(|one| one.is_rounded(&column)) {
+            for (position, one) in groups
+                .iter()
+                .enumerate()
+                .filter(|one| one.1.is_rounded(&column))
+            {
+                add(position, key.descending);
+                key.path = one.path().to_vec();
+            }
+        } else if GroupBinder::new(evaluator, groups.to_vec(), Vec::new())
+            .ordered_column(&key.path)
+            .is_ok()
+        {
+            is_computed = true;
+        } else {
+            break;
         }
+        usable.push(key);
     }
     for position in 0..groups.len() {
         add(position, false);
     }
-    Ok(order)
+    Ok((order, if is_computed { usable } else { Vec::new() }))
 }
 
 pub(super) fn columns(evaluator: &Evaluator, paths: &[Path]) -> Result<Vec<Column>> {

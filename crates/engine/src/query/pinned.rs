@@ -15,7 +15,7 @@ use crate::views::{ViewIndex, ViewSnapshot};
 use crate::{Error, Result};
 
 /// The most changes by which an index may lag. Evaluating their documents costs less than catching up.
-const LAG_MAX: usize = 24;
+pub(super) const LAG_MAX: usize = 24;
 
 pub struct Pinned {
     /// The snapshot of the documents.

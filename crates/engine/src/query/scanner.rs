@@ -150,11 +150,19 @@ impl Scanner {
             Some(position) if reader.counters.is_over_budget => {
                 page.paused_at = Some(position.clone().into());
             }
+            // The includes of the row at that position are incomplete.
+            Some(_)
+                if visited.is_err()
+                    && !page.documents.is_empty()
+                    && execution.joins.is_some_and(|joins| joins.is_over_budget()) =>
+            {
+                page.paused_at = page.sort_keys.iter().last().map(Into::into);
+            }
             _ => visited?,
         }
         page.damaged = mem::take(&mut reader.skipped);
         if let Some(included) = included {
-            page.included = included.finish();
+            page.included = included.finish(page.documents.len());
         }
         #[cfg(feature = "search")]
         if let Some((hits, search)) = hits.zip(execution.sources.search.as_ref()) {

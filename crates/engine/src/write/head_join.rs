@@ -39,18 +39,18 @@ impl HeadJoin {
     /// Returns the selected ids, and a row for each with the values that the update assigns.
     pub fn run(
         &mut self,
-        writes: &mut TransactionPlanner<'_>,
+        planner: &mut TransactionPlanner<'_>,
         plan: &mut Plan<'_>,
     ) -> Result<(Vec<DocumentId>, Vec<OwnedDocument>)> {
-        let (writer, deltas) = (writes.writer, Deltas::default());
+        let (writer, deltas) = (planner.writer, Deltas::default());
         for name in &self.query.collections {
             let delta = guarded_changes(writer, name, &self.pinned.documents, plan)?;
-            writes
+            planner
                 .work
                 .spend_rows(&writer.context, delta.len() as u64)?;
             lock(&deltas).insert(name.clone(), delta);
         }
-        if let Some(hook) = &writes.hook {
+        if let Some(hook) = &planner.hook {
             self.query.confine(&|name| hook.scopes(plan, name))?;
         }
         let found = self.query.run(
@@ -61,7 +61,7 @@ impl HeadJoin {
         )?;
         // A budget above the default counts as one.
         let default = writer.context.options.scan_budget.max(STEP_ROWS_MIN);
-        writes
+        planner
             .work
             .spend_rows(&writer.context, self.query.rows_read.min(default))?;
         let ReadValue::Page(page) = found else {

@@ -136,3 +136,17 @@ async fn a_patch_computes_values() {
         json!({"votes": 20, "closedAt": "2026-03-19T12:01:00Z"})
     );
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_page_ends_before_the_row_whose_includes_exceed_the_budget() {
+    let fixture = commented().await;
+    for bug in (1..=12).cycle().take(36) {
+        fixture
+            .ok(request(Method::Post, "comments", "").with_body(json!({ "bug": bug }).to_string()))
+            .await;
+    }
+    let ids = fixture
+        .ids("include=referrers(comments, bug); scan_budget=20")
+        .await;
+    assert!(ids.into_iter().eq(1..=12));
+}

@@ -17,7 +17,9 @@ use super::step::Step;
 use super::stored::StoredField;
 use super::{Column, Predicate, RangeTest, Source};
 use crate::expr::reflect::{Levels, Shape};
-use crate::expr::syntax::{Comparison, Filter, Literal, SEGMENTS_MAX, Segment, Test};
+use crate::expr::syntax::{
+    Aggregate, Comparison, Expression, Filter, Function, Literal, SEGMENTS_MAX, Segment, Test,
+};
 use crate::value::key::{KeyKind, KeyLayout, lowercase};
 use crate::value::prefix_end;
 use crate::value::serialization::Value;
@@ -182,8 +184,15 @@ impl<'a> Binder<'a> {
             }
             Filter::Not(inner) => self.predicate(scope, inner)?.negated(),
             Filter::Field(path, test) => {
-                let mut predicate = match path.last() {
-                    Some(Segment::Lower) => self.test(scope, path, &folded(test))?,
+                let mut predicate = match test {
+                    Test::CompareField(comparison, other) if is_lower(path) || is_lower(other) => {
+                        self.test(
+                            scope,
+                            &lower(path),
+                            &Test::CompareField(*comparison, lower(other)),
+                        )?
+                    }
+                    _ if is_lower(path) => self.test(scope, &lower(path), &folded(test))?,
                     _ => self.test(scope, path, test)?,
                 };
                 if let Predicate::Other(other) = &mut predicate
@@ -455,6 +464,26 @@ fn compare_fields(
         (left.is_ordered, right.is_ordered) = (true, true);
     }
     Ok(Residual::Fields(left, comparison, Box::new(right), is_same_type).into())
+}
+
+/// Whether a value is text in lower case, or is taken from such. Its tests then ignore case.
+fn is_lower(path: &[Segment]) -> bool {
+    match path.last() {
+        Some(Segment::Compute(expression)) => match &**expression {
+            Expression::Call(Function::Left | Function::Coalesce, all)
+            | Expression::Choice(_, all) => all.iter().any(|one| is_lower(one)),
+            Expression::Aggregate(one) | Expression::Subquery(_, one) => {
+                matches!(one, Aggregate::Min(path) | Aggregate::Max(path) if is_lower(path))
+            }
+            _ => false,
+        },
+        last => matches!(last, Some(Segment::Lower)),
+    }
+}
+
+fn lower(path: &[Segment]) -> Vec<Segment> {
+    let lower = &[Segment::Lower];
+    [path.strip_suffix(lower).unwrap_or(path), lower].concat()
 }
 
 /// Refuses a test with one answer for all documents.

@@ -66,7 +66,7 @@ pub trait Joined {
             all.push(Relation {
                 collection: join.collection().clone(),
                 is_listed: matches!(join, Join::Referrers(..)),
-            })
+            });
         });
         all.sort();
         all.dedup();

@@ -142,7 +142,7 @@ impl Subject {
         for relation in relations {
             match self {
                 Self::Documents(documents) => {
-                    *self = Self::Including(documents.clone(), vec![relation.clone()])
+                    *self = Self::Including(documents.clone(), vec![relation.clone()]);
                 }
                 Self::Including(_, all) if !all.contains(relation) => all.push(relation.clone()),
                 _ => {}

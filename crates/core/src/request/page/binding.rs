@@ -111,7 +111,14 @@ impl State {
             Filter::And(all) | Filter::Or(all) => self.add_set(all, Self::add_filter),
             Filter::Not(one) => self.add_filter(one),
             Filter::Field(path, test) => {
-                self.add_path(path);
+                match test {
+                    Test::Compare(comparison, _) | Test::CompareField(comparison, _)
+                        if is_bound(*comparison) =>
+                    {
+                        self.add_bound(path);
+                    }
+                    _ => self.add_path(path),
+                }
                 self.add_test(test);
             }
             Filter::Invalid(_) => {}
@@ -122,6 +129,20 @@ impl State {
         for key in keys {
             self.add_path(&key.path);
             key.descending.hash(self);
+        }
+    }
+
+    /// Adds one side of an order comparison. Its constants are bounds too, as in `seconds_since(due, now) < 0`.
+    fn add_bound(&mut self, path: &[Segment]) {
+        match Expression::of(path) {
+            Some(Expression::Constant(_)) => {}
+            Some(Expression::Call(function, operands)) => {
+                function.name().hash(self);
+                for one in operands {
+                    self.add_bound(one);
+                }
+            }
+            _ => self.add_path(path),
         }
     }
 
@@ -170,7 +191,11 @@ impl State {
             }
             Test::CompareField(comparison, path) => {
                 discriminant(comparison).hash(self);
-                self.add_path(path);
+                if is_bound(*comparison) {
+                    self.add_bound(path);
+                } else {
+                    self.add_path(path);
+                }
             }
             Test::In(all) => self.add_set(all, Self::add_literal),
             Test::StartsWith(part) | Test::EndsWith(part) => part.hash(self),

@@ -5,7 +5,7 @@ use std::ops::{Add, Div, Mul, Rem, Sub};
 #[cfg(feature = "rust_decimal")]
 use rust_decimal::Decimal;
 
-use super::Field;
+use super::{Field, Operand};
 use crate::expr::syntax::{Function, Literal, Path, Segment};
 
 /// A type that the database can compute with: an integer, a float, a `Decimal`, or an `Option` of one.
@@ -90,6 +90,30 @@ fields!(Field<C, U, P>, &Field<C, U, P>);
 /// A constant for values of the type `T`. Each has one type of integers and one of floats, so that the compiler infers literals.
 pub trait ConstantFor<T> {}
 
+/// A type of numbers that is not `T`, or an `Option` of one.
+pub trait OtherNumber<T> {}
+
+impl<T, U: OtherNumber<T>> OtherNumber<T> for Option<U> {}
+
+/// A type of integers.
+#[diagnostic::on_unimplemented(
+    message = "`cast` takes an integer, and not `{Self}`",
+    note = "fields of different numbers can be compared, combined and assigned without it"
+)]
+pub trait Integer {}
+
+/// Lets fields of other numbers be compared with those of one type, and be assigned to them.
+macro_rules! operands {
+    ($number:ty: $($given:ty => $field:ty),+) => {$(
+        #[diagnostic::do_not_recommend]
+        impl<C, U: OtherNumber<$number>, P: AsRef<[Segment]>> Operand<C, $field> for $given {
+            fn to_untyped(&self) -> Result<Literal, Path> {
+                Err(self.path())
+            }
+        }
+    )+};
+}
+
 macro_rules! numbers {
     ($($number:ty),+ => $one:expr, $literal:expr) => {$(
         impl Number for $number {
@@ -108,6 +132,9 @@ macro_rules! numbers {
 
         impl ConstantFor<Self> for $number {}
 
+        operands!($number: Field<C, U, P> => $number, Field<C, U, P> => Option<$number>);
+        operands!($number: &Field<C, U, P> => $number, &Field<C, U, P> => Option<$number>);
+
         #[diagnostic::do_not_recommend]
         impl<C, T: Number<Bare: Promote<Self>>> Term<C, T> for $number
         where
@@ -124,6 +151,9 @@ macro_rules! numbers {
 
 macro_rules! promote {
     ($one:ty, [$($other:ty),*] => $output:ty) => {$(
+        impl OtherNumber<$other> for $one {}
+        impl OtherNumber<$one> for $other {}
+
         impl Promote<$other> for $one {
             type Output = $output;
         }
@@ -141,6 +171,7 @@ macro_rules! integers {
         promote!($first, [$($rest),*] => i64);
         promote!($first, [f32] => f32);
         promote!($first, [f64] => f64);
+        impl Integer for $first {}
         impl ConstantFor<$first> for f64 {}
         #[cfg(feature = "rust_decimal")]
         promote!($first, [Decimal] => Decimal);
@@ -174,7 +205,7 @@ impl<C, T: Number, P: AsRef<[Segment]>> Field<C, T, P> {
     /// Returns an integer as another type of number, to have room for a result: `b.slots.cast::<i64>() - 8`.
     pub fn cast<U: Number>(&self) -> Field<C, T::Like<U>, Path>
     where
-        T::Bare: Promote<i64, Output = i64>,
+        T::Bare: Integer,
     {
         Field::new(Function::Multiply.of(self.path(), U::one().into_path()))
     }

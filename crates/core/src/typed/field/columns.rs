@@ -26,7 +26,7 @@ pub trait AsField<C> {
 /// A field of a document `C`, or a tuple of up to 12.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` is no field of `{C}`, and no tuple of fields",
-    note = "return fields: `|b| (b.title, b.votes)`"
+    note = "return fields: `|b| (b.title, b.votes)`; a condition becomes one by `if_else`"
 )]
 pub trait Columns<C> {
     /// The type of the field, or the tuple of their types.

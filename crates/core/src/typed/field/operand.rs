@@ -26,6 +26,7 @@ pub trait Constant<T> {
 }
 
 /// The right side of a comparison with a field of the type `T`: a [`Constant`], or another field of the document `C`.
+/// A field of numbers may be of any type.
 #[diagnostic::on_unimplemented(
     message = "a field of the type `{T}` cannot be compared with `{Self}`",
     label = "expected `{T}`",
@@ -154,5 +155,7 @@ fields! {
     Field<C, T, P> => T,
     &Field<C, T, P> => T,
     Field<C, T, P> => Option<T>,
+    &Field<C, T, P> => Option<T>,
     Field<C, Option<T>, P> => T,
+    &Field<C, Option<T>, P> => T,
 }

@@ -102,6 +102,7 @@ impl<C, T: Time, P: AsRef<[Segment]>> Field<C, T, P> {
     }
 
     /// Returns the time that is a whole number of seconds later, or earlier. An instant is then in UTC, and a date is rounded down.
+    /// So an update refuses it for a type with an offset or a zone.
     pub fn add_seconds(&self, seconds: impl Term<C, i64>) -> Field<C, T, Path> {
         Field::new(Function::AddSeconds.of(self.path(), seconds.to_path()))
     }

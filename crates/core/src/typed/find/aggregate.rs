@@ -6,7 +6,7 @@ use serde::de::DeserializeOwned;
 #[cfg(feature = "async")]
 use super::AsyncFind;
 use super::connection_ref::ConnectionRef;
-use super::functions::{Aggregates, average, count, max, min, mismatch, sum};
+use super::functions::{Aggregates, average, count, count_distinct, max, min, mismatch, sum};
 use super::select::only_first;
 use super::{Explanation, Find};
 use crate::Result;
@@ -56,6 +56,14 @@ impl<Cn: AsyncLowLevelConnection, C: 'static> AsyncFind<'_, Cn, C> {
         field: impl FnOnce(&'static Root<C>) -> F,
     ) -> Result<Option<F::Value>> {
         self.compute(max(field(root::<C>()))).await
+    }
+
+    /// Returns the number of [distinct values](count_distinct) of a field.
+    pub async fn count_distinct<F: AsField<C>>(
+        self,
+        field: impl FnOnce(&'static Root<C>) -> F,
+    ) -> Result<u64> {
+        self.compute(count_distinct(field(root::<C>()))).await
     }
 
     /// Returns the [mean](average) of a field.

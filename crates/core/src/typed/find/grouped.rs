@@ -7,7 +7,7 @@ use serde::de::DeserializeOwned;
 
 #[cfg(feature = "async")]
 use super::AsyncFind;
-use super::functions::{Aggregates, average, count, max, min, sum};
+use super::functions::{Aggregates, average, count, count_distinct, max, min, sum};
 use super::{Explanation, Find};
 use crate::Result;
 use crate::request::query::{Aggregation, GroupSelection, values};
@@ -23,7 +23,7 @@ impl<'a, Cn, C: 'static> AsyncFind<'a, Cn, C> {
     /// Groups the documents by a value, or by a tuple of values. One of them may be [each](crate::field::Field::each) element of a list.
     ///
     /// As in SQL, an earlier `limit` or `skip` applies to the groups, and the sort keys must then be theirs. Otherwise the groups
-    /// follow the first sort keys, as far as these are theirs. So one query can give a sorted list and its facets.
+    /// follow the first sort keys, as far as these have one value in each. So one query can give a sorted list and its facets.
     pub fn group_by<S: Columns<C>>(
         mut self,
         fields: impl FnOnce(&'static Root<C>) -> S,
@@ -116,6 +116,14 @@ impl<Cn: AsyncLowLevelConnection, C: 'static, K> AsyncGrouped<'_, Cn, C, K> {
     /// Returns the number of documents in each group.
     pub async fn count(self) -> Result<Vec<(K, u64)>> {
         self.compute(count()).await
+    }
+
+    /// Returns the number of [distinct values](count_distinct) of a field in each group.
+    pub async fn count_distinct<F: AsField<C>>(
+        self,
+        field: impl FnOnce(&'static Root<C>) -> F,
+    ) -> Result<Vec<(K, u64)>> {
+        self.compute(count_distinct(field(root::<C>()))).await
     }
 
     /// Returns the [`sum`] of a field in each group.

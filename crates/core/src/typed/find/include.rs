@@ -1,6 +1,7 @@
 //! The typed form of `include` (eager loading): a query that returns each row with its related documents.
 
 use std::marker::PhantomData;
+use std::slice::IterMut;
 use std::sync::Arc;
 
 use bonsaidb_macros::twin;
@@ -36,7 +37,7 @@ pub trait Includes<C> {
 
     /// Takes its includes off the front, and returns their documents for one row.
     #[doc(hidden)]
-    fn decode(all: &mut &mut [IncludedCursor], row: usize) -> Result<Self::Output>;
+    fn decode(all: &mut IterMut<'_, IncludedCursor>, row: usize) -> Result<Self::Output>;
 }
 
 impl<C, R: Reference<Target: SerializedCollection + 'static>, P: AsRef<[Segment]>> Includes<C>
@@ -48,7 +49,7 @@ impl<C, R: Reference<Target: SerializedCollection + 'static>, P: AsRef<[Segment]
         includes.push(Include::Targets(self.path(), typed_name::<R::Target>()));
     }
 
-    fn decode(all: &mut &mut [IncludedCursor], row: usize) -> Result<Self::Output> {
+    fn decode(all: &mut IterMut<'_, IncludedCursor>, row: usize) -> Result<Self::Output> {
         documents(all, row).map(R::targets)
     }
 }
@@ -63,16 +64,16 @@ impl<C, D: SerializedCollection + 'static> Includes<C> for Referrers<C, D> {
         ));
     }
 
-    fn decode(all: &mut &mut [IncludedCursor], row: usize) -> Result<Self::Output> {
+    fn decode(all: &mut IterMut<'_, IncludedCursor>, row: usize) -> Result<Self::Output> {
         documents(all, row)
     }
 }
 
 fn documents<D: SerializedCollection + 'static>(
-    all: &mut &mut [IncludedCursor],
+    all: &mut IterMut<'_, IncludedCursor>,
     row: usize,
 ) -> Result<Vec<Arc<CollectionDocument<D>>>> {
-    let IncludedCursor { included, decoded } = all.split_off_first_mut().ok_or_else(mismatch)?;
+    let IncludedCursor { included, decoded } = all.next().ok_or_else(mismatch)?;
     let mut documents = Vec::new();
     for &position in included.rows.get(row).ok_or_else(mismatch)? {
         let shared = match decoded.get_mut(position).ok_or_else(mismatch)? {
@@ -93,7 +94,7 @@ impl<C, I: Includes<C>> Includes<C> for &I {
         I::push_to(self, includes);
     }
 
-    fn decode(all: &mut &mut [IncludedCursor], row: usize) -> Result<Self::Output> {
+    fn decode(all: &mut IterMut<'_, IncludedCursor>, row: usize) -> Result<Self::Output> {
         I::decode(all, row)
     }
 }
@@ -107,7 +108,7 @@ macro_rules! impl_tuples {
                 $(self.$index.push_to(includes);)+
             }
 
-            fn decode(all: &mut &mut [IncludedCursor], row: usize) -> Result<Self::Output> {
+            fn decode(all: &mut IterMut<'_, IncludedCursor>, row: usize) -> Result<Self::Output> {
                 Ok(($($type::decode(all, row)?,)+))
             }
         }
@@ -204,10 +205,10 @@ impl<'a, Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static, I: Incl
             connection: self.find.connection,
             query: self.find.query,
             projection: Projection::Including(fields(root::<C>()).paths(), self.includes),
-            decode: |row, mut all, position| {
+            decode: |row, all, position| {
                 Ok((
                     S::decode(&values(&row.contents)?)?,
-                    I::decode(&mut all, position)?,
+                    I::decode(&mut all.iter_mut(), position)?,
                 ))
             },
             take: |page| take::<C, I, _>(page, |_, contents| S::decode(&values(contents)?)),
@@ -219,7 +220,9 @@ impl<'a, Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static, I: Incl
             connection: self.find.connection,
             query: self.find.query,
             projection: Projection::Including(Vec::new(), self.includes),
-            decode: |row, mut all, position| Ok((row.try_into()?, I::decode(&mut all, position)?)),
+            decode: |row, all, position| {
+                Ok((row.try_into()?, I::decode(&mut all.iter_mut(), position)?))
+            },
             take: |page| take::<C, I, _>(page, CollectionDocument::decode),
         }
     }
@@ -233,6 +236,6 @@ fn take<C, I: Includes<C>, T>(
     let (key, row) = page.document(|header, contents| decode(header, &contents))?;
     Some((
         key,
-        row.and_then(|row| Ok((row, I::decode(&mut &mut page.included[..], position)?))),
+        row.and_then(|row| Ok((row, I::decode(&mut page.included.iter_mut(), position)?))),
     ))
 }

@@ -9,6 +9,7 @@ use bonsaidb_macros::twin;
 use super::AsyncFind;
 use super::Find;
 use super::modify::{decode, mutation};
+use crate::expr::syntax::Joined;
 use crate::request::query::{Projection, Query};
 use crate::request::write::{Modification, Modified, Mutation, Target};
 #[cfg(feature = "async")]
@@ -38,7 +39,7 @@ impl<'a, Cn: AsyncConnection, C> AsyncFind<'a, Cn, C> {
     /// Deletes or updates in transactions of up to 1,000 documents, which works for any number of them and across shards.
     ///
     /// A scan selects the documents, and each is changed at most once. Its transaction skips a document that no longer matches
-    /// the filter. Readers see the batches one by one, and an error leaves the earlier ones committed.
+    /// the filter. Readers see the batches one by one, and an error leaves the earlier ones committed. A join with its own collection is refused.
     ///
     /// With a `limit` of up to 1,000,000, further scans replace the skipped documents, until the limit is reached or no match is
     /// left. So `limit(1)` with `update_returning` gives each job of a queue to one worker, also with shards.
@@ -120,6 +121,7 @@ async fn apply_batches_async(
     mut progress: Progress,
 ) -> Result<Modified> {
     progress.query.refuse_search()?;
+    progress.refuse_self_join()?;
     let shards = connection.count_shards().await?.max(1);
     loop {
         apply_scan_async(connection, &mut progress, shards).await?;
@@ -239,6 +241,21 @@ struct Candidate {
 }
 
 impl Progress {
+    /// Fails if the result would depend on where the batches end.
+    fn refuse_self_join(&self) -> Result<()> {
+        let (name, whole) = (
+            &self.query.collection,
+            Modification::new(Target::Query(self.query.clone()), self.mutation.clone()),
+        );
+        if whole.relations().iter().all(|one| one.collection != *name) {
+            return Ok(());
+        }
+        Err(Error::unsupported(format_args!(
+            "a non-atomic change of `{name}` cannot join that collection, since each batch would \
+             read the earlier ones: select the ids and values first"
+        )))
+    }
+
     fn new(mut query: Query, mutation: Mutation, returning: bool) -> Self {
         // No update moves a document in the order of ids, so that scan can resume after each scan budget of a session.
         query.pauses_at_budget =

@@ -68,7 +68,7 @@ pub(crate) fn decode(key: &[u8]) -> Option<String> {
             text.push(separator);
         }
         previous = byte(from)?;
-        text += &match previous {
+        let component = match previous {
             VERBATIM => format!(r"\\?\{}", name(from)?),
             VERBATIM_UNC => format!(r"\\?\UNC\{}\{}", name(from)?, name(from)?),
             VERBATIM_DISK => format!(r"\\?\{}:", char::from(byte(from)?)),
@@ -81,6 +81,7 @@ pub(crate) fn decode(key: &[u8]) -> Option<String> {
             NORMAL => name(from)?,
             _ => return None,
         };
+        text += &component;
     }
     Some(text)
 }

@@ -4,6 +4,7 @@ use bonsaidb_core as core;
 use bonsaidb_core::internal::expr::evaluate::{
     Column, Contents, Evaluator, GroupBinder, Predicate, Related,
 };
+use bonsaidb_core::internal::expr::syntax::Order;
 use bonsaidb_core::internal::request::query::{
     Aggregate, Aggregation, Group, GroupSelection, Partial, Query, values,
 };
@@ -31,13 +32,18 @@ impl Selection {
         evaluator: &Evaluator,
         keys: &[Column],
         aggregation: &Aggregation,
+        further_order: Vec<Order>,
     ) -> core::Result<(Vec<Aggregate>, Option<Box<Self>>)> {
         let mut functions = aggregation.aggregates.clone();
         functions.retain(|one| !matches!(one, Aggregate::Computed(_)));
-        if aggregation.selection.is_none() && functions.len() == aggregation.aggregates.len() {
+        if aggregation.selection.is_none()
+            && further_order.is_empty()
+            && functions.len() == aggregation.aggregates.len()
+        {
             return Ok((functions, None));
         }
-        let query = *aggregation.selection.clone().unwrap_or_default();
+        let mut query = *aggregation.selection.clone().unwrap_or_default();
+        query.order.extend(further_order);
         let (binder, mut order) = (
             GroupBinder::new(evaluator, keys.to_vec(), functions),
             Vec::new(),

@@ -89,10 +89,14 @@ impl IncludedPage<'_> {
         Ok(self.bytes - before)
     }
 
-    pub fn finish(self) -> Box<[Included]> {
+    /// Returns the documents of the first `rows` rows. A query may have paused within the next.
+    pub fn finish(self, rows: usize) -> Box<[Included]> {
         self.parts
             .into_iter()
-            .map(|(included, _)| included)
+            .map(|(mut included, _)| {
+                included.rows.truncate(rows);
+                included
+            })
             .collect()
     }
 }

@@ -100,8 +100,11 @@ impl Joins {
         run: &mut dyn FnMut(&Execution<'_>) -> Result<Counters>,
     ) -> Result<()> {
         let (context, side) = (self.context.upgrade(), self.side(&referrers.collection)?);
-        let reference = side.references.iter().find(|one| one.0 == referrers.field);
-        let (context, (_, field, views)) = context
+        let reference = side
+            .references
+            .iter()
+            .find(|one| one.field == referrers.field);
+        let (context, reference) = context
             .as_ref()
             .zip(reference)
             .ok_or(Error::InternalCommunication)?;
@@ -109,16 +112,16 @@ impl Joins {
             .all
             .query
             .clone()
-            .and(field.refers_to(id) & referrers.filter.clone());
+            .and(reference.column.refers_to(id) & referrers.filter.clone());
         query.order.clone_from(&referrers.order);
         (query.limit, query.require_index) = (referrers.limit, true);
         let planner = Planner {
             context,
-            views,
+            views: &reference.views,
             pinned: &self.pinned,
             joins: self,
         };
-        let prepared = planner.choose(planner.bind(query, aggregation)?)?;
+        let prepared = reference.plan(&planner, planner.bind(query, aggregation)?, id)?;
         let mut counters = run(&prepared.execution(context, &prepared.own_writes(context)?)?)?;
         if self.scan_budget.is_some() {
             // Each lookup binds them again.

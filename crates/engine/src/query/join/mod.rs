@@ -12,20 +12,22 @@ mod lookups;
 mod ordered;
 mod pinned_query;
 mod planner;
+mod reference;
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, Weak};
 
 use bonsaidb_core as core;
-use bonsaidb_core::internal::expr::evaluate::Column;
-use bonsaidb_core::internal::expr::syntax::{DisplayPath, Join, Joined, Path, Referrers, Segment};
+use bonsaidb_core::internal::catalog::index::Entries;
+use bonsaidb_core::internal::expr::syntax::{Join, Joined, Referrers, Segment};
 use bonsaidb_core::internal::request::query::{Query, Yields};
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_pot::Dictionary;
 
 pub(super) use self::include::Includes;
 pub(crate) use self::pinned_query::PinnedQuery;
+use self::reference::Reference;
 use super::access_path::has_field;
 use super::bind::BoundQuery;
 use super::prepared::find_expired;
@@ -33,7 +35,7 @@ use super::rows::Counters;
 use super::{Delta, Pinned, Prepared, Views};
 use crate::context::Context;
 use crate::views::{Expired, ViewIndex};
-use crate::{Error, Result, user_code};
+use crate::{Error, Result};
 
 /// The uncommitted writes of each collection that has any.
 pub(crate) type Deltas = Arc<Mutex<BTreeMap<CollectionName, Delta>>>;
@@ -60,8 +62,8 @@ struct Side {
     expired: Option<Expired>,
     names: Arc<Dictionary>,
     is_target: bool,
-    /// Each field by which its documents are looked up as referrers, with the indexes for that.
-    references: Vec<(Path, Column, Views)>,
+    /// Each field by which its documents are looked up as referrers.
+    references: Vec<Reference>,
 }
 
 impl Joins {
@@ -81,8 +83,17 @@ impl Joins {
             let name = join.collection();
             let mut side = sides.remove(name).map_or_else(|| open(name), Ok)?;
             match join {
-                Join::Referrers(referrers, _) => {
-                    side.pin_indexes(context, views, pinned, referrers)?
+                Join::Referrers(Referrers { field, .. }, _) => {
+                    if side.references.iter().all(|known| known.field != *field) {
+                        let new = Reference::open(
+                            context,
+                            views,
+                            pinned,
+                            (&side.all, field),
+                            deltas.is_some(),
+                        );
+                        side.references.push(new?);
+                    }
                 }
                 Join::Target(..) | Join::Documents(_) => side.is_target = true,
             }
@@ -136,11 +147,8 @@ impl Joins {
         let mut lookups = Vec::new();
         for (name, side) in &self.sides {
             lookups.extend(side.is_target.then(|| format!("look up `{name}` by id")));
-            for (field, _, views) in &side.references {
-                lookups.push(format!(
-                    "look up `{name}` by {}, with an index",
-                    DisplayPath(field)
-                ));
+            for reference @ Reference { views, .. } in &side.references {
+                lookups.push(reference.describe(&side.all));
                 explanation
                     .indexes
                     .retain(|index| !views.contains_key(index));
@@ -184,61 +192,9 @@ impl Side {
             all,
         })
     }
-
-    /// Finds the indexes that begin with the field of referrers. Under access rules they begin with the scope, and the field should follow.
-    fn pin_indexes(
-        &mut self,
-        context: &Context,
-        views: &Views,
-        pinned: &Pinned,
-        Referrers {
-            collection, field, ..
-        }: &Referrers,
-    ) -> Result<()> {
-        if self.references.iter().any(|(known, ..)| known == field) {
-            return Ok(());
-        }
-        let column = user_code::call("the query", || self.all.evaluator.column(field))?;
-        let with = |prefix: &[&[Segment]]| {
-            let found = views
-                .iter()
-                .filter(|(_, view)| begins_with(view, collection, prefix));
-            found
-                .map(|(name, view)| (name.clone(), Arc::clone(view)))
-                .collect::<Views>()
-        };
-        let mut found = match &self.all.query.scopes {
-            None => with(&[column.path()]),
-            Some(scopes) => Some(with(&[&scopes.path, column.path()]))
-                .filter(|all| !all.is_empty())
-                .unwrap_or_else(|| with(&[&scopes.path])),
-        };
-        let mut failure = None;
-        found.retain(|_, view| {
-            pinned
-                .index(context, view)
-                .map_err(|error| failure = Some(error))
-                .is_ok()
-        });
-        match failure {
-            Some(error) if found.is_empty() => Err(error),
-            None if found.is_empty() && !self.all.is_scoped() && *field != [Segment::Id] => {
-                Err(core::Error::invalid_request(format!(
-                    "the referrers in `{collection}` need an index that begins with `{}`: add \
-                 `#[references]` or `#[index(..)]`",
-                    DisplayPath(field)
-                ))
-                .into())
-            }
-            _ => {
-                self.references.push((field.clone(), column, found));
-                Ok(())
-            }
-        }
-    }
 }
 
-/// Whether a view is an index of a collection that has no condition, and these first columns.
+/// Whether a view is an index of a collection that has no condition, these first columns, and no further one that omits documents.
 fn begins_with(view: &ViewIndex, collection: &CollectionName, fields: &[&[Segment]]) -> bool {
     view.name.collection == *collection
         && view.definition.as_ref().is_some_and(|index| {
@@ -249,5 +205,6 @@ fn begins_with(view: &ViewIndex, collection: &CollectionName, fields: &[&[Segmen
                         .next()
                         .is_some_and(|column| has_field(column, field))
                 })
+                && columns.all(|column| column.entries == Entries::One)
         })
 }

@@ -11,7 +11,7 @@ use bonsaidb_core::internal::request::query::{Query, Scopes};
 use bonsaidb_core::internal::request::write::reads::{Output, ReadValue};
 use bonsaidb_core::schema::CollectionName;
 
-use super::{Deltas, begins_with};
+use super::Deltas;
 use crate::Result;
 use crate::context::Context;
 use crate::limits::Budget;
@@ -55,7 +55,13 @@ impl PinnedQuery {
     pub fn pin(&self, context: &Context, views: &Views) -> Result<Pinned> {
         let pinned = Pinned::new(context.store.snapshot()?);
         for name in &self.collections {
-            for view in views.values().filter(|view| begins_with(view, name, &[])) {
+            for view in views.values().filter(|view| {
+                view.name.collection == *name
+                    && view
+                        .definition
+                        .as_ref()
+                        .is_some_and(|index| index.condition.is_none())
+            }) {
                 // A plan that cannot do without it reports the error.
                 let _ = pinned.index(context, view);
             }

@@ -11,11 +11,13 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use bonsaidb_core::internal::expr::evaluate::{Column, Predicate};
-use bonsaidb_core::internal::expr::syntax::{DisplayPath, Filter, Literal, Path, Segment, Test};
+use bonsaidb_core::internal::expr::syntax::{
+    DisplayPath, Filter, Join, Joined, Literal, Path, Segment, Test,
+};
 use bonsaidb_core::internal::request::query::{Aggregate, Aggregation, Query, Yields};
 use bonsaidb_core::schema::CollectionName;
 
-use super::{Deltas, Joins, begins_with};
+use super::{Deltas, Joins};
 use crate::context::Context;
 use crate::query::access_path::has_field;
 use crate::query::bind::BoundQuery;
@@ -67,25 +69,31 @@ impl Prepared {
         query: Query,
         yields: Yields<'_>,
     ) -> Result<Self> {
-        // Otherwise the writes in other scopes would decide whether an index lags, and so change the counters.
-        let joined = query
-            .joined_scopes
-            .iter()
-            .map(|(name, scopes)| (name, scopes));
-        for (name, scopes) in joined.chain(
-            query
-                .scopes
-                .iter()
-                .map(|scopes| (&query.collection, scopes)),
-        ) {
-            for view in views
-                .values()
-                .filter(|view| begins_with(view, name, &[&scopes.path]))
-            {
+        let catch_up = |name: &CollectionName, first: &Path| {
+            let own = views.values().filter(|view| view.name.collection == *name);
+            for view in own.filter(|view| {
+                view.definition
+                    .iter()
+                    .filter_map(|index| index.columns.first())
+                    .any(|one| has_field(one, first))
+            }) {
                 // The plan that needs it reports the error.
                 let _ = view.caught_up(context);
             }
+        };
+        // Otherwise the writes in other scopes would decide whether an index lags, and so change the counters.
+        for (name, scopes) in &query.joined_scopes {
+            catch_up(name, &scopes.path);
         }
+        if let Some(scopes) = &query.scopes {
+            catch_up(&query.collection, &scopes.path);
+        }
+        // Each lookup would read the documents by which its index lags.
+        (&query, &yields).visit_joins(&mut |join| {
+            if let Join::Referrers(referrers, _) = join {
+                catch_up(&referrers.collection, &referrers.field);
+            }
+        });
         Self::joined_at(
             context,
             views,

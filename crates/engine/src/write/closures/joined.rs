@@ -39,7 +39,7 @@ impl Attempt {
         read: &QueryRead,
         rules: Option<&dyn ReadRules>,
     ) -> Result<ReadValue> {
-        let (context, mut writes) = (&writer.context, Vec::new());
+        let (context, mut counts) = (&writer.context, Vec::new());
         let mut query = PinnedQuery::new(read.query.clone(), read.output.clone())?;
         if let Some(rules) = rules {
             query.confine(&|name| self.scopes(context, rules, context.collection(name)?))?;
@@ -52,7 +52,7 @@ impl Attempt {
                 joined.map_or(&[][..], |(_, writes)| writes)
             };
             let position = self.add_writes(context, context.collection(name)?, own, rules)?;
-            writes.push((position, self.parts[position].own.len()));
+            counts.push((position, self.parts[position].own.len()));
         }
         for name in &query.collections {
             self.new_scopes.check(&query.query, name)?;
@@ -72,7 +72,7 @@ impl Attempt {
             self.joins.push(KeptJoin {
                 digest: digest(&result)?,
                 query,
-                writes,
+                writes: counts,
             });
         }
         result

@@ -45,7 +45,7 @@ pub async fn respond(
         None => query.pauses_at_budget = is_page,
     }
     parameters.finish()?;
-    let paths = Vec::from_iter(fields.iter().map(|field| &field.path));
+    let paths = fields.iter().map(|field| &field.path).collect::<Vec<_>>();
     let mut warnings = source.check_untyped(&paths, &[]).await?;
     if is_explained {
         return source.explain(None).await;

@@ -8,17 +8,22 @@ mod parameters;
 mod search;
 mod untyped;
 
+use std::collections::BTreeSet;
+
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::AsyncLowLevelConnection;
 use bonsaidb_core::find::SortMethod;
 use bonsaidb_core::internal::request;
 use bonsaidb_core::internal::request::query::Aggregation;
+use bonsaidb_core::schema::Qualified;
 use serde_json::json;
 
 pub(super) use self::documents::first;
 pub(super) use self::parameters::CollectionQuery;
 use super::{Query, RequestContext, Response, Result};
+use crate::joins::{JOINING, relations};
 use crate::lookup::Collection;
+use crate::message::JOINED;
 
 /// The parameters that need the planner. The others make a list of a range of ids, which evaluates no document: an unreadable one
 /// keeps its position, and a count needs no permission to list.
@@ -47,6 +52,11 @@ pub async fn find(context: RequestContext<'_>, parameters: &mut Query) -> Result
     let is_limited_count = parameters.has_any(&["count"]) && parameters.has_any(&["limit"]);
     let is_list = !(is_limited_count || parameters.has_any(PLANNED));
     let is_explained = parameters.take_flag("explain")?;
+    let mut given = if context.request.accepts_ndjson() {
+        parameters.clone()
+    } else {
+        Query::default()
+    };
     // With groups, it is theirs.
     let order = parameters
         .has_any(&["group"])
@@ -55,14 +65,25 @@ pub async fn find(context: RequestContext<'_>, parameters: &mut Query) -> Result
     let mut query = CollectionQuery::take(database, collection, parameters)?;
     query.query.is_list = is_list;
     query.take_search(parameters)?;
-    match aggregate::Aggregates::take(&query, parameters, order.as_deref())? {
+    let joined = JOINING
+        .into_iter()
+        .chain(["where"])
+        .filter_map(|name| relations(&query.evaluator, name, &given.take(name)?).ok());
+    let joined: BTreeSet<_> = joined
+        .flatten()
+        .map(|one| one.collection.encoded())
+        .collect();
+    let response = match aggregate::Aggregates::take(&query, parameters, order.as_deref())? {
         Some(aggregates) => {
             aggregates
                 .respond(context.request, query, parameters, is_explained)
                 .await
         }
         None => documents::respond(context.request, query, parameters, is_explained).await,
-    }
+    }?;
+    Ok(joined.into_iter().fold(response, |response, name| {
+        response.with_header(JOINED, name)
+    }))
 }
 
 impl CollectionQuery {

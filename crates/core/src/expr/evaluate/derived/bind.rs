@@ -204,6 +204,12 @@ impl Binder<'_> {
             self.column(&self.root(), field)?,
             self.column(&self.root(), value)?,
         );
+        if value.drops_offset() {
+            return Err(refused(
+                field.path(),
+                &"would lose its offset or zone by `add_seconds`: change it in a closure",
+            ));
+        }
         if field.is_key() && value.is_key() && field.layout() != value.layout() {
             unify(field, value.clone())?;
         }

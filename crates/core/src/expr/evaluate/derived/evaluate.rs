@@ -99,7 +99,7 @@ impl Row<'_> {
                         Ok(())
                     }
                     other => column.append_datum(other.clone(), key),
-                })?
+                })?;
             }
             _ => column.append_datum(self.datum(column, Form::Key)?, key)?,
         }
@@ -271,7 +271,7 @@ impl Column {
             Datum::Number(Numeric::Float(number)) if self.leaf.is::<f64>() => append(&number)?,
             #[cfg(feature = "rust_decimal")]
             Datum::Number(number) if self.leaf.is::<rust_decimal::Decimal>() => {
-                append(&number.decimal().map_err(|fault| fault.of(self))?)?
+                append(&number.decimal().map_err(|fault| fault.of(self))?)?;
             }
             Datum::Number(Numeric::Decimal(..)) if !self.is_key() => {
                 return Err(Fault(

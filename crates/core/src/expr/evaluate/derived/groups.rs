@@ -77,7 +77,12 @@ impl GroupBinder {
         }
         let aggregate = match Expression::of(path) {
             Some(Expression::Aggregate(aggregate)) => aggregate,
-            _ if path == ["count".into()] => &Aggregate::Count,
+            // Text may omit the parentheses, unless the type has such a field.
+            _ if path == ["count".into()]
+                && (canonical.is_err() || self.source.contents().is_none()) =>
+            {
+                &Aggregate::Count
+            }
             _ => return canonical.map(|_| None),
         };
         let mut all = self.aggregates.borrow_mut();
@@ -97,6 +102,12 @@ impl GroupBinder {
 }
 
 pub(super) fn no_input(path: &[Segment]) -> Error {
+    if path == ["count".into()] {
+        return refused(
+            path,
+            &"has no single value in a group, whose size is `count()`",
+        );
+    }
     refused(
         path,
         &"has no single value in a group: group by it too, or take its `min` or `max`",

@@ -60,6 +60,14 @@ impl Class {
             Some(KeyLayout::Decimal) => Self::Decimal,
             Some(KeyLayout::F32) => Self::F32,
             Some(KeyLayout::F64) => Self::F64,
+            Some(
+                KeyLayout::Date | KeyLayout::DateTime | KeyLayout::Instant | KeyLayout::SystemTime,
+            ) => {
+                return Err(refused(
+                    column.path(),
+                    &"is no number: a time takes `add_seconds` and `seconds_since`",
+                ));
+            }
             _ if column.integer_range().is_some() => Self::Integer,
             _ if column.is_number() => Self::Dynamic,
             // JSON has decimals as text.

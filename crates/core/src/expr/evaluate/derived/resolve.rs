@@ -50,7 +50,7 @@ impl Binder<'_> {
         match test {
             Test::CompareField(_, other) => self.resolve_path(scope, other)?,
             Test::Any(inner) => {
-                self.resolve_filter(&self.elements(&mut self.column(scope, path)?)?, inner)
+                self.resolve_filter(&self.elements(&mut self.column(scope, path)?)?, inner);
             }
             _ => {}
         }

@@ -25,7 +25,7 @@ pub(super) type Instant = (i64, u32);
 /// A column of times.
 #[derive(Debug)]
 pub(in crate::expr::evaluate) struct Time {
-    column: Column,
+    pub column: Column,
     /// `None` if its type is no key.
     layout: Option<KeyLayout>,
 }
@@ -240,6 +240,23 @@ fn find_zone(name: &str) -> Result<jiff::tz::TimeZone> {
 }
 
 impl Column {
+    /// Whether it computes a time in UTC, although its type has an offset or a zone.
+    pub(super) fn drops_offset(&self) -> bool {
+        let zoned: &[std::any::TypeId] = &[
+            #[cfg(feature = "chrono")]
+            std::any::TypeId::of::<chrono::DateTime<chrono::FixedOffset>>(),
+            #[cfg(feature = "jiff")]
+            std::any::TypeId::of::<jiff::ZonedDateTime>(),
+            #[cfg(feature = "time")]
+            std::any::TypeId::of::<time::OffsetDateTime>(),
+        ];
+        match self.derived.as_deref() {
+            Some(Derived::AddSeconds(..)) => self.leaf.id().is_some_and(|id| zoned.contains(&id)),
+            Some(Derived::Choice(_, both)) => both.iter().any(Self::drops_offset),
+            _ => false,
+        }
+    }
+
     /// Refuses a constant such as `2031-3`, which would equal no month, and sort after the twelfth.
     pub(in crate::expr::evaluate) fn check_period(&self, literal: &Literal) -> Result<()> {
         let Some(Derived::Period(_, period)) = self.definition() else {

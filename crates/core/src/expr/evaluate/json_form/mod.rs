@@ -127,7 +127,7 @@ fn converted_test(conversion: &Conversion, path: &[Segment], test: &Test) -> Res
             }
         }
         (Test::Contains(literal), Some(elements)) => {
-            *literal = elements.operand(path, literal, false)?
+            *literal = elements.operand(path, literal, false)?;
         }
         (Test::Any(inner), Some(elements)) => {
             let mut is_complete = true;
@@ -179,10 +179,10 @@ fn translate_edit(target: Target, edit: &mut Edit) -> Result<Path> {
         | (Edit::Push(_) | Edit::Remove(_), None) => return Ok(target.stored_unless(|_| false)),
         (Edit::Set(literal), _) => *literal = conversion.constant(&target.path, literal)?,
         (Edit::Push(literal), Some(elements)) => {
-            *literal = elements.constant(&target.path, literal)?
+            *literal = elements.constant(&target.path, literal)?;
         }
         (Edit::Remove(literal), Some(elements)) => {
-            *literal = elements.operand(&target.path, literal, false)?
+            *literal = elements.operand(&target.path, literal, false)?;
         }
         (Edit::Increment(_) | Edit::Decrement(_), _) => {
             return Ok(target.stored_unless(Conversion::keeps_numbers));

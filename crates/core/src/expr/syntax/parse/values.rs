@@ -97,7 +97,9 @@ impl Parser<'_> {
 
     fn aggregate(&mut self, expected: &'static str) -> Parsed<Aggregate> {
         if self.call("count") {
-            return self.expect(")", "`)`").map(|()| Aggregate::Count);
+            return self
+                .expect(")", "`)`, since `count()` takes no argument")
+                .map(|()| Aggregate::Count);
         }
         let found = AGGREGATES
             .into_iter()
@@ -108,7 +110,8 @@ impl Parser<'_> {
 
     /// Parses what follows `referrers(`, up to its result.
     pub(super) fn subquery(&mut self, parent: Path) -> Parsed<Path> {
-        const RESULTS: &str = "`.exists()`, `.count()`, or another aggregate such as `.sum(total)`";
+        const RESULTS: &str =
+            "`.where(..)`, `.order(..)`, `.limit(..)`, `.exists()`, or an aggregate";
         let referrers = self.referrers()?;
         self.expect(".", RESULTS)?;
         if self.call("exists") {
@@ -127,7 +130,10 @@ impl Parser<'_> {
             _ => return Err(self.expected("a collection, as in `referrers(orders, customer)`")),
         };
         self.next += 1;
-        self.expect(",", "`,` (a name with `-` or `.` needs quotes)")?;
+        self.expect(
+            ",",
+            "`,` and its field (a name with `-` or `.` needs quotes)",
+        )?;
         let mut referrers = Referrers::new(CollectionName::private(name), self.closed(Self::path)?);
         while self.symbol(".") {
             if self.call("where") {
