@@ -84,18 +84,21 @@ fn compare_worlds<S: Schema>(route: Route) {
             assert_eq!(quiet.answer, noisy.answer, "{}", quiet.request);
         }
         assert_eq!(quiet.len(), noisy.len());
-        for name in [
-            "get_multiple",
-            "reduce",
-            "reduce_grouped",
-            "include",
-            "pin_search",
-        ] {
+        for name in ["get_multiple", "reduce", "reduce_grouped", "pin_search"] {
             assert!(
                 quiet
                     .iter()
                     .any(|one| one.name == name && one.answer.is_ok()),
                 "each `{name}` has failed"
+            );
+        }
+        let parts = ["projection: Including(", "Target(", "Subquery("];
+        let has_joins = S::schema_name() != Sharded::schema_name();
+        for part in &parts[..if has_joins { 3 } else { 1 }] {
+            let mut answered = quiet.iter().filter(|one| one.answer.is_ok());
+            assert!(
+                answered.any(|one| one.request.contains(part)),
+                "each `{part}` has failed"
             );
         }
         let refused = quiet.iter().filter(|one| one.answer.is_err()).count();

@@ -172,7 +172,8 @@ impl<'a> Output<'a> {
             if self.query.scan_budget.is_some_and(|rows| {
                 self.evaluator.steps() / STEPS_PER_ROW > rows.max(STEP_ROWS_MIN)
             }) {
-                let text = "the groups take more evaluation than the scan budget allows: narrow the filter";
+                let text =
+                    "the groups take more work than the scan budget allows: narrow the filter";
                 return Err(core::Error::limit_exceeded(text).into());
             }
             if !user_code::call("a group", || {

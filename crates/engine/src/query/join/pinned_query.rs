@@ -1,6 +1,6 @@
 //! [`PinnedQuery`]: a query with joins in a closure or in a write, which must run again if one of its collections changes.
 //!
-//! Its plan depends on the documents of the other side, so each run plans anew.
+//! Its plan depends on the documents of the other side, so each run plans again.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

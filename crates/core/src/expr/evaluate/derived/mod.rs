@@ -138,7 +138,12 @@ impl Column {
 
     /// Returns whether it is a period or a prefix of another column, and so follows its order.
     pub fn is_rounded(&self, other: &Self) -> bool {
-        matches!(self.derived.as_deref(), Some(Derived::Left(column, _) | Derived::Period(Time { column, .. }, _)) if column.path() == other.path())
+        match self.derived.as_deref() {
+            Some(Derived::Left(column, _) | Derived::Period(Time { column, .. }, _)) => {
+                column.path() == other.path()
+            }
+            _ => false,
+        }
     }
 
     /// Returns a key without the tags of its options, unless it is that of `None`.

@@ -56,6 +56,10 @@ impl Fault {
 
 impl Class {
     pub fn of(column: &Column) -> crate::Result<Self> {
+        let is_decimal = |constant: &Literal| match constant {
+            Literal::Text(text) => Numeric::parse(text.as_bytes()).is_some(),
+            _ => false,
+        };
         Ok(match column.layout() {
             Some(KeyLayout::Decimal) => Self::Decimal,
             Some(KeyLayout::F32) => Self::F32,
@@ -71,9 +75,7 @@ impl Class {
             _ if column.integer_range().is_some() => Self::Integer,
             _ if column.is_number() => Self::Dynamic,
             // JSON has decimals as text.
-            _ if matches!(column.literal(), Some(Literal::Text(text)) if Numeric::parse(text.as_bytes()).is_some()) => {
-                Self::Decimal
-            }
+            _ if column.literal().is_some_and(is_decimal) => Self::Decimal,
             _ => return Err(refused(column.path(), &"is no number")),
         })
     }
