@@ -29,7 +29,7 @@ fn hello_bytes_are_stable() {
         let mut sent = Vec::new();
         connection.transmit(&mut sent);
         let identity = ["07"; 16].join(" ");
-        let version = "62 6f 6e 73 61 69 64 62 2e 37";
+        let version = "62 6f 6e 73 61 69 64 62 2e 38";
         let expected =
             format!("26 00 00 00 00 00 00 00 {version} {identity} {limit} 00 04 00 00 00 00 10 00");
         assert_eq!(hex(&sent), expected);
@@ -127,7 +127,7 @@ fn search_bytes_are_stable() {
     let select = Request::Select(query.clone().select(Projection::Headers));
     assert_eq!(hex(&encode(&select).unwrap()), format!("07 01 {bytes} 01"));
     let pin = Request::PinSearch(Box::new(query), 9);
-    assert_eq!(hex(&encode(&pin).unwrap()), format!("11 {bytes} 09"));
+    assert_eq!(hex(&encode(&pin).unwrap()), format!("10 {bytes} 09"));
 
     let statistics = SearchStatistics {
         documents: 5,
@@ -135,7 +135,7 @@ fn search_bytes_are_stable() {
         frequencies: vec![4],
     };
     let response = Response::from(statistics.clone());
-    assert_eq!(hex(&encode(&response).unwrap()), "13 05 06 01 04");
+    assert_eq!(hex(&encode(&response).unwrap()), "12 05 06 01 04");
     let snippet = Snippet {
         field: "t".to_owned(),
         text: "ab".to_owned(),
@@ -159,7 +159,7 @@ fn search_bytes_are_stable() {
         ..Page::default()
     };
     let expected = "07 00 00 00 00 00 00 00 00 00 01 01 00 00 c0 3f 01 01 74 02 61 62 02 00 01 01 \
-                    02 03 04 01 00 00 01 09 05 06 01 04";
+                    02 03 04 01 00 00 01 09 05 06 01 04 00";
     assert_eq!(hex(&encode(&Response::Page(page)).unwrap()), expected);
 }
 

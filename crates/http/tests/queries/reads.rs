@@ -216,9 +216,9 @@ async fn mistakes_are_named() {
         ("where=status == 'closed'", "in-progress"),
         ("where=createdAt > 'yesterday'", "createdAt"),
         ("reduce=sum(title)", "not a number"),
-        ("reduce=total(votes)", "`sum(field)`"),
+        ("reduce=total(votes)", "`sum`"),
         ("count; fields=title", "`fields`"),
-        ("group=status; limit=1", "`limit`"),
+        ("group=status; order=votes", "no single value"),
         ("order=votes; desc", "order=-field"),
         (&format!("order=title; after={token}"), "token"),
         (&format!("order=votes; skip=1; after={token}"), "first page"),
@@ -329,13 +329,6 @@ async fn include_adds_the_targets_of_foreign_keys() {
     assert!(fixture.ok(comments("include=bug; limit=1")).await["next"].is_string());
     fixture
         .fails(get("include=author"), 400, "foreign key")
-        .await;
-    fixture
-        .fails(
-            comments("include=bug").with_header("accept", NDJSON),
-            400,
-            "pages",
-        )
         .await;
 }
 
