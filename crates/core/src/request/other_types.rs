@@ -134,8 +134,12 @@ impl Selection {
 
 type Visitor<'a, 'v> = &'v mut dyn FnMut(&'a CollectionName, Depends);
 
+#[inline]
 fn visit_query<'a>(query: &'a Query, result: &'a impl Joined, visit: Visitor<'a, '_>) {
-    visit(&query.collection, depends(query));
+    if query.is_list {
+        return visit(&query.collection, Depends::Documents);
+    }
+    visit(&query.collection, Depends::Fields);
     visit_joins(query, visit);
     visit_joins(result, visit);
 }
@@ -145,12 +149,4 @@ fn visit_joins<'a>(part: &'a impl Joined, visit: Visitor<'a, '_>) {
         Join::Documents(name) => visit(name, Depends::Documents),
         Join::Target(..) | Join::Referrers(..) => visit(join.collection(), Depends::Fields),
     });
-}
-
-const fn depends(query: &Query) -> Depends {
-    if query.is_list {
-        Depends::Documents
-    } else {
-        Depends::Fields
-    }
 }

@@ -36,7 +36,8 @@ impl SortField {
     }
 
     /// Appends the part of a sort key for a row.
-    #[inline]
+    #[inline(always)]
+    #[allow(clippy::inline_always)] // A sort calls it for each row.
     pub fn append_row(&self, row: &mut Row<'_>, key: &mut Vec<u8>) -> core::Result<()> {
         let start = key.len();
         row.sort_key(&self.column, key)?;

@@ -86,7 +86,7 @@ impl Query {
                 return None;
             };
             match (comparison, &mut bounds.start, &mut bounds.end) {
-                _ if *path != [Segment::Id] => return None,
+                _ if !matches!(path[..], [Segment::Id]) => return None,
                 (GreaterOrEqual, start @ Bound::Unbounded, _) => *start = Bound::Included(&id[..]),
                 (Greater, start @ Bound::Unbounded, _) => *start = Bound::Excluded(&id[..]),
                 (LessOrEqual, _, end @ Bound::Unbounded) => *end = Bound::Included(&id[..]),
