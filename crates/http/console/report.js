@@ -39,7 +39,7 @@ export default function reportPanel(request) {
 
 function describe(answer) {
   const rows = (answer.items ?? answer).map((row) => ({ ...row.key, ...row.value, ...row.fields }));
-  const cell = (value) => h("td", {}, typeof value === "string" ? value : line(value));
+  const cell = (value) => h("td", {}, typeof value === "string" ? value : value === null ? "–" : line(value));
   const isCut = answer.next || rows.length > LIMIT;
   return [
     rows.length > 0 && table("Report", Object.keys(rows[0]), rows.slice(0, LIMIT).map((row) => h("tr", {}, Object.values(row).map(cell)))),
