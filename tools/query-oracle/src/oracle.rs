@@ -90,7 +90,7 @@ impl TestQuery {
         let mut order = String::new();
         for (column, descends) in &self.order {
             let name = format!("{column:?}");
-            if !columns.contains(&name.as_str()) {
+            if !columns.contains(&name.trim_start_matches("Lower")) {
                 break;
             }
             order.extend([name.as_str(), if *descends { " DESC, " } else { ", " }]);
