@@ -514,3 +514,44 @@ fn variants_may_be_named_like_associated_types() {
         Some(7)
     );
 }
+
+/// BonsaiDb 0.5 accepts a `with` module that has only the function of the trait that is derived.
+#[test]
+fn a_with_module_may_have_one_function() -> anyhow::Result<()> {
+    mod upper {
+        pub fn serialize<S: serde::Serializer>(text: &str, to: S) -> Result<S::Ok, S::Error> {
+            to.serialize_str(&text.to_uppercase())
+        }
+    }
+
+    mod path {
+        pub fn deserialize<'de, D: serde::Deserializer<'de>>(from: D) -> Result<String, D::Error> {
+            serde::Deserialize::deserialize(from)
+        }
+    }
+
+    #[derive(Debug, Serialize, Collection)]
+    #[collection(name = "written")]
+    struct Written {
+        #[serde(with = "upper")]
+        text: String,
+    }
+
+    #[derive(Debug, Deserialize, Collection)]
+    #[collection(name = "read", serialization = None)]
+    struct Read {
+        #[serde(with = "path")]
+        text: String,
+    }
+
+    impl<'de> Deserialize<'de> for Written {
+        fn deserialize<D: serde::Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+            Read::deserialize(from).map(|Read { text }| Self { text })
+        }
+    }
+
+    let db = Database::open::<Written>(StorageConfiguration::default().memory_only())?;
+    Written { text: "oak".into() }.push_into(&db)?;
+    assert_eq!(Written::all(&db).query()?[0].contents.text, "OAK");
+    Ok(())
+}

@@ -58,6 +58,11 @@ impl Dependencies {
         Self(packages)
     }
 
+    /// Returns whether code names a dependency by this identifier.
+    pub fn has_crate(&self, name: &str) -> bool {
+        self.0.keys().any(|key| key.replace('-', "_") == name)
+    }
+
     /// Returns the identifier by which code names `package`, if that is a dependency. Of several versions, one that is not renamed wins.
     pub fn crate_name(&self, package: &str) -> Option<String> {
         let versions = self.0.iter().filter(|(_, name)| *name == package);

@@ -4,7 +4,9 @@ use std::time::{Duration, SystemTime};
 
 use bonsaidb::prelude::*;
 
-use super::club::{Booking, Member, Result, booking, fails_with, large, open, text};
+use super::club::{
+    Booking, Club, Member, Result, booking, fails_with, in_memory, large, open, text,
+};
 
 #[test]
 fn a_missing_or_expired_target_is_none() -> Result {
@@ -132,5 +134,19 @@ fn a_live_query_follows_the_other_collection() -> Result {
     bookings.next_timeout(Duration::from_millis(50))?;
     Member::update_fields(&1, &db, |m| m.name.set("Ann"))?;
     assert_eq!(bookings.next_timeout(long)?.unwrap().len(), 3);
+    Ok(())
+}
+
+#[test]
+fn joins_work_in_both_directions_after_a_restore() -> Result {
+    let backups = tempfile::tempdir()?;
+    open()?.storage().backup(backups.path())?;
+    let storage = Storage::open(in_memory().with_schema::<Club>()?)?;
+    storage.restore(backups.path())?;
+    let db = storage.database::<Club>("default")?;
+    let sponsored = Booking::find(&db).filter(|b| b.member.sponsor.name.eq("Ada"));
+    assert_eq!(sponsored.select(|b| b.slots).rows()?, [200]);
+    let counts = Member::find(&db).select(|m| m.referrers::<Booking>(|b| b.member).count());
+    assert_eq!(counts.rows()?, [2, 1, 0]);
     Ok(())
 }

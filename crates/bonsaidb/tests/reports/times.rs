@@ -127,3 +127,37 @@ fn a_distance_from_the_current_time_can_be_paged() -> Result {
     );
     Ok(())
 }
+
+#[test]
+fn the_expiry_index_orders_a_leap_second_as_a_scan_does() -> Result {
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "offers")]
+    struct Offer {
+        #[expires]
+        until: chrono::DateTime<chrono::Utc>,
+    }
+
+    let times = [
+        "2116-12-31T23:59:59.9Z",
+        "2116-12-31T23:59:60.5Z",
+        "2117-01-01T00:00:00.2Z",
+        "2016-12-31T23:59:60.5Z",
+    ];
+    let times = times.map(|text| text.parse().unwrap());
+    let db = Database::open::<Offer>(in_memory())?;
+    Offer::push_all(times.map(|until| Offer { until }), &db)?;
+    let all = || Offer::find(&db).order_by(|o| o.until).require_index();
+    for (query, expected) in [
+        (all().limit(9), &times[..3]),
+        (all().filter(|o| o.until.eq(times[1])), &times[1..2]),
+        (all().filter(|o| o.until.le(times[1])), &times[..2]),
+        (all().filter(|o| o.until.gt(times[1])), &times[2..3]),
+        (all().filter(|o| o.until.ge(times[2])), &times[2..3]),
+    ] {
+        assert_eq!(query.clone().count()?, expected.len() as u64);
+        assert_eq!(query.select(|o| o.until).rows()?, expected);
+    }
+    assert!(Offer::get(&4, &db)?.is_none());
+    assert!(db.verify()?.is_empty());
+    Ok(())
+}

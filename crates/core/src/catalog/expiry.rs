@@ -39,6 +39,18 @@ pub trait ExpiryTime {
 
     /// Returns the nanoseconds since the Unix epoch, negative before it. `None` never expires.
     fn unix_nanos(&self) -> Option<i128>;
+
+    /// Whether its fraction is a second or more, as in a leap second. Its key then differs from the one at its time.
+    #[doc(hidden)]
+    fn is_leap(&self) -> bool {
+        false
+    }
+
+    /// Returns what the expiry index needs of it.
+    #[doc(hidden)]
+    fn time_and_leap(&self) -> Option<(i128, bool)> {
+        Some((self.unix_nanos()?, self.is_leap()))
+    }
 }
 
 impl<T: ExpiryTime> ExpiryTime for Option<T> {
@@ -48,6 +60,10 @@ impl<T: ExpiryTime> ExpiryTime for Option<T> {
 
     fn unix_nanos(&self) -> Option<i128> {
         self.as_ref()?.unix_nanos()
+    }
+
+    fn is_leap(&self) -> bool {
+        self.as_ref().is_some_and(T::is_leap)
     }
 }
 
@@ -70,6 +86,10 @@ impl ExpiryTime for Timestamp {
 
     fn unix_nanos(&self) -> Option<i128> {
         Some(nanos((*self).into()))
+    }
+
+    fn is_leap(&self) -> bool {
+        self.nanos >= 1_000_000_000
     }
 }
 
@@ -137,6 +157,10 @@ impl<Zone: chrono::TimeZone> ExpiryTime for chrono::DateTime<Zone> {
                 + i128::from(self.timestamp_subsec_nanos()),
         )
     }
+
+    fn is_leap(&self) -> bool {
+        self.timestamp_subsec_nanos() >= 1_000_000_000
+    }
 }
 
 #[cfg(any(feature = "jiff", feature = "time", feature = "chrono"))]
@@ -182,6 +206,9 @@ fn index_name(collection: CollectionName) -> ViewName {
     }
 }
 
+/// Decodes contents, and returns the [time](ExpiryTime::time_and_leap) of their field.
+type ReadTime = fn(&[u8]) -> Result<Option<(i128, bool)>>;
+
 /// The `#[expires]` of a collection, for the comparison with the types that wrote its documents.
 #[derive(Clone, Debug)]
 pub struct ExpiryDefinition {
@@ -191,7 +218,7 @@ pub struct ExpiryDefinition {
     pub field: &'static str,
     after: Duration,
     default: fn() -> Option<i128>,
-    read: fn(&[u8]) -> Result<Option<i128>>,
+    read: ReadTime,
 }
 
 impl ExpiryDefinition {
@@ -202,7 +229,7 @@ impl ExpiryDefinition {
 
     /// Returns whether contents have the time of a document that lacks the field, and have expired by it.
     pub fn expires_by_default(&self, contents: &[u8]) -> bool {
-        let (Ok(Some(time)), Some(default)) = ((self.read)(contents), (self.default)()) else {
+        let (Ok(Some((time, _))), Some(default)) = ((self.read)(contents), (self.default)()) else {
             return false;
         };
         // A default that reads a clock was another one when the contents were made.
@@ -227,9 +254,14 @@ impl Schematic {
         version: u64,
         after: Duration,
         key_at: Option<KeyAt>,
-        read: fn(&[u8]) -> Result<Option<i128>>,
+        read: ReadTime,
     ) -> Result<()> {
-        let key = move |time: i128| index_key(time.saturating_add(nanos(after)));
+        // Queries evaluate the documents at the last key directly.
+        let keys_of = move |(time, is_leap): (i128, bool)| {
+            let mut keys = vec![index_key(time.saturating_add(nanos(after)))];
+            keys.extend(is_leap.then(|| index_key(i128::MAX)));
+            keys
+        };
         let version = version ^ u64::try_from(after.as_nanos()).unwrap_or(u64::MAX);
         if let Ok(definition) = self.collection_mut(&collection) {
             definition.expiry = Some(ExpiryDefinition {
@@ -249,7 +281,7 @@ impl Schematic {
             key: KeyDescription::for_key::<Timestamp>(),
             layout: Timestamp::layout(),
             definition,
-            keys: Box::new(move |contents| Ok(Vec::from_iter(read(contents)?.map(key)))),
+            keys: Box::new(move |contents| Ok(read(contents)?.map_or_else(Vec::new, keys_of))),
         }))
     }
 
@@ -322,7 +354,7 @@ impl Schematic {
             contents: document.contents[..].into(),
         };
         let now = index_key(nanos(time.unwrap_or_else(Timestamp::now).into()));
-        matches!(index.map(&document).as_deref(), Ok([time]) if time.key[..] <= now[..])
+        matches!(index.map(&document).as_deref(), Ok([time, ..]) if time.key[..] <= now[..])
     }
 
     /// Returns the index by expiry time, if the documents of `collection` expire.

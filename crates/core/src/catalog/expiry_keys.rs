@@ -1,7 +1,8 @@
 //! The conversion between the keys of the expiry index and those of its field, with which queries use that index.
 //!
 //! The index has the time of the field plus a delay, *clamped* to the years 1970 to 2554. The entries at these two limits do not tell
-//! their field's key. So ranges include them wherever they may match, and queries evaluate their documents directly.
+//! their field's key. So ranges include them wherever they may match, and queries evaluate their documents directly. A leap second, which sorts
+//! before the time at which it expires, has a second entry at the upper limit.
 
 use std::time::Duration;
 

@@ -21,6 +21,19 @@ pub use crate::typed::field::{Field, Fields, Static, Variant};
 use crate::typed::schema::SerializedCollection;
 use crate::value::key::Key;
 
+/// The substitutes for the functions that a module of `#[serde(with)]` lacks.
+pub mod missing {
+    use serde::{Deserializer, Serializer, de, ser};
+
+    pub fn serialize<T, S: Serializer>(_: &T, _: S) -> Result<S::Ok, S::Error> {
+        Err(ser::Error::custom("its `with` module has no `serialize`"))
+    }
+
+    pub fn deserialize<'de, T, D: Deserializer<'de>>(_: D) -> Result<T, D::Error> {
+        Err(de::Error::custom("its `with` module has no `deserialize`"))
+    }
+}
+
 /// A function of types, which may be undefined.
 pub trait Select<T: ?Sized> {
     type Type;

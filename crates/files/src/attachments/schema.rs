@@ -110,7 +110,7 @@ impl<C: Collection + 'static> Collection for Entries<C> {
     fn define_views(schema: &mut Schematic) -> Result<()> {
         let collection = Self::collection_name();
         schema.define_expiry(collection.clone(), "", 1, Duration::ZERO, None, |bytes| {
-            Ok(Entry::decode(bytes)?.expiry())
+            Ok(Entry::decode(bytes)?.expiry().map(|time| (time, false)))
         })?;
         let on_delete = OnDelete::Clear(|_, _| Entry::default().encode());
         let reference = Declaration {

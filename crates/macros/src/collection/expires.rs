@@ -71,7 +71,7 @@ fn define(input: &DeriveInput, marked: &MarkedField<'_>, core: &Path) -> Result<
             #after,
             <#ty as #core::schema::ExpiryTime>::KEY_AT,
             |bytes| ::core::result::Result::Ok(
-                <#ty as #core::schema::ExpiryTime>::unix_nanos(&#contents.#name)
+                <#ty as #core::schema::ExpiryTime>::time_and_leap(&#contents.#name)
             ),
         )?;
         #default

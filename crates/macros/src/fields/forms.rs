@@ -1,12 +1,13 @@
 //! The part of a reflection table that calls the functions of serde's `with` and `serialize_with`.
 
 use proc_macro2::TokenStream;
-use quote::quote;
+use quote::{format_ident, quote};
 use syn::{DeriveInput, ExprPath};
 
 use super::members::{Member, SKIPS};
 use super::probes::has_word;
 use super::serde::Serde;
+use crate::manifest::Dependencies;
 
 /// The attributes of a type or variant with which serde may not call the functions of its fields.
 const BYPASSES: &[&str] = &[
@@ -18,6 +19,10 @@ const BYPASSES: &[&str] = &[
     "serialize_with",
     "deserialize_with",
 ];
+
+/// The names that are in every scope, besides those of dependencies.
+const BUILT_IN: &str = "alloc bool char core f32 f64 i8 i16 i32 i64 i128 isize std str u8 u16 u32 \
+                        u64 u128 usize";
 
 /// Returns `const FORMS`, unless there are none.
 pub fn table(input: &DeriveInput, members: &[Member<'_>], container: &Serde) -> TokenStream {
@@ -62,10 +67,35 @@ fn form(input: &DeriveInput, member: &Member<'_>) -> Option<TokenStream> {
 }
 
 /// Returns the function that serde calls to `serialize` or to `deserialize` a field.
-fn function(serde: &Serde, direction: &str) -> Option<ExprPath> {
-    let of_module = || Some(format!("{}::{direction}", serde.texts("with").pop()?));
-    let named = serde.texts(&format!("{direction}_with")).pop();
-    syn::parse_str(&named.or_else(of_module)?).ok()
+fn function(serde: &Serde, direction: &str) -> Option<TokenStream> {
+    let path = |key: &str| syn::parse_str::<ExprPath>(&serde.texts(key).pop()?).ok();
+    if let Some(named) = path(&format!("{direction}_with")) {
+        return Some(quote!(#named));
+    }
+    let (module, name) = (path("with")?, format_ident!("{direction}"));
+    if !is_own_module(&module) {
+        return Some(quote!(#module::#name));
+    }
+    // A type that derives one of serde's traits needs only that function. If the module has this one, it shadows ours.
+    Some(quote!(({
+        use #module::{self as __module};
+        use __::missing::#name;
+        {
+            use __module::*;
+            #name
+        }
+    })))
+}
+
+/// Returns whether a path names a module of the program that `use` can import. It cannot if the name is also that of a crate.
+fn is_own_module(path: &ExprPath) -> bool {
+    let names = path.path.segments.iter().map(|one| one.ident.to_string());
+    let names = names.collect::<Vec<_>>();
+    path.qself.is_none()
+        && !names.iter().any(|name| name.contains(char::is_uppercase))
+        && (names.last()).is_some_and(|last| !["crate", "self", "super"].contains(&&**last))
+        && !BUILT_IN.split(' ').any(|name| name == names[0])
+        && !Dependencies::current().has_crate(&names[0])
 }
 
 /// Returns whether code may compile only with the bounds or lifetimes of serde's own implementations.
