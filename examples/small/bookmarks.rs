@@ -46,7 +46,7 @@ fn main() -> Result<(), bonsaidb::core::Error> {
     for bookmark in rust.clone().documents()? {
         println!("{}: {}", bookmark.contents.title, bookmark.contents.url);
     }
-    // `find` cannot group by the elements of a list, so this reads the index directly.
+    // The index has the count of each tag.
     for tag in Bookmark::by_tags(&db).reduce_grouped()? {
         println!("#{} ({})", tag.key, tag.value);
     }

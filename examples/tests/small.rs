@@ -52,6 +52,9 @@ mod sports_club;
 #[allow(dead_code)] // its test does without `main`
 #[path = "../small/static_files.rs"]
 mod static_files;
+#[allow(dead_code)] // its test does without `main`
+#[path = "../small/tasks.rs"]
+mod tasks;
 #[path = "../small/transactions.rs"]
 mod transactions;
 #[path = "../small/unique_view.rs"]

@@ -108,6 +108,7 @@
 //! | `instrument` | a `tracing` span, at the level `TRACE`, around each operation of `local`, with the database in the field `db.namespace` |
 //! | `json` | parsing a [`Filter`](core::find::Filter) from text, and `maintenance::inspect`. `http` includes it |
 //! | `uuid`, `jiff`, `time`, `chrono`, `rust_decimal` | the types of these crates as keys; `uuid` also generates ids |
+//! | `shared` | several processes on one folder |
 //! | `time-zones` | the day, week, month or year of an instant in a named zone, in queries |
 //! | `websockets` | WebSockets for `server` and `client` |
 //! | `http` | the module `http`: the JSON API, the console and metrics. With `cli` and `client`, the module `app`. Turns on `server` |

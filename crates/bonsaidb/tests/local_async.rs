@@ -1,15 +1,19 @@
 //! The conformance suite on async embedded connections, in memory and on disk.
 
+use std::sync::OnceLock;
+
 use bonsaidb::core::async_trait::async_trait;
 use bonsaidb::core::permissions::Permissions;
 use bonsaidb::core::schema::Schema;
 use bonsaidb::local::argon2::ParamsBuilder;
 use bonsaidb::local::config::{ArgonParams, Builder, StorageConfiguration};
-use bonsaidb::local::{AsyncDatabase, AsyncStorage};
+use bonsaidb::local::{AsyncDatabase, AsyncStorage, Storage};
 use bonsaidb_testkit::suite::{AsyncFixture, Registry, Schemas};
 use tempfile::TempDir;
 
 struct Local {
+    /// Set for a guest of a shared folder.
+    owner: Option<OnceLock<Storage>>,
     folder: TempDir,
     is_in_memory: bool,
 }
@@ -19,6 +23,14 @@ impl Local {
         Self {
             folder: tempfile::tempdir().unwrap(),
             is_in_memory: true,
+            owner: None,
+        }
+    }
+
+    fn guest() -> Self {
+        Self {
+            owner: Some(OnceLock::new()),
+            ..Self::on_disk()
         }
     }
 
@@ -45,6 +57,10 @@ impl AsyncFixture for Local {
             configuration = configuration.memory_only();
         }
         let Configuration(configuration) = schemas.register(Configuration(configuration));
+        let configuration = configuration.shared(self.owner.is_some());
+        if let Some(owner) = &self.owner {
+            let _ = owner.get_or_init(|| Storage::open(configuration.clone()).unwrap());
+        }
         AsyncStorage::open(configuration).await.unwrap()
     }
 
@@ -69,4 +85,8 @@ mod memory {
 mod disk {
     bonsaidb_testkit::sample!(asynchronous, crate::local_async::Local::on_disk());
     bonsaidb_testkit::durability!(asynchronous, crate::local_async::Local::on_disk());
+}
+
+mod guest {
+    bonsaidb_testkit::sample!(asynchronous, crate::local_async::Local::guest());
 }

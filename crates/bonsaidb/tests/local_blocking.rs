@@ -1,6 +1,6 @@
 //! The conformance suite on blocking embedded connections: in memory, on disk, on the strict file system, and on cluster nodes.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use bonsaidb::core::permissions::Permissions;
 use bonsaidb::core::schema::Schema;
@@ -22,6 +22,8 @@ struct Local {
     folder: TempDir,
     is_in_memory: bool,
     strict: Option<StrictFolder>,
+    /// Set for a guest of a shared folder. It reaches this owner by the socket, as another process does.
+    owner: Option<OnceLock<Storage>>,
 }
 
 impl Local {
@@ -31,6 +33,7 @@ impl Local {
             folder: tempfile::tempdir().unwrap(),
             is_in_memory: true,
             strict: None,
+            owner: None,
         }
     }
 
@@ -47,7 +50,18 @@ impl Local {
             configuration = configuration.on_folder(Arc::new(strict.clone()));
         }
         let Configuration(configuration) = schemas.register(Configuration(configuration));
+        let configuration = configuration.shared(self.owner.is_some());
+        if let Some(owner) = &self.owner {
+            let _ = owner.get_or_init(|| Storage::open(configuration.clone()).unwrap());
+        }
         Storage::open(configuration).unwrap()
+    }
+
+    fn guest() -> Self {
+        Self {
+            owner: Some(OnceLock::new()),
+            ..Self::on_disk()
+        }
     }
 
     fn on_disk() -> Self {
@@ -120,6 +134,10 @@ mod disk {
 mod strict {
     bonsaidb_testkit::conformance!(blocking, crate::local_blocking::Local::strict());
     bonsaidb_testkit::durability!(blocking, crate::local_blocking::Local::strict());
+}
+
+mod guest {
+    bonsaidb_testkit::conformance!(blocking, crate::local_blocking::Local::guest());
 }
 
 // The writes of a follower also pass through a leader.

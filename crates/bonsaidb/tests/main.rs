@@ -39,6 +39,7 @@ mod reports;
 mod restore_downgraded;
 mod restore_handles;
 mod restore_identity;
+mod shared;
 mod stopping_server;
 mod types;
 mod v05_server;

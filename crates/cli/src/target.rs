@@ -21,6 +21,7 @@ use bonsaidb_http::internal::gateway::{
 };
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_local::cli::read_password_from_stdin;
+use bonsaidb_local::internal::control::is_guest;
 use bonsaidb_server::internal::{HOSTED, admits_clients, connect_to_folder};
 
 use crate::failure::{ApiError, UNREACHABLE, failure};
@@ -235,8 +236,8 @@ impl Target {
     }
 
     /// Whether this process has the folder open, so that no other one can change anything.
-    pub const fn is_local(&self) -> bool {
-        matches!(self, Self::Local(_))
+    pub fn is_local(&self) -> bool {
+        matches!(self, Self::Local(storage) if !is_guest(storage.as_blocking()))
     }
 
     /// Closes a local storage, which makes all writes durable.

@@ -3,7 +3,7 @@
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use bonsaidb_wire::WriteNumber;
+use bonsaidb_wire::{WriteNumber, WriteNumbers};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 /// The most writes in flight. It exceeds the request limit of every server.
@@ -12,15 +12,8 @@ const SLOTS: usize = 4_096;
 /// The free slots of a client, and the number of its last write.
 #[derive(Debug)]
 pub(crate) struct WriteSlots {
-    slots: Mutex<Slots>,
+    slots: Mutex<WriteNumbers>,
     unused: Semaphore,
-}
-
-#[derive(Debug, Default)]
-struct Slots {
-    free: Vec<u16>,
-    next: u16,
-    last_number: u64,
 }
 
 /// A write in flight, which owns a slot.
@@ -41,22 +34,13 @@ impl Default for WriteSlots {
 }
 
 impl WriteSlots {
-    fn lock(&self) -> MutexGuard<'_, Slots> {
+    fn lock(&self) -> MutexGuard<'_, WriteNumbers> {
         self.slots.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub async fn begin(&self) -> WriteSlot<'_> {
         let permit = self.unused.acquire().await.ok(); // The semaphore is never closed.
-        let mut slots = self.lock();
-        let slot = slots.free.pop().unwrap_or_else(|| {
-            slots.next += 1;
-            slots.next - 1
-        });
-        slots.last_number += 1;
-        let number = WriteNumber {
-            slot,
-            number: slots.last_number,
-        };
+        let number = self.lock().begin();
         WriteSlot {
             write_slots: self,
             _permit: permit,
@@ -72,8 +56,7 @@ impl WriteSlot<'_> {
 }
 
 impl Drop for WriteSlot<'_> {
-    /// Frees the slot. If a cancelled write arrives after the slot's next one, the server refuses it.
     fn drop(&mut self) {
-        self.write_slots.lock().free.push(self.number.slot);
+        self.write_slots.lock().end(self.number);
     }
 }

@@ -43,8 +43,7 @@ impl AsyncStorageHandle for AsyncStorage {
     }
 
     fn admin_handle(&self) -> AsyncDatabase {
-        let storage = self.as_blocking();
-        self.wrap(Database::new(storage.registry().admin(), storage.clone()))
+        self.wrap(self.as_blocking().admin_database())
     }
 
     async fn database_handle<DB: Schema>(&self, name: &str) -> Result<AsyncDatabase> {
@@ -104,7 +103,22 @@ async fn dispatch_async(handle: &AsyncStorage, request: StorageRequest) -> Resul
         checked.map(|()| request)
     });
     let admin = &handle.wrap(storage.internal_admin());
-    match authorized.await? {
+    let request = authorized.await?;
+    // Accounts are documents, which a guest changes itself.
+    #[cfg(feature = "shared")]
+    if let Some(link) = storage.link().cloned()
+        && matches!(
+            request,
+            StorageRequest::CreateDatabase { .. }
+                | StorageRequest::DeleteDatabase(_)
+                | StorageRequest::ListDatabases
+        )
+    {
+        return handle
+            .block(move |guest| guest.execute_remotely(&link, request))
+            .await;
+    }
+    match request {
         StorageRequest::CreateDatabase {
             name,
             schema,
@@ -142,7 +156,7 @@ async fn dispatch_async(handle: &AsyncStorage, request: StorageRequest) -> Resul
             return Ok(databases.await?.into());
         }
         StorageRequest::ListSchemas => {
-            let schemas = storage.registry().schemas();
+            let schemas = storage.schemas();
             let summaries = schemas.iter().map(|schema| (&**schema).into());
             return Ok(Response::Schemas(summaries.collect()));
         }

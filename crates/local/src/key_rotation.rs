@@ -8,6 +8,7 @@ use bonsaidb_core::permissions::bonsai::{
     DatabaseAction, EncryptionKeyAction, encryption_key_resource_name,
 };
 
+use crate::forward::owner_only;
 use crate::vault::{self, Vault};
 use crate::{Error, Result, Storage};
 
@@ -24,6 +25,7 @@ impl Storage {
     /// master key, and compact all databases; [`Error::Vault`]. The storage and its backups still open then,
     /// even if the failed write has emptied the slot of the key.
     pub fn change_vault_key(&self) -> Result<()> {
+        owner_only!(self, "change_vault_key", |owner| owner.change_vault_key());
         Ok(self.vault()?.change_vault_key()?)
     }
 
@@ -38,6 +40,7 @@ impl Storage {
     /// Those of [`change_vault_key`](Self::change_vault_key), and [`Error::Store`]. Call it again to finish an
     /// interrupted rotation.
     pub fn change_master_key(&self) -> Result<()> {
+        owner_only!(self, "change_master_key", |owner| owner.change_master_key());
         self.vault()?
             .change_master_key(self.store(), || self.commit_journals())
     }

@@ -38,9 +38,12 @@ mod auth;
 mod backup_locks;
 mod catalog;
 mod cluster;
+#[cfg(feature = "shared")]
+mod control;
 mod database_name;
 mod encryption_policy;
 mod folder;
+mod forward;
 mod history;
 mod host;
 #[cfg(feature = "encryption")]
@@ -54,6 +57,8 @@ mod registry;
 mod release;
 mod service;
 mod shards;
+#[cfg(feature = "shared")]
+mod shared;
 #[cfg(feature = "maintenance")]
 mod snapshot_reader;
 mod span;

@@ -13,6 +13,7 @@ pub use bonsaidb_engine::statistics::{BEHIND_MAX, ViewStatistics};
 pub use bonsaidb_store::{Durations, Health, Histogram, Writing};
 
 pub use crate::auth::Logins;
+use crate::forward::owner_only;
 use crate::sync::lock;
 use crate::{Result, Storage};
 
@@ -65,6 +66,7 @@ impl Storage {
     ///
     /// [`Error::Store`](crate::Error::Store) if the storage is closed.
     pub fn health(&self) -> Result<Health> {
+        owner_only!(self, "health", |owner| owner.health());
         Ok(self.store().health()?)
     }
 
@@ -88,6 +90,7 @@ impl Storage {
     /// [`Error::Store`](crate::Error::Store) if the storage is closed or its folder cannot be read, and
     /// [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the handle may list databases.
     pub fn statistics(&self) -> Result<Statistics> {
+        owner_only!(self, "statistics", |owner| owner.statistics());
         self.accounts().check_needs(Needs::storage(
             ServerAction::ListDatabases,
             Resource::Storage,
@@ -132,6 +135,8 @@ impl crate::Database {
     /// Counts a conflict that was found before a transaction, such as by a precondition of HTTP.
     #[doc(hidden)]
     pub fn count_conflict(&self) {
-        self.state.store.count_conflict();
+        if self.storage.state.registry.is_some() {
+            self.state.store.count_conflict();
+        }
     }
 }

@@ -14,6 +14,7 @@ use bonsaidb_engine::sort;
 use bonsaidb_store::Snapshot;
 
 use crate::description::Description;
+use crate::forward::owner_only;
 use crate::{Database, DatabaseNonBlocking, Error, Result, Storage};
 use bonsaidb_engine::stored_indexes;
 
@@ -91,6 +92,9 @@ impl Database {
     /// [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the handle may list the documents of the
     /// collections that have any; [`Error::Store`] if the database is closed or deleted.
     pub fn unreadable_documents(&self) -> Result<Vec<UnreadableDocument>> {
+        owner_only!(self.storage, "unreadable_documents", |owner| owner
+            .open_by_name(self.name())?
+            .unreadable_documents());
         if self.state.is_superseded() {
             return self.latest()?.unreadable_documents();
         }

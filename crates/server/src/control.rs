@@ -6,14 +6,15 @@
 //! only if `serve` allows it.
 
 use std::hash::{BuildHasher, RandomState};
-use std::io::{self, Cursor};
+use std::io::Cursor;
 use std::path::Path;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use bonsaidb_engine::sync::lock;
-use bonsaidb_local::{AsyncStorage, StorageNonBlocking};
-use bonsaidb_wire::{Connection, Event, Identity, Limits, Side};
+use bonsaidb_local::AsyncStorage;
+use bonsaidb_local::internal::control::{Accepted, serve_commands};
+use bonsaidb_wire::{Connection, Identity, Limits, Side};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::mpsc::{self, UnboundedReceiver, UnboundedSender};
 use tokio::task::JoinSet;
@@ -21,12 +22,10 @@ use tokio::time::timeout;
 
 #[cfg(feature = "cluster")]
 use crate::cluster::{Cluster, admin};
-use crate::control_socket::{self, Listener};
-use crate::half_open::HalfOpen;
+use crate::control_socket;
 use crate::service::BoxedStream;
 use crate::shutdown::Shutdown;
 
-const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The second half of the identity of a probe.
 const PROBE_MARK: u64 = 1;
@@ -62,12 +61,22 @@ impl ControlSocket {
         storage: &AsyncStorage,
         #[cfg(feature = "cluster")] cluster: &Arc<Cluster>,
     ) {
-        let (storage, clients) = (storage.clone(), Arc::clone(&self.clients));
-        let (path, shutdown) = (storage.path().to_owned(), Arc::clone(&self.shutdown));
+        if self.listener.get().is_some() {
+            return;
+        }
+        let (sender, mut accepted) = mpsc::unbounded_channel();
+        let commands = Arc::new(move |connection| drop(sender.send(connection)));
+        if let Err(error) = serve_commands(storage.as_blocking(), Some(commands)) {
+            tracing::warn!(
+                %error,
+                "failed to open the control socket: commands cannot reach this server by its folder"
+            );
+        }
+        let (clients, shutdown) = (Arc::clone(&self.clients), Arc::clone(&self.shutdown));
         #[cfg(feature = "cluster")]
-        let cluster = Arc::clone(cluster);
-        let serve = move |stream| async move {
-            match read_hello(stream).await? {
+        let (cluster, storage) = (Arc::clone(cluster), storage.clone());
+        let serve = move |accepted| async move {
+            match with_hello(accepted)? {
                 #[cfg(feature = "cluster")]
                 (admin::IDENTITY, stream) => {
                     admin::serve(stream, cluster, storage).await;
@@ -85,56 +94,34 @@ impl ControlSocket {
             Some(())
         };
         let accept = async move {
-            let (listener, mut connections) = (Listener::bind(&path).await?, JoinSet::new());
-            let (half_open, (sender, mut authenticated)) =
-                (HalfOpen::default(), mpsc::unbounded_channel());
-            loop {
-                let sender = sender.clone();
-                tokio::select! {
-                    accepted = listener.accept() => match accepted {
-                        Ok(handshake) => half_open.begin(|_| async move {
-                            let _ = handshake.await.map(|stream| sender.send(stream));
-                        }),
-                        Err(_) => tokio::time::sleep(ACCEPT_RETRY_DELAY).await,
-                    },
-                    Some(stream) = authenticated.recv() =>
-                        drop(connections.spawn(serve.clone()(stream))),
-                }
+            let mut connections = JoinSet::new();
+            while let Some(connection) = accepted.recv().await {
+                connections.spawn(serve.clone()(connection));
                 while connections.try_join_next().is_some() {}
             }
+            connections.join_all().await;
         };
-        self.listener.get_or_init(|| {
-            JoinSet::from_iter([async {
-                let Err(error): io::Result<std::convert::Infallible> = accept.await;
-                tracing::warn!(
-                    %error,
-                    "failed to open the control socket: commands cannot reach this server by its \
-                     folder"
-                );
-            }])
-        });
+        self.listener.get_or_init(|| JoinSet::from_iter([accept]));
     }
 }
 
-fn protocol(side: Side) -> Connection {
+fn probe_connection() -> Connection {
     // A connection replaces an earlier one with the same identity, so concurrent probes must differ.
     let identity =
         (u128::from(PROBE_MARK) << 64 | u128::from(RandomState::new().hash_one(()))).to_le_bytes();
-    Connection::new(side, identity, Limits::new(side), Duration::ZERO)
+    Connection::new(
+        Side::Client,
+        identity,
+        Limits::new(Side::Client),
+        Duration::ZERO,
+    )
 }
 
 /// Returns the peer's identity, and a stream that starts with its hello again.
-async fn read_hello(stream: BoxedStream) -> Option<(Identity, BoxedStream)> {
-    let ((mut reader, writer), mut head) = (tokio::io::split(stream), Vec::new());
-    while reader.read_buf(&mut head).await.ok()? > 0 {
-        let mut parser = protocol(Side::Server);
-        parser.receive(&head, Duration::ZERO).ok()?;
-        if let Some(Event::Ready(identity)) = parser.event() {
-            let reader = Cursor::new(head).chain(reader);
-            return Some((identity, Box::pin(tokio::io::join(reader, writer))));
-        }
-    }
-    None
+fn with_hello(accepted: Accepted) -> Option<(Identity, BoxedStream)> {
+    let (reader, writer) = tokio::io::split(control_socket::into_async(accepted.stream).ok()?);
+    let reader = Cursor::new(accepted.head).chain(reader);
+    Some((accepted.identity, Box::pin(tokio::io::join(reader, writer))))
 }
 
 /// Whether the server of `folder` listens and admits ordinary clients. A silent one counts once the connection is
@@ -146,7 +133,7 @@ pub async fn admits_clients(folder: &Path) -> bool {
     };
     let probe = async {
         let mut hello = Vec::new();
-        protocol(Side::Client).transmit(&mut hello);
+        probe_connection().transmit(&mut hello);
         stream.write_all(&hello).await?;
         stream.flush().await?;
         stream.read_u64().await.map(u64::to_be_bytes)

@@ -7,6 +7,7 @@ use bonsaidb_core::connection::AsyncStorageConnection;
 use bonsaidb_core::permissions::Permissions;
 use bonsaidb_local::config::StorageConfiguration;
 use bonsaidb_local::internal::Databases;
+use bonsaidb_local::internal::Role;
 use bonsaidb_local::{AsyncStorage, Storage};
 use bonsaidb_wire::Identity;
 
@@ -85,16 +86,20 @@ impl ServerState {
         #[cfg(feature = "cluster")]
         let folder = options.storage.path.clone();
 
+        // A command shares a folder only to reach its owner.
+        #[cfg(feature = "cli")]
+        if options.storage.role == Role::Tool {
+            options.storage.shared = false;
+        }
+        options.storage.role = Role::Owner;
         let storage = AsyncStorage::open(options.storage).await;
         #[cfg(feature = "cluster")]
         let storage =
             storage.map_err(|error| crate::cluster::add_recovery_advice(folder.as_deref(), error));
         let storage = storage?;
         #[cfg(feature = "cli")]
-        if !storage.as_blocking().is_memory_only() && !storage.as_blocking().is_read_only() {
-            // This process has the lock, so the file is stale.
-            crate::control_socket::remove(bonsaidb_local::StorageNonBlocking::path(&storage));
-        }
+        // It removes a stale socket.
+        bonsaidb_local::internal::control::serve_commands(storage.as_blocking(), None)?;
         #[cfg(feature = "cluster")]
         let cluster = Cluster::open(&storage, options.selector, has_external_vault_key).await?;
         #[cfg(feature = "cli")]

@@ -11,8 +11,8 @@ use crate::fs::{Backing, Folder, OpenMode};
 /// The pause between attempts.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// A lock on a file, released when dropped.
-#[derive(Debug)]
+/// A lock on a file, released when its last clone is dropped.
+#[derive(Clone, Debug)]
 pub struct Lock {
     file: Option<Arc<dyn Backing>>,
 }

@@ -72,6 +72,34 @@ pub struct WriteNumber {
     pub number: u64,
 }
 
+/// The allocator of a client's [`WriteNumber`]s. The client limits its writes in flight to the number of slots.
+#[derive(Debug, Default)]
+pub struct WriteNumbers {
+    free_slots: Vec<u16>,
+    next_slot: u16,
+    last_number: u64,
+}
+
+impl WriteNumbers {
+    /// Takes a free slot, and the next number.
+    pub fn begin(&mut self) -> WriteNumber {
+        let slot = self.free_slots.pop().unwrap_or_else(|| {
+            self.next_slot += 1;
+            self.next_slot - 1
+        });
+        self.last_number += 1;
+        WriteNumber {
+            slot,
+            number: self.last_number,
+        }
+    }
+
+    /// Frees the slot of a write. If that write arrives after the slot's next one, it is refused.
+    pub fn end(&mut self, write: WriteNumber) {
+        self.free_slots.push(write.slot);
+    }
+}
+
 /// The options of a request to a cluster. The response to a write that has them is a [`Bookmark`], and then the response as bytes.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct ClusterOptions {

@@ -1,10 +1,11 @@
 //! The RPC protocol of BonsaiDb: multiplexed requests, responses and pushes over any ordered byte stream.
 //!
-//! An [`Envelope`] carries an operation. [`Connection`] is the protocol as a state machine without I/O, and [`Driver`] runs it on a stream.
+//! An [`Envelope`] carries an operation. [`Connection`] is the protocol as a state machine without I/O, and `Driver` runs it on a stream.
 
 mod codec;
 mod connection;
 mod control;
+#[cfg(feature = "driver")]
 mod driver;
 mod envelope;
 mod fault;
@@ -16,6 +17,7 @@ mod stamp;
 
 #[cfg(feature = "quic")]
 pub mod quic;
+#[cfg(feature = "driver")]
 pub mod runtime;
 #[cfg(feature = "quic")]
 pub mod socket;
@@ -30,8 +32,9 @@ pub use connection::{
     Connection, Event, Identity, Limits, Refused, Side, Unsent, Violation, WINDOW_BYTES,
 };
 pub use control::{ApiMessage, Control, Delivery, Health, HttpResponse, Login, NewSession, Secret};
+#[cfg(feature = "driver")]
 pub use driver::Driver;
-pub use envelope::{ClusterOptions, Envelope, WriteNumber};
+pub use envelope::{ClusterOptions, Envelope, WriteNumber, WriteNumbers};
 pub use fault::Fault;
 pub use framing::Framing;
 pub use known_types::{KnownTypes, TypesHeader};

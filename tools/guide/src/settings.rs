@@ -153,6 +153,7 @@ fn defaults() -> Vec<(&'static str, String)> {
         path: option,
         memory_only: switch,
         read_only: switch,
+        shared: switch,
         defer_steps: switch,
         lock_wait: time,
         unique_id: option,

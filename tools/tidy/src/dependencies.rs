@@ -18,7 +18,7 @@ const RANKS: [(&str, u8, &[&str]); 29] = [
     ("bonsaidb-engine", 2, &[]),
     ("bonsaidb-shard", 3, &["bonsaidb-store"]),
     ("bonsaidb-local", 4, &[]),
-    ("bonsaidb-wire", 4, &["bonsaidb-engine", "bonsaidb-store"]),
+    ("bonsaidb-wire", 3, &["bonsaidb-engine", "bonsaidb-store"]),
     (
         "bonsaidb-transfer",
         4,

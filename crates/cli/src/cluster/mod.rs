@@ -251,7 +251,11 @@ async fn join(
     token: &Invitation,
     reached_at: Option<String>,
 ) -> Result<(), Error> {
-    let storage = AsyncStorage::open(configuration).await?;
+    let storage = AsyncStorage::open(bonsaidb_local::config::Builder::shared(
+        configuration,
+        false,
+    ))
+    .await?;
     let host = reached_at.unwrap_or_else(|| cluster_addresses::local_host(address));
     let is_same_machine = cluster_addresses::host(address) == host;
     let mut joined = Err(cluster_addresses::no_free_port());

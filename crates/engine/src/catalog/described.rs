@@ -4,11 +4,13 @@
 use bonsaidb_core as core;
 use bonsaidb_core::document::BorrowedDocument;
 use bonsaidb_core::internal::catalog::DescribedCollection;
+use bonsaidb_core::internal::catalog::search::SearchDefinition;
 use bonsaidb_core::key::{KeyDescription, KeyLayout};
 use bonsaidb_core::schema::reductions::Shape;
 use bonsaidb_core::schema::view::{self, ViewUpdatePolicy, map};
 use bonsaidb_core::schema::{CollectionName, SchemaName, Schematic, ViewName};
 use bonsaidb_store::Snapshot;
+use serde::{Deserialize, Serialize};
 
 use super::description::Description;
 use super::step_records::StepRecords;
@@ -19,49 +21,74 @@ use crate::views::stored_views;
 /// The only format that can be decoded without types.
 const POT: &str = "pot";
 
-/// Builds a schema from the stored descriptions of collections and views.
-pub fn schematic(name: SchemaName, snapshot: &Snapshot) -> Result<Schematic> {
-    let steps = StepRecords::read(snapshot).unwrap_or_default();
-    let stored = || {
-        let names = stored_collections(snapshot).map(|(name, _)| name);
-        // A rename may leave an empty table under the former name.
-        names.filter(|name| steps.former_names().all(|(former, _)| former != name))
-    };
-    let collections = stored().map(|name| collection(name, snapshot));
-    let collections = collections.collect::<Result<Vec<_>>>()?;
-    let views = stored_views(snapshot)?.into_iter().map(|stored| {
-        let description = stored.description.as_ref();
-        Box::new(View {
-            layout: layout(description, &stored.name),
-            format: format(description),
-            shape: description
-                .and_then(|of| of.shape.clone())
-                .unwrap_or_default(),
+/// The stored descriptions of a database. They can be sent as JSON.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct DescribedSchema {
+    name: SchemaName,
+    collections: Vec<(
+        CollectionName,
+        Option<Description>,
+        Option<SearchDefinition>,
+    )>,
+    views: Vec<View>,
+}
+
+impl DescribedSchema {
+    /// Reads the descriptions of all collections and views.
+    pub fn read(name: SchemaName, snapshot: &Snapshot) -> Result<Self> {
+        let steps = StepRecords::read(snapshot).unwrap_or_default();
+        let mut collections = Vec::new();
+        for (name, _) in stored_collections(snapshot) {
+            // A rename may leave an empty table under the former name.
+            if steps.former_names().all(|(former, _)| *former != name) {
+                #[cfg(feature = "search")]
+                let search = crate::search::stored_definition(snapshot, &name);
+                #[cfg(not(feature = "search"))]
+                let search = None;
+                let description = Description::of_collection(snapshot, &name)?;
+                collections.push((name, description, search));
+            }
+        }
+        let views = stored_views(snapshot)?.into_iter().map(|stored| View {
+            name: stored.name,
+            description: stored.description,
             version: stored.state.version,
             policy: stored.state.policy,
-            name: stored.name,
-        }) as Box<dyn view::Serialized>
-    });
-    #[cfg_attr(not(feature = "search"), allow(unused_mut))]
-    let mut schematic = Schematic::described(name, collections, views.collect());
-    #[cfg(feature = "search")]
-    for collection in stored() {
-        let definition = crate::search::stored_definition(snapshot, &collection);
-        schematic.collection_mut(&collection)?.search = definition;
+        });
+        Ok(Self {
+            name,
+            collections,
+            views: views.collect(),
+        })
     }
-    Ok(schematic)
+
+    /// Builds a schema from them.
+    pub fn into_schematic(self) -> Result<Schematic> {
+        let collections = (self.collections.iter())
+            .map(|(name, description, _)| describe(name.clone(), description.as_ref()));
+        let views = self.views.into_iter().map(|view| Box::new(view) as _);
+        let mut schematic = Schematic::described(self.name, collections.collect(), views.collect());
+        for (name, _, search) in self.collections {
+            schematic.collection_mut(&name)?.search = search;
+        }
+        Ok(schematic)
+    }
 }
 
 /// Reads the description of a collection.
 pub fn collection(name: CollectionName, snapshot: &Snapshot) -> Result<DescribedCollection> {
     let description = Description::of_collection(snapshot, &name)?;
-    Ok(DescribedCollection {
-        layout: layout(description.as_ref(), &name),
-        format: format(description.as_ref()),
-        is_encrypted: description.as_ref().is_some_and(|of| of.is_encrypted),
+    Ok(describe(name, description.as_ref()))
+}
+
+fn describe(name: CollectionName, description: Option<&Description>) -> DescribedCollection {
+    DescribedCollection {
+        layout: layout(description, &name),
+        format: format(description),
+        is_encrypted: description.is_some_and(|of| of.is_encrypted),
         version: description.and_then(|of| of.document_version).unwrap_or(1),
         name,
-    })
+    }
 }
 
 fn layout(description: Option<&Description>, name: &impl ToString) -> KeyLayout {
@@ -75,11 +102,10 @@ fn format(description: Option<&Description>) -> Option<&'static str> {
 }
 
 /// A view without its functions.
+#[derive(Debug, Serialize, Deserialize)]
 struct View {
     name: ViewName,
-    layout: KeyLayout,
-    format: Option<&'static str>,
-    shape: Shape,
+    description: Option<Description>,
     version: u64,
     policy: ViewUpdatePolicy,
 }
@@ -100,19 +126,20 @@ impl view::Serialized for View {
     }
 
     fn key_description(&self) -> KeyDescription {
-        KeyDescription::Other(self.layout.to_string().into())
+        KeyDescription::Other(self.key_layout().to_string().into())
     }
 
     fn key_layout(&self) -> KeyLayout {
-        self.layout.clone()
+        layout(self.description.as_ref(), &self.name)
     }
 
     fn value_format(&self) -> Option<&'static str> {
-        self.format
+        format(self.description.as_ref())
     }
 
     fn value_shape(&self) -> Shape {
-        self.shape.clone()
+        let shape = self.description.as_ref().and_then(|of| of.shape.clone());
+        shape.unwrap_or_default()
     }
 
     fn update_policy(&self) -> ViewUpdatePolicy {

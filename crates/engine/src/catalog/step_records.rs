@@ -82,6 +82,11 @@ pub enum StepState {
 }
 
 impl StepRecords {
+    /// Returns whether a step has run to its end.
+    pub fn is_done(&self, step: &str) -> bool {
+        self.steps.get(step).is_some_and(|record| record.is_done)
+    }
+
     /// Reads the row.
     pub fn read(snapshot: &Snapshot) -> Result<Self> {
         let row = match read_row(snapshot, META_TABLE, KEY)? {

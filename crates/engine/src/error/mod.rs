@@ -224,6 +224,21 @@ pub enum Error {
         /// The file name of its program, if that is known.
         program: Option<String>,
     },
+    /// A shared storage has waited in vain for the process that has its folder open.
+    #[error(
+        "{} is in use: process {process_id}{} has it open, and has not answered in time. Resume \
+         it if it is suspended, or restart it with `shared(true)`, as the same user",
+        path.display(),
+        program.as_ref().map_or_else(String::new, |name| format!(" (`{name}`)")),
+    )]
+    OwnerTimeout {
+        /// The folder.
+        path: PathBuf,
+        /// The id of the process, in its own container.
+        process_id: u32,
+        /// The file name of its program, if that is known.
+        program: Option<String>,
+    },
     /// The catalog lists a database whose files are missing.
     #[error(
         "the database in {} is missing: put its file back, or delete the database and then restore \
@@ -427,6 +442,7 @@ impl Error {
         match self {
             // The path is that of the lock file.
             Self::InUse { path, .. } | Self::Store(store::Error::InUse { path }) => path.parent(),
+            Self::OwnerTimeout { path, .. } => Some(path),
             _ => None,
         }
     }

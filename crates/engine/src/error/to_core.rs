@@ -22,6 +22,7 @@ fn to_core(error: &Error) -> core::Error {
         Error::Core(error) | Error::View(view::Error::Core(error)) => return error.clone(),
         Error::Store(error) => return store_to_core(error, message),
         Error::Job(shared) => return to_core(shared),
+        Error::OwnerTimeout { .. } => return core::Error::Unavailable(message),
         Error::TooManyLogins => return core::Error::TooManyLogins,
         Error::KeyLocked | Error::FlushNeeded => return core::Error::Internal(message),
         Error::OutdatedWrite { .. } => return core::Error::Expired(message),

@@ -156,7 +156,11 @@ pub async fn describe(context: RequestContext<'_>, query: &mut Query) -> Result<
             .transpose()
     };
     let statistics = match local::internal::run_blocking(read).await {
-        Err(local::Error::Core(Error::PermissionDenied(_)) | local::Error::Elsewhere(_)) => None,
+        // The guest of a shared folder has no files either.
+        Err(
+            local::Error::Core(Error::PermissionDenied(_) | Error::Unsupported(_))
+            | local::Error::Elsewhere(_),
+        ) => None,
         statistics => statistics?,
     };
     for name in names {

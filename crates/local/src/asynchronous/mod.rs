@@ -129,6 +129,14 @@ impl AsyncStorage {
     /// [`core::Error::SchemaNotRegistered`](bonsaidb_core::Error).
     pub async fn database_by_name(&self, name: &str) -> core::Result<AsyncDatabase> {
         crate::shards::unsupported::check_not_shard(name)?;
+        #[cfg(feature = "shared")]
+        if let Some(link) = self.storage.link().cloned() {
+            let name = name.to_owned();
+            return Ok(self.wrap(
+                self.block(move |guest| guest.open_remote_by_name(&link, &name))
+                    .await?,
+            ));
+        }
         if let Some(database) = self.storage.try_database(name) {
             return self.after_steps(database).await;
         }

@@ -13,7 +13,7 @@ use bonsaidb_core::internal::typed::handle::{
 
 use super::{AsyncDatabase, AsyncStorage};
 use crate::Subscriber;
-use crate::database::Routing;
+use crate::database::{Routing, Target};
 use crate::service::long_poll::long_poll_async;
 use crate::service::{Inline, LocalService, Stack};
 
@@ -114,6 +114,10 @@ const fn is_single_step(request: &Request) -> bool {
 #[async_trait]
 impl AsyncService for AsyncDatabase {
     async fn call(&self, request: Request) -> Result<Response> {
+        #[cfg(feature = "shared")]
+        if let Target::Remote(remote) = &self.database.state {
+            return Box::pin(remote.call_async(&self.database, &self.runtime, request)).await;
+        }
         if self.database.caller.is_none()
             && let Some(types) = request.other_types(self.database.schematic())?
         {
@@ -134,6 +138,16 @@ impl AsyncService for AsyncDatabase {
     }
 
     async fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn AsyncPages>> {
+        #[cfg(feature = "shared")]
+        if let Target::Remote(remote) = &self.database.state {
+            return Box::pin(remote.scan_async(
+                &self.database,
+                &self.runtime,
+                selection,
+                page_bytes,
+            ))
+            .await;
+        }
         if self.database.caller.is_none()
             && let Some(types) = selection.other_types(self.database.schematic())?
         {
@@ -169,7 +183,11 @@ impl AsyncDatabaseHandle for AsyncDatabase {
     async fn sleep(&self, time: std::time::Duration) {
         // The program's runtime may have no time driver.
         let (wake, woken) = tokio::sync::oneshot::channel::<()>();
-        let timers = &self.database.state.options.timers;
+        let timers = match &self.database.state {
+            Target::Open(open) => &open.options.timers,
+            #[cfg(feature = "shared")]
+            Target::Remote(remote) => &remote.link.timers,
+        };
         timers.spawn_at(std::time::Instant::now() + time, || drop(wake));
         let _ = woken.await;
     }
@@ -180,6 +198,10 @@ impl AsyncPubSubHandle for AsyncDatabase {
     type Subscription = Subscriber;
 
     async fn subscription(&self) -> Result<Subscriber> {
+        #[cfg(feature = "shared")]
+        if let Target::Remote(_) = &self.database.state {
+            return self.service().run(PubSubHandle::subscription).await;
+        }
         self.database.subscription()
     }
 }

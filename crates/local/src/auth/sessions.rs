@@ -21,7 +21,6 @@ use super::Proof;
 use super::grants::Grants;
 use super::proof::has_expired;
 use super::subscriptions::{SessionSubscriber, Subscriptions};
-use crate::registry::OpenDatabase;
 use crate::sync::lock;
 use crate::{Error, Result};
 
@@ -273,11 +272,17 @@ impl SessionHandle {
     }
 
     /// Binds a subscriber to the lifetime and the permissions of the session.
-    pub fn add_subscriber(&self, sessions: &Sessions, open: &OpenDatabase, subscriber: u64) {
+    pub fn add_subscriber(
+        &self,
+        sessions: &Sessions,
+        database: &str,
+        relay: &Relay,
+        subscriber: u64,
+    ) {
         let entry = Arc::new(SessionSubscriber {
             principal: Arc::clone(&self.principal),
-            database: open.name.clone(),
-            relay: Relay::clone(&open.relay),
+            database: database.to_owned(),
+            relay: relay.clone(),
             subscriber,
         });
         if self.principal.source.is_some() {

@@ -90,15 +90,18 @@ impl Subscriptions {
     }
 
     /// Rechecks all subscribers in the background, after a change of users, groups or roles.
-    pub fn changed(&self) {
-        let subscribers = lock(&self.subscribers);
-        if !subscribers.is_empty() {
-            let subscribers = subscribers.clone();
-            self.jobs.spawn(move || {
-                for entry in subscribers.iter().filter_map(Weak::upgrade) {
-                    entry.check();
-                }
-            });
+    pub fn changed(self: &Arc<Self>) {
+        if !lock(&self.subscribers).is_empty() {
+            let this = Arc::clone(self);
+            self.jobs.spawn(move || this.check_all());
+        }
+    }
+
+    /// Rechecks all subscribers.
+    pub fn check_all(&self) {
+        let subscribers = lock(&self.subscribers).clone();
+        for entry in subscribers.iter().filter_map(Weak::upgrade) {
+            entry.check();
         }
     }
 }

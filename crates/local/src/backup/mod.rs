@@ -19,6 +19,7 @@ pub use self::repository::{
 };
 pub use self::restore::RestoreOptions;
 use crate::config::{BackupProgress, ProgressReporter};
+use crate::forward::{on_owner, owner_only};
 use crate::{Result, Storage};
 
 impl Storage {
@@ -49,6 +50,11 @@ impl Storage {
     /// - [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the handle may list everything, and
     ///   [`core::Error::SchemaNotRegistered`](bonsaidb_core::Error). Nothing is stored then.
     pub fn backup<L: AnyBackupLocation + ?Sized>(&self, location: &L) -> Result<()> {
+        on_owner!(
+            self,
+            Task::backup(location.erased().folder(), BackupTask::Replace),
+            |owner| owner.backup(location)
+        );
         Repository::new(self, &*location.erased()).replace()
     }
 
@@ -99,6 +105,8 @@ impl Storage {
     }
 
     fn restore_last(&self, objects: &dyn ObjectStore, options: &RestoreOptions) -> Result<()> {
+        owner_only!(self, "restore", |owner| owner
+            .restore_last(objects, options));
         let repository = Repository::new(self, objects);
         match repository.last(options)? {
             Some(number) => repository.restore(number, options),

@@ -125,9 +125,7 @@ impl<H: Host> Catalog<'_, H> {
     }
 
     pub(crate) fn schema_name(&self, name: &str) -> Result<SchemaName> {
-        let found = admin::Database::load(name, &self.host.internal_admin())?;
-        let found = found.ok_or_else(|| core::Error::DatabaseNotFound(name.to_owned()))?;
-        Ok(found.contents.schema)
+        schema_name(self.host, name)
     }
 
     /// Returns the entries of all databases and shards. It uses no view, so it works even if that is damaged.
@@ -213,6 +211,13 @@ impl<H: Host> Catalog<'_, H> {
         transaction.apply(&admin)?;
         Ok(())
     }
+}
+
+/// Returns the name of the schema that a database was created with.
+pub(crate) fn schema_name(host: &impl Host, name: &str) -> Result<SchemaName> {
+    let found = admin::Database::load(name, &host.internal_admin())?;
+    let found = found.ok_or_else(|| core::Error::DatabaseNotFound(name.to_owned()))?;
+    Ok(found.contents.schema)
 }
 
 pub(crate) fn check_schema_name(

@@ -52,6 +52,9 @@ pub trait Builder: Sized {
         fn memory_only() { storage_mut().memory_only = true }
         /// Sets [`StorageConfiguration::read_only`].
         fn read_only() { storage_mut().read_only = true }
+        /// Sets [`StorageConfiguration::shared`].
+        #[cfg(feature = "shared")]
+        fn shared(shared: bool) { storage_mut().shared = shared }
         /// Sets [`StorageConfiguration::defer_steps`].
         fn defer_steps() { storage_mut().defer_steps = true }
         /// Sets [`StorageConfiguration::path`].

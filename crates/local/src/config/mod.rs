@@ -81,6 +81,28 @@ pub struct StorageConfiguration {
     pub memory_only: bool,
     /// Opens without writing a byte, and refuses all writes. Default: off.
     pub read_only: bool,
+    /// Lets several processes use the folder at once, if all of them set this. Default: off.
+    ///
+    /// The first one *owns* the folder, and executes the calls of the others, which reach it by a local socket. When it exits or is
+    /// killed, another takes over. All must run on one machine, as one user. A storage in memory has no folder, and shares nothing.
+    ///
+    /// - The owner's code and settings apply: its views, validators, memory budget and progress listeners. A process that needs a
+    ///   collection, version, view, constraint or step that the owner lacks gets [`Incompatible`](bonsaidb_core::StorageErrorKind).
+    /// - A takeover repeats no transaction and loses none. Closures run again, and live queries go on. `transact_read_only` fails with
+    ///   [`Expired`](bonsaidb_core::Error::Expired), and so does a stream whose returned rows have changed. Subscribers count one
+    ///   [lost](bonsaidb_core::pubsub::Receiver::lost) message, since there may have been some.
+    /// - If the owner is killed during a change of a key, a `publish`, a `delete_docs` of a view, or the creation or deletion of a
+    ///   database, that call fails with [`Unavailable`](bonsaidb_core::Error::Unavailable): its outcome is unknown.
+    /// - If the owner does not answer within [`lock_wait`](Self::lock_wait), or a second if that is longer, an opening fails with
+    ///   [`OwnerTimeout`](crate::Error::OwnerTimeout), and a call with `Unavailable`. Such a write may be committed later.
+    /// - Only the owner can restore, change keys, inspect files, back up to other places than a folder, and read `statistics`, `health`
+    ///   and `unreadable_documents`. The others get [`Unsupported`](bonsaidb_core::Error::Unsupported).
+    /// - A [read-only](Self::read_only) process serves nobody, and leaves the folder to a writer that arrives. A server must be the owner.
+    #[cfg(feature = "shared")]
+    pub shared: bool,
+    /// The parts that this process can have in a shared folder.
+    #[doc(hidden)] // for servers and commands
+    pub role: Role,
     /// Opens databases without running their [steps](bonsaidb_core::transaction::Steps), so that a program can repair the data
     /// of one that fails. Collections are still renamed. No expired document is deleted while a step is pending. Default: off.
     pub defer_steps: bool,
@@ -215,6 +237,39 @@ impl StorageConfiguration {
         self
     }
 
+    /// Returns the path of the folder.
+    pub(crate) fn folder_path(&self) -> PathBuf {
+        match &self.path {
+            None => PathBuf::from("db.bonsaidb"),
+            // An empty path cannot be opened.
+            Some(path) if path.as_os_str().is_empty() => PathBuf::from("."),
+            Some(path) => path.clone(),
+        }
+    }
+
+    /// Whether other processes may use the folder meanwhile.
+    #[cfg_attr(not(feature = "shared"), allow(clippy::unused_self))]
+    pub(crate) const fn is_shared(&self) -> bool {
+        #[cfg(feature = "shared")]
+        if self.shared {
+            return !self.memory_only && self.folder.is_none();
+        }
+        false
+    }
+
+    /// Whether this process serves nobody, and closes a shared folder for an arriving writer.
+    #[cfg(feature = "shared")]
+    pub(crate) fn yields(&self) -> bool {
+        self.read_only || self.role == Role::Tool
+    }
+
+    /// Returns the schema of the admin database.
+    pub(crate) fn admin_schema(&self) -> Result<Arc<Schematic>> {
+        let mut admin = bonsaidb_core::admin::Admin::schematic()?;
+        (self.extend_admin)(&mut admin)?;
+        Ok(Arc::new(admin))
+    }
+
     /// Returns the options of the storage's engines, with new thread pools.
     pub(crate) fn engine_options(&self) -> EngineOptions {
         EngineOptions {
@@ -280,6 +335,9 @@ impl Default for StorageConfiguration {
             path: None,
             memory_only: false,
             read_only: false,
+            #[cfg(feature = "shared")]
+            shared: false,
+            role: Role::Any,
             defer_steps: false,
             unique_id: None,
             lock_wait: Duration::from_secs(5),
@@ -326,6 +384,20 @@ bonsaidb_core::internal::debug_fields!(self => StorageConfiguration {
     read_only: self.read_only,
     schemas: self.schemas.keys(),
 });
+
+/// The parts that a process can have in a shared folder.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Role {
+    /// It is the owner or a guest.
+    Any,
+    /// It needs the files, and waits for them.
+    Owner,
+    /// The same, to rebuild the catalog.
+    Recovery,
+    /// It lacks the program's types, so it serves nobody.
+    Tool,
+}
 
 /// The numbers of background threads.
 #[derive(Clone, Debug)]

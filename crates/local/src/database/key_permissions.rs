@@ -16,7 +16,7 @@ use bonsaidb_engine::catalog::description::Description;
 use bonsaidb_engine::stored_schema;
 use bonsaidb_store::Snapshot;
 
-use crate::{Database, Storage};
+use crate::{Database, DatabaseNonBlocking, Storage};
 
 impl Storage {
     /// Fails unless the session may use the key that a collection of `database` names.
@@ -44,8 +44,7 @@ impl Storage {
         if self.session().is_none() {
             return Ok(());
         }
-        let schematic =
-            stored_schema(snapshot, database)?.and_then(|name| self.registry().schema(&name).ok());
+        let schematic = stored_schema(snapshot, database)?.and_then(|name| self.schema(&name).ok());
         let key = match &schematic {
             Some(schematic) if schematic.collection(collection).is_ok() => {
                 schematic.encryption_key_for_collection(collection)
@@ -116,6 +115,6 @@ impl Database {
             return Ok(());
         }
         let key = self.schematic().encryption_key_for_collection(collection);
-        self.storage.check_key(&self.state.name, key, action)
+        self.storage.check_key(self.name(), key, action)
     }
 }

@@ -5,6 +5,7 @@ mod operator;
 mod pubsub;
 mod routing;
 pub(crate) mod steps;
+mod target;
 
 use bonsaidb_core::internal::request::{Request, Service};
 use bonsaidb_core::keyvalue::Timestamp;
@@ -26,9 +27,11 @@ use bonsaidb_engine::{Policy, SchemaChange, SchemaChangeKind};
 pub use pubsub::Subscriber;
 
 use crate::config::{Builder, StorageConfiguration};
+use crate::forward::on_owner;
 use crate::registry::OpenDatabase;
 use crate::{Result, Storage};
 pub(crate) use routing::Routing;
+pub(crate) use target::Target;
 
 /// A connection to one database on this machine. Clones are handles to the same database.
 ///
@@ -60,7 +63,7 @@ pub(crate) use routing::Routing;
 /// ```
 #[derive(Clone)]
 pub struct Database {
-    pub(crate) state: Opaque<Arc<OpenDatabase>>,
+    pub(crate) state: Target,
     pub(crate) storage: Storage,
     pub(crate) routing: Routing,
     /// The types of the client or node that the handle acts for, unless they are this program's.
@@ -100,6 +103,7 @@ impl Database {
     ) -> crate::Error {
         if let bonsaidb_core::Error::Storage { kind, .. } = &error
             && *kind == bonsaidb_core::StorageErrorKind::Incompatible
+            && storage.state.registry.is_some()
             && let Err(refusal @ crate::Error::IncompatibleType { .. }) =
                 storage.catalog().open("default", Some(schema))
         {
@@ -109,8 +113,17 @@ impl Database {
     }
 
     pub(crate) fn new(state: Arc<OpenDatabase>, storage: Storage) -> Self {
+        Self::of(Target::Open(Opaque::new(state)), storage)
+    }
+
+    #[cfg(feature = "shared")]
+    pub(crate) fn remote(remote: Arc<crate::shared::RemoteDatabase>, storage: Storage) -> Self {
+        Self::of(Target::Remote(Opaque::new(remote)), storage)
+    }
+
+    const fn of(state: Target, storage: Storage) -> Self {
         Self {
-            state: Opaque::new(state),
+            state,
             storage,
             routing: Routing::Default,
             caller: None,
@@ -140,7 +153,7 @@ impl Database {
         #[cfg(feature = "access")]
         self.check_bypass(session)?;
         match session {
-            Some(session) if self.state.schematic.has_encryption_keys() => {
+            Some(session) if self.schematic().has_encryption_keys() => {
                 needs.check_with(session, self.name(), Some(&|data| self.check_keys(data)))
             }
             _ => needs.check(session, self.name()),
@@ -158,8 +171,13 @@ impl Database {
     }
 
     /// Returns the definition of the database's schema.
+    #[inline]
     pub fn schematic(&self) -> &Schematic {
-        &self.state.schematic
+        match &self.state {
+            Target::Open(open) => &open.schematic,
+            #[cfg(feature = "shared")]
+            Target::Remote(remote) => &remote.schematic,
+        }
     }
 
     /// Returns the differences between the schema and the database, as this process found them when it opened it: what makes
@@ -173,6 +191,11 @@ impl Database {
     /// [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the handle may list schemas, and
     /// [`core::Error::Storage`](bonsaidb_core::Error) if the metadata is damaged.
     pub fn schema_changes(&self) -> Result<Vec<SchemaChange>> {
+        on_owner!(
+            self.storage,
+            Ok(Task::SchemaChanges(self.name().to_owned())),
+            |owner| owner.open_by_name(self.name())?.schema_changes()
+        );
         if self.state.is_superseded() {
             return self.latest()?.schema_changes();
         }
@@ -209,7 +232,11 @@ impl Database {
 
 impl DatabaseNonBlocking for Database {
     fn name(&self) -> &str {
-        &self.state.name
+        match &self.state {
+            Target::Open(open) => &open.name,
+            #[cfg(feature = "shared")]
+            Target::Remote(remote) => &remote.name,
+        }
     }
 }
 
@@ -236,7 +263,7 @@ impl Policy for Database {
     #[cfg(feature = "access")]
     fn actor(&self) -> Option<Actor> {
         match &self.storage.actor {
-            _ if !self.state.schematic.is_governed() => None,
+            _ if !self.schematic().is_governed() => None,
             Some(actor) => Some(Actor::clone(actor)),
             None => Some(Actor::of(self.session()?, self.name())),
         }
@@ -245,7 +272,7 @@ impl Policy for Database {
 
 impl HasSchema for Database {
     fn schematic(&self) -> &Schematic {
-        &self.state.schematic
+        Self::schematic(self)
     }
 
     #[inline] // Only a program that exports compiles it.
@@ -263,4 +290,4 @@ impl HasSchema for Database {
     }
 }
 
-bonsaidb_core::internal::debug_fields!(self => Database { name: self.state.name });
+bonsaidb_core::internal::debug_fields!(self => Database { name: self.name() });

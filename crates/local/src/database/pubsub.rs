@@ -14,7 +14,8 @@ use bonsaidb_core::permissions::bonsai::{DatabaseAction, PubSubAction};
 use bonsaidb_core::pubsub::{self, Receiver};
 use bonsaidb_macros::twin;
 
-use crate::Database;
+use super::Target;
+use crate::{Database, DatabaseNonBlocking};
 
 use crate::auth::Principal;
 
@@ -28,6 +29,9 @@ pub struct Subscriber {
     receiver: Receiver,
     database: Arc<str>,
     session: Option<Opaque<Arc<Principal>>>,
+    /// Set in a guest of a shared folder.
+    #[cfg(feature = "shared")]
+    link: Option<Opaque<std::sync::Weak<crate::shared::Link>>>,
 }
 
 impl Subscriber {
@@ -43,17 +47,38 @@ impl Subscriber {
     }
 }
 
+#[cfg(feature = "shared")]
+#[twin(methods, optional)]
+impl Subscriber {
+    /// Delivers the messages that the owner of a shared folder has, since the present topics apply to them.
+    async fn catch_up_async(&self) -> Result<()> {
+        let Some(link) = self.link.as_ref().and_then(|link| link.upgrade()) else {
+            return Ok(());
+        };
+        let fetch = move || link.fetch_messages(std::time::Duration::ZERO);
+        #[only(async)]
+        if let Ok(runtime) = tokio::runtime::Handle::try_current() {
+            return crate::offload::offload(&runtime, fetch).await;
+        }
+        fetch()
+    }
+}
+
 #[twin(optional)]
 #[async_trait]
 impl pubsub::AsyncSubscriber for Subscriber {
     async fn subscribe_to_bytes(&self, topic: Vec<u8>) -> Result<()> {
         self.check(PubSubAction::SubscribeTo, &topic)?;
+        #[cfg(feature = "shared")]
+        self.catch_up_async().await?;
         self.inner.subscribe_to_raw(&topic);
         Ok(())
     }
 
     async fn unsubscribe_from_bytes(&self, topic: &[u8]) -> Result<()> {
         self.check(PubSubAction::UnsubscribeFrom, topic)?;
+        #[cfg(feature = "shared")]
+        self.catch_up_async().await?;
         self.inner.unsubscribe_from_raw(topic);
         Ok(())
     }
@@ -68,12 +93,27 @@ impl PubSubHandle for Database {
 
     fn subscription(&self) -> Result<Subscriber> {
         self.check(Needs::CREATE_SUBSCRIBER)?;
-        let subscriber = self.state.relay.create_subscriber();
-        let session = self.storage.bind_subscriber(&self.state, subscriber.id());
+        let relay = match &self.state {
+            Target::Open(open) => circulate::Relay::clone(&open.relay),
+            #[cfg(feature = "shared")]
+            Target::Remote(remote) => remote.link.relay(
+                &remote.name,
+                self.storage.state.configuration.subscriber_bytes,
+            )?,
+        };
+        let subscriber = relay.create_subscriber();
+        let session = self
+            .storage
+            .bind_subscriber(self.name(), &relay, subscriber.id());
         Ok(Subscriber {
             receiver: Receiver::of(&subscriber),
             inner: subscriber,
-            database: self.state.name.as_str().into(),
+            database: self.name().into(),
+            #[cfg(feature = "shared")]
+            link: self
+                .storage
+                .link()
+                .map(|link| Opaque::new(Arc::downgrade(link))),
             session: session.map(Opaque::new),
         })
     }

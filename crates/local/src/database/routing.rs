@@ -59,7 +59,7 @@ impl Database {
     #[doc(hidden)] // for servers and the cluster
     #[inline]
     pub fn with_caller(mut self, types: Arc<CallerTypes>) -> Self {
-        let own = self.state.schematic.caller_types();
+        let own = self.schematic().caller_types();
         self.caller = (types.fingerprint() != own.fingerprint()).then_some(types);
         self
     }
@@ -100,10 +100,11 @@ impl Database {
         matches!(self.routing, Routing::Local)
     }
 
-    /// Returns a number that changes with each commit, unless the database is replicated or sharded.
+    /// Returns a number that changes with each commit, unless the database is replicated, sharded or with another process.
     #[doc(hidden)] // for caches
     #[inline]
     pub fn commit_count(&self) -> Option<u64> {
+        self.storage.state.registry.as_ref()?;
         (!self.is_distributed() && !self.state.is_outdated()).then(|| self.state.store.commits())
     }
 

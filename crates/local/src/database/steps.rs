@@ -8,6 +8,9 @@ use bonsaidb_core as core;
 use bonsaidb_core::connection::HasSession;
 use bonsaidb_engine::catalog::step_records::StepRecords;
 
+#[cfg(feature = "shared")]
+use crate::DatabaseNonBlocking;
+use crate::forward::on_owner;
 use crate::registry::OpenDatabase;
 use crate::shards::Part;
 use crate::{Database, Error, Result, Storage};
@@ -26,6 +29,11 @@ impl Database {
     /// [`core::Error::StepFailed`](bonsaidb_core::Error) if a step fails meanwhile. [`core::Error::InvalidRequest`](bonsaidb_core::Error)
     /// if a step is pending and cannot run: the storage is read-only, or its node is stopped or defers steps.
     pub fn wait_for_steps(&self) -> Result<()> {
+        on_owner!(
+            self.storage,
+            Ok(Task::WaitForSteps(self.name().to_owned())),
+            |owner| owner.open_by_name(self.name())?.wait_for_steps()
+        );
         let mut failures = None;
         while !self.poll_steps(&mut failures)? {
             std::thread::sleep(POLL_INTERVAL);
@@ -35,6 +43,9 @@ impl Database {
 
     /// Returns whether all steps have run. `failures` is the first count of failures: those may be of an earlier release.
     pub(crate) fn poll_steps(&self, failures: &mut Option<u64>) -> Result<bool> {
+        if self.storage.state.registry.is_none() {
+            return self.wait_for_steps().map(|()| true);
+        }
         let (state, storage) = (&self.latest()?.state, &self.storage);
         let (name, options) = (&state.name, &state.options);
         state.check_open()?;

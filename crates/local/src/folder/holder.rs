@@ -3,6 +3,7 @@
 //! It is only advice: it is not synced, and all errors are ignored. The process locks it, so a file that a crash has left names nobody.
 
 use std::io::ErrorKind;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::{env, process};
 
@@ -21,13 +22,13 @@ pub struct LockHolder {
     folder: Arc<dyn Folder>,
     process_id: u32,
     file: Mutex<Option<Arc<dyn Backing>>>,
+    is_removed: AtomicBool,
 }
 
 impl LockHolder {
     /// Records this process, which has the exclusive lock of the folder.
     pub fn record(folder: Arc<dyn Folder>) -> Self {
-        let (process_id, path) = (process::id(), env::current_exe().unwrap_or_default());
-        let program = path.file_name().unwrap_or_default().to_string_lossy();
+        let (process_id, program) = (process::id(), program().unwrap_or_default());
         let text = format!("{process_id}\n{program}\n");
         let file = folder.open(FILE, OpenMode::LockExclusive).ok();
         if let Some(file) = &file {
@@ -40,11 +41,19 @@ impl LockHolder {
             folder,
             process_id,
             file: Mutex::new(file),
+            is_removed: AtomicBool::new(false),
         }
+    }
+
+    /// Whether this process still has the folder.
+    #[cfg(feature = "shared")]
+    pub fn is_held(&self) -> bool {
+        !self.is_removed.load(Ordering::Acquire)
     }
 
     /// Removes the file. This must precede the release of the folder's lock, after which the file is another process's.
     pub fn remove(&self) {
+        self.is_removed.store(true, Ordering::Release);
         // A child of `fork` leaves the file of its parent. Windows removes no locked file, so it is closed first.
         let is_closed = process::id() == self.process_id && lock(&self.file).take().is_some();
         if is_closed {
@@ -57,6 +66,17 @@ impl Drop for LockHolder {
     fn drop(&mut self) {
         self.remove();
     }
+}
+
+/// Returns the file name of this program.
+pub fn program() -> Option<String> {
+    Some(
+        env::current_exe()
+            .ok()?
+            .file_name()?
+            .to_string_lossy()
+            .into_owned(),
+    )
 }
 
 /// Returns the id and the program of the process that has recorded itself, if it still has the folder open.

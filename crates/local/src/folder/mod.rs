@@ -42,12 +42,7 @@ impl LockedFolder {
     /// With `guesses_id`, a damaged `storage-id` is no error if the id is known otherwise, or does not matter.
     pub fn new(configuration: &mut StorageConfiguration, guesses_id: bool) -> Result<Self> {
         let encryption = encryption(configuration)?;
-        let path = match configuration.path.take() {
-            None => PathBuf::from("db.bonsaidb"),
-            // An empty path cannot be opened.
-            Some(path) if path.as_os_str().is_empty() => PathBuf::from("."),
-            Some(path) => path,
-        };
+        let path = configuration.folder_path();
         let read_only = configuration.read_only;
         let folder: Arc<dyn Folder> = match configuration.folder.take() {
             Some(folder) => folder,
@@ -151,8 +146,11 @@ fn lock_folder(
         let is_lost = error.kind() == io::ErrorKind::NotFound && has_data()?;
         return Err(if is_lost { lost() } else { at(error) });
     }
+    // An election tries again instead. The closing of its own guest may be waiting for it.
     #[cfg(feature = "async")]
-    closing::wait_until_closed(path);
+    if !configuration.is_shared() {
+        closing::wait_until_closed(path);
+    }
     let lock = Lock::acquire(folder, ID_FILE, configuration.lock_wait, read_only)
         .map_err(|error| with_holder(error, folder))?;
     let file = lock.file().ok_or_else(lost)?;

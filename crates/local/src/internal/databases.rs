@@ -24,7 +24,7 @@ impl Databases<'_> {
 
     /// Returns a schema of this program.
     pub fn registered_schema(self, name: &SchemaName) -> Option<Arc<Schematic>> {
-        self.0.registry().schema(name).ok()
+        self.0.schema(name).ok()
     }
 
     /// Opens a database or shard, without waiting for the lease.

@@ -20,6 +20,7 @@ impl<'a> StorageFiles<'a> {
     /// Opens the files of a database and of its shards, without the schema.
     #[cfg(feature = "maintenance")]
     pub fn parts(self, name: &str) -> Result<(Database, Vec<Database>)> {
+        crate::forward::owner_only!(self.0, "inspect", |owner| StorageFiles(owner).parts(name));
         unsupported::check_not_shard(name)?;
         let catalog = self.0.catalog();
         let (database, mut shards) = (catalog.stored(name)?, Vec::new());

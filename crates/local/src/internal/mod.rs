@@ -18,6 +18,8 @@
 mod clients;
 #[cfg(feature = "maintenance")]
 mod closed_storage;
+#[cfg(feature = "shared")]
+pub mod control;
 #[cfg(feature = "async")]
 mod credentials;
 mod databases;
@@ -34,6 +36,7 @@ pub use crate::auth::references::delete_with_references;
 pub use crate::auth::staff::{END_USER_IDS, end_users_resource_name, list_end_users_action};
 pub use crate::catalog::CatalogEntry;
 pub use crate::cluster::Cluster;
+pub use crate::config::Role;
 pub use crate::database_name::ELSEWHERE_FILE;
 pub use crate::host::{Placement, Policy};
 pub use crate::shards::name::{base_name, is_part_of};

@@ -12,9 +12,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 
 use bonsaidb_core as core;
-use bonsaidb_core::admin::{ADMIN_DATABASE_NAME, Admin};
+use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::document::DocumentId;
-use bonsaidb_core::schema::{Schema, SchemaName, Schematic};
+use bonsaidb_core::schema::{SchemaName, Schematic};
 use bonsaidb_engine::{Engine, EngineOptions, described, update_tables};
 use bonsaidb_store::Store;
 pub use layout::{Layout, listed_shards};
@@ -58,9 +58,7 @@ impl Registry {
         configuration: &StorageConfiguration,
         on_admin_change: Arc<dyn Fn() + Send + Sync>,
     ) -> Result<Self> {
-        let mut admin = Admin::schematic()?;
-        (configuration.extend_admin)(&mut admin)?;
-        let (mut schemas, admin) = (configuration.schemas.clone(), Arc::new(admin));
+        let (mut schemas, admin) = (configuration.schemas.clone(), configuration.admin_schema()?);
         schemas.insert(admin.name.clone(), Arc::clone(&admin));
         let registry = Self {
             path,
@@ -80,12 +78,12 @@ impl Registry {
         Ok(registry)
     }
 
-    pub fn register_schema(&self, schematic: Schematic) -> Result<()> {
+    pub fn register_schema(&self, schematic: Arc<Schematic>) -> Result<()> {
         let mut schemas = lock(&self.schemas);
         if schemas.contains_key(&schematic.name) {
-            return Err(core::Error::SchemaAlreadyRegistered(schematic.name).into());
+            return Err(core::Error::SchemaAlreadyRegistered(schematic.name.clone()).into());
         }
-        schemas.insert(schematic.name.clone(), Arc::new(schematic));
+        schemas.insert(schematic.name.clone(), schematic);
         Ok(())
     }
 
@@ -101,7 +99,8 @@ impl Registry {
         match self.schema(name) {
             Err(_) if self.options.read_only && self.store.database_exists(database)? => {
                 let snapshot = self.store.database(database)?.snapshot()?;
-                Ok(Arc::new(described::schematic(name.clone(), &snapshot)?))
+                let described = described::DescribedSchema::read(name.clone(), &snapshot)?;
+                Ok(Arc::new(described.into_schematic()?))
             }
             registered => registered,
         }

@@ -33,6 +33,11 @@ impl RecordedDatabase {
     ///
     /// The database is missing or damaged, or the session may not list schemas and bypass access rules.
     pub fn read(storage: &Storage, name: &str) -> Result<Self> {
+        crate::forward::on_owner!(
+            storage,
+            Ok(Task::RecordedSchema(name.to_owned())),
+            |owner| Self::read(owner, name)
+        );
         Needs::storage(ServerAction::ListAvailableSchemas, Resource::Storage)
             .check(storage.session(), name)?;
         storage.check_operator(name)?;

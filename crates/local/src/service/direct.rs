@@ -41,6 +41,12 @@ impl Service for Direct<'_> {
             }
             Request::Select(selection) => Ok(database.access().select(selection)?.into()),
             Request::Publish(topics, payload) => {
+                #[cfg(feature = "shared")]
+                if let Some(owner) = database.storage.state.sharing.owner() {
+                    owner
+                        .messages
+                        .append(&database.state.name, &topics, &payload);
+                }
                 let relay = &database.state.relay;
                 relay.publish_raw_to_all(topics, payload.into_vec());
                 Ok(().into())

@@ -45,8 +45,10 @@ pub use self::{
     inline::{Commit, Inline},
     local::LocalService,
 };
+#[cfg(feature = "shared")]
+use crate::database::Target;
 use crate::span::enter_operation;
-use crate::{Database, Storage};
+use crate::{Database, DatabaseNonBlocking, Storage};
 
 impl Database {
     /// Passes a request to `inner`, through the authorization layer if the handle has a session.
@@ -97,6 +99,10 @@ impl Database {
 
 impl Service for Database {
     fn call(&self, request: Request) -> Result<Response> {
+        #[cfg(feature = "shared")]
+        if let Target::Remote(remote) = &self.state {
+            return remote.call(self, request);
+        }
         if self.caller.is_none()
             && let Some(types) = request.other_types(self.schematic())?
         {
@@ -111,6 +117,10 @@ impl Service for Database {
     }
 
     fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn Pages>> {
+        #[cfg(feature = "shared")]
+        if let Target::Remote(remote) = &self.state {
+            return remote.scan(self, selection, page_bytes);
+        }
         if self.caller.is_none()
             && let Some(types) = selection.other_types(self.schematic())?
         {
@@ -123,8 +133,8 @@ impl Service for Database {
     }
 
     fn identity(&self) -> Option<u64> {
-        let storage = std::ptr::from_ref(self.storage.registry()).addr();
-        Some(BuildHasherDefault::<DefaultHasher>::new().hash_one((storage, &self.state.name)))
+        let storage = std::sync::Arc::as_ptr(&self.storage.state).addr();
+        Some(BuildHasherDefault::<DefaultHasher>::new().hash_one((storage, self.name())))
     }
 
     fn clone_handle(&self) -> Option<Self> {

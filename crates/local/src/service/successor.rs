@@ -31,7 +31,7 @@ impl Database {
         }
         check_schema_name(&open.name, &self.state.schematic.name, &open.schematic.name)?;
         Ok(Self {
-            state: Opaque::new(open),
+            state: crate::database::Target::Open(Opaque::new(open)),
             ..self.clone()
         })
     }

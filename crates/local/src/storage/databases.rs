@@ -30,6 +30,10 @@ impl Storage {
     /// Opens the database `name`, which must have the schema `wanted`. The caller has waited for the lease.
     pub(crate) fn open_with_schema(&self, name: &str, wanted: &SchemaName) -> Result<Database> {
         unsupported::check_not_shard(name)?;
+        #[cfg(feature = "shared")]
+        if let Some(link) = self.link() {
+            return self.open_remote(link, name, wanted);
+        }
         let catalog = self.catalog();
         let open = catalog.unless_restoring(name, &|| catalog.open(name, Some(wanted)))?;
         let database = Database::new(open, self.clone());
@@ -48,7 +52,7 @@ impl Storage {
     /// Returns a database of any schema, if it is open already.
     #[cfg(feature = "async")]
     pub(crate) fn try_database(&self, name: &str) -> Option<Database> {
-        let open = self.registry().slots.try_database(name)?;
+        let open = self.state.registry.as_ref()?.slots.try_database(name)?;
         Some(Database::new(open, self.clone()))
     }
 
@@ -86,6 +90,9 @@ impl Storage {
     /// Those of listing databases.
     pub fn databases_elsewhere(&self) -> Result<BTreeSet<String>, crate::Error> {
         self.list_databases()?; // Checks the permission.
+        if self.state.registry.is_none() {
+            return Ok(BTreeSet::new()); // No node of a cluster is shared.
+        }
         let entries = self.catalog_entries()?.into_iter();
         let is_elsewhere = |name: &String| {
             matches!(

@@ -11,14 +11,14 @@ use std::sync::Arc;
 use bonsaidb_core as core;
 use bonsaidb_core::connection::{HasSession, Session};
 use bonsaidb_core::internal::support::opaque::Opaque;
-use bonsaidb_core::schema::Schema;
+use bonsaidb_core::schema::{Schema, SchemaName, Schematic};
 use bonsaidb_store::Store;
-use state::StorageState;
+pub(crate) use state::StorageState;
 
 use crate::auth::SessionHandle;
 use crate::catalog::{self, Catalog};
 use crate::cluster::Cluster;
-use crate::config::StorageConfiguration;
+use crate::config::{Role, StorageConfiguration};
 use crate::database::Routing;
 use crate::host::{Host, Placement, REPLICATION};
 use crate::registry::Registry;
@@ -73,6 +73,9 @@ pub struct Storage {
     /// The address that failed logins are counted for.
     #[cfg(feature = "password-hashing")]
     pub(crate) client_address: Option<std::net::IpAddr>,
+    /// Set in the handles that a program has of a shared storage.
+    #[cfg(feature = "shared")]
+    pub(crate) keeps_open: Option<Opaque<crate::shared::CloseOnDrop>>,
 }
 
 /// The methods of storage handles that never block.
@@ -93,7 +96,7 @@ pub trait StorageNonBlocking: Sized {
 impl Storage {
     /// Opens or creates a storage.
     ///
-    /// Waits up to [`StorageConfiguration::lock_wait`] for others to close it.
+    /// Waits up to [`StorageConfiguration::lock_wait`] for others to close it. With the option `shared`, several have it open.
     ///
     /// # Errors
     ///
@@ -102,7 +105,11 @@ impl Storage {
     /// lists them, see [`recover`](Self::recover); [`Error::PublishedFormat`](crate::Error::PublishedFormat) and
     /// [`Error::OlderFormat`](crate::Error::OlderFormat).
     pub fn open(configuration: StorageConfiguration) -> Result<Self> {
-        Self::open_with(configuration, false)
+        #[cfg(feature = "shared")]
+        if configuration.is_shared() {
+            return Self::open_shared(configuration);
+        }
+        Self::open_files(configuration)
     }
 
     /// Opens a storage whose admin database `_admin` is lost or outdated, and rebuilds the catalog from the database
@@ -115,14 +122,15 @@ impl Storage {
     ///
     /// Those of [`open`](Self::open), and [`Error::UnknownSchema`](crate::Error::UnknownSchema). The catalog then has the databases whose names sort
     /// before the faulty one.
-    pub fn recover(configuration: StorageConfiguration) -> Result<Self> {
-        let storage = Self::open_with(configuration, true)?;
-        catalog::rebuild::rebuild(&storage.catalog())?;
-        Ok(storage)
+    pub fn recover(mut configuration: StorageConfiguration) -> Result<Self> {
+        configuration.role = Role::Recovery;
+        Self::open(configuration)
     }
 
-    fn open_with(configuration: StorageConfiguration, may_lack_catalog: bool) -> Result<Self> {
-        let storage = Self::of(&StorageState::open(configuration, may_lack_catalog)?);
+    /// Locks the folder, and opens the storage in this process.
+    pub(crate) fn open_files(configuration: StorageConfiguration) -> Result<Self> {
+        let rebuilds_catalog = configuration.role == Role::Recovery;
+        let storage = Self::of(&StorageState::open(configuration, rebuilds_catalog)?);
         if !storage.is_read_only() {
             storage.catalog().recover_from_crash()?;
             // A cluster node cannot write yet, and does this later.
@@ -130,6 +138,13 @@ impl Storage {
             if !storage.registry().admin().store.is_replicated() {
                 catalog::encryption::encrypt_all(&storage.catalog());
             }
+        }
+        if rebuilds_catalog {
+            catalog::rebuild::rebuild(&storage.catalog())?;
+        }
+        #[cfg(feature = "shared")]
+        if let Some(owner) = storage.state.sharing.owner() {
+            owner.start(Arc::downgrade(&storage.state));
         }
         Ok(storage)
     }
@@ -144,7 +159,35 @@ impl Storage {
 
     /// Returns the open databases and the schemas.
     pub(crate) fn registry(&self) -> &Registry {
-        &self.state.registry
+        self.state.registry()
+    }
+
+    /// Returns a handle of the admin database, for the session of this one.
+    pub(crate) fn admin_database(&self) -> Database {
+        #[cfg(feature = "shared")]
+        if let crate::shared::Sharing::Guest { admin, .. } = &self.state.sharing {
+            return Database::remote(Arc::clone(admin), self.clone());
+        }
+        Database::new(self.registry().admin(), self.clone())
+    }
+
+    /// Returns the registered schemas.
+    pub(crate) fn schemas(&self) -> Vec<Arc<Schematic>> {
+        #[cfg(feature = "shared")]
+        if let crate::shared::Sharing::Guest { link, admin } = &self.state.sharing {
+            let others = link
+                .schemas()
+                .into_iter()
+                .filter(|one| one.name != admin.schematic.name);
+            return others.chain([Arc::clone(&admin.schematic)]).collect();
+        }
+        self.registry().schemas()
+    }
+
+    /// Returns a registered schema.
+    pub(crate) fn schema(&self, name: &SchemaName) -> Result<Arc<Schematic>> {
+        let found = self.schemas().into_iter().find(|one| one.name == *name);
+        Ok(found.ok_or_else(|| core::Error::SchemaNotRegistered(name.clone()))?)
     }
 
     #[inline]
@@ -170,8 +213,15 @@ impl Storage {
     /// [`Error::Store`](crate::Error::Store) if a flush or checkpoint fails.
     pub fn close(self) -> Result<()> {
         #[cfg(feature = "password-hashing")]
-        if !self.store().is_forked() {
+        if !self.state.is_forked() {
             self.state.auth.passwords.stop();
+        }
+        #[cfg(feature = "shared")]
+        if let Some(link) = self.link() {
+            return link.close();
+        } else if !self.state.is_forked() {
+            self.state.sharing.owner().inspect(|owner| owner.stop());
+            *lock(&self.state.control) = None;
         }
         if let Some(holder) = &self.state.holder {
             holder.remove();
@@ -201,15 +251,28 @@ impl Storage {
     ///
     /// [`core::Error::SchemaAlreadyRegistered`](bonsaidb_core::Error) if the name is known.
     pub fn register_schema<DB: Schema>(&self) -> Result<()> {
-        self.registry().register_schema(DB::schematic()?)
+        let schematic = Arc::new(DB::schematic()?);
+        #[cfg(feature = "shared")]
+        if let Some(link) = self.link() {
+            if self.schema(&schematic.name).is_ok() {
+                return Err(core::Error::SchemaAlreadyRegistered(schematic.name.clone()).into());
+            }
+            link.register_schema(schematic);
+            return Ok(());
+        }
+        self.registry().register_schema(schematic)
     }
 
     /// Returns a handle without a session, for internal work.
     pub(crate) fn unrestricted(&self) -> Self {
-        Self::of(&self.state)
+        Self {
+            #[cfg(feature = "shared")]
+            keeps_open: self.keeps_open.clone(),
+            ..Self::of(&self.state)
+        }
     }
 
-    fn of(state: &Arc<StorageState>) -> Self {
+    pub(crate) fn of(state: &Arc<StorageState>) -> Self {
         Self {
             state: Opaque::new(Arc::clone(state)),
             session: None,
@@ -219,6 +282,8 @@ impl Storage {
             fencing_token: None,
             #[cfg(feature = "password-hashing")]
             client_address: None,
+            #[cfg(feature = "shared")]
+            keeps_open: None,
         }
     }
 
@@ -234,7 +299,7 @@ impl Host for Storage {
     fn internal_admin(&self) -> Database {
         Database {
             routing: Routing::Local,
-            ..Database::new(self.registry().admin(), self.unrestricted())
+            ..self.unrestricted().admin_database()
         }
     }
 
@@ -251,7 +316,7 @@ impl HasSession for Storage {
 
 impl StorageNonBlocking for Storage {
     fn path(&self) -> &Path {
-        &self.registry().path
+        &self.state.path
     }
 
     fn assume_session(&self, session: Session) -> core::Result<Self> {
@@ -271,6 +336,6 @@ impl StorageNonBlocking for Storage {
 }
 
 bonsaidb_core::internal::debug_fields!(self => Storage {
-    path: self.registry().path,
+    path: self.state.path,
     id: self.state.id,
 });

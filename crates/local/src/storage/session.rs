@@ -3,13 +3,13 @@
 
 use std::sync::Arc;
 
+use bonsaidb_core::circulate::Relay;
 use bonsaidb_core::connection::{Session, SessionAuthentication};
 use bonsaidb_core::internal::support::opaque::Opaque;
 use bonsaidb_core::permissions::Permissions;
 
 use crate::Storage;
 use crate::auth::{Accounts, Principal, Proof, SessionHandle};
-use crate::registry::OpenDatabase;
 #[cfg(feature = "password-hashing")]
 use crate::{Error, auth::login, host::Host};
 
@@ -95,12 +95,7 @@ impl Storage {
     )]
     pub(crate) fn check_operator(&self, database: &str) -> bonsaidb_core::Result<()> {
         #[cfg(feature = "access")]
-        if self
-            .registry()
-            .schemas()
-            .iter()
-            .any(|schema| schema.is_governed())
-        {
+        if self.schemas().iter().any(|schema| schema.is_governed()) {
             use bonsaidb_core::{
                 access::AccessAction, connection::HasSession,
                 permissions::bonsai::database_resource_name,
@@ -123,11 +118,12 @@ impl Storage {
     /// Binds a new subscriber to this handle's session, and returns that session.
     pub(crate) fn bind_subscriber(
         &self,
-        open: &OpenDatabase,
+        database: &str,
+        relay: &Relay,
         subscriber: u64,
     ) -> Option<Arc<Principal>> {
         let session = self.session.as_ref()?;
-        session.add_subscriber(&self.state.auth.sessions, open, subscriber);
+        session.add_subscriber(&self.state.auth.sessions, database, relay, subscriber);
         Some(Arc::clone(session.principal()))
     }
 }

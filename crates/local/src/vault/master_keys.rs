@@ -146,6 +146,12 @@ impl Keyring {
             .map(|(number, _)| *number)
     }
 
+    /// Returns the last master key.
+    #[cfg(feature = "shared")]
+    pub fn last(&self) -> &[u8] {
+        self.0.last_key_value().map_or(&[], |(_, key)| &key[..])
+    }
+
     pub fn keep_last(&mut self) {
         let last = self.0.pop_last();
         self.0.retain(|number, _| *number == NODE);

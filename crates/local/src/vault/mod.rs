@@ -179,6 +179,13 @@ impl Vault {
         self.keys.clone()
     }
 
+    /// Returns the key by which a process that shares the folder proves that it has the present master key.
+    #[cfg(feature = "shared")]
+    pub fn sharing_key(&self) -> zeroize::Zeroizing<[u8; 32]> {
+        let (ring, _) = &*lock(&self.ring);
+        blake3::derive_key("BonsaiDb 2027 admission to a shared folder", ring.last()).into()
+    }
+
     /// The key that encrypts the private key of a cluster node. A writable vault that lacks it creates it.
     pub fn node_secret(&self, read_only: bool) -> Result<Option<[u8; 32]>, Error> {
         let mut guard = lock(&self.ring);

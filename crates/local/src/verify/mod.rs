@@ -23,12 +23,14 @@ use bonsaidb_store::{self as store, Snapshot};
 pub use self::documents::id_above_counter;
 use crate::config::{ProgressListener, ProgressReporter, VerificationProgress};
 use crate::documents::lost;
+use crate::forward::on_owner;
 use crate::shards::{self, Part};
 
 use crate::{Database, DatabaseNonBlocking, Error, Result, Storage};
 
 /// An integrity problem in a database.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "shared", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub struct Problem {
     /// The name of the database.
@@ -65,6 +67,7 @@ impl Storage {
     /// [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the handle may list and compact all
     /// databases; errors of reading the list of databases.
     pub fn verify(&self) -> Result<Vec<Problem>> {
+        on_owner!(self, Ok(Task::Verify(None)), Self::verify);
         let mut problems = Vec::new();
         for database in self
             .catalog()
@@ -107,6 +110,11 @@ impl Database {
     /// [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the handle may compact the database;
     /// [`Error::Store`] if it is closed or deleted. Damage is not an error here.
     pub fn verify(&self) -> Result<Vec<Problem>> {
+        on_owner!(
+            self.storage,
+            Ok(Task::Verify(Some(self.name().to_owned()))),
+            |owner| owner.open_by_name(self.name())?.verify()
+        );
         if self.state.is_superseded() {
             return self.latest()?.verify();
         }

@@ -8,7 +8,6 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bonsaidb_core::internal::boxed;
 use bonsaidb_core::permissions::{Statement, bonsai::SCAN_BUDGET};
-use bonsaidb_local::StorageNonBlocking;
 use bonsaidb_local::internal::release::log_problems;
 use bonsaidb_wire::socket::bind_tcp;
 use clap::Args;
@@ -23,10 +22,7 @@ use crate::backend::BackendResult;
 use crate::certificates::Origin;
 use crate::error::with_address;
 use crate::service::{AnyTcpService, BoxedStream};
-use crate::{
-    Backend, BonsaiListenConfig, CustomServer, NoBackend, Result, Server, TcpService,
-    control_socket,
-};
+use crate::{Backend, BonsaiListenConfig, CustomServer, NoBackend, Result, Server, TcpService};
 
 /// Serves clients until the process is stopped.
 #[derive(Args, Debug)]
@@ -369,8 +365,8 @@ fn open_control_socket(server: &Server) {
 /// Removes the file of the control socket at shutdown.
 async fn close_control_socket(server: &Server) -> Result<()> {
     server.state().shutdown.closed().await;
-    if !server.as_blocking().is_memory_only() {
-        control_socket::remove(server.path());
-    }
-    Ok(())
+    Ok(bonsaidb_local::internal::control::serve_commands(
+        server.as_blocking(),
+        None,
+    )?)
 }

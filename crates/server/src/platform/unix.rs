@@ -33,28 +33,6 @@ pub async fn terminated() -> io::Result<()> {
     }
 }
 
-/// Connects to the socket at `path`. Returns `None` if there is another kind of file.
-#[cfg(feature = "cli")]
-pub async fn connect_unix(path: &Path) -> io::Result<Option<UnixStream>> {
-    if !fs::metadata(path)?.file_type().is_socket() {
-        return Ok(None);
-    }
-    match UnixStream::connect(path).await {
-        // The path is too long for a socket address.
-        Err(error) if error.kind() == io::ErrorKind::InvalidInput => {
-            UnixStream::connect(fs::canonicalize(path)?).await.map(Some)
-        }
-        connected => connected.map(Some),
-    }
-}
-
-/// Returns whether some users may read a file but not write it, as on a file system whose mount options fix all modes.
-#[cfg(feature = "cli")]
-pub fn has_mere_readers(path: &Path) -> io::Result<bool> {
-    let mode = fs::metadata(path)?.permissions().mode();
-    Ok(mode & 0o060 == 0o040 || mode & 0o006 == 0o004)
-}
-
 pub struct UnixListener(tokio::net::UnixListener);
 
 impl UnixListener {

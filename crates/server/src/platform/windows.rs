@@ -24,19 +24,6 @@ pub async fn terminated() -> io::Result<()> {
     }
 }
 
-/// Returns `None`: no file is a socket.
-#[cfg(feature = "cli")]
-pub fn connect_unix(_: &Path) -> Ready<io::Result<Option<TcpStream>>> {
-    ready(Ok(None))
-}
-
-/// Returns false: on a local file system without access control lists, every user may also write.
-#[cfg(feature = "cli")]
-#[allow(clippy::unnecessary_wraps)] // the same signature as on Unix
-pub fn has_mere_readers(_: &Path) -> io::Result<bool> {
-    Ok(false)
-}
-
 /// A listener that cannot exist.
 pub struct UnixListener(Box<std::convert::Infallible>);
 

@@ -98,6 +98,10 @@ macro_rules! implement {
                 Files($folder).retain(&folder, is_kept)
             }
 
+            fn folder(&$this) -> Option<PathBuf> {
+                Some($folder.locate(""))
+            }
+
             fn identity(&$this) -> String {
                 platform::resolve(&$folder.locate("")).to_string_lossy().into_owned()
             }

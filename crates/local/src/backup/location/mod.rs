@@ -4,6 +4,8 @@
 mod dyn_location;
 mod folder;
 
+use std::path::PathBuf;
+
 use bonsaidb_core::AnyError;
 use bonsaidb_core::schema::{Qualified, SchemaName};
 
@@ -223,6 +225,12 @@ pub trait BackupLocation: Send + Sync {
     fn identity(&self) -> String {
         String::new()
     }
+
+    /// Returns the path, if the location is just a folder.
+    #[doc(hidden)]
+    fn folder(&self) -> Option<PathBuf> {
+        None
+    }
 }
 
 /// Any [`BackupLocation`].
@@ -248,6 +256,7 @@ pub trait ObjectStore: Send + Sync {
     fn stored(&self, at: Container<'_>) -> Result<Vec<String>>;
     fn load(&self, at: Container<'_>, name: &str) -> Result<Vec<u8>>;
     fn identity(&self) -> String;
+    fn folder(&self) -> Option<PathBuf>;
 
     /// Returns true if the container has the object `name`.
     fn contains(&self, at: Container<'_>, name: &str) -> Result<bool> {
@@ -324,6 +333,10 @@ impl<L: BackupLocation + ?Sized> ObjectStore for Erased<'_, L> {
 
     fn identity(&self) -> String {
         self.0.identity()
+    }
+
+    fn folder(&self) -> Option<PathBuf> {
+        self.0.folder()
     }
 }
 

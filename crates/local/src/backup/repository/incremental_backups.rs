@@ -6,6 +6,7 @@ use super::archive::Archive;
 use super::manifest::Manifest;
 use super::{Repository, UnreadableBackup, add, claim, restore, retention, verify};
 use crate::backup::location::AnyBackupLocation;
+use crate::forward::{on_owner, owner_only};
 use crate::{Error, RestoreOptions, Result, Storage};
 
 /// The backups of one storage in a location, which form a *repository*. It has the format of [`Storage::backup`], and adds
@@ -74,6 +75,7 @@ pub struct IncrementalBackups<L> {
 
 /// The summary of one backup in [`IncrementalBackups`].
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "shared", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub struct BackupInfo {
     /// Its number, which is greater than those of earlier backups.
@@ -134,6 +136,21 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
         self
     }
 
+    /// Returns the same backups for the storage that has the files of a shared folder.
+    #[cfg(feature = "shared")]
+    pub(super) fn of(&self, owner: &Storage) -> IncrementalBackups<Borrowed<'_>> {
+        IncrementalBackups {
+            storage: owner.clone(),
+            location: Borrowed(&self.location),
+            options: self.options,
+        }
+    }
+
+    #[cfg(feature = "shared")]
+    fn task(&self, task: crate::shared::BackupTask) -> Result<crate::shared::Task> {
+        crate::shared::Task::backup(self.location.erased().folder(), task)
+    }
+
     pub(super) fn read<T>(&self, read: impl FnOnce(Archive<'_>) -> Result<T>) -> Result<T> {
         Repository::new(&self.storage, &*self.location.erased()).read(read)
     }
@@ -159,6 +176,13 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
     ///   cluster that have no quorum: the backup has a surviving replica of them, or the previous version.
     /// - [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the handle may list everything.
     pub fn add(&self) -> Result<BackupInfo> {
+        on_owner!(
+            self.storage,
+            self.task(BackupTask::Add {
+                is_plain: self.options.is_plain
+            }),
+            |owner| self.of(owner).add()
+        );
         Repository::new(&self.storage, &*self.location.erased()).add(self.options)
     }
 
@@ -169,6 +193,9 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
     /// [`core::Error::InvalidRequest`](bonsaidb_core::Error) if another storage made the last backup; [`Error::Backup`]
     /// if the location fails.
     pub fn check_lineage(&self) -> Result<()> {
+        on_owner!(self.storage, self.task(BackupTask::CheckLineage), |owner| {
+            self.of(owner).check_lineage()
+        });
         self.read(|archive| claim::check_descendant(&self.storage, archive, &archive.backups()?))
     }
 
@@ -178,6 +205,9 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
     ///
     /// [`Error::Backup`] if the location cannot list them.
     pub fn list(&self) -> Result<Vec<Result<BackupInfo, UnreadableBackup>>> {
+        on_owner!(self.storage, self.task(BackupTask::List), |owner| {
+            self.of(owner).list()
+        });
         self.read(|archive| {
             let backups = archive.backups()?.into_iter();
             let backups = backups.map(|number| {
@@ -195,6 +225,7 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
     ///
     /// Those of [`restore_backup`](Self::restore_backup).
     pub fn restore(&self) -> Result<()> {
+        owner_only!(self.storage, "restore", |owner| self.of(owner).restore());
         let (objects, options) = (self.location.erased(), RestoreOptions::default());
         let repository = Repository::new(&self.storage, &*objects);
         repository.restore(repository.last(&options)?.ok_or(Error::NoBackup)?, &options)
@@ -209,6 +240,9 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
     /// It also names a database that is restored in an [earlier state](BackupInfo::missing). Such a copy
     /// [replaces](RestoreOptions::replace) no existing database.
     pub fn restore_backup(&self, number: u32, options: &RestoreOptions) -> Result<()> {
+        owner_only!(self.storage, "restore_backup", |owner| {
+            self.of(owner).restore_backup(number, options)
+        });
         Repository::new(&self.storage, &*self.location.erased()).restore(number, options)
     }
 
@@ -223,6 +257,9 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
     /// [`Error::StateNotInBackups`], [`core::Error::DatabaseNameAlreadyTaken`](bonsaidb_core::Error), and those of [`restore_backup`](Self::restore_backup).
     /// [`Error::IncompleteBackup`] if documents were damaged when they were replaced: the database is restored without them.
     pub fn restore_until(&self, database: &str, transaction: u64, name: &str) -> Result<()> {
+        owner_only!(self.storage, "restore_until", |owner| {
+            self.of(owner).restore_until(database, transaction, name)
+        });
         self.read(|archive| {
             restore::restore_until(&self.storage, archive, database, transaction, name)
         })
@@ -238,6 +275,9 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
     ///
     /// [`Error::NoBackup`] if the location has none, and [`Error::Backup`] if it cannot list them.
     pub fn verify(&self) -> Result<Vec<UnreadableBackup>> {
+        on_owner!(self.storage, self.task(BackupTask::Verify), |owner| {
+            self.of(owner).verify()
+        });
         self.read(verify::verify)
     }
 
@@ -253,6 +293,11 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
     ///
     /// [`Error::Backup`] if the location cannot list or remove something.
     pub fn keep_last(&self, count: usize) -> Result<Vec<UnreadableBackup>> {
+        on_owner!(
+            self.storage,
+            self.task(BackupTask::KeepLast(count)),
+            |owner| { self.of(owner).keep_last(count) }
+        );
         let objects = self.location.erased();
         let repository = Repository::new(&self.storage, &*objects);
         let _guard = repository.lock()?;
@@ -260,5 +305,16 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
             claim::check_descendant(&self.storage, archive, &archive.backups()?)?;
             retention::keep_last(archive, count)
         })
+    }
+}
+
+/// A reference to a location.
+#[cfg(feature = "shared")]
+pub(super) struct Borrowed<'a>(&'a dyn AnyBackupLocation);
+
+#[cfg(feature = "shared")]
+impl AnyBackupLocation for Borrowed<'_> {
+    fn erased(&self) -> Box<dyn crate::backup::location::ObjectStore + '_> {
+        self.0.erased()
     }
 }

@@ -146,6 +146,7 @@ impl Keyring {
 ///
 /// Fails if the files or the catalog cannot be read.
 pub fn encrypts_backups(storage: &Storage) -> Result<bool> {
+    crate::forward::on_owner!(storage, Ok(Task::EncryptsBackups), encrypts_backups);
     let Some(vault) = &storage.state.vault else {
         return Ok(false);
     };

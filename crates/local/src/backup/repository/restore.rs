@@ -61,6 +61,11 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
     /// [`Error::IncompleteBackup`] if no repository has a database that the newest backup lists on another node, unless
     /// the options select databases. All others are restored then.
     pub fn restore_together(&self, others: &[Self], options: &RestoreOptions) -> Result<()> {
+        crate::forward::owner_only!(self.storage, "restore_together", |owner| {
+            let others = others.iter().map(|other| other.of(owner));
+            self.of(owner)
+                .restore_together(&others.collect::<Vec<_>>(), options)
+        });
         let last = |archive: Archive<'_>| {
             Manifest::load_for_restore(archive, archive.backups()?.pop().ok_or(Error::NoBackup)?)
         };

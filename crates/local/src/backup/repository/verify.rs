@@ -10,6 +10,7 @@ use crate::{Error, Result};
 /// A backup that is partly or wholly unreadable.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("backup {number}: {detail}")]
+#[cfg_attr(feature = "shared", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub struct UnreadableBackup {
     /// The number of the backup.

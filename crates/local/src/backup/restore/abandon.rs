@@ -21,6 +21,7 @@ impl Storage {
     /// It is [unavailable](bonsaidb_core::Error::is_unavailable) if the cluster, or a database that was about to be
     /// replaced, has no quorum.
     pub fn abandon_restores(&self) -> Result<Vec<String>> {
+        crate::forward::owner_only!(self, "abandon_restores", |owner| owner.abandon_restores());
         self.list_databases()?; // Checks the permission.
         let _guard = self.state.backup_locks.take(LOCK.to_owned());
         self.await_lease(Some(ReadLevel::Current))?;

@@ -129,6 +129,8 @@ impl Storage {
     ///
     /// Those of listing databases.
     pub fn unfinished_restores(&self) -> Result<Vec<String>> {
+        crate::forward::owner_only!(self, "unfinished_restores", |owner| owner
+            .unfinished_restores());
         if self.session().is_some() {
             self.list_databases()?; // Checks the permission.
         }

@@ -1,0 +1,34 @@
+//! The differences between operating systems that concern the control socket.
+
+use std::io;
+use std::path::Path;
+
+/// Whether a receive that times out may drop bytes that arrive at that moment.
+pub const TIMEOUTS_DROP_BYTES: bool = cfg!(windows);
+/// Whether there are sockets with the permissions of files.
+pub const HAS_UNIX_SOCKETS: bool = cfg!(unix);
+
+/// Lets only the user of this process use a file.
+#[cfg(unix)]
+pub fn make_private(path: &Path) -> io::Result<()> {
+    std::fs::set_permissions(path, std::os::unix::fs::PermissionsExt::from_mode(0o600))
+}
+
+#[cfg(not(unix))]
+pub fn make_private(_: &Path) -> io::Result<()> {
+    Err(io::ErrorKind::Unsupported.into())
+}
+
+/// Returns whether some users may read a file but not write it, as on a file system whose mount options fix all modes.
+#[cfg(unix)]
+pub fn has_mere_readers(path: &Path) -> io::Result<bool> {
+    let mode = std::os::unix::fs::MetadataExt::mode(&path.metadata()?);
+    Ok(mode & 0o060 == 0o040 || mode & 0o006 == 0o004)
+}
+
+/// Returns false: on a local file system without access control lists, every user may also write.
+#[cfg(not(unix))]
+#[allow(clippy::unnecessary_wraps)] // the same signature as on Unix
+pub fn has_mere_readers(_: &Path) -> io::Result<bool> {
+    Ok(false)
+}

@@ -1,0 +1,112 @@
+//! [`Call`]: the body of a guest's request.
+
+use std::fmt::{self, Display};
+use std::time::{Duration, SystemTime};
+
+use bonsaidb_core::connection::Session;
+use bonsaidb_core::internal::request::write::WriteToken;
+use bonsaidb_core::internal::request::{Effect, Request, StorageRequest};
+use bonsaidb_wire::TypesHeader;
+use serde::{Deserialize, Serialize};
+
+use super::message_log::Cursor;
+use super::requirements::Requirements;
+use super::task::Task;
+
+/// The longest wait of one call for a change or a message. The owner notices only then that a guest has gone.
+pub const WAIT_MAX: Duration = Duration::from_secs(1);
+
+/// An operation, and its context. A change of these types needs a new version of the protocol.
+#[derive(Serialize, Deserialize)]
+pub struct Call {
+    /// The permissions to which the guest limits itself. It could open the files, so it is trusted.
+    pub session: Option<Session>,
+    pub types: Option<TypesHeader>,
+    pub token: Option<WriteToken>,
+    /// The time of an earlier attempt that may have run.
+    pub first_sent_at: Option<SystemTime>,
+    pub operation: Operation,
+}
+
+/// Each variant names its response.
+#[derive(Serialize, Deserialize)]
+#[allow(clippy::large_enum_variant)] // Most calls are requests.
+pub enum Operation {
+    /// A request to a database: its `Response`. That to a selection is the first page.
+    Request(String, Request),
+    /// The next page of the connection's selection: a `Response`.
+    NextPage,
+    /// A request to the storage: its `Response`.
+    Storage(StorageRequest),
+    /// Opens a database, if the owner meets the requirements: nothing.
+    Open(String, Requirements),
+    /// Reads or waits for published messages: a `Batch`.
+    Messages {
+        reader: [u8; 16],
+        after: Option<Cursor>,
+        wait: Duration,
+    },
+    /// Maintenance: its result, as JSON.
+    Task(Task),
+}
+
+impl Call {
+    pub fn new(operation: Operation, session: Option<&Session>) -> Self {
+        Self {
+            session: session.cloned(),
+            types: None,
+            token: None,
+            first_sent_at: None,
+            operation,
+        }
+    }
+
+    pub fn effect(&self) -> Effect {
+        match &self.operation {
+            Operation::Request(_, request @ Request::Write(_)) if !request.changes_data() => {
+                Effect::Read
+            }
+            Operation::Request(_, request) => request.effect(),
+            Operation::Storage(request) => request.effect(),
+            // The owner uses a folder for the guest.
+            Operation::Task(Task::Backup(..)) => Effect::Idempotent,
+            Operation::NextPage
+            | Operation::Open(..)
+            | Operation::Messages { .. }
+            | Operation::Task(_) => Effect::Read,
+        }
+    }
+
+    /// Whether the next owner may get it, even if this one has executed it.
+    pub fn is_repeatable(&self) -> bool {
+        self.effect().is_retryable_elsewhere(false)
+    }
+
+    /// Returns the time for which the owner may stay silent without doing any work.
+    pub fn wait(&self) -> Duration {
+        match &self.operation {
+            Operation::Request(_, Request::Change(poll)) => poll.wait,
+            Operation::Messages { wait, .. } => *wait,
+            _ => Duration::ZERO,
+        }
+    }
+}
+
+/// The id and the program of a process, for messages.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Process(pub u32, pub Option<String>);
+
+impl Process {
+    pub fn current() -> Self {
+        Self(std::process::id(), crate::folder::holder::program())
+    }
+}
+
+impl Display for Process {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "process {}", self.0)?;
+        self.1
+            .iter()
+            .try_for_each(|program| write!(f, " (`{program}`)"))
+    }
+}

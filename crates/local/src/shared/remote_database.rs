@@ -1,0 +1,151 @@
+//! [`RemoteDatabase`]: the service behind a guest's handle of a database.
+
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
+
+use bonsaidb_core::Result;
+use bonsaidb_core::connection::HasSession;
+use bonsaidb_core::internal::request::change::{Change, ChangeRequest};
+use bonsaidb_core::internal::request::page::{Page, Pages, Selection};
+use bonsaidb_core::internal::request::{Request, Response, Service};
+use bonsaidb_core::schema::Schematic;
+use bonsaidb_macros::twin;
+use bonsaidb_wire::decode;
+
+use super::call::{Call, Operation, WAIT_MAX};
+use super::link::{Link, Schema};
+use super::peer::Peer;
+use super::requirements::Requirements;
+use super::scan::Scan;
+use crate::Database;
+
+pub struct RemoteDatabase {
+    pub name: String,
+    pub schematic: Arc<Schematic>,
+    pub link: Arc<Link>,
+    /// `None` for a tool without the types, and for the admin database.
+    requirements: Option<Requirements>,
+    /// The database itself, after this process has taken over.
+    local: OnceLock<Database>,
+}
+
+impl RemoteDatabase {
+    pub(super) fn new(
+        link: &Arc<Link>,
+        name: &str,
+        schematic: Arc<Schematic>,
+        requirements: Option<Requirements>,
+    ) -> Arc<Self> {
+        Arc::new(Self {
+            name: name.to_owned(),
+            schematic,
+            link: Arc::clone(link),
+            requirements,
+            local: OnceLock::new(),
+        })
+    }
+
+    /// Returns the database in this process, if the requests of `handle` can go straight to it.
+    #[inline]
+    pub(super) fn local(&self, handle: &Database) -> Option<&Database> {
+        if handle.storage.session.is_some() || handle.context().token.is_some() {
+            return None;
+        }
+        self.local.get()
+    }
+
+    #[inline]
+    pub fn call(self: &Arc<Self>, handle: &Database, request: Request) -> Result<Response> {
+        match self.local(handle) {
+            Some(local) if !matches!(request, Request::Publish(..)) => local.call(request),
+            _ => self.call_owner(handle, request),
+        }
+    }
+
+    pub fn scan(
+        self: &Arc<Self>,
+        handle: &Database,
+        selection: Selection,
+        page_bytes: usize,
+    ) -> Result<Box<dyn Pages>> {
+        match self.local(handle) {
+            Some(local) => local.kept_open_by(handle).scan(selection, page_bytes),
+            None => Ok(Box::new(Scan::begin(self, handle, selection)?)),
+        }
+    }
+
+    pub(super) fn call_owner(
+        self: &Arc<Self>,
+        handle: &Database,
+        request: Request,
+    ) -> Result<Response> {
+        match request {
+            Request::Select(selection) => {
+                Ok(Page::concat(Scan::all(self, handle, &selection)?).into())
+            }
+            Request::Change(poll) if poll.is_long_poll() => self.long_poll(handle, *poll),
+            Request::Publish(..) => self.send(handle, request).inspect(|_| {
+                // As in the owner, the subscribers of this process have the message when the call returns.
+                if self.link.inbox.is_used() {
+                    let _ = self.link.fetch_messages(Duration::ZERO);
+                }
+            }),
+            request => self.send(handle, request),
+        }
+    }
+
+    pub(super) fn send(&self, handle: &Database, request: Request) -> Result<Response> {
+        let (response, peer) = self.begin(handle, request)?;
+        self.link.release(peer);
+        Ok(response)
+    }
+
+    /// Executes a request, and keeps its connection.
+    pub(super) fn begin(&self, handle: &Database, request: Request) -> Result<(Response, Peer)> {
+        let own = (request.has_types() && self.requirements.is_some())
+            .then(|| self.schematic.caller_types());
+        let other = request.other_types(&self.schematic)?;
+        let schema = Schema {
+            requirements: self.requirements.as_ref().map(|all| (&*self.name, all)),
+            types: other.as_ref().or(own).map(|types| &**types),
+        };
+        let mut call = Call::new(
+            Operation::Request(self.name.clone(), request),
+            handle.session(),
+        );
+        call.token = handle.context().token;
+        let (response, peer) = self.link.begin(&mut call, schema)?;
+        if let (None, Some(storage)) = (self.local.get(), self.link.election.won.get())
+            && let Ok(local) = storage.open_with_schema(&self.name, &self.schematic.name)
+        {
+            self.local.get_or_init(|| local);
+        }
+        Ok((decode(&response)?, peer))
+    }
+}
+
+#[twin(methods, optional)]
+impl RemoteDatabase {
+    /// Splits a wait for a change into short ones. A new owner has other versions, so a live query then runs again.
+    pub(super) async fn long_poll_async(
+        self: &Arc<Self>,
+        handle: &Database,
+        poll: ChangeRequest,
+    ) -> Result<Response> {
+        let begun = Instant::now();
+        loop {
+            let wait = poll.wait.saturating_sub(begun.elapsed()).min(WAIT_MAX);
+            let response = self
+                .send_async(handle, poll.clone().waiting(wait).into())
+                .await?;
+            let change = Change::try_from(response)?;
+            if change.differs_from(poll.after) || begun.elapsed() >= poll.wait {
+                // The owner has checked the session as it was before the wait.
+                Request::from(poll)
+                    .needs()
+                    .check(handle.session(), &self.name)?;
+                return Ok(change.into());
+            }
+        }
+    }
+}
