@@ -115,7 +115,7 @@ async fn dispatch_async(handle: &AsyncStorage, request: StorageRequest) -> Resul
         )
     {
         return handle
-            .block(move |guest| guest.execute_remotely(&link, request))
+            .block(move |guest| link.execute(guest, request))
             .await;
     }
     match request {

@@ -6,7 +6,7 @@ macro_rules! on_owner {
         #[cfg(feature = "shared")]
         if let Some(link) = $storage.link() {
             #[allow(unused_imports)]
-            use $crate::shared::{BackupTask, Task};
+            use $crate::sharing::{BackupTask, Task};
             return $storage.on_owner(link, || $task, $work);
         }
     };

@@ -50,6 +50,8 @@ mod host;
 mod key_rotation;
 #[cfg(feature = "password-hashing")]
 mod limiter;
+#[cfg(feature = "shared")]
+mod message_log;
 #[cfg(feature = "password-hashing")]
 mod passwords;
 mod registry;
@@ -59,6 +61,8 @@ mod service;
 mod shards;
 #[cfg(feature = "shared")]
 mod shared;
+#[cfg(feature = "shared")]
+mod sharing;
 #[cfg(feature = "maintenance")]
 mod snapshot_reader;
 mod span;

@@ -1,4 +1,4 @@
-//! What a guest sees when the owner exits, only reads, or is of another release.
+//! The calls of a guest whose owner exits, only reads, or is of another release.
 
 use std::time::Duration;
 

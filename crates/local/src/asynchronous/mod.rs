@@ -133,7 +133,7 @@ impl AsyncStorage {
         if let Some(link) = self.storage.link().cloned() {
             let name = name.to_owned();
             return Ok(self.wrap(
-                self.block(move |guest| guest.open_remote_by_name(&link, &name))
+                self.block(move |guest| link.open(guest, &name, None))
                     .await?,
             ));
         }

@@ -116,7 +116,9 @@ impl AsyncService for AsyncDatabase {
     async fn call(&self, request: Request) -> Result<Response> {
         #[cfg(feature = "shared")]
         if let Target::Remote(remote) = &self.database.state {
-            return Box::pin(remote.call_async(&self.database, &self.runtime, request)).await;
+            return Arc::clone(remote)
+                .call_async(&self.database, &self.runtime, request)
+                .await;
         }
         if self.database.caller.is_none()
             && let Some(types) = request.other_types(self.database.schematic())?
@@ -140,13 +142,9 @@ impl AsyncService for AsyncDatabase {
     async fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn AsyncPages>> {
         #[cfg(feature = "shared")]
         if let Target::Remote(remote) = &self.database.state {
-            return Box::pin(remote.scan_async(
-                &self.database,
-                &self.runtime,
-                selection,
-                page_bytes,
-            ))
-            .await;
+            return Arc::clone(remote)
+                .scan_async(&self.database, &self.runtime, selection, page_bytes)
+                .await;
         }
         if self.database.caller.is_none()
             && let Some(types) = selection.other_types(self.database.schematic())?
@@ -186,7 +184,7 @@ impl AsyncDatabaseHandle for AsyncDatabase {
         let timers = match &self.database.state {
             Target::Open(open) => &open.options.timers,
             #[cfg(feature = "shared")]
-            Target::Remote(remote) => &remote.link.timers,
+            Target::Remote(remote) => remote.timers(),
         };
         timers.spawn_at(std::time::Instant::now() + time, || drop(wake));
         let _ = woken.await;

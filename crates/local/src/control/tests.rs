@@ -65,16 +65,16 @@ fn a_silent_listener_is_a_timeout() {
 }
 
 #[test]
-fn silent_strangers_keep_nobody_out() {
+fn silent_anonymous_clients_keep_nobody_out() {
     let (_above, folder) = folder(110);
     let socket = ControlSocket::open(&folder, None, None).unwrap();
     let port = socket.acceptor.listener.ticket.as_ref().unwrap().port;
-    let strangers = (0..=HANDSHAKES_MAX).map(|_| {
+    let anonymous_clients = (0..=HANDSHAKES_MAX).map(|_| {
         let mut stream = Stream::connect(("127.0.0.1", port)).unwrap();
         stream.read_exact(&mut [0; 32]).unwrap();
         stream
     });
-    let _strangers = strangers.collect::<Vec<_>>();
+    let _anonymous_clients = anonymous_clients.collect::<Vec<_>>();
     assert!(socket.acceptor.handshakes.lock().unwrap().len() <= HANDSHAKES_MAX);
     connect(&folder, TIMEOUT).unwrap();
     drop(socket);

@@ -117,8 +117,8 @@ impl Database {
     }
 
     #[cfg(feature = "shared")]
-    pub(crate) fn remote(remote: Arc<crate::shared::RemoteDatabase>, storage: Storage) -> Self {
-        Self::of(Target::Remote(Opaque::new(remote)), storage)
+    pub(crate) fn remote(remote: Arc<dyn crate::sharing::Remote>, storage: Storage) -> Self {
+        Self::of(Target::Remote(remote), storage)
     }
 
     const fn of(state: Target, storage: Storage) -> Self {
@@ -176,7 +176,7 @@ impl Database {
         match &self.state {
             Target::Open(open) => &open.schematic,
             #[cfg(feature = "shared")]
-            Target::Remote(remote) => &remote.schematic,
+            Target::Remote(remote) => remote.schematic(),
         }
     }
 
@@ -235,7 +235,7 @@ impl DatabaseNonBlocking for Database {
         match &self.state {
             Target::Open(open) => &open.name,
             #[cfg(feature = "shared")]
-            Target::Remote(remote) => &remote.name,
+            Target::Remote(remote) => remote.name(),
         }
     }
 }

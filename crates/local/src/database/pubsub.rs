@@ -31,7 +31,7 @@ pub struct Subscriber {
     session: Option<Opaque<Arc<Principal>>>,
     /// Set in a guest of a shared folder.
     #[cfg(feature = "shared")]
-    link: Option<Opaque<std::sync::Weak<crate::shared::Link>>>,
+    link: Option<std::sync::Weak<dyn crate::sharing::OwnerLink>>,
 }
 
 impl Subscriber {
@@ -52,10 +52,10 @@ impl Subscriber {
 impl Subscriber {
     /// Delivers the messages that the owner of a shared folder has, since the present topics apply to them.
     async fn catch_up_async(&self) -> Result<()> {
-        let Some(link) = self.link.as_ref().and_then(|link| link.upgrade()) else {
+        let Some(link) = self.link.as_ref().and_then(std::sync::Weak::upgrade) else {
             return Ok(());
         };
-        let fetch = move || link.fetch_messages(std::time::Duration::ZERO);
+        let fetch = move || link.catch_up();
         #[only(async)]
         if let Ok(runtime) = tokio::runtime::Handle::try_current() {
             return crate::offload::offload(&runtime, fetch).await;
@@ -96,10 +96,9 @@ impl PubSubHandle for Database {
         let relay = match &self.state {
             Target::Open(open) => circulate::Relay::clone(&open.relay),
             #[cfg(feature = "shared")]
-            Target::Remote(remote) => remote.link.relay(
-                &remote.name,
-                self.storage.state.configuration.subscriber_bytes,
-            )?,
+            Target::Remote(remote) => {
+                remote.relay(self.storage.state.configuration.subscriber_bytes)?
+            }
         };
         let subscriber = relay.create_subscriber();
         let session = self
@@ -110,10 +109,7 @@ impl PubSubHandle for Database {
             inner: subscriber,
             database: self.name().into(),
             #[cfg(feature = "shared")]
-            link: self
-                .storage
-                .link()
-                .map(|link| Opaque::new(Arc::downgrade(link))),
+            link: self.storage.link().map(Arc::downgrade),
             session: session.map(Opaque::new),
         })
     }

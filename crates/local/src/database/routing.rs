@@ -94,6 +94,16 @@ impl Database {
         )
     }
 
+    /// Whether the owner of a shared folder executes the queries of this handle, with the program's types.
+    #[doc(hidden)] // for tools without them
+    pub fn has_typed_owner(&self) -> bool {
+        match &self.state {
+            super::Target::Open(_) => false,
+            #[cfg(feature = "shared")]
+            super::Target::Remote(remote) => remote.has_typed_owner(),
+        }
+    }
+
     /// Whether this is a handle of the storage itself, whose reads are not routed.
     #[doc(hidden)]
     pub const fn is_internal(&self) -> bool {

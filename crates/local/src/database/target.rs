@@ -11,7 +11,7 @@ use crate::registry::OpenDatabase;
 pub(crate) enum Target {
     Open(Opaque<Arc<OpenDatabase>>),
     #[cfg(feature = "shared")]
-    Remote(Opaque<Arc<crate::shared::RemoteDatabase>>),
+    Remote(Arc<dyn crate::sharing::Remote>),
 }
 
 /// The layers of a request use this. The public methods of a guest's handle return before they reach those.

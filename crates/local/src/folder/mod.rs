@@ -151,8 +151,16 @@ fn lock_folder(
     if !configuration.is_shared() {
         closing::wait_until_closed(path);
     }
-    let lock = Lock::acquire(folder, ID_FILE, configuration.lock_wait, read_only)
-        .map_err(|error| with_holder(error, folder))?;
+    let lock =
+        Lock::acquire(folder, ID_FILE, configuration.lock_wait, read_only).map_err(|error| {
+            // The probes of an election could keep the new owner from recording itself.
+            let is_election = configuration.is_shared() && configuration.lock_wait.is_zero();
+            if is_election {
+                error.into()
+            } else {
+                with_holder(error, folder)
+            }
+        })?;
     let file = lock.file().ok_or_else(lost)?;
     let given = configuration.unique_id.map(StorageId::from);
     let write = |id: StorageId| {

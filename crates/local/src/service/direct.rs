@@ -44,7 +44,7 @@ impl Service for Direct<'_> {
                 #[cfg(feature = "shared")]
                 if let Some(owner) = database.storage.state.sharing.owner() {
                     owner
-                        .messages
+                        .messages()
                         .append(&database.state.name, &topics, &payload);
                 }
                 let relay = &database.state.relay;

@@ -101,7 +101,7 @@ impl Service for Database {
     fn call(&self, request: Request) -> Result<Response> {
         #[cfg(feature = "shared")]
         if let Target::Remote(remote) = &self.state {
-            return remote.call(self, request);
+            return remote.clone().call(self, request);
         }
         if self.caller.is_none()
             && let Some(types) = request.other_types(self.schematic())?
@@ -119,7 +119,7 @@ impl Service for Database {
     fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn Pages>> {
         #[cfg(feature = "shared")]
         if let Target::Remote(remote) = &self.state {
-            return remote.scan(self, selection, page_bytes);
+            return remote.clone().scan(self, selection, page_bytes);
         }
         if self.caller.is_none()
             && let Some(types) = selection.other_types(self.schematic())?

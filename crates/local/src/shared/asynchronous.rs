@@ -14,7 +14,7 @@ use crate::offload::offload;
 use crate::{Database, Error, control};
 
 impl RemoteDatabase {
-    pub async fn call_async(
+    pub(super) async fn call_on(
         self: &Arc<Self>,
         handle: &Database,
         runtime: &Handle,
@@ -40,7 +40,7 @@ impl RemoteDatabase {
         }
     }
 
-    pub async fn scan_async(
+    pub(super) async fn scan_on(
         self: &Arc<Self>,
         handle: &Database,
         runtime: &Handle,

@@ -9,12 +9,9 @@ use bonsaidb_core::internal::request::{Effect, Request, StorageRequest};
 use bonsaidb_wire::TypesHeader;
 use serde::{Deserialize, Serialize};
 
-use super::message_log::Cursor;
 use super::requirements::Requirements;
-use super::task::Task;
-
-/// The longest wait of one call for a change or a message. The owner notices only then that a guest has gone.
-pub const WAIT_MAX: Duration = Duration::from_secs(1);
+use crate::message_log::Cursor;
+use crate::sharing::Task;
 
 /// An operation, and its context. A change of these types needs a new version of the protocol.
 #[derive(Serialize, Deserialize)]

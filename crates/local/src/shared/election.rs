@@ -14,9 +14,11 @@ use bonsaidb_store::{DiskFolder, Folder, OpenMode};
 
 use super::admission::{Join, WriteProof};
 use super::call::Process;
+use super::owner::Owner;
 use super::peer::{Failure, Peer, Socket};
 use crate::config::{Role, StorageConfiguration};
 use crate::folder::holder;
+use crate::sharing::Sharing;
 use crate::storage_id::ID_FILE;
 use crate::sync::lock;
 use crate::{Error, Result, Storage, StorageId, control};
@@ -37,7 +39,7 @@ pub struct Election {
     pub configuration: Mutex<StorageConfiguration>,
     /// Held during an opening.
     seat: Mutex<Seat>,
-    /// The storage, once this process owns it for good.
+    /// The storage, once this process owns it permanently.
     pub won: OnceLock<Storage>,
     /// The id in the folder when this process first used it.
     id: OnceLock<StorageId>,
@@ -133,7 +135,8 @@ impl Election {
             self.storage_id()?; // A takeover creates no storage,
             configuration.accept_missing_log = false; // and accepts no later loss.
         }
-        let storage = match Storage::open_files(configuration) {
+        let sharing = Sharing::Owner(Owner::new(&configuration)?);
+        let storage = match Storage::open_files(configuration, sharing) {
             Err(error) if error.folder_in_use().is_some() => return Ok(None),
             opened => opened?,
         };

@@ -87,7 +87,7 @@ impl Executor {
                     .sharing
                     .owner()
                     .ok_or(crate::Error::InternalCommunication)?;
-                encode(&owner.messages.read(reader, after, wait))
+                encode(&owner.messages().read(reader, after, wait))
             }
             Operation::Task(task) => Ok(task.run(&storage)?),
         };

@@ -1,4 +1,4 @@
-//! [`Inbox`]: the subscribers of a guest, which get their messages from the owner's [log](super::message_log).
+//! [`Inbox`]: the subscribers of a guest, which get their messages from the owner's [log](crate::message_log).
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
@@ -9,9 +9,9 @@ use bonsaidb_core::circulate::Relay;
 use bonsaidb_wire::decode;
 
 use super::Link;
-use super::call::{Call, Operation, WAIT_MAX};
-use super::message_log::{Batch, Cursor};
+use super::call::{Call, Operation};
 use crate::control::spawn;
+use crate::message_log::{Batch, Cursor, WAIT_MAX};
 use crate::sync::lock;
 
 /// The relays by the names of their databases.

@@ -16,6 +16,7 @@ use super::peer::{Failure, Peer};
 use super::requirements::Requirements;
 use crate::auth::Subscriptions;
 use crate::jobs::Jobs;
+use crate::sharing::OwnerLink;
 use crate::sync::lock;
 
 /// The most idle connections, and the most concurrent calls of async handles.
@@ -27,7 +28,7 @@ pub struct Link {
     pub(super) election: Election,
     /// The random id of its writes and of its reads of messages.
     pub(super) id: [u8; 16],
-    process_id: u32,
+    pub(super) process_id: u32,
     is_read_only: bool,
     idle: Mutex<Vec<Peer>>,
     writes: Mutex<WriteNumbers>,
@@ -176,27 +177,11 @@ impl Link {
         .into()
     }
 
-    /// Whether this is a child of `fork`, which must not use the connections of its parent.
-    pub fn is_forked(&self) -> bool {
-        self.process_id != std::process::id()
-    }
-
     pub(super) fn check_open(&self) -> crate::Result<()> {
         if self.is_forked() {
             return Err(bonsaidb_store::Error::Forked.into());
         }
         self.timers.check_open()
-    }
-
-    pub fn close(&self) -> crate::Result<()> {
-        if self.is_forked() {
-            return Ok(());
-        }
-        let closed = self.election.close();
-        self.timers.stop();
-        self.inbox.close(None);
-        self.disconnect();
-        closed
     }
 }
 

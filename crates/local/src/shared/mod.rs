@@ -19,7 +19,6 @@ mod election;
 mod executor;
 mod inbox;
 mod link;
-mod message_log;
 mod owner;
 mod peer;
 mod remote_database;
@@ -28,8 +27,5 @@ mod scan;
 mod storage;
 mod task;
 
-pub(crate) use self::link::Link;
-pub(crate) use self::owner::Owner;
-pub(crate) use self::remote_database::RemoteDatabase;
-pub(crate) use self::storage::{CloseOnDrop, Sharing};
-pub(crate) use self::task::{BackupTask, Task};
+use self::link::Link;
+use self::remote_database::RemoteDatabase;

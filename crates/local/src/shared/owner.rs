@@ -16,10 +16,11 @@ use bonsaidb_wire::{Event, Fault, Identity, Side, decode, encode};
 use super::admission::{Join, WriteProof};
 use super::call::{Call, Process};
 use super::executor::Executor;
-use super::message_log::MessageLog;
 use crate::Storage;
 use crate::config::StorageConfiguration;
 use crate::control::{self, Accepted, Channel, ControlSocket};
+use crate::message_log::MessageLog;
+use crate::sharing::Serving;
 use crate::storage::StorageState;
 use crate::sync::lock;
 
@@ -32,9 +33,8 @@ const STOP_TIMEOUTS: [(Activity, Duration); 2] = [
 ];
 
 pub struct Owner {
-    pub messages: MessageLog,
-    /// Whether it serves nobody, and closes the folder for an arriving writer.
-    pub yields: bool,
+    messages: MessageLog,
+    yields: bool,
     /// Set when the opening has ended. Until then, guests only get a hello, which keeps them waiting.
     storage: OnceLock<Weak<StorageState>>,
     connections: Mutex<BTreeMap<Identity, (Arc<Channel>, Activity)>>,
@@ -65,29 +65,36 @@ impl Owner {
             changed: Condvar::new(),
         }))
     }
+}
 
-    /// Opens the socket of a folder that this process has locked.
-    pub fn listen(self: &Arc<Self>, folder: &dyn Folder) -> io::Result<ControlSocket> {
+impl Serving for Owner {
+    fn yields(&self) -> bool {
+        self.yields
+    }
+
+    fn messages(&self) -> &MessageLog {
+        &self.messages
+    }
+
+    fn listen(self: Arc<Self>, folder: &dyn Folder) -> io::Result<ControlSocket> {
         if folder.exists(control::FILE_NAME)? {
             WriteProof::remove_all(folder); // The last owner was killed.
         }
-        let (owner, path) = (Arc::clone(self), folder.locate(""));
+        let (owner, path) = (self, folder.locate(""));
         let files = DiskFolder::new(&path);
         let serve = move |accepted| drop(owner.serve(accepted, &files));
         ControlSocket::open(&path, Some(Arc::new(serve)), None)
     }
 
-    /// Lets guests in, or sends them away if the storage has not opened.
-    pub fn start(&self, storage: Weak<StorageState>) {
+    fn start(&self, storage: Weak<StorageState>) {
         self.storage.get_or_init(|| storage);
     }
 
-    pub fn is_stopping(&self) -> bool {
+    fn is_stopping(&self) -> bool {
         self.is_stopping.load(Ordering::Acquire)
     }
 
-    /// Ends all connections. Repeatable calls may still run, but nobody gets their results.
-    pub fn stop(&self) {
+    fn stop(&self) {
         self.start(Weak::new());
         self.messages.drain();
         let mut connections = lock(&self.connections);
@@ -107,7 +114,9 @@ impl Owner {
             }
         }
     }
+}
 
+impl Owner {
     fn serve(&self, accepted: Accepted, folder: &dyn Folder) -> io::Result<()> {
         let challenge = control::random()?;
         let channel = Arc::new(Channel::new(

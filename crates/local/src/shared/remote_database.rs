@@ -4,6 +4,8 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use bonsaidb_core::Result;
+use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
+use bonsaidb_core::circulate::Relay;
 use bonsaidb_core::connection::HasSession;
 use bonsaidb_core::internal::request::change::{Change, ChangeRequest};
 use bonsaidb_core::internal::request::page::{Page, Pages, Selection};
@@ -11,18 +13,24 @@ use bonsaidb_core::internal::request::{Request, Response, Service};
 use bonsaidb_core::schema::Schematic;
 use bonsaidb_macros::twin;
 use bonsaidb_wire::decode;
+#[cfg(feature = "async")]
+use {bonsaidb_core::internal::request::page::AsyncPages, tokio::runtime::Handle};
 
-use super::call::{Call, Operation, WAIT_MAX};
+use super::call::{Call, Operation};
 use super::link::{Link, Schema};
 use super::peer::Peer;
 use super::requirements::Requirements;
 use super::scan::Scan;
 use crate::Database;
+use crate::jobs::Jobs;
+use crate::message_log::WAIT_MAX;
+use crate::sharing::{OwnerLink, Remote};
 
 pub struct RemoteDatabase {
     pub name: String,
     pub schematic: Arc<Schematic>,
     pub link: Arc<Link>,
+    has_typed_owner: bool,
     /// `None` for a tool without the types, and for the admin database.
     requirements: Option<Requirements>,
     /// The database itself, after this process has taken over.
@@ -40,6 +48,7 @@ impl RemoteDatabase {
             name: name.to_owned(),
             schematic,
             link: Arc::clone(link),
+            has_typed_owner: link.is_remote(),
             requirements,
             local: OnceLock::new(),
         })
@@ -53,27 +62,72 @@ impl RemoteDatabase {
         }
         self.local.get()
     }
+}
 
-    #[inline]
-    pub fn call(self: &Arc<Self>, handle: &Database, request: Request) -> Result<Response> {
+#[cfg_attr(feature = "async", async_trait::async_trait)]
+impl Remote for RemoteDatabase {
+    fn name(&self) -> &str {
+        &self.name
+    }
+
+    fn schematic(&self) -> &Arc<Schematic> {
+        &self.schematic
+    }
+
+    fn has_typed_owner(&self) -> bool {
+        self.has_typed_owner
+    }
+
+    fn timers(&self) -> &Arc<Jobs> {
+        &self.link.timers
+    }
+
+    fn relay(&self, queue_bytes: usize) -> Result<Relay> {
+        self.link.relay(&self.name, queue_bytes)
+    }
+
+    fn call(self: Arc<Self>, handle: &Database, request: Request) -> Result<Response> {
         match self.local(handle) {
             Some(local) if !matches!(request, Request::Publish(..)) => local.call(request),
             _ => self.call_owner(handle, request),
         }
     }
 
-    pub fn scan(
-        self: &Arc<Self>,
+    fn scan(
+        self: Arc<Self>,
         handle: &Database,
         selection: Selection,
         page_bytes: usize,
     ) -> Result<Box<dyn Pages>> {
         match self.local(handle) {
             Some(local) => local.kept_open_by(handle).scan(selection, page_bytes),
-            None => Ok(Box::new(Scan::begin(self, handle, selection)?)),
+            None => Ok(Box::new(Scan::begin(&self, handle, selection)?)),
         }
     }
 
+    #[cfg(feature = "async")]
+    async fn call_async(
+        self: Arc<Self>,
+        handle: &Database,
+        runtime: &Handle,
+        request: Request,
+    ) -> Result<Response> {
+        self.call_on(handle, runtime, request).await
+    }
+
+    #[cfg(feature = "async")]
+    async fn scan_async(
+        self: Arc<Self>,
+        handle: &Database,
+        runtime: &Handle,
+        selection: Selection,
+        page_bytes: usize,
+    ) -> Result<Box<dyn AsyncPages>> {
+        self.scan_on(handle, runtime, selection, page_bytes).await
+    }
+}
+
+impl RemoteDatabase {
     pub(super) fn call_owner(
         self: &Arc<Self>,
         handle: &Database,
@@ -101,7 +155,14 @@ impl RemoteDatabase {
     }
 
     /// Executes a request, and keeps its connection.
-    pub(super) fn begin(&self, handle: &Database, request: Request) -> Result<(Response, Peer)> {
+    pub(super) fn begin(
+        &self,
+        handle: &Database,
+        mut request: Request,
+    ) -> Result<(Response, Peer)> {
+        let is_untyped_query = self.requirements.is_none()
+            && self.name != ADMIN_DATABASE_NAME
+            && !request.queries_mut().is_empty();
         let own = (request.has_types() && self.requirements.is_some())
             .then(|| self.schematic.caller_types());
         let other = request.other_types(&self.schematic)?;
@@ -115,6 +176,11 @@ impl RemoteDatabase {
         );
         call.token = handle.context().token;
         let (response, peer) = self.link.begin(&mut call, schema)?;
+        // A tool checks a query before it runs without the types.
+        if is_untyped_query && self.has_typed_owner && peer.storage().is_some() {
+            let text = "the program with the types has closed the folder: repeat the command";
+            return Err(bonsaidb_core::Error::expired(text));
+        }
         if let (None, Some(storage)) = (self.local.get(), self.link.election.won.get())
             && let Ok(local) = storage.open_with_schema(&self.name, &self.schematic.name)
         {

@@ -32,7 +32,7 @@ impl Storage {
         unsupported::check_not_shard(name)?;
         #[cfg(feature = "shared")]
         if let Some(link) = self.link() {
-            return self.open_remote(link, name, wanted);
+            return link.clone().open(self, name, Some(wanted));
         }
         let catalog = self.catalog();
         let open = catalog.unless_restoring(name, &|| catalog.open(name, Some(wanted)))?;
@@ -90,9 +90,11 @@ impl Storage {
     /// Those of listing databases.
     pub fn databases_elsewhere(&self) -> Result<BTreeSet<String>, crate::Error> {
         self.list_databases()?; // Checks the permission.
-        if self.state.registry.is_none() {
-            return Ok(BTreeSet::new()); // No node of a cluster is shared.
-        }
+        crate::forward::on_owner!(
+            self,
+            Ok(Task::DatabasesElsewhere),
+            Self::databases_elsewhere
+        );
         let entries = self.catalog_entries()?.into_iter();
         let is_elsewhere = |name: &String| {
             matches!(

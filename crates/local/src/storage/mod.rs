@@ -75,7 +75,7 @@ pub struct Storage {
     pub(crate) client_address: Option<std::net::IpAddr>,
     /// Set in the handles that a program has of a shared storage.
     #[cfg(feature = "shared")]
-    pub(crate) keeps_open: Option<Opaque<crate::shared::CloseOnDrop>>,
+    pub(crate) keeps_open: Option<Opaque<crate::sharing::CloseOnDrop>>,
 }
 
 /// The methods of storage handles that never block.
@@ -109,7 +109,11 @@ impl Storage {
         if configuration.is_shared() {
             return Self::open_shared(configuration);
         }
-        Self::open_files(configuration)
+        Self::open_files(
+            configuration,
+            #[cfg(feature = "shared")]
+            crate::sharing::Sharing::Exclusive,
+        )
     }
 
     /// Opens a storage whose admin database `_admin` is lost or outdated, and rebuilds the catalog from the database
@@ -128,9 +132,17 @@ impl Storage {
     }
 
     /// Locks the folder, and opens the storage in this process.
-    pub(crate) fn open_files(configuration: StorageConfiguration) -> Result<Self> {
+    pub(crate) fn open_files(
+        configuration: StorageConfiguration,
+        #[cfg(feature = "shared")] sharing: crate::sharing::Sharing,
+    ) -> Result<Self> {
         let rebuilds_catalog = configuration.role == Role::Recovery;
-        let storage = Self::of(&StorageState::open(configuration, rebuilds_catalog)?);
+        let storage = Self::of(&StorageState::open(
+            configuration,
+            rebuilds_catalog,
+            #[cfg(feature = "shared")]
+            sharing,
+        )?);
         if !storage.is_read_only() {
             storage.catalog().recover_from_crash()?;
             // A cluster node cannot write yet, and does this later.
@@ -165,7 +177,7 @@ impl Storage {
     /// Returns a handle of the admin database, for the session of this one.
     pub(crate) fn admin_database(&self) -> Database {
         #[cfg(feature = "shared")]
-        if let crate::shared::Sharing::Guest { admin, .. } = &self.state.sharing {
+        if let crate::sharing::Sharing::Guest { admin, .. } = &self.state.sharing {
             return Database::remote(Arc::clone(admin), self.clone());
         }
         Database::new(self.registry().admin(), self.clone())
@@ -174,12 +186,12 @@ impl Storage {
     /// Returns the registered schemas.
     pub(crate) fn schemas(&self) -> Vec<Arc<Schematic>> {
         #[cfg(feature = "shared")]
-        if let crate::shared::Sharing::Guest { link, admin } = &self.state.sharing {
+        if let crate::sharing::Sharing::Guest { link, admin } = &self.state.sharing {
             let others = link
                 .schemas()
                 .into_iter()
-                .filter(|one| one.name != admin.schematic.name);
-            return others.chain([Arc::clone(&admin.schematic)]).collect();
+                .filter(|one| one.name != admin.schematic().name);
+            return others.chain([Arc::clone(admin.schematic())]).collect();
         }
         self.registry().schemas()
     }

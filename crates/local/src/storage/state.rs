@@ -18,7 +18,7 @@ use crate::folder::holder::LockHolder;
 use crate::host::Host;
 use crate::registry::Registry;
 #[cfg(feature = "shared")]
-use crate::shared::Sharing;
+use crate::sharing::Sharing;
 use crate::{Result, Storage, StorageId};
 
 /// An open storage.
@@ -55,6 +55,7 @@ impl StorageState {
     pub fn open(
         mut configuration: StorageConfiguration,
         may_lack_catalog: bool,
+        #[cfg(feature = "shared")] sharing: Sharing,
     ) -> Result<Arc<Self>> {
         let writes_to_disk = configuration.folder.is_none()
             && !configuration.memory_only
@@ -68,7 +69,7 @@ impl StorageState {
         // Guests must learn of the owner during a long recovery. Otherwise, an opening that is refused changes no file.
         let holder = is_shared.then(record).flatten();
         #[cfg(feature = "shared")]
-        let (sharing, control) = Sharing::begin(is_shared.then_some(&configuration), &*folder)?;
+        let control = sharing.listen(&*folder)?;
         let store = Store::open(locked.folder, locked.options)?;
         if !may_lack_catalog {
             rebuild::check_admin_exists(&store, &locked.path)?;

@@ -147,8 +147,8 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
     }
 
     #[cfg(feature = "shared")]
-    fn task(&self, task: crate::shared::BackupTask) -> Result<crate::shared::Task> {
-        crate::shared::Task::backup(self.location.erased().folder(), task)
+    fn task(&self, task: crate::sharing::BackupTask) -> Result<crate::sharing::Task> {
+        crate::sharing::Task::backup(self.location.erased().folder(), task)
     }
 
     pub(super) fn read<T>(&self, read: impl FnOnce(Archive<'_>) -> Result<T>) -> Result<T> {

@@ -39,7 +39,7 @@ impl CollectionQuery {
 
     /// Fails if two groups differ only in the spelling of a number or a time.
     pub(super) fn check_untyped_groups(&self, fields: &[Field], groups: &[Group]) -> Result<()> {
-        if self.evaluator.has_type() {
+        if self.runs_with_type() {
             return Ok(());
         }
         let mut seen = HashSet::new();
@@ -67,7 +67,7 @@ impl CollectionQuery {
         extremes: &[&Path],
         is_write: bool,
     ) -> Result<Vec<String>> {
-        if self.evaluator.has_type() || self.query.is_list {
+        if self.runs_with_type() || self.query.is_list {
             return Ok(Vec::new());
         }
         self.probe(fields, is_write.then_some(true)).await?;
@@ -78,6 +78,11 @@ impl CollectionQuery {
             warnings.extend(self.check_absent(operand, is_write).await?);
         }
         Ok(warnings)
+    }
+
+    /// Whether the process that executes the query has the type.
+    fn runs_with_type(&self) -> bool {
+        self.evaluator.has_type() || self.database.as_blocking().has_typed_owner()
     }
 
     /// Returns a query with the same budget and another filter.

@@ -9,9 +9,10 @@ use std::time::{Duration, Instant};
 use bonsaidb_core::arc_bytes::serde::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::call::WAIT_MAX;
 use crate::sync::lock;
 
+/// The longest wait of a guest's call for a message or a change. The owner notices only then that the guest has gone.
+pub const WAIT_MAX: Duration = Duration::from_secs(1);
 /// The time for which a new owner expects the readers of the former one.
 const GRACE_PERIOD: Duration = Duration::from_secs(5);
 /// The silence after which a reader counts as gone.
