@@ -32,14 +32,11 @@ fn the_binary_prints_the_same_beside_an_owner_as_alone() -> Result {
     )?;
     run("backup add backups");
     run("info");
-    let reads = [
-        "list tasks",
-        "list tasks --where votes>1",
-        "backup list backups",
-    ];
+    let reads = ["list tasks", "list tasks --where votes>1"];
     let beside = reads.map(run);
     assert!(beside[1].contains("water") && !beside[1].contains("prune"));
     drop(owner);
     assert_eq!(beside, reads.map(run));
+    assert!(run("backup verify backups").contains("default"));
     Ok(())
 }
