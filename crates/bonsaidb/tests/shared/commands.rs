@@ -37,6 +37,6 @@ fn the_binary_prints_the_same_beside_an_owner_as_alone() -> Result {
     assert!(beside[1].contains("water") && !beside[1].contains("prune"));
     drop(owner);
     assert_eq!(beside, reads.map(run));
-    assert!(run("backup verify backups").contains("default"));
+    assert!(run("backup list backups").contains("default"));
     Ok(())
 }
