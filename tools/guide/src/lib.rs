@@ -54,6 +54,7 @@ chapters! {
     Concepts "concepts.md"
     CustomApis "custom-apis.md"
     Desktop "desktop.md"
+    CommandLineTools "command-line-tools.md"
     ImportAndExport "import-and-export.md"
     Expiry "expiry.md"
     Encryption "../operations/encryption.md"
