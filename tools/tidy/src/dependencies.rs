@@ -45,6 +45,7 @@ const RANKS: [(&str, u8, &[&str]); 29] = [
     ("bonsaidb-browser", PEERS, &["bonsaidb-store"]),
     ("bonsaidb-bench", TOOLS, &["bonsaidb-store"]),
     ("bonsaidb-bench-peers", PEERS, &["bonsaidb-store"]),
+    ("bonsaidb-bench-processes", TOOLS, &[]),
     ("bonsaidb-bench-search", TOOLS, &["bonsaidb-store"]),
     ("bonsaidb-fuzz", TOOLS, &[]),
 ];

@@ -13,6 +13,7 @@ const CHECKED_FOLDERS: [&str; 3] = ["crates", "tools", "examples"];
 /// The folders that are separate workspaces, so that their dependencies are built only on demand.
 const SEPARATE_WORKSPACES: [&str; 7] = [
     "tools/bench-peers",
+    "tools/bench-processes",
     "tools/bench-search",
     "tools/bindgen",
     "tools/chaos",
