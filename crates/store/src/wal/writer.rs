@@ -41,6 +41,8 @@ use crate::sync::lock;
 
 /// The minimum space for a frame, so that no segment ends in many tiny ones.
 const FRAGMENT_BYTES_MIN: u64 = 64;
+/// The usual unit in which a file system allocates space.
+const BLOCK_BYTES: u64 = 4 << 10;
 /// From this length on a file grows by larger steps.
 const LARGE_BYTES: u64 = 8 << 20;
 const LARGE_STEP_BYTES: u64 = 4 << 20;
@@ -430,7 +432,8 @@ impl Writer {
         self.current = Some(OpenSegment {
             file,
             seed: header.seed(),
-            filled: HEADER_BYTES as u64,
+            // The header has allocated its block. A program that writes little needs no other.
+            filled: extent.min(BLOCK_BYTES),
             extent,
         });
         self.announced.clear();

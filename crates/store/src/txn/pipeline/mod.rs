@@ -391,7 +391,9 @@ impl Pipeline {
 
     /// Returns whether a checkpoint is to be started.
     pub(crate) fn take_checkpoint_due(&self) -> bool {
+        // The thread that has frozen the memtable may have written it too.
         self.checkpoint_due.swap(false, Ordering::AcqRel)
+            && lock(&self.state).published.frozen.is_some()
     }
 
     /// The frozen memtable does not count, because waiting can only limit the new one.
