@@ -43,11 +43,12 @@ impl ProgressTracker {
 
         impl Drop for RestoreOnDrop {
             fn drop(&mut self) {
-                CURRENT.replace(self.0.take());
+                let _ = CURRENT.try_with(|current| current.replace(self.0.take()));
             }
         }
 
-        let _former = RestoreOnDrop(CURRENT.replace(Some(self.clone())));
+        let _former =
+            CURRENT.try_with(|current| RestoreOnDrop(current.replace(Some(self.clone()))));
         work()
     }
 
@@ -79,5 +80,5 @@ impl ProgressTracker {
 
 /// Returns the tracker of this thread.
 pub(crate) fn current() -> Option<ProgressTracker> {
-    CURRENT.with_borrow(Clone::clone)
+    CURRENT.try_with(|current| current.borrow().clone()).ok()?
 }

@@ -57,7 +57,9 @@ impl Channel {
             }
             flush(&mut wire, &self.stream)?;
             drop(wire);
-            match RECEIVED.with_borrow_mut(|buffer| self.receive(buffer)) {
+            let received = RECEIVED.try_with(|buffer| self.receive(&mut buffer.borrow_mut()));
+            // The buffer is gone if the destructor of another thread-local calls.
+            match received.unwrap_or_else(|_| self.receive(&mut [0; 1_024])) {
                 Err(error) if is_timeout(&error) => return Ok(None),
                 // This process was suspended.
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}

@@ -51,9 +51,13 @@ pub fn with_cpu_meter<T>(meter: &Arc<dyn CpuMeter>, poll: impl FnOnce() -> T) ->
     done
 }
 
+fn current_meter() -> Option<Arc<dyn CpuMeter>> {
+    CURRENT.try_with(|meter| meter.borrow().clone()).ok()?
+}
+
 /// Wraps work that is about to move to another thread.
 pub(super) fn metered<T>(work: impl FnOnce() -> T) -> impl FnOnce() -> T {
-    let meter = CURRENT.with_borrow(Clone::clone);
+    let meter = current_meter();
     move || {
         let Some(meter) = meter else { return work() };
         let before = thread_cpu_time();
@@ -65,7 +69,7 @@ pub(super) fn metered<T>(work: impl FnOnce() -> T) -> impl FnOnce() -> T {
 
 /// Wraps a future that is about to move to another task.
 pub(crate) fn metered_task<F: Future>(future: F) -> impl Future<Output = F::Output> {
-    let (meter, mut future) = (CURRENT.with_borrow(Clone::clone), Box::pin(future));
+    let (meter, mut future) = (current_meter(), Box::pin(future));
     std::future::poll_fn(move |context| match &meter {
         Some(meter) => with_cpu_meter(meter, || future.as_mut().poll(context)),
         None => future.as_mut().poll(context),

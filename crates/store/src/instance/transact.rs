@@ -249,17 +249,19 @@ struct Planning;
 
 impl Planning {
     fn begin(inner: &Instance) -> Self {
-        PLANNING.with_borrow_mut(|planning| planning.push(std::ptr::from_ref(inner).addr()));
+        // It is gone if the destructor of another thread-local writes.
+        let _ = PLANNING.try_with(|all| all.borrow_mut().push(std::ptr::from_ref(inner).addr()));
         Self
     }
 
     fn is_active(inner: &Instance) -> bool {
-        PLANNING.with_borrow(|planning| planning.contains(&std::ptr::from_ref(inner).addr()))
+        PLANNING.try_with(|all| all.borrow().contains(&std::ptr::from_ref(inner).addr()))
+            == Ok(true)
     }
 }
 
 impl Drop for Planning {
     fn drop(&mut self) {
-        PLANNING.with_borrow_mut(Vec::pop);
+        let _ = PLANNING.try_with(|all| all.borrow_mut().pop());
     }
 }
