@@ -59,12 +59,17 @@ impl Access<'_> {
     pub fn submit(&self, write: &Write) -> Result<Submitted> {
         write.check_form()?;
         if let Some(query) = &write.view_deletion {
-            let deleted = self.submit_deletions(query)?;
+            let deleted = self.submit_deletions(write, query)?;
             return Ok(deleted.map(|count| Some(Applied::deleted(count))));
         }
         if write.is_empty() {
             return Ok(PendingWrite::Done(Some(Some(Applied::default()))));
         }
+        self.submit_operations(write)
+    }
+
+    #[inline]
+    fn submit_operations(&self, write: &Write) -> Result<Submitted> {
         let submission = Submission {
             token: self.token,
             caller: self.caller,
@@ -147,22 +152,28 @@ impl Access<'_> {
     }
 
     #[inline(never)]
-    fn submit_deletions(&self, query: &ViewQuery) -> Result<PendingWrite<u64>> {
+    fn submit_deletions(&self, write: &Write, query: &ViewQuery) -> Result<PendingWrite<u64>> {
+        let writer = &self.engine.writer;
         #[cfg(feature = "access")]
         if self
             .actor()
-            .is_some_and(|actor| self.engine.writer.concerns(&actor, &query.view.collection))
+            .is_some_and(|actor| writer.concerns(&actor, &query.view.collection))
         {
-            // Each attempt is another transaction, so the token does not apply.
-            let access = Self {
-                token: None,
-                ..*self
+            let selected = Write {
+                view_deletion: write.view_deletion.clone(),
+                ..self.deletions(query)?.into()
             };
-            let pending = access.submit(&self.deletions(query)?.into())?;
+            if selected.operations.is_empty() {
+                return writer.find_deletions(write, self.token);
+            }
+            let pending = self.submit_operations(&selected)?;
             return Ok(pending.map(|applied| applied.map_or(0, |applied| applied.count())));
         }
-        let ((ids, snapshot), writer) = (self.select_deletions(query)?, &self.engine.writer);
-        writer.submit_deletions(&query.view.collection, &ids, &snapshot)
+        let (ids, snapshot) = self.select_deletions(query)?;
+        if ids.is_empty() {
+            return writer.find_deletions(write, self.token);
+        }
+        writer.submit_deletions(write, self.token, &query.view.collection, &ids, &snapshot)
     }
 
     /// Returns the transaction that deletes the documents of a query.

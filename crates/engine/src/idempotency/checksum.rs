@@ -17,6 +17,11 @@ use crate::kv::Entry;
 /// The CRC-32 of a write, as `docs/internals/format.md` specifies.
 pub(super) fn checksum(write: &Write) -> u32 {
     let mut hasher = Hasher::new();
+    if let Some(query) = &write.view_deletion {
+        // Each attempt may select other documents.
+        add_item(&mut hasher, &query.view.collection, (19, None, None, None));
+        return hasher.finalize();
+    }
     if let Some(Reads::Attempt(collection, ..) | Reads::Referrers(collection, _)) =
         write.reads.as_deref()
     {

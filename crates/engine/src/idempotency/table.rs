@@ -6,7 +6,7 @@
 //!
 //! The outcome holds only what the request lacks, in operation order: each assigned id (length, varint ‖ id), and the
 //! revision counter of each update or overwrite (varint). The result of a modification or an upsert is in Pot, after its
-//! length (varint). The key-value outputs follow, in Pot.
+//! length (varint). The key-value outputs follow, in Pot. The outcome of a view deletion is its count (varint).
 //!
 //! The conflict of a closure transaction is recorded too, as is any refused retry in a cluster: with
 //! an inverted checksum and the error in Pot as its outcome.
@@ -98,6 +98,11 @@ impl<'t> IdempotentWrite<'t> {
             return Err(Error::Core(serialization::from_slice(&outcome)?));
         }
         let mut rest = &outcome[..];
+        if self.write.view_deletion.is_some() {
+            return Ok(Some(Applied::deleted(
+                varint::split(&mut rest).ok_or_else(damaged)?,
+            )));
+        }
         let mut documents = decode(&self.write.operations, &mut rest).ok_or_else(damaged)?;
         if let [HASHES, hashes @ ..] = rest {
             rest = hashes;
@@ -122,6 +127,10 @@ impl<'t> IdempotentWrite<'t> {
         results: &[OperationResult],
         outputs: &[Output],
     ) -> Result<()> {
+        if self.write.view_deletion.is_some() {
+            self.record_count(plan, results.len() as u64);
+            return Ok(());
+        }
         let mut outcome = encode(&self.write.operations, results)?;
         if self.is_rewritten {
             outcome.push(HASHES);
@@ -136,6 +145,13 @@ impl<'t> IdempotentWrite<'t> {
         }
         self.put(plan, self.checksum, &outcome);
         Ok(())
+    }
+
+    /// Adds the outcome of a view deletion to the transaction.
+    pub fn record_count(&self, plan: &mut Plan<'_>, deleted: u64) {
+        let mut outcome = Vec::new();
+        varint::push(deleted, &mut outcome);
+        self.put(plan, self.checksum, &outcome);
     }
 
     /// Records a refusal, so that later attempts fail with `error`, or with [`Error::ConditionFailed`] if it is `None`.

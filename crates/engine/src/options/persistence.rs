@@ -45,7 +45,8 @@ impl KeyValuePersistence {
         wait.is_some_and(|wait| wait <= elapsed_since_last_commit)
     }
 
-    pub(crate) const fn is_immediate(&self) -> bool {
+    #[doc(hidden)]
+    pub const fn is_immediate(&self) -> bool {
         self.0.is_none()
     }
 

@@ -230,17 +230,33 @@ impl Writer {
     /// Deletes documents of `snapshot` in one transaction, and returns their number. Fails if one has changed since.
     ///
     /// This needs far less memory than an operation and a result for each document.
-    pub fn submit_deletions(
+    pub(crate) fn submit_deletions(
         &self,
+        write: &Write,
+        token: Option<&WriteToken>,
         collection: &CollectionName,
         ids: &[DocumentId],
         snapshot: &Snapshot,
     ) -> Result<PendingWrite<u64>> {
-        if ids.is_empty() {
-            return Ok(PendingWrite::Done(Some(0)));
-        }
-        let pending = TransactionPlanner::new(self, None).delete_all(collection, ids, snapshot)?;
+        let idempotent = token.map(|token| self.idempotent(token, write));
+        let pending = TransactionPlanner::new(self, None)
+            .delete_all(collection, ids, snapshot, idempotent)?;
         Ok(PendingWrite::Submitted(pending))
+    }
+
+    /// Returns the number of documents that an earlier attempt of a view deletion has deleted, or 0.
+    pub(crate) fn find_deletions(
+        &self,
+        write: &Write,
+        token: Option<&WriteToken>,
+    ) -> Result<PendingWrite<u64>> {
+        let Some(mut idempotent) = token.map(|token| self.idempotent(token, write)) else {
+            return Ok(PendingWrite::Done(Some(0)));
+        };
+        let found = self.context.store.submit(|plan| idempotent.find(plan))?;
+        Ok(PendingWrite::Submitted(found.map(|found| {
+            Ok(found?.0.map_or(0, |applied| applied.count()))
+        })))
     }
 
     fn idempotent<'a>(&self, token: &'a WriteToken, write: &'a Write) -> IdempotentWrite<'a> {

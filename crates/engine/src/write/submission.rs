@@ -8,7 +8,8 @@ use bonsaidb_core::transaction::Command;
 use super::{Restored, StepCommit};
 use crate::sync::WaitPolicy;
 
-/// One write on its way to the planner. Its [form](Write::check_form) is valid, and it has no view deletion.
+/// One write on its way to the planner. Its [form](Write::check_form) is valid, except that a view deletion has the operations that
+/// it has selected.
 #[derive(Clone, Copy, Debug)]
 pub struct Submission<'a> {
     /// The request.

@@ -22,6 +22,7 @@ use super::work::Work;
 use super::{Restored, StepCommit, Writer};
 use crate::changes::{COLLECTIONS_MAX, Record, history};
 use crate::documents::natural_ids;
+use crate::idempotency::IdempotentWrite;
 use crate::sync::WaitPolicy;
 use crate::views::build_eager_views;
 use crate::{Error, Result};
@@ -347,9 +348,15 @@ impl<'a> TransactionPlanner<'a> {
         collection: &CollectionName,
         ids: &[DocumentId],
         snapshot: &Snapshot,
+        mut idempotent: Option<IdempotentWrite<'_>>,
     ) -> Result<Pending<u64, Error>> {
         let position = self.position(collection)?;
         self.submit(WaitPolicy::Block, |writes, plan| {
+            if let Some(idempotent) = &mut idempotent
+                && let Some(applied) = idempotent.find(plan)?
+            {
+                return Ok(applied.count());
+            }
             for id in ids {
                 if writes.collections[position as usize].delete_as_of(plan, snapshot, id)? {
                     writes.record_change(position, id, true);
@@ -357,6 +364,9 @@ impl<'a> TransactionPlanner<'a> {
             }
             let selected = writes.changed;
             writes.finish(plan)?;
+            if let Some(idempotent) = &idempotent {
+                idempotent.record_count(plan, selected);
+            }
             Ok(selected)
         })
     }

@@ -221,7 +221,7 @@ impl Write {
     pub(crate) fn class(&self) -> (&'static str, Effect) {
         match (&self.keys, &self.view_deletion) {
             (None, None) => ("apply_transaction", Effect::Transaction),
-            // Each attempt selects again, and is another transaction.
+            // In a cluster, each attempt selects again, and is another transaction.
             (_, Some(_)) => ("delete_docs", Effect::Write),
             _ if self.is_single_key() => ("execute_key_operation", Effect::BufferedWrite),
             _ if self.is_buffered() => ("execute_key_transaction", Effect::BufferedWrite),
