@@ -15,6 +15,7 @@ mod command;
 mod data;
 mod end_users;
 mod failure;
+mod folder;
 mod invocation;
 mod logins;
 mod output;
