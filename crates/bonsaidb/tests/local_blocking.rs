@@ -8,22 +8,24 @@ use bonsaidb::local::argon2::ParamsBuilder;
 use bonsaidb::local::config::{ArgonParams, Builder, StorageConfiguration};
 use bonsaidb::local::{Database, Storage};
 use bonsaidb_testkit::disk::FaultyFolder;
+use bonsaidb_testkit::process::is_child;
 use bonsaidb_testkit::seeds::seeds;
 use bonsaidb_testkit::strict::StrictFolder;
 use bonsaidb_testkit::suite::{Fixture, Registry, Schemas};
 use tempfile::TempDir;
 
 use self::cluster::{Cluster, Role};
+use crate::shared::child::{Process, hold};
 
 pub mod cluster;
 
 struct Local {
     cluster: Option<Cluster>,
-    folder: TempDir,
     is_in_memory: bool,
     strict: Option<StrictFolder>,
-    /// Set for a guest of a shared folder. It reaches this owner by the socket, as another process does.
-    owner: Option<OnceLock<Storage>>,
+    /// Set for a guest of a shared folder. The owner is the same test in a child, which stops at its first opening.
+    owner: Option<OnceLock<Process>>,
+    folder: TempDir,
 }
 
 impl Local {
@@ -52,7 +54,12 @@ impl Local {
         let Configuration(configuration) = schemas.register(Configuration(configuration));
         let configuration = configuration.shared(self.owner.is_some());
         if let Some(owner) = &self.owner {
-            let _ = owner.get_or_init(|| Storage::open(configuration.clone()).unwrap());
+            if is_child() {
+                std::fs::remove_dir(&self.folder).unwrap();
+                hold(Storage::open(configuration.path(folder)).unwrap()).unwrap();
+                std::process::exit(0);
+            }
+            owner.get_or_init(|| Process::start(&self.folder));
         }
         Storage::open(configuration).unwrap()
     }

@@ -98,10 +98,7 @@ async fn dispatch_async(handle: &AsyncStorage, request: StorageRequest) -> Resul
     let needs_current = storage.session().is_some() && request.effect() != Effect::Read;
     let level = needs_current.then_some(ReadLevel::Current);
     storage.await_lease_async(level).await?;
-    let authorized = handle.block(move |storage| {
-        let checked = storage.accounts().check_needs(request.needs());
-        checked.map(|()| request)
-    });
+    let authorized = handle.block(move |storage| authorize(storage, request));
     let admin = &handle.wrap(storage.internal_admin());
     let request = authorized.await?;
     // Accounts are documents, which a guest changes itself.
@@ -147,8 +144,9 @@ async fn dispatch_async(handle: &AsyncStorage, request: StorageRequest) -> Resul
             } else if REPLICATION && storage.is_node() {
                 replicated::remove_async(admin, &name).await?;
             } else {
-                let deletion = handle.block(move |this| this.catalog().delete(&name));
-                deletion.await?;
+                handle
+                    .block(move |this| delete_database(this, &name))
+                    .await?;
             }
         }
         StorageRequest::ListDatabases => {
@@ -213,4 +211,25 @@ async fn log_in_async(
     }
     let session = handle.block(|storage| storage.state.auth.sessions.begin(identity, proof));
     Ok(session.await?)
+}
+
+fn authorize(storage: &Storage, request: StorageRequest) -> Result<StorageRequest> {
+    let checked = storage.accounts().check_needs(request.needs());
+    #[cfg(feature = "shared")]
+    if let (Err(_), Some(link)) = (&checked, storage.link()) {
+        link.check_accounts()?;
+    }
+    checked.map(|()| request)
+}
+
+/// Deletes a database outside of a cluster, and ends its subscribers in other processes.
+fn delete_database(storage: &Storage, name: &str) -> Result<()> {
+    storage.catalog().delete(name)?;
+    #[cfg(feature = "shared")]
+    if let Some(owner) = storage.state.sharing.owner()
+        && !storage.catalog().has_replacement(name)
+    {
+        owner.messages().append(name, &[], None);
+    }
+    Ok(())
 }

@@ -33,7 +33,8 @@ pub struct Cursor {
 pub struct Publication {
     pub database: String,
     pub topics: Vec<Vec<u8>>,
-    pub payload: Bytes,
+    /// `None` announces the deletion of the database.
+    pub payload: Option<Bytes>,
 }
 
 /// Consecutive publications, and the position of the first.
@@ -56,11 +57,15 @@ struct State {
     readers: BTreeMap<[u8; 16], (u64, Instant)>,
     /// Set until the grace period has ended.
     created_at: Option<Instant>,
+    /// Whether a process has just left the folder to this one, and has not connected yet.
+    awaits_reader: bool,
+    is_closed: bool,
 }
 
 impl MessageLog {
-    pub fn new(id: [u8; 8], bytes_max: usize) -> Self {
+    pub fn new(id: [u8; 8], bytes_max: usize, awaits_reader: bool) -> Self {
         let state = State {
+            awaits_reader,
             created_at: Some(Instant::now()),
             ..State::default()
         };
@@ -72,7 +77,7 @@ impl MessageLog {
         }
     }
 
-    pub fn append(&self, database: &str, topics: &[Vec<u8>], payload: &Bytes) {
+    pub fn append(&self, database: &str, topics: &[Vec<u8>], payload: Option<&Bytes>) {
         let mut state = lock(&self.state);
         if state.readers.is_empty() && state.created_at.is_none() {
             state.first += 1;
@@ -81,7 +86,7 @@ impl MessageLog {
         let publication = Publication {
             database: database.to_owned(),
             topics: topics.to_vec(),
-            payload: payload.clone(),
+            payload: payload.cloned(),
         };
         state.bytes += publication.bytes();
         state.retained.push_back(publication);
@@ -99,6 +104,7 @@ impl MessageLog {
             Some(_) => 0,
             None => state.end(),
         };
+        state.awaits_reader = false;
         let known = state.readers.get(&reader).map_or(0, |known| known.0);
         state
             .readers
@@ -107,7 +113,9 @@ impl MessageLog {
         self.changed.notify_all();
         let waited = self
             .changed
-            .wait_timeout_while(state, wait.min(WAIT_MAX), |state| state.end() <= next);
+            .wait_timeout_while(state, wait.min(WAIT_MAX), |state| {
+                state.end() <= next && !state.is_closed
+            });
         let (state, _) = waited.unwrap_or_else(PoisonError::into_inner);
         let (log, number) = (self.id, next.max(state.first));
         let skipped = usize::try_from(number - state.first).unwrap_or(usize::MAX);
@@ -117,16 +125,18 @@ impl MessageLog {
         )
     }
 
-    /// Waits briefly until the active readers have all publications.
-    pub fn drain(&self) {
+    /// Waits briefly until the active readers have all publications, and ends their waits.
+    pub fn close(&self) {
         let has_unread = |state: &mut State| {
             let mut readers = state.readers.values();
-            readers.any(|(next, seen)| *next < state.end() && seen.elapsed() < 2 * WAIT_MAX)
+            state.awaits_reader && !state.retained.is_empty()
+                || readers.any(|(next, seen)| *next < state.end() && seen.elapsed() < 2 * WAIT_MAX)
         };
-        drop(
-            self.changed
-                .wait_timeout_while(lock(&self.state), DRAIN_TIMEOUT, has_unread),
-        );
+        let waited = self
+            .changed
+            .wait_timeout_while(lock(&self.state), DRAIN_TIMEOUT, has_unread);
+        waited.unwrap_or_else(PoisonError::into_inner).0.is_closed = true;
+        self.changed.notify_all();
     }
 }
 
@@ -158,6 +168,6 @@ impl Publication {
     /// Returns about its memory.
     fn bytes(&self) -> usize {
         let topics = self.topics.iter().map(|topic| topic.len() + 48);
-        128 + self.payload.len() + topics.sum::<usize>()
+        128 + self.payload.as_ref().map_or(0, |bytes| bytes.len()) + topics.sum::<usize>()
     }
 }

@@ -5,47 +5,15 @@ use std::fs::{self, File};
 use std::hash::{BuildHasher, RandomState};
 use std::io::Write;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use bonsaidb::prelude::*;
-use bonsaidb_testkit::process::{is_child, this_test};
+use bonsaidb_testkit::process::is_child;
 use bonsaidb_testkit::seeds::effort;
 
-use super::{Result, Task, fails_with, open, shared, task};
-
-/// A child that runs [`write_forever`], and is killed when this is dropped.
-struct Writer(Child);
-
-impl Writer {
-    fn start(home: &Path) -> Self {
-        Self(
-            this_test()
-                .current_dir(home)
-                .stdout(Stdio::null())
-                .spawn()
-                .unwrap(),
-        )
-    }
-
-    fn signal(&self, name: &str) {
-        let kill = format!("kill -{name} {}", self.0.id());
-        assert!(
-            Command::new("sh")
-                .args(["-c", &kill])
-                .status()
-                .unwrap()
-                .success()
-        );
-    }
-}
-
-impl Drop for Writer {
-    fn drop(&mut self) {
-        let _ = self.0.kill().and_then(|()| self.0.wait());
-    }
-}
+use super::child::Process;
+use super::{Result, Task, open, task};
 
 /// Inserts tasks, and logs each that is acknowledged. Every other one is counted in a task of its writer, by a closure.
 fn write_forever() -> Result {
@@ -85,7 +53,7 @@ fn eventually<T>(mut find: impl FnMut() -> Option<T>) -> T {
     }
 }
 
-fn owner(home: &Path, writers: &mut [Writer]) -> usize {
+fn owner(home: &Path, writers: &mut [Process]) -> usize {
     eventually(|| {
         for writer in &mut *writers {
             assert!(writer.0.try_wait().unwrap().is_none(), "a call has failed");
@@ -120,7 +88,7 @@ fn nothing_acknowledged_is_lost_or_doubled() -> Result {
         RandomState::new().hash_one(()) % limit
     });
     fs::create_dir(home.join("acknowledged"))?;
-    let mut writers = [(); 8].map(|()| Writer::start(home));
+    let mut writers = [(); 8].map(|()| Process::spawn(home));
     for takeover in 0..effort(16, 1_000) {
         let (owner, other) = (owner(home, &mut writers), usize::try_from(random(8))?);
         // The others are killed during their recovery.
@@ -129,11 +97,11 @@ fn nothing_acknowledged_is_lost_or_doubled() -> Result {
         }
         writers[other].signal("STOP");
         sleep(Duration::from_millis(random(20)));
-        writers[owner] = Writer::start(home);
+        writers[owner] = Process::spawn(home);
         sleep(Duration::from_millis(random(10)));
         writers[other].signal("CONT");
         if random(8) == 0 {
-            writers[other] = Writer::start(home);
+            writers[other] = Process::spawn(home);
         }
     }
     drop(writers);
@@ -158,17 +126,32 @@ fn nothing_acknowledged_is_lost_or_doubled() -> Result {
 }
 
 #[test]
+#[cfg(unix)]
 fn a_suspended_owner_is_named_and_stays_the_owner() -> Result {
+    use bonsaidb::core::connection::IdentityReference;
+    use bonsaidb::core::permissions::Permissions;
+
+    use super::{fails_with, shared};
+
     if is_child() {
         return write_forever();
     }
     let folder = tempfile::tempdir()?;
     let home = folder.path();
     fs::create_dir(home.join("acknowledged"))?;
-    let owner = Writer::start(home);
+    let owner = Process::spawn(home);
     await_progress(home);
-    let impatient = shared(home.join("db")).lock_wait(Duration::ZERO);
+    let impatient = shared(home.join("db"))
+        .lock_wait(Duration::ZERO)
+        .authenticated_permissions(Permissions::allow_all());
     let guest = eventually(|| Database::open::<Task>(impatient.clone()).ok());
+    let user = open(home.join("db"))?.storage().create_user("ada")?;
+    let session = eventually(|| {
+        guest
+            .storage()
+            .assume_identity(IdentityReference::user(user).ok()?)
+            .ok()
+    });
     owner.signal("STOP");
     let name = format!("process {}", owner.0.id());
     fails_with(
@@ -176,6 +159,7 @@ fn a_suspended_owner_is_named_and_stays_the_owner() -> Result {
         Err::<(), _>(eventually(|| Task::get(&1, &guest).err())),
     );
     fails_with(&name, Storage::open(impatient));
+    fails_with(&name, session.list_databases());
     owner.signal("CONT");
     eventually(|| Task::get(&1, &guest).ok());
     fails_with(&name, guest.storage().health());

@@ -173,3 +173,28 @@ fn maintenance_is_done_by_the_owner_or_refused_by_name() -> Result {
     );
     Ok(())
 }
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_reader_that_does_not_share_is_named() -> Result {
+    let folder = tempdir()?;
+    drop(open(&folder)?);
+    let _reader = Storage::open(StorageConfiguration::new(&folder).read_only())?;
+    let opened = Storage::open(shared(&folder).lock_wait(Duration::ZERO));
+    fails_with(&format!("process {}", std::process::id()), opened);
+    Ok(())
+}
+
+#[test]
+fn a_tool_that_has_yielded_evicts_no_other() -> Result {
+    let folder = tempdir()?;
+    let tool = |seconds| {
+        let mut configuration = shared(&folder).lock_wait(Duration::from_secs(seconds));
+        configuration.role = bonsaidb::local::internal::Role::Tool;
+        Storage::open(configuration)
+    };
+    let (first, second) = (tool(0)?, tool(60)?);
+    fails_with("is in use", first.verify());
+    drop(second);
+    Ok(first.verify().map(drop)?)
+}

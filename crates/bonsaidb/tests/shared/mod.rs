@@ -1,9 +1,14 @@
 //! Tests of several processes on one folder. Two openings in one process meet as two processes do.
 
+pub mod child;
 mod commands;
-#[cfg(unix)] // They send signals.
+mod crossings;
 mod faults;
 mod guests;
+#[cfg(unix)] // Their proxy is a Unix socket.
+mod lost_responses;
+mod processes;
+mod releases;
 
 use std::fmt::{Debug, Display};
 use std::path::Path;

@@ -25,6 +25,8 @@ pub use lifecycle::Creation;
 pub use replicated::CatalogEntry;
 #[cfg(feature = "maintenance")]
 pub use staging::StagedDatabase;
+#[cfg(feature = "shared")]
+pub use unfinished::is_from_restore;
 
 use crate::database_name::ELSEWHERE_FILE;
 use crate::host::Host;

@@ -13,7 +13,7 @@ mod tests;
 use std::collections::VecDeque;
 use std::net::Shutdown;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use std::{io, thread};
@@ -21,6 +21,7 @@ use std::{io, thread};
 use bonsaidb_wire::Identity;
 
 pub use self::channel::{Channel, is_timeout};
+pub use self::platform::locker;
 use self::socket::Listener;
 pub use self::socket::{FILE_NAME, Stream, connect, remove};
 use crate::sync::lock;
@@ -30,6 +31,9 @@ pub const GUEST: Identity = *b"bonsaidb sharing";
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The most connections in a handshake. Every local user can begin one on the loopback interface, so a new one evicts the oldest.
 const HANDSHAKES_MAX: usize = 64;
+/// The most threads that wait for a connection. With two, a series of brief processes starts no thread.
+const IDLE_THREADS_MAX: usize = 2;
+
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// A connection whose hello has arrived, and is not answered yet.
@@ -53,7 +57,9 @@ pub struct ControlSocket {
     acceptor: Arc<Acceptor>,
 }
 
+/// A pool of threads, each of which serves the connection that it has accepted.
 struct Acceptor {
+    idle_threads: AtomicUsize,
     listener: Listener,
     guests: Option<Service>,
     commands: Mutex<Option<Service>>,
@@ -75,6 +81,7 @@ impl ControlSocket {
             guests,
             commands: Mutex::new(commands),
             handshakes: Mutex::default(),
+            idle_threads: AtomicUsize::new(0),
             is_closed: AtomicBool::new(false),
         });
         let socket = Self {
@@ -82,7 +89,7 @@ impl ControlSocket {
             process_id: std::process::id(),
             acceptor: Arc::clone(&acceptor),
         };
-        spawn("bonsaidb-accept", move || acceptor.run())?;
+        acceptor.add_thread()?;
         Ok(socket)
     }
 
@@ -96,26 +103,47 @@ impl Drop for ControlSocket {
     fn drop(&mut self) {
         // A child of `fork` leaves the socket of its parent.
         if std::process::id() == self.process_id {
-            self.acceptor.is_closed.store(true, Ordering::Release);
-            self.acceptor.listener.interrupt();
+            self.acceptor.is_closed.store(true, SeqCst);
+            for _ in 0..self.acceptor.idle_threads.load(SeqCst) {
+                self.acceptor.listener.interrupt();
+            }
             remove(&self.folder);
         }
     }
 }
 
 impl Acceptor {
-    fn run(self: Arc<Self>) {
-        loop {
-            let (accepted, this) = (self.listener.accept(), Arc::clone(&self));
-            if self.is_closed.load(Ordering::Acquire) {
-                return;
+    fn add_thread(self: &Arc<Self>) -> io::Result<()> {
+        let mut next = Some(Arc::clone(self));
+        spawn("bonsaidb-serve", move || {
+            while let Some(this) = next {
+                next = this.serve_next();
             }
-            let serve = |stream| spawn("bonsaidb-serve", move || this.serve(stream));
-            if let Err(error) = accepted.and_then(serve) {
+        })
+    }
+
+    /// Accepts and serves one connection. Returns `None` if this thread is not needed any more.
+    fn serve_next(self: Arc<Self>) -> Option<Arc<Self>> {
+        let one_more = |idle| (idle < IDLE_THREADS_MAX).then_some(idle + 1);
+        self.idle_threads
+            .fetch_update(SeqCst, SeqCst, one_more)
+            .ok()?;
+        let is_open = || !self.is_closed.load(SeqCst);
+        let mut accepted = is_open()
+            .then(|| self.listener.accept())
+            .filter(|_| is_open())?;
+        if self.idle_threads.fetch_sub(1, SeqCst) == 1 && accepted.is_ok() {
+            accepted = self.add_thread().and(accepted);
+        }
+        let this = Arc::downgrade(&self);
+        match accepted {
+            Ok(stream) => self.serve(stream),
+            Err(error) => {
                 tracing::debug!(%error, "the control socket cannot accept a connection");
                 thread::sleep(ACCEPT_RETRY_DELAY);
             }
         }
+        this.upgrade()
     }
 
     fn serve(self: Arc<Self>, stream: Stream) {

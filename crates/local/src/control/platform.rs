@@ -32,3 +32,31 @@ pub fn has_mere_readers(path: &Path) -> io::Result<bool> {
 pub fn has_mere_readers(_: &Path) -> io::Result<bool> {
     Ok(false)
 }
+
+/// Returns the id and the program of a process that has locked a file, if the system tells.
+#[cfg(target_os = "linux")]
+pub fn locker(path: &Path) -> Option<(u32, Option<String>)> {
+    use std::fs;
+    let (inode, path) = (
+        std::os::unix::fs::MetadataExt::ino(&path.metadata().ok()?),
+        path.canonicalize().ok()?,
+    );
+    fs::read_to_string("/proc/locks")
+        .ok()?
+        .lines()
+        .find_map(|line| {
+            let mut words = line.split_whitespace().skip(4);
+            let (id, file) = (words.next()?.parse().ok()?, words.next()?);
+            file.strip_suffix(&format!(":{inode}"))?;
+            // Some file systems list another device there than their files have.
+            let mut open = fs::read_dir(format!("/proc/{id}/fd")).ok()?.flatten();
+            open.find(|file| file.path().read_link().is_ok_and(|target| target == path))?;
+            let program = fs::read_to_string(format!("/proc/{id}/comm")).ok();
+            Some((id, program.map(|name| name.replace(char::is_control, ""))))
+        })
+}
+
+#[cfg(not(target_os = "linux"))]
+pub fn locker(_: &Path) -> Option<(u32, Option<String>)> {
+    None
+}

@@ -85,11 +85,13 @@ impl Database {
     /// database was created with another schema, [`Error::IncompatibleType`](crate::Error::IncompatibleType) if its types would
     /// misread the stored documents, [`core::Error::StepFailed`](bonsaidb_core::Error).
     pub fn open<DB: Schema>(configuration: StorageConfiguration) -> Result<Self> {
+        use bonsaidb_core::Error::{DatabaseNotFound, Unavailable};
         let storage = Storage::open(configuration.with_schema::<DB>()?)?;
-        let opened = if storage.is_read_only() {
-            storage.database::<DB>("default")
-        } else {
-            storage.create_database::<DB>("default", true)
+        let opened = match storage.database::<DB>("default") {
+            Err(DatabaseNotFound(_) | Unavailable(_)) if !storage.is_read_only() => {
+                storage.create_database::<DB>("default", true)
+            }
+            opened => opened,
         };
         opened.map_err(|error| Self::typed_refusal(&storage, &DB::schema_name(), error))
     }

@@ -45,7 +45,7 @@ impl Service for Direct<'_> {
                 if let Some(owner) = database.storage.state.sharing.owner() {
                     owner
                         .messages()
-                        .append(&database.state.name, &topics, &payload);
+                        .append(&database.state.name, &topics, Some(&payload));
                 }
                 let relay = &database.state.relay;
                 relay.publish_raw_to_all(topics, payload.into_vec());

@@ -2,6 +2,8 @@
 //!
 //! Reaching the socket shows that the guest may read the files. It proves that it may write them by creating a file, which it cannot
 //! on a read-only mount. It proves that it has the vault key by a keyed hash.
+//!
+//! The owner writes a guest's backups, so their folder needs such a file too: the two may have other mounts or sandboxes.
 
 use bonsaidb_store::{Folder, OpenMode};
 use bonsaidb_wire::Identity;
@@ -70,6 +72,11 @@ impl<'a> WriteProof<'a> {
         self.folder.exists(&self.name).unwrap_or(false)
     }
 
+    /// Drops this without removing the file.
+    pub fn leave_to_owner(mut self) {
+        self.name.clear();
+    }
+
     /// Removes those that killed processes have left.
     pub fn remove_all(folder: &dyn Folder) {
         let names = folder.list("").unwrap_or_default();
@@ -81,6 +88,8 @@ impl<'a> WriteProof<'a> {
 
 impl Drop for WriteProof<'_> {
     fn drop(&mut self) {
-        let _ = self.folder.remove(&self.name);
+        if !self.name.is_empty() {
+            let _ = self.folder.remove(&self.name);
+        }
     }
 }

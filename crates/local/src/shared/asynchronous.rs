@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bonsaidb_core::Result;
+use bonsaidb_core::internal::request::change::ChangeRequest;
 use bonsaidb_core::internal::request::page::{AsyncPages, Page, Pages, Selection};
 use bonsaidb_core::internal::request::{AsyncService, Request, Response};
 use tokio::runtime::Handle;
@@ -76,15 +77,15 @@ impl RemoteDatabase {
     }
 
     /// Sends a wait from a thread of its own. When it is cancelled, it delays neither the end of the runtime nor that of the storage.
-    pub(super) async fn send_async(
+    pub(super) async fn wait_for_change_async(
         self: &Arc<Self>,
         handle: &Database,
-        request: Request,
+        poll: ChangeRequest,
     ) -> Result<Response> {
         let (this, mut handle) = (Arc::clone(self), handle.clone());
         handle.storage.keeps_open = None;
         let (sender, response) = tokio::sync::oneshot::channel();
-        let wait = move || drop(sender.send(this.send(&handle, request)));
+        let wait = move || drop(sender.send(this.wait_for_change(&handle, poll)));
         control::spawn("bonsaidb-wait", wait).map_err(Error::from)?;
         response.await.map_err(|_| Error::InternalCommunication)?
     }

@@ -6,12 +6,14 @@ use std::time::{Duration, SystemTime};
 use bonsaidb_core::connection::Session;
 use bonsaidb_core::internal::request::write::WriteToken;
 use bonsaidb_core::internal::request::{Effect, Request, StorageRequest};
+use bonsaidb_core::schema::SchemaName;
+use bonsaidb_store::{DiskFolder, Folder};
 use bonsaidb_wire::TypesHeader;
 use serde::{Deserialize, Serialize};
 
 use super::requirements::Requirements;
 use crate::message_log::Cursor;
-use crate::sharing::Task;
+use crate::sharing::{BackupTask, Task};
 
 /// An operation, and its context. A change of these types needs a new version of the protocol.
 #[derive(Serialize, Deserialize)]
@@ -30,12 +32,12 @@ pub struct Call {
 #[allow(clippy::large_enum_variant)] // Most calls are requests.
 pub enum Operation {
     /// A request to a database: its `Response`. That to a selection is the first page.
-    Request(String, Request),
+    Request(DatabaseId, Request),
     /// The next page of the connection's selection: a `Response`.
     NextPage,
     /// A request to the storage: its `Response`.
     Storage(StorageRequest),
-    /// Opens a database, if the owner meets the requirements: nothing.
+    /// Opens a database, if the owner meets the requirements: its epoch.
     Open(String, Requirements),
     /// Reads or waits for published messages: a `Batch`.
     Messages {
@@ -45,6 +47,23 @@ pub enum Operation {
     },
     /// Maintenance: its result, as JSON.
     Task(Task),
+}
+
+/// The database of a handle. Of the later ones with its name, only a restored one is its successor.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct DatabaseId {
+    pub name: String,
+    /// The time of its creation, and its schema. `None` matches any database.
+    pub origin: Option<(u64, SchemaName)>,
+}
+
+impl DatabaseId {
+    pub fn named(name: &str) -> Self {
+        Self {
+            name: name.to_owned(),
+            origin: None,
+        }
+    }
 }
 
 impl Call {
@@ -63,6 +82,10 @@ impl Call {
             Operation::Request(_, request @ Request::Write(_)) if !request.changes_data() => {
                 Effect::Read
             }
+            // The owner is never a node of a cluster.
+            Operation::Request(_, Request::Write(write)) if write.view_deletion.is_some() => {
+                Effect::Transaction
+            }
             Operation::Request(_, request) => request.effect(),
             Operation::Storage(request) => request.effect(),
             // The owner uses a folder for the guest.
@@ -77,6 +100,22 @@ impl Call {
     /// Whether the next owner may get it, even if this one has executed it.
     pub fn is_repeatable(&self) -> bool {
         self.effect().is_retryable_elsewhere(false)
+    }
+
+    /// Returns the folder of backups that it changes, or the nearest one above that exists.
+    pub fn written_folder(&self) -> Option<DiskFolder> {
+        use BackupTask::{Add, KeepLast, Replace};
+        let Operation::Task(Task::Backup(path, Replace | Add { .. } | KeepLast(_))) =
+            &self.operation
+        else {
+            return None;
+        };
+        let mut folders = path.ancestors().map(DiskFolder::new);
+        Some(
+            folders
+                .find(|folder| folder.exists("").unwrap_or(true))
+                .unwrap_or(DiskFolder::new(path)),
+        )
     }
 
     /// Returns the time for which the owner may stay silent without doing any work.

@@ -5,6 +5,7 @@
 
 use std::io::ErrorKind;
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -27,6 +28,9 @@ use crate::{Error, Result, Storage, StorageId, control};
 const PENDING_FILE: &str = "lock_pending";
 /// The interval at which a process that yields looks for a writer.
 const YIELD_INTERVAL: Duration = Duration::from_millis(20);
+/// The most intervals for which a backup or another task delays a writer. They are shorter than its timeout.
+const YIELD_DELAYS_MAX: u32 = 25;
+
 /// The first and the longest pause between two attempts.
 const BACKOFF: [Duration; 2] = [Duration::from_micros(250), Duration::from_millis(5)];
 /// A shorter timeout would mistake a busy machine for a suspended owner.
@@ -43,6 +47,8 @@ pub struct Election {
     pub won: OnceLock<Storage>,
     /// The id in the folder when this process first used it.
     id: OnceLock<StorageId>,
+    /// Whether this process has had the folder open as one that yields.
+    has_been_yielding: AtomicBool,
     #[cfg(feature = "encryption")]
     key: Mutex<Option<zeroize::Zeroizing<[u8; 32]>>>,
 }
@@ -67,6 +73,7 @@ impl Election {
             seat: Mutex::new(Seat::Vacant),
             won: OnceLock::new(),
             id: OnceLock::new(),
+            has_been_yielding: AtomicBool::new(false),
             #[cfg(feature = "encryption")]
             key: Mutex::default(),
         })
@@ -81,7 +88,7 @@ impl Election {
             let begun = Instant::now();
             let gives_way =
                 configuration.yields() && pending.is_none() && is_pending(&*self.folder);
-            if !gives_way && let Some(storage) = self.try_open()? {
+            if !gives_way && let Some(storage) = self.try_open(pending.is_some())? {
                 return Ok(Peer::in_process(storage));
             }
             if !matches!(configuration.role, Role::Owner | Role::Recovery)
@@ -92,7 +99,9 @@ impl Election {
             if waited >= timeout {
                 return Err(self.timeout());
             }
-            if !configuration.read_only && pending.is_none() && !waited.is_zero() {
+            // Two tools would evict each other for ever.
+            let may_evict = !configuration.read_only && !self.has_been_yielding.load(Relaxed);
+            if may_evict && pending.is_none() && !waited.is_zero() {
                 pending = self.folder.open(PENDING_FILE, OpenMode::LockExclusive).ok();
             }
             thread::sleep(pause);
@@ -120,7 +129,7 @@ impl Election {
     }
 
     /// Returns `None` if another process has the lock.
-    fn try_open(&self) -> Result<Option<Storage>> {
+    fn try_open(&self, has_waited: bool) -> Result<Option<Storage>> {
         let mut seat = lock(&self.seat);
         match &*seat {
             Seat::Closed => return Err(bonsaidb_store::Error::Closed.into()),
@@ -135,13 +144,14 @@ impl Election {
             self.storage_id()?; // A takeover creates no storage,
             configuration.accept_missing_log = false; // and accepts no later loss.
         }
-        let sharing = Sharing::Owner(Owner::new(&configuration)?);
+        let sharing = Sharing::Owner(Owner::new(&configuration, has_waited)?);
         let storage = match Storage::open_files(configuration, sharing) {
             Err(error) if error.folder_in_use().is_some() => return Ok(None),
             opened => opened?,
         };
         self.id.get_or_init(|| storage.unique_id());
         if storage.state.sharing.yields() {
+            self.has_been_yielding.store(true, Relaxed);
             let (storage, folder) = (storage.clone(), Arc::clone(&self.folder));
             control::spawn("bonsaidb-yield", move || yield_to_writer(storage, &*folder))?;
         } else {
@@ -173,7 +183,10 @@ impl Election {
         }
         let join = Join::new(&socket.challenge, key.as_ref());
         match socket.join(&join) {
-            Ok(peer) => Ok(Some(peer)),
+            Ok(peer) => {
+                proof.leave_to_owner();
+                Ok(Some(peer))
+            }
             Err(Failure::Lost { .. }) => Ok(None),
             Err(Failure::Timeout) => Err(self.timeout()),
             Err(Failure::Fault(fault)) => match fault.into() {
@@ -233,7 +246,10 @@ impl Election {
 
     fn timeout(&self) -> Error {
         let lock = self.folder.locate(ID_FILE);
-        let Some((process_id, program)) = holder::read(&*self.folder) else {
+        // A reader writes no record.
+        let Some((process_id, program)) =
+            holder::read(&*self.folder).or_else(|| control::locker(&lock))
+        else {
             return bonsaidb_store::Error::InUse { path: lock }.into();
         };
         if matches!(
@@ -272,13 +288,22 @@ fn is_pending(folder: &dyn Folder) -> bool {
 }
 
 fn yield_to_writer(storage: Storage, folder: &dyn Folder) {
+    let mut delays = 0;
     loop {
         thread::sleep(YIELD_INTERVAL);
-        if storage.state.sharing.has_ended() {
+        let Some(owner) = storage
+            .state
+            .sharing
+            .owner()
+            .filter(|owner| !owner.is_stopping())
+        else {
             return;
-        }
+        };
         if is_pending(folder) {
-            return storage.close_quietly();
+            if delays == YIELD_DELAYS_MAX || owner.tasks().try_write().is_ok() {
+                return storage.close_quietly();
+            }
+            delays += 1;
         }
     }
 }

@@ -7,12 +7,14 @@ use bonsaidb_core::internal::request::page::Pages;
 use bonsaidb_core::internal::request::write::WriteToken;
 use bonsaidb_core::internal::request::{Effect, PAGE_BYTES, Request, Response, Service};
 use bonsaidb_core::internal::typed::handle::StorageHandle;
-use bonsaidb_wire::{Fault, KnownTypes, encode};
+use bonsaidb_wire::{Fault, Identity, KnownTypes, encode};
 
-use super::call::{Call, Operation};
+use super::admission::WriteProof;
+use super::call::{Call, DatabaseId, Operation, Process};
 use super::requirements::explain;
 use crate::Storage;
 use crate::auth::SessionHandle;
+use crate::catalog::{check_schema_name, is_from_restore};
 
 /// The state of a connection, which has one call at a time.
 pub struct Executor {
@@ -20,12 +22,15 @@ pub struct Executor {
     pages: Option<Box<dyn Pages>>,
     types: KnownTypes,
     may_write: bool,
+    /// `None` if the guest is this process.
+    challenge: Option<Identity>,
     pub storage: Storage,
 }
 
 impl Executor {
-    pub const fn new(storage: Storage, may_write: bool) -> Self {
+    pub const fn new(storage: Storage, may_write: bool, challenge: Option<Identity>) -> Self {
         Self {
+            challenge,
             pages: None,
             types: KnownTypes::new(4),
             may_write,
@@ -37,7 +42,7 @@ impl Executor {
     pub fn execute(&mut self, call: Call) -> Result<Vec<u8>, Fault> {
         let result = catch_unwind(AssertUnwindSafe(|| self.respond(call)));
         let result = result.unwrap_or_else(|_| Err(Error::internal("the request has panicked")));
-        result?.ok_or_else(Fault::unknown_types)
+        result.map_err(name_owner)?.ok_or_else(Fault::unknown_types)
     }
 
     /// Returns `None` if the guest must describe its types first.
@@ -48,8 +53,8 @@ impl Executor {
             None => self.storage.clone(),
         };
         let response = match call.operation {
-            Operation::Request(name, request) => {
-                let mut database = storage.open_for_guest(&name)?;
+            Operation::Request(id, request) => {
+                let mut database = storage.open_for_guest(id)?;
                 if let Some(header) = &call.types {
                     match self
                         .types
@@ -98,6 +103,15 @@ impl Executor {
         if !self.may_write && call.effect() != Effect::Read {
             return Err(crate::Error::from(bonsaidb_store::Error::ReadOnly).into());
         }
+        if let (Some(folder), Some(challenge)) = (call.written_folder(), &self.challenge)
+            && !WriteProof::of(&folder, challenge).exists()
+        {
+            return Err(Error::unsupported(format!(
+                "{} owns the storage and makes its backups, but has another folder at that path: \
+                 choose one that both processes see",
+                Process::current()
+            )));
+        }
         // A guest may be suspended until the record of its first attempt has expired.
         let age = call.first_sent_at.and_then(|time| time.elapsed().ok());
         if call.token.is_some() && age > Some(WriteToken::RETENTION / 2) {
@@ -117,12 +131,31 @@ impl Executor {
 }
 
 impl Storage {
-    fn open_for_guest(&self, name: &str) -> Result<crate::Database, Error> {
+    fn open_for_guest(&self, id: DatabaseId) -> Result<crate::Database, Error> {
+        let name = &*id.name;
         let database = self
             .catalog()
             .unless_restoring(name, &|| self.open_local(name));
         let database = database.map_err(|error| explain(self, error.into()))?;
+        if let Some((epoch, schema)) = &id.origin
+            && *epoch != database.state.transaction_log.epoch
+        {
+            if !is_from_restore(&database.state.store)? {
+                return Err(Error::DatabaseNotFound(id.name));
+            }
+            check_schema_name(name, schema, &database.schematic().name)?;
+        }
         database.run_due_steps()?;
         Ok(database)
     }
+}
+
+/// Says which process has the other types.
+fn name_owner(mut error: Error) -> Error {
+    if let Error::NewerDocument(refusal) = &mut error
+        && let Some(reason) = &mut refusal.reason
+    {
+        *reason = format!("{reason}. The folder is owned by {}", Process::current());
+    }
+    error
 }

@@ -27,17 +27,11 @@ struct State {
 }
 
 impl Inbox {
-    /// Whether there has been a subscriber.
-    pub fn is_used(&self) -> bool {
-        lock(&self.0).cursor.is_some()
-    }
-
-    /// Disconnects the subscribers of one database, or of all.
-    pub fn close(&self, database: Option<&str>) {
-        let is_meant = |name: &String, _: &mut Relay| database.is_none_or(|only| only == name);
+    /// Disconnects the subscribers of all databases.
+    pub fn close(&self) {
         lock(&self.0)
             .relays
-            .extract_if(is_meant)
+            .drain()
             .for_each(|(_, relay)| relay.close());
     }
 
@@ -63,8 +57,12 @@ impl Inbox {
         let delivered = usize::try_from(cursor.number - start.number).unwrap_or(usize::MAX);
         for publication in publications.into_iter().skip(delivered) {
             cursor.number += 1;
+            let Some(payload) = publication.payload else {
+                relays.remove(&publication.database).inspect(Relay::close);
+                continue;
+            };
             if let Some(relay) = relays.get(&publication.database) {
-                relay.publish_raw_to_all(publication.topics, publication.payload.into_vec());
+                relay.publish_raw_to_all(publication.topics, payload.into_vec());
             }
         }
     }
@@ -99,6 +97,13 @@ impl Link {
         self.subscriptions.check_all();
         self.inbox.deliver(after, decode(&response)?);
         Ok(())
+    }
+
+    /// Lets the subscribers of this process see the effect of a call before it returns, as those of the owner do.
+    pub fn update_subscribers(&self) {
+        if lock(&self.inbox.0).cursor.is_some() {
+            let _ = self.fetch_messages(Duration::ZERO);
+        }
     }
 
     fn follow_messages(&self) {

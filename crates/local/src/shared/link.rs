@@ -1,5 +1,6 @@
 //! [`Link`]: a guest's pool of connections, and the retries of its calls when the owner changes.
 
+use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, Mutex};
 use std::time::SystemTime;
 
@@ -32,6 +33,12 @@ pub struct Link {
     is_read_only: bool,
     idle: Mutex<Vec<Peer>>,
     writes: Mutex<WriteNumbers>,
+    /// The number of calls that wait for a change.
+    pub(super) waits: AtomicUsize,
+    /// Held during a poll that takes the place of such a wait.
+    pub(super) polling: Mutex<()>,
+    /// The error of the last request for the version of the accounts.
+    pub(super) accounts_error: Mutex<Option<Error>>,
     pub(super) inbox: Inbox,
     pub subscriptions: Arc<Subscriptions>,
     /// They stop when the link is closed.
@@ -61,6 +68,9 @@ impl Link {
             is_read_only,
             idle: Mutex::new(vec![first]),
             writes: Mutex::default(),
+            waits: AtomicUsize::new(0),
+            polling: Mutex::default(),
+            accounts_error: Mutex::default(),
             inbox: Inbox::default(),
             subscriptions: Arc::new(Subscriptions::new(Arc::clone(&timers))),
             timers,
@@ -79,6 +89,13 @@ impl Link {
     /// Executes a call, and keeps its connection for the caller to [release](Self::release).
     pub(super) fn begin(&self, call: &mut Call, schema: Schema<'_>) -> Result<(Vec<u8>, Peer)> {
         self.check_open()?;
+        if call
+            .session
+            .as_ref()
+            .is_some_and(|session| session.id.is_some())
+        {
+            self.check_accounts()?;
+        }
         if self.is_read_only
             && call.effect() != Effect::Read
             && !matches!(call.operation, Operation::Task(_))
@@ -124,7 +141,11 @@ impl Link {
                 Ok(response) => return Ok((response, peer)),
                 Err(Failure::Fault(fault)) => {
                     self.release(peer);
-                    return Err(fault.into());
+                    return Err(match fault.into() {
+                        // The database has not opened, so nobody has looked for the earlier attempt.
+                        error @ (Error::Storage { .. } | Error::StepFailed(_)) => unsent(error),
+                        error => error,
+                    });
                 }
                 Err(Failure::Timeout) if writes => {
                     return Err(unknown_outcome(&self.timeout(&peer.owner)));
@@ -189,13 +210,13 @@ impl Peer {
     /// Has the owner check the requirements, once for each connection.
     fn open(&mut self, schema: Schema<'_>) -> Result<(), Failure> {
         if let Some((name, requirements)) = schema.requirements
-            && !self.opened.iter().any(|opened| opened == name)
+            && !self.opened.contains(name)
         {
             self.call(&Call::new(
                 Operation::Open(name.to_owned(), requirements.clone()),
                 None,
             ))?;
-            self.opened.push(name.to_owned());
+            self.opened.insert(name.to_owned());
         }
         Ok(())
     }

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Condvar, Mutex, OnceLock, PoisonError, Weak};
+use std::sync::{Arc, Condvar, Mutex, OnceLock, PoisonError, RwLock, Weak};
 use std::time::Duration;
 
 use bonsaidb_core::Error;
@@ -35,6 +35,7 @@ const STOP_TIMEOUTS: [(Activity, Duration); 2] = [
 pub struct Owner {
     messages: MessageLog,
     yields: bool,
+    tasks: RwLock<()>,
     /// Set when the opening has ended. Until then, guests only get a hello, which keeps them waiting.
     storage: OnceLock<Weak<StorageState>>,
     connections: Mutex<BTreeMap<Identity, (Arc<Channel>, Activity)>>,
@@ -55,9 +56,15 @@ enum Activity {
 }
 
 impl Owner {
-    pub fn new(configuration: &StorageConfiguration) -> io::Result<Arc<Self>> {
+    /// With `has_waited`, another process may have just yielded the folder.
+    pub fn new(configuration: &StorageConfiguration, has_waited: bool) -> io::Result<Arc<Self>> {
         Ok(Arc::new(Self {
-            messages: MessageLog::new(control::random()?, configuration.subscriber_bytes),
+            messages: MessageLog::new(
+                control::random()?,
+                configuration.subscriber_bytes,
+                has_waited,
+            ),
+            tasks: RwLock::default(),
             yields: configuration.yields(),
             storage: OnceLock::new(),
             connections: Mutex::default(),
@@ -70,6 +77,10 @@ impl Owner {
 impl Serving for Owner {
     fn yields(&self) -> bool {
         self.yields
+    }
+
+    fn tasks(&self) -> &RwLock<()> {
+        &self.tasks
     }
 
     fn messages(&self) -> &MessageLog {
@@ -96,7 +107,7 @@ impl Serving for Owner {
 
     fn stop(&self) {
         self.start(Weak::new());
-        self.messages.drain();
+        self.messages.close();
         let mut connections = lock(&self.connections);
         self.is_stopping.store(true, Ordering::Release);
         for (awaited, timeout) in STOP_TIMEOUTS {
@@ -128,11 +139,11 @@ impl Owner {
         let proof = WriteProof::of(folder, &challenge);
         let (id, body) = next_request(&channel)?;
         let may_write = proof.exists();
-        drop(proof);
+
         let Some(state) = self.storage.wait().upgrade() else {
             return Ok(());
         };
-        let mut executor = Executor::new(Storage::of(&state), may_write);
+        let mut executor = Executor::new(Storage::of(&state), may_write, Some(challenge));
         let admitted =
             decode::<Join>(&body).and_then(|join| join.check(&challenge, &executor.storage));
         match admitted.and_then(|()| self.register(challenge, &channel)) {
@@ -145,6 +156,7 @@ impl Owner {
             id,
             encode(&Process::current()).map_err(Fault::from),
         )
+        .map(|()| drop(proof))
         .and_then(|()| self.serve_calls(&challenge, &channel, &mut executor));
         lock(&self.connections).remove(&challenge);
         self.changed.notify_all();

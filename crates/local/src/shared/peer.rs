@@ -1,5 +1,6 @@
 //! [`Peer`]: a guest's connection to the owner, for one call at a time. The owner may be the guest's own process.
 
+use std::collections::BTreeSet;
 use std::io::{self, ErrorKind};
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -7,7 +8,7 @@ use std::time::{Duration, Instant};
 use bonsaidb_core::Error;
 use bonsaidb_wire::{Event, Fault, Identity, Refused, Side, decode, encode};
 
-use super::admission::Join;
+use super::admission::{Join, WriteProof};
 use super::call::{Call, Process};
 use super::executor::Executor;
 use crate::Storage;
@@ -20,7 +21,7 @@ pub struct Peer {
     transport: Transport,
     pub owner: Process,
     /// The databases whose requirements this owner meets.
-    pub opened: Vec<String>,
+    pub opened: BTreeSet<String>,
 }
 
 enum Transport {
@@ -48,11 +49,11 @@ pub enum Failure {
 
 impl Peer {
     pub fn in_process(storage: Storage) -> Self {
-        let transport = Transport::InProcess(Executor::new(storage, true));
+        let transport = Transport::InProcess(Executor::new(storage, true, None));
         Self {
             transport,
             owner: Process::current(),
-            opened: Vec::new(),
+            opened: BTreeSet::new(),
         }
     }
 
@@ -80,7 +81,17 @@ impl Peer {
             });
         }
         let result = match &mut self.transport {
-            Transport::Socket(socket) => return socket.exchange(body, call.wait()),
+            Transport::Socket(socket) => {
+                let folder = call.written_folder();
+                let proof = folder
+                    .as_ref()
+                    .map(|folder| WriteProof::of(folder, &socket.challenge));
+                proof
+                    .iter()
+                    .try_for_each(WriteProof::create)
+                    .map_err(Error::from)?;
+                return socket.exchange(body, call.wait());
+            }
             Transport::InProcess(executor) => executor.execute(decode(&body)?),
         };
         // Once it has yielded, another process may have changed the files under the call.
@@ -116,7 +127,7 @@ impl Socket {
         Ok(Peer {
             owner: decode(&self.exchange(encode(join)?, Duration::ZERO)?)?,
             transport: Transport::Socket(Box::new(self)),
-            opened: Vec::new(),
+            opened: BTreeSet::new(),
         })
     }
 

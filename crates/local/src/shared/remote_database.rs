@@ -1,5 +1,6 @@
 //! [`RemoteDatabase`]: the service behind a guest's handle of a database.
 
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
@@ -16,7 +17,7 @@ use bonsaidb_wire::decode;
 #[cfg(feature = "async")]
 use {bonsaidb_core::internal::request::page::AsyncPages, tokio::runtime::Handle};
 
-use super::call::{Call, Operation};
+use super::call::{Call, DatabaseId, Operation};
 use super::link::{Link, Schema};
 use super::peer::Peer;
 use super::requirements::Requirements;
@@ -25,9 +26,14 @@ use crate::Database;
 use crate::jobs::Jobs;
 use crate::message_log::WAIT_MAX;
 use crate::sharing::{OwnerLink, Remote};
+use crate::sync::lock;
+
+/// The most live queries of a process that wait in the owner, where each takes a connection. Others poll at an interval.
+const WAITS_MAX: usize = 32;
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 pub struct RemoteDatabase {
-    pub name: String,
+    pub id: DatabaseId,
     pub schematic: Arc<Schematic>,
     pub link: Arc<Link>,
     has_typed_owner: bool,
@@ -40,12 +46,12 @@ pub struct RemoteDatabase {
 impl RemoteDatabase {
     pub(super) fn new(
         link: &Arc<Link>,
-        name: &str,
+        id: DatabaseId,
         schematic: Arc<Schematic>,
         requirements: Option<Requirements>,
     ) -> Arc<Self> {
         Arc::new(Self {
-            name: name.to_owned(),
+            id,
             schematic,
             link: Arc::clone(link),
             has_typed_owner: link.is_remote(),
@@ -67,7 +73,7 @@ impl RemoteDatabase {
 #[cfg_attr(feature = "async", async_trait::async_trait)]
 impl Remote for RemoteDatabase {
     fn name(&self) -> &str {
-        &self.name
+        &self.id.name
     }
 
     fn schematic(&self) -> &Arc<Schematic> {
@@ -83,7 +89,7 @@ impl Remote for RemoteDatabase {
     }
 
     fn relay(&self, queue_bytes: usize) -> Result<Relay> {
-        self.link.relay(&self.name, queue_bytes)
+        self.link.relay(&self.id.name, queue_bytes)
     }
 
     fn call(self: Arc<Self>, handle: &Database, request: Request) -> Result<Response> {
@@ -138,17 +144,36 @@ impl RemoteDatabase {
                 Ok(Page::concat(Scan::all(self, handle, &selection)?).into())
             }
             Request::Change(poll) if poll.is_long_poll() => self.long_poll(handle, *poll),
-            Request::Publish(..) => self.send(handle, request).inspect(|_| {
-                // As in the owner, the subscribers of this process have the message when the call returns.
-                if self.link.inbox.is_used() {
-                    let _ = self.link.fetch_messages(Duration::ZERO);
-                }
-            }),
+            Request::Publish(..) => self
+                .send(handle, request)
+                .inspect(|_| self.link.update_subscribers()),
             request => self.send(handle, request),
         }
     }
 
-    pub(super) fn send(&self, handle: &Database, request: Request) -> Result<Response> {
+    /// Waits for a change, or for a part of the time of the request.
+    pub(super) fn wait_for_change(
+        &self,
+        handle: &Database,
+        poll: ChangeRequest,
+    ) -> Result<Response> {
+        let one_more = |waits| (waits < WAITS_MAX).then_some(waits + 1);
+        if self
+            .link
+            .waits
+            .fetch_update(Relaxed, Relaxed, one_more)
+            .is_ok()
+        {
+            let response = self.send(handle, poll.into());
+            self.link.waits.fetch_sub(1, Relaxed);
+            return response;
+        }
+        std::thread::sleep(poll.wait.min(POLL_INTERVAL));
+        let _polling = lock(&self.link.polling);
+        self.send(handle, poll.waiting(Duration::ZERO).into())
+    }
+
+    fn send(&self, handle: &Database, request: Request) -> Result<Response> {
         let (response, peer) = self.begin(handle, request)?;
         self.link.release(peer);
         Ok(response)
@@ -161,17 +186,17 @@ impl RemoteDatabase {
         mut request: Request,
     ) -> Result<(Response, Peer)> {
         let is_untyped_query = self.requirements.is_none()
-            && self.name != ADMIN_DATABASE_NAME
+            && self.id.name != ADMIN_DATABASE_NAME
             && !request.queries_mut().is_empty();
         let own = (request.has_types() && self.requirements.is_some())
             .then(|| self.schematic.caller_types());
         let other = request.other_types(&self.schematic)?;
         let schema = Schema {
-            requirements: self.requirements.as_ref().map(|all| (&*self.name, all)),
+            requirements: self.requirements.as_ref().map(|all| (&*self.id.name, all)),
             types: other.as_ref().or(own).map(|types| &**types),
         };
         let mut call = Call::new(
-            Operation::Request(self.name.clone(), request),
+            Operation::Request(self.id.clone(), request),
             handle.session(),
         );
         call.token = handle.context().token;
@@ -182,7 +207,7 @@ impl RemoteDatabase {
             return Err(bonsaidb_core::Error::expired(text));
         }
         if let (None, Some(storage)) = (self.local.get(), self.link.election.won.get())
-            && let Ok(local) = storage.open_with_schema(&self.name, &self.schematic.name)
+            && let Ok(local) = storage.open_with_schema(&self.id.name, &self.schematic.name)
         {
             self.local.get_or_init(|| local);
         }
@@ -202,14 +227,14 @@ impl RemoteDatabase {
         loop {
             let wait = poll.wait.saturating_sub(begun.elapsed()).min(WAIT_MAX);
             let response = self
-                .send_async(handle, poll.clone().waiting(wait).into())
+                .wait_for_change_async(handle, poll.clone().waiting(wait))
                 .await?;
             let change = Change::try_from(response)?;
             if change.differs_from(poll.after) || begun.elapsed() >= poll.wait {
                 // The owner has checked the session as it was before the wait.
                 Request::from(poll)
                     .needs()
-                    .check(handle.session(), &self.name)?;
+                    .check(handle.session(), &self.id.name)?;
                 return Ok(change.into());
             }
         }

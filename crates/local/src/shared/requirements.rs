@@ -36,6 +36,14 @@ impl Requirements {
         all.add_collections(schematic);
         #[cfg(feature = "access")]
         all.add_access_rules(schematic);
+        #[cfg(feature = "encryption")]
+        if configuration.check_key_permissions
+            && schematic
+                .collections()
+                .any(|name| schematic.encryption_key_for_collection(name).is_some())
+        {
+            all.add("option `check_key_permissions`".to_owned(), (), 0);
+        }
         if !configuration.read_only {
             all.add_constraints(schematic);
             all.add_options(configuration);
@@ -60,8 +68,15 @@ impl Requirements {
             if let Some(expiry) = &collection.expiry {
                 self.add(format!("expiry of `{name}`"), expiry.version, 0);
             }
-            for field in collection.search.iter().flat_map(|search| &search.fields) {
-                self.add(format!("search in `{}` of `{name}`", field.name), (), 0);
+            if let Some(search) = &collection.search {
+                for field in &search.fields {
+                    let definition = (&field.path, &search.language, &search.within);
+                    self.add(
+                        format!("search in `{}` of `{name}`", field.name),
+                        definition,
+                        0,
+                    );
+                }
             }
         }
         for view in schematic
@@ -134,6 +149,9 @@ impl Requirements {
     }
 
     fn add_options(&mut self, configuration: &StorageConfiguration) {
+        if configuration.key_value_persistence.is_immediate() {
+            self.add("immediate `key_value_persistence`".to_owned(), (), 0);
+        }
         if configuration.keep_history {
             self.add("option `keep_history`".to_owned(), (), 0);
         }
@@ -145,8 +163,8 @@ impl Requirements {
         }
     }
 
-    /// Opens a database of the owner, and fails if that lacks a requirement.
-    pub fn check(&self, owner: &Storage, name: &str) -> Result<()> {
+    /// Opens a database of the owner, and returns its epoch. Fails if the owner lacks a requirement.
+    pub fn check(&self, owner: &Storage, name: &str) -> Result<u64> {
         let database = owner
             .open_with_schema(name, &self.schema)
             .map_err(|error| explain(owner, error))?;
@@ -158,7 +176,10 @@ impl Requirements {
                 Some(_) => {
                     return Err(lacks(owner, &format!("version {version} of the {name}")).into());
                 }
-                None => return Err(lacks(owner, &format!("this program's {name}")).into()),
+                None => {
+                    self.check_names(owner, &database.state.name)?;
+                    return Err(lacks(owner, &format!("this program's {name}")).into());
+                }
             }
         }
         for step in self.steps.iter().filter(|step| !own.steps.contains(step)) {
@@ -169,6 +190,22 @@ impl Requirements {
                 .all(|records| records.is_done(step))
             {
                 return Err(lacks(owner, &format!("the step `{step}`")).into());
+            }
+        }
+        Ok(database.state.transaction_log.epoch)
+    }
+
+    /// Fails if a later release has renamed a collection. No restart would help then.
+    fn check_names(&self, owner: &Storage, database: &str) -> Result<()> {
+        for records in owner.step_records(database)? {
+            for (former, new) in records.former_names() {
+                if self
+                    .parts
+                    .keys()
+                    .any(|(name, _)| *name == format!("collection `{former}`"))
+                {
+                    return Err(Error::collection_renamed(former, new).into());
+                }
             }
         }
         Ok(())

@@ -82,7 +82,7 @@ impl Scan {
         // The owner has the session as it was at the beginning.
         self.selection
             .needs()
-            .check(self.handle.session(), &self.remote.name)?;
+            .check(self.handle.session(), &self.remote.id.name)?;
         match peer.call(&Call::new(Operation::NextPage, None)) {
             Ok(body) => Ok(Next::Page(Box::new(self.received(decode(&body)?, peer)?))),
             Err(Failure::Lost { .. }) => Ok(Next::OwnerLost),

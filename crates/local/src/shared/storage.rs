@@ -10,8 +10,9 @@ use bonsaidb_core::internal::request::{Response, StorageRequest};
 use bonsaidb_core::internal::support::opaque::Opaque;
 use bonsaidb_core::schema::{SchemaName, Schematic};
 
-use super::call::{Call, Operation};
+use super::call::{Call, DatabaseId, Operation};
 use super::election::Election;
+use super::link::Schema;
 use super::requirements::Requirements;
 use super::{Link, RemoteDatabase};
 use crate::auth::SessionHandle;
@@ -42,7 +43,7 @@ impl Storage {
             let (path, link) = (election.path.clone(), Arc::new(Link::new(election, peer)?));
             let admin = RemoteDatabase::new(
                 &link,
-                ADMIN_DATABASE_NAME,
+                DatabaseId::named(ADMIN_DATABASE_NAME),
                 configuration.admin_schema()?,
                 None,
             );
@@ -77,12 +78,17 @@ impl Storage {
             Err(unregistered)
         })?;
         let requirements = Requirements::of(&schematic, &self.state.configuration);
-        link.call(Call::new(
-            Operation::Open(name.to_owned(), requirements.clone()),
-            self.session(),
-        ))?;
+        let open = Operation::Open(name.to_owned(), requirements.clone());
+        let (epoch, mut peer) =
+            link.begin(&mut Call::new(open, self.session()), Schema::default())?;
+        peer.opened.insert(name.to_owned());
+        link.release(peer);
+        let id = DatabaseId {
+            origin: Some((bonsaidb_wire::decode(&epoch)?, schema.clone())),
+            ..DatabaseId::named(name)
+        };
         Ok(Database::remote(
-            RemoteDatabase::new(link, name, schematic, Some(requirements)),
+            RemoteDatabase::new(link, id, schematic, Some(requirements)),
             self.clone(),
         ))
     }
@@ -101,25 +107,19 @@ impl Storage {
         let described = self.ask::<DescribedSchema>(&**link, Task::Describe(name.to_owned()))?;
         let schematic = Arc::new(described.into_schematic()?);
         Ok(Database::remote(
-            RemoteDatabase::new(link, name, schematic, None),
+            RemoteDatabase::new(link, DatabaseId::named(name), schematic, None),
             self.clone(),
         ))
     }
 
     /// Has the owner execute a request on the catalog.
     fn execute_remotely(&self, link: &Link, request: StorageRequest) -> core::Result<Response> {
-        let deleted = match &request {
-            StorageRequest::DeleteDatabase(name) => Some(name.clone()),
-            StorageRequest::CreateDatabase { name, schema, .. } => {
-                crate::database_name::check_database_name(self, name)?;
-                self.schema(schema).map(|_| None)?
-            }
-            _ => None,
-        };
-        let response = link.call(Call::new(Operation::Storage(request), self.session()))?;
-        if let Some(name) = deleted {
-            link.inbox.close(Some(&name));
+        if let StorageRequest::CreateDatabase { name, schema, .. } = &request {
+            crate::database_name::check_database_name(self, name)?;
+            self.schema(schema)?;
         }
+        let response = link.call(Call::new(Operation::Storage(request), self.session()))?;
+        link.update_subscribers();
         bonsaidb_wire::decode(&response)
     }
 
@@ -195,7 +195,7 @@ impl OwnerLink for Link {
         }
         let closed = self.election.close();
         self.timers.stop();
-        self.inbox.close(None);
+        self.inbox.close();
         self.disconnect();
         closed
     }
@@ -203,16 +203,21 @@ impl OwnerLink for Link {
     fn accounts_version(&self) -> u64 {
         let request = ChangeRequest::new(Subject::Database).into();
         let call = Call::new(
-            Operation::Request(ADMIN_DATABASE_NAME.to_owned(), request),
+            Operation::Request(DatabaseId::named(ADMIN_DATABASE_NAME), request),
             None,
         );
-        match self
+        let response = self
             .call(call)
-            .and_then(|response| bonsaidb_wire::decode(&response))
-        {
+            .and_then(|response| bonsaidb_wire::decode(&response));
+        *lock(&self.accounts_error) = response.as_ref().err().cloned();
+        match response {
             Ok(Response::Change(change)) => change.position,
             _ => bonsaidb_store::environment::random(),
         }
+    }
+
+    fn check_accounts(&self) -> core::Result<()> {
+        lock(&self.accounts_error).clone().map_or(Ok(()), Err)
     }
 
     fn schemas(&self) -> Vec<Arc<Schematic>> {

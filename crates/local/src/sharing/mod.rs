@@ -13,6 +13,9 @@ pub use self::traits::{OwnerLink, Remote, Serving};
 use crate::control::{ControlSocket, FILE_NAME};
 use crate::{Result, Storage};
 
+/// The most times that a process begins a task, and has to yield the folder during it.
+const TASK_ATTEMPTS_MAX: usize = 8;
+
 /// The part that a storage has in the sharing of its folder.
 pub enum Sharing {
     /// It has the files open for itself.
@@ -114,13 +117,26 @@ impl Storage {
         task: impl FnOnce() -> Result<Task>,
         work: impl Fn(&Self) -> Result<T>,
     ) -> Result<T> {
-        while let Ok(storage) = link.files(self)? {
+        for _ in 0..TASK_ATTEMPTS_MAX {
+            let Ok(storage) = link.files(self)? else {
+                return self.ask(&**link, task()?);
+            };
+            let _running = storage
+                .state
+                .sharing
+                .owner()
+                .map(|owner| owner.tasks().read());
             let result = work(&storage);
             if !storage.state.sharing.has_ended() {
                 return result;
             }
         }
-        self.ask(&**link, task()?)
+        Err(core::Error::unavailable(format!(
+            "writers have interrupted this work on {} {TASK_ATTEMPTS_MAX} times: repeat it while \
+             one of them keeps the folder open",
+            self.state.path.display()
+        ))
+        .into())
     }
 
     pub(crate) fn ask<T: DeserializeOwned>(&self, link: &dyn OwnerLink, task: Task) -> Result<T> {

@@ -1,6 +1,6 @@
 //! The owner and the guests of a shared folder, as the handles of a storage see them.
 
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, RwLock, Weak};
 
 use bonsaidb_core::Result;
 use bonsaidb_core::circulate::Relay;
@@ -29,6 +29,9 @@ pub trait Serving: Send + Sync {
     fn is_stopping(&self) -> bool;
     /// Whether it serves nobody, and closes the folder for an arriving writer.
     fn yields(&self) -> bool;
+    /// Returns the lock that each running [`Task`] shares. It delays yielding briefly.
+    fn tasks(&self) -> &RwLock<()>;
+
     fn messages(&self) -> &MessageLog;
 }
 
@@ -49,6 +52,9 @@ pub trait OwnerLink: Send + Sync {
     fn files(&self, guest: &Storage) -> crate::Result<Result<Storage, String>>;
     /// Returns a number that changes with each commit of the admin database, and after an error.
     fn accounts_version(&self) -> u64;
+    /// Returns that error, which has left all sessions without permissions.
+    fn check_accounts(&self) -> Result<()>;
+
     /// Returns the registered schemas, without that of the admin database.
     fn schemas(&self) -> Vec<Arc<Schematic>>;
     /// Registers a new schema, also for the time after a takeover.
