@@ -152,6 +152,10 @@ fn a_suspended_owner_is_named_and_stays_the_owner() -> Result {
             .assume_identity(IdentityReference::user(user).ok()?)
             .ok()
     });
+    let mut count = Task::find(&guest)
+        .filter(|t| t.title.eq("none"))
+        .watch_with(|q| q.count());
+    eventually(|| count.next()?.ok());
     owner.signal("STOP");
     let name = format!("process {}", owner.0.id());
     fails_with(
@@ -160,7 +164,12 @@ fn a_suspended_owner_is_named_and_stays_the_owner() -> Result {
     );
     fails_with(&name, Storage::open(impatient));
     fails_with(&name, session.list_databases());
+    fails_with(&name, count.next().unwrap());
     owner.signal("CONT");
+    assert_eq!(
+        eventually(|| count.next_timeout(Duration::from_secs(5)).ok()),
+        Some(0)
+    );
     eventually(|| Task::get(&1, &guest).ok());
     fails_with(&name, guest.storage().health());
     Ok(())

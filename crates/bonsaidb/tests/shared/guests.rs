@@ -198,3 +198,19 @@ fn a_tool_that_has_yielded_evicts_no_other() -> Result {
     drop(second);
     Ok(first.verify().map(drop)?)
 }
+
+#[test]
+#[cfg(target_os = "linux")] // Elsewhere, a copy may have the time of creation of its original.
+fn a_guest_does_not_take_over_a_copy_of_its_folder() -> Result {
+    let folder = tempdir()?;
+    let (owner, guest) = (open(&folder)?, open(&folder)?);
+    drop(owner);
+    let [id, copy] = ["storage-id", "copy"].map(|name| folder.path().join(name));
+    if id.metadata()?.created().is_ok() {
+        std::thread::sleep(Duration::from_millis(20)); // a tick of the clock of files
+        std::fs::copy(&id, &copy)?;
+        std::fs::rename(&copy, &id)?;
+        fails_with("was replaced", Task::find(&guest).count());
+    }
+    Ok(())
+}

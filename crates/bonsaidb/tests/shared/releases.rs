@@ -31,12 +31,16 @@ fn a_new_collection_is_refused_while_the_older_release_owns_the_folder() -> Resu
     let folder = tempdir()?;
     let newer = || Database::open::<Newer>(shared(&folder));
     let (owner, guest, older) = (newer()?, newer()?, open(&folder)?);
+    let mut count = Chore::find(&guest).watch_with(|q| q.count());
+    assert_eq!(count.next().unwrap()?, 0);
     drop(owner);
     task("prune").push_into(&older)?;
     fails_with("lacks this program's collection", newer());
     fails_with("restart that process", Chore::find(&guest).count());
+    fails_with("restart that process", count.next().unwrap());
     drop(older);
     assert_eq!(Chore::find(&guest).count()?, 0);
+    assert_eq!(count.next().unwrap()?, 0);
     Ok(())
 }
 

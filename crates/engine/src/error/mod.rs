@@ -214,7 +214,11 @@ pub enum Error {
         "{} is in use: process {process_id}{} has it open{}",
         path.display(),
         program.as_ref().map_or_else(String::new, |name| format!(" (`{name}`)")),
-        if *process_id == std::process::id() { ", and this process has that id" } else { "" }
+        if *process_id == std::process::id() {
+            ", and this process has that id"
+        } else {
+            ". Two programs can use one folder if both set `shared(true)`"
+        }
     )]
     InUse {
         /// The file that is locked.
@@ -227,7 +231,8 @@ pub enum Error {
     /// A shared storage has waited in vain for the process that has its folder open.
     #[error(
         "{} is in use: process {process_id}{} has it open, and has not answered in time. Resume \
-         it if it is suspended, or restart it with `shared(true)`, as the same user",
+         it if it is suspended, or restart it with `shared(true)`, as the same user. A restart \
+         also replaces a deleted `_control`",
         path.display(),
         program.as_ref().map_or_else(String::new, |name| format!(" (`{name}`)")),
     )]

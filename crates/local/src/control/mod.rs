@@ -21,7 +21,7 @@ use std::{io, thread};
 use bonsaidb_wire::Identity;
 
 pub use self::channel::{Channel, is_timeout};
-pub use self::platform::locker;
+pub use self::platform::{FileId, locker};
 use self::socket::Listener;
 pub use self::socket::{FILE_NAME, Stream, connect, remove};
 use crate::sync::lock;

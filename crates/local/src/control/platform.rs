@@ -37,10 +37,7 @@ pub fn has_mere_readers(_: &Path) -> io::Result<bool> {
 #[cfg(target_os = "linux")]
 pub fn locker(path: &Path) -> Option<(u32, Option<String>)> {
     use std::fs;
-    let (inode, path) = (
-        std::os::unix::fs::MetadataExt::ino(&path.metadata().ok()?),
-        path.canonicalize().ok()?,
-    );
+    let (inode, path) = (FileId::of(path).ok()?.0, path.canonicalize().ok()?);
     fs::read_to_string("/proc/locks")
         .ok()?
         .lines()
@@ -59,4 +56,24 @@ pub fn locker(path: &Path) -> Option<(u32, Option<String>)> {
 #[cfg(not(target_os = "linux"))]
 pub fn locker(_: &Path) -> Option<(u32, Option<String>)> {
     None
+}
+
+/// What distinguishes a file from its copy: its inode, and the time of its creation.
+#[derive(Clone, Copy)]
+pub struct FileId(u64, Option<std::time::SystemTime>);
+
+impl FileId {
+    pub fn of(path: &Path) -> io::Result<Self> {
+        let metadata = path.metadata()?;
+        #[cfg(unix)]
+        let inode = std::os::unix::fs::MetadataExt::ino(&metadata);
+        #[cfg(not(unix))]
+        let inode = 0; // Windows moves no folder with open files.
+        Ok(Self(inode, metadata.created().ok()))
+    }
+
+    /// Either part alone can change: the inode on FAT, and the time on an overlay.
+    pub fn is_other_than(self, other: Self) -> bool {
+        self.0 != other.0 && self.1 != other.1
+    }
 }

@@ -126,5 +126,6 @@ pub fn connect(folder: &Path, timeout: Duration) -> io::Result<Stream> {
 
 /// Removes the file. A stale one is harmless, but delays others: Windows is slow to refuse a connection.
 pub fn remove(folder: &Path) {
-    let _ = DiskFolder::new(folder).remove(FILE_NAME);
+    // Others may be reading it, and the next owner needs its name at once.
+    let _ = <dyn Folder>::remove_if_exists(&DiskFolder::new(folder), FILE_NAME);
 }

@@ -57,7 +57,7 @@ impl LockHolder {
         // A child of `fork` leaves the file of its parent. Windows removes no locked file, so it is closed first.
         let is_closed = process::id() == self.process_id && lock(&self.file).take().is_some();
         if is_closed {
-            let _ = self.folder.remove(FILE);
+            let _ = self.folder.remove_if_exists(FILE);
         }
     }
 }

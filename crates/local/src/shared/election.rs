@@ -18,6 +18,7 @@ use super::call::Process;
 use super::owner::Owner;
 use super::peer::{Failure, Peer, Socket};
 use crate::config::{Role, StorageConfiguration};
+use crate::control::FileId;
 use crate::folder::holder;
 use crate::sharing::Sharing;
 use crate::storage_id::ID_FILE;
@@ -45,8 +46,8 @@ pub struct Election {
     seat: Mutex<Seat>,
     /// The storage, once this process owns it permanently.
     pub won: OnceLock<Storage>,
-    /// The id in the folder when this process first used it.
-    id: OnceLock<StorageId>,
+    /// The id in the folder when this process first used it, and the identity of its file, which a copy lacks.
+    id: OnceLock<(StorageId, Option<FileId>)>,
     /// Whether this process has had the folder open as one that yields.
     has_been_yielding: AtomicBool,
     #[cfg(feature = "encryption")]
@@ -149,7 +150,7 @@ impl Election {
             Err(error) if error.folder_in_use().is_some() => return Ok(None),
             opened => opened?,
         };
-        self.id.get_or_init(|| storage.unique_id());
+        self.is_first_storage(storage.unique_id());
         if storage.state.sharing.yields() {
             self.has_been_yielding.store(true, Relaxed);
             let (storage, folder) = (storage.clone(), Arc::clone(&self.folder));
@@ -212,7 +213,7 @@ impl Election {
         let given = lock(&self.configuration).unique_id.map(StorageId::from);
         let found = given.or(stored.map(|(id, _)| id));
         found
-            .filter(|found| found == self.id.get_or_init(|| *found))
+            .filter(|found| self.is_first_storage(*found))
             .ok_or_else(|| {
                 let message = format!(
                     "{} was replaced while it was open: open it again",
@@ -224,6 +225,15 @@ impl Election {
                 }
                 .into()
             })
+    }
+
+    fn is_first_storage(&self, id: StorageId) -> bool {
+        let file = FileId::of(&self.folder.locate(ID_FILE)).ok();
+        let (first_id, first_file) = *self.id.get_or_init(|| (id, file));
+        id == first_id
+            && !file
+                .zip(first_file)
+                .is_some_and(|(file, first)| file.is_other_than(first))
     }
 
     /// Returns the key for the [admission](super::admission), if the storage has a vault.

@@ -152,10 +152,16 @@ impl Storage {
 
 /// Says which process has the other types.
 fn name_owner(mut error: Error) -> Error {
-    if let Error::NewerDocument(refusal) = &mut error
-        && let Some(reason) = &mut refusal.reason
-    {
-        *reason = format!("{reason}. The folder is owned by {}", Process::current());
+    let reason = match &mut error {
+        Error::NewerDocument(refusal) => refusal.reason.as_mut(),
+        Error::InvalidDocument { reason, .. } => Some(reason),
+        _ => None,
+    };
+    if let Some(reason) = reason {
+        *reason = format!(
+            "{reason}. The folder is owned by {}: restart that if its release is older",
+            Process::current()
+        );
     }
     error
 }

@@ -4,7 +4,6 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-use bonsaidb_core::Result;
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::circulate::Relay;
 use bonsaidb_core::connection::HasSession;
@@ -12,6 +11,7 @@ use bonsaidb_core::internal::request::change::{Change, ChangeRequest};
 use bonsaidb_core::internal::request::page::{Page, Pages, Selection};
 use bonsaidb_core::internal::request::{Request, Response, Service};
 use bonsaidb_core::schema::Schematic;
+use bonsaidb_core::{Error, Result, StorageErrorKind};
 use bonsaidb_macros::twin;
 use bonsaidb_wire::decode;
 #[cfg(feature = "async")]
@@ -157,6 +157,21 @@ impl RemoteDatabase {
         handle: &Database,
         poll: ChangeRequest,
     ) -> Result<Response> {
+        let wait = poll.wait;
+        match self.wait_or_poll(handle, poll) {
+            // An older release has taken over. The live query goes on after it.
+            Err(Error::Storage {
+                kind: StorageErrorKind::Incompatible,
+                message,
+            }) => {
+                std::thread::sleep(wait);
+                Err(Error::unavailable(message))
+            }
+            response => response,
+        }
+    }
+
+    fn wait_or_poll(&self, handle: &Database, poll: ChangeRequest) -> Result<Response> {
         let one_more = |waits| (waits < WAITS_MAX).then_some(waits + 1);
         if self
             .link
@@ -204,7 +219,7 @@ impl RemoteDatabase {
         // A tool checks a query before it runs without the types.
         if is_untyped_query && self.has_typed_owner && peer.storage().is_some() {
             let text = "the program with the types has closed the folder: repeat the command";
-            return Err(bonsaidb_core::Error::expired(text));
+            return Err(Error::expired(text));
         }
         if let (None, Some(storage)) = (self.local.get(), self.link.election.won.get())
             && let Ok(local) = storage.open_with_schema(&self.id.name, &self.schematic.name)

@@ -26,7 +26,11 @@ fn is_trash(name: &str) -> bool {
 
 impl dyn Folder {
     /// Removes a file, which may be open or missing.
-    pub(crate) fn remove_if_exists(&self, path: &str) -> Result<()> {
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Io`].
+    pub fn remove_if_exists(&self, path: &str) -> Result<()> {
         let trash = trash_path(parent(path));
         match self.rename(path, &trash) {
             Ok(()) => self.unlink(&trash),

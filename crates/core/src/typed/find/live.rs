@@ -161,7 +161,7 @@ impl State {
         {
             (self.watch, self.has_ended) = (Err(error.clone()), true);
         }
-        changed
+        self.record(changed)
     }
 
     /// Makes a query that did not reach the data run again, without a further change.
