@@ -98,9 +98,10 @@ fn tour(db: &Database) -> Result<()> {
 
 /// Prints the best hits with their scores.
 fn show(db: &Database, heading: &str, query: &str) -> Result<()> {
-    let count = Entry::search(db, query).count()?;
+    let search = Entry::search(db, query).with_exclusions();
+    let count = search.clone().count()?;
     println!("\n{heading}: {query}  ({count} found)");
-    for hit in Entry::search(db, query).snippets(16).limit(5).hits()? {
+    for hit in search.snippets(16).limit(5).hits()? {
         let fields = hit.snippets.iter().map(bracketed).collect::<Vec<_>>();
         println!("  {:5.2}  {}", hit.score, fields.join(": "));
     }

@@ -36,7 +36,7 @@ export function searchBox(search, down) {
       const fields = about.search?.fields.map(({ name }) => name) ?? searchedFields(about);
       element.hidden = !fields.length;
       input.previousSibling.textContent = `Search in ${fields.join(", ")}`;
-      input.placeholder = about.search ? `words, "a phrase", this OR that, -not, ${fields[0]}:word` : "A part of the text";
+      input.placeholder = about.search ? `words, "a phrase", this OR that, ${fields[0]}:word` : "A part of the text";
       if (text === sent) return;
       cancel();
       input.value = sent = text;

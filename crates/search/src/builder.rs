@@ -194,11 +194,10 @@ impl Inverter<'_> {
             .iter()
             .flat_map(|document| &tokens[document.tokens.clone()]);
         spellings
-            .filter_map(|token| terms.of_spellings.get(*token as usize))
-            .flatten()
+            .flat_map(|token| terms.of(*token))
             .for_each(|&term| {
                 let count = &mut self.slots[term as usize];
-                if *count == 0 && term != Terms::NONE {
+                if *count == 0 {
                     used.push(term);
                 }
                 *count += 1;
@@ -225,12 +224,7 @@ impl Inverter<'_> {
         for (document, number) in documents.iter().zip(start..) {
             let mut position = 0_u32;
             for &token in &self.tokens[document.tokens.clone()] {
-                for term in *self
-                    .terms
-                    .of_spellings
-                    .get(token as usize)
-                    .unwrap_or(&[Terms::NONE; 2])
-                {
+                for &term in self.terms.of(token) {
                     if term.wrapping_sub(wanted.start) < wanted.end - wanted.start {
                         let offset = &mut self.slots[term as usize];
                         self.occurrences[*offset as usize] = [number, position];

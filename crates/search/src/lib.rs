@@ -32,4 +32,6 @@ pub use merge::Merge;
 pub use merge_policy::{choose_full_merge, choose_merge};
 pub use searcher::{Collector, PartitionRange, Searcher};
 pub use segment::{Deletions, FIELDS_MAX, Location, RowSink, Segment, SegmentInfo};
-pub use text::{Analyzer, Excerpt, Highlighter, Phrase, Term, TextQuery, UnknownLanguage, Word};
+pub use text::{
+    Analyzer, Excerpt, Highlighter, Phrase, Prefix, Syntax, Term, TextQuery, UnknownLanguage, Word,
+};

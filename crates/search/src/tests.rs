@@ -7,7 +7,8 @@ use std::sync::Arc;
 use bonsaidb_store::{MemoryFolder, Options, Snapshot, Store};
 
 use crate::{
-    Analyzer, DocumentText, Location, Merge, Result, Searcher, Segment, SegmentBuilder, TextQuery,
+    Analyzer, DocumentText, Location, Merge, Result, Searcher, Segment, SegmentBuilder, Syntax,
+    TextQuery,
 };
 
 const WEIGHTS: &[u32] = &[300, 100];
@@ -57,8 +58,10 @@ fn search(snapshot: &Snapshot, segments: &[Segment]) -> Result<BTreeMap<Vec<u8>,
     let query = TextQuery::parse(
         r#""saving report" OR w3* savin* "saving rep"* -w5"#,
         &analyzer(),
-        &[],
-        false,
+        Syntax {
+            has_exclusions: true,
+            ..Syntax::default()
+        },
     );
     let (searcher, mut hits) = (
         Searcher::new(snapshot, segments, WEIGHTS, &query, None, u64::MAX),
@@ -113,7 +116,7 @@ fn a_phrase_with_a_prefix_costs_the_sum_of_its_parts() {
     with_snapshot(|snapshot| {
         let segments = [build(0..3_000)];
         let count = |text| {
-            let query = TextQuery::parse(text, &analyzer(), &[], false);
+            let query = TextQuery::parse(text, &analyzer(), Syntax::default());
             let searcher = Searcher::new(snapshot, &segments, WEIGHTS, &query, None, u64::MAX);
             (searcher.count().unwrap(), searcher.steps())
         };

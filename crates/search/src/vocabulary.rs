@@ -56,7 +56,9 @@ impl Vocabulary {
         };
         if number == self.count {
             self.count += 1;
-            self.bytes += ENTRY_BYTES + 2 * length;
+            // Each further part of a compound adds terms.
+            let marks = text.bytes().take(length).filter(u8::is_ascii_punctuation);
+            self.bytes += (ENTRY_BYTES + 2 * length) * (1 + marks.count());
         }
         number
     }
@@ -68,19 +70,17 @@ impl Vocabulary {
             Vec::with_capacity(12 * count),
             Vec::with_capacity(count + count / 2),
         );
+        let mut slots = vec![[0; 2]; count];
         let mut analyze = |spelling: &[u8], number: u32| {
-            let word = analyzer.word(
-                spelling
-                    .utf8_chunks()
-                    .next()
-                    .map_or("", |chunk| chunk.valid()),
-            );
-            let form = term_key::of_form(&word);
-            for (key, slot) in [word.stem.as_bytes()]
-                .into_iter()
-                .chain(form.as_deref())
-                .zip(2 * number..)
-            {
+            let raw = spelling
+                .utf8_chunks()
+                .next()
+                .map_or("", |chunk| chunk.valid());
+            let words = analyzer.words(raw).into_iter();
+            let all =
+                words.flat_map(|(word, _)| [term_key::of_form(&word), Some(word.stem.into())]);
+            let first = keys.len() as u32;
+            for (key, slot) in all.flatten().zip(first..) {
                 let prefix = (0..8).fold(0, |all, at| {
                     all << 8 | u64::from(key.get(at).copied().unwrap_or(0))
                 });
@@ -90,8 +90,9 @@ impl Vocabulary {
                     length: key.len() as u32,
                     slot,
                 });
-                bytes.extend_from_slice(key);
+                bytes.extend(key);
             }
+            slots[number as usize] = [first, keys.len() as u32];
         };
         self.short
             .into_iter()
@@ -112,15 +113,16 @@ impl Vocabulary {
             one.prefix == other.prefix && one.of(&bytes) == other.of(&bytes)
         };
         let mut terms = Terms {
-            of_spellings: vec![[Terms::NONE; 2]; count],
+            slots,
+            numbers: vec![0; keys.len()],
             bytes: Vec::new(),
-            bounds: vec![0, 0],
+            bounds: vec![0],
         };
-        for (equal, term) in keys.chunk_by(is_equal).zip(1..) {
+        for (equal, term) in keys.chunk_by(is_equal).zip(0..) {
             terms.bytes.extend_from_slice(equal[0].of(&bytes));
             terms.bounds.push(terms.bytes.len());
             for key in equal {
-                terms.of_spellings.as_flattened_mut()[key.slot as usize] = term;
+                terms.numbers[key.slot as usize] = term;
             }
         }
         terms
@@ -142,7 +144,7 @@ struct Key {
     prefix: u64,
     start: usize,
     length: u32,
-    /// Its place in [`Terms::of_spellings`].
+    /// Its place in [`Terms::numbers`].
     slot: u32,
 }
 
@@ -154,15 +156,20 @@ impl Key {
 
 /// The terms of a vocabulary, numbered in the order of their [keys](term_key).
 pub struct Terms {
-    /// The stem and the form of each spelling.
-    pub of_spellings: Vec<[u32; 2]>,
+    /// The range of each spelling in `numbers`.
+    slots: Vec<[u32; 2]>,
+    numbers: Vec<u32>,
     bytes: Vec<u8>,
     bounds: Vec<usize>,
 }
 
 impl Terms {
-    /// The number in place of a form that is not indexed.
-    pub const NONE: u32 = 0;
+    /// Returns the terms of a spelling. Any other token has none.
+    #[inline]
+    pub fn of(&self, token: u32) -> &[u32] {
+        let [start, end] = self.slots.get(token as usize).copied().unwrap_or_default();
+        &self.numbers[start as usize..end as usize]
+    }
 
     /// Returns the number after the last term.
     pub const fn end(&self) -> usize {

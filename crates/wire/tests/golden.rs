@@ -123,7 +123,7 @@ fn search_bytes_are_stable() {
     let mut query = Query::new(CollectionName::private("notes"));
     query.search = Some(Box::new(search));
     let bytes = "07 70 72 69 76 61 74 65 05 6e 6f 74 65 73 00 00 00 00 00 00 00 00 00 00 00 00 01 \
-                 02 61 62 00 0c 01 00";
+                 02 61 62 00 00 0c 01 00";
     let select = Request::Select(query.clone().select(Projection::Headers));
     assert_eq!(hex(&encode(&select).unwrap()), format!("07 01 {bytes} 01"));
     let pin = Request::PinSearch(Box::new(query), 9);

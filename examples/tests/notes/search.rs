@@ -25,7 +25,7 @@ fn a_folder_and_its_server_are_searched() {
             (&["tree", "--order", "color"], json!([1, 2])),
             (&["--limit", "1", "tree"], json!([2])),
             (&["tree", "--where", "color == 'green'"], json!([1])),
-            (&["-watering tree"], json!([2])),
+            (&["-watering tree", "--exclusions"], json!([2])),
             (&["sa", "--as-you-type"], json!([3])),
         ] {
             let found: Value = search(arguments)

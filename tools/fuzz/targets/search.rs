@@ -3,7 +3,7 @@
 //! `.ci/campaign fuzz`
 #![no_main]
 
-use bonsaidb_search::{Analyzer, Highlighter, TextQuery};
+use bonsaidb_search::{Analyzer, Highlighter, Syntax, TextQuery};
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|input: &[u8]| {
@@ -20,8 +20,11 @@ fuzz_target!(|input: &[u8]| {
     let query = TextQuery::parse(
         values.last().unwrap(),
         &analyzer,
-        &["a", "b"],
-        options % 2 == 1,
+        Syntax {
+            fields: &["a", "b"],
+            as_you_type: options % 2 == 1,
+            has_exclusions: true,
+        },
     );
     let phrases = query.required.iter().flatten().chain(&query.excluded);
     assert!(phrases.clone().all(|phrase| !phrase.terms.is_empty()));

@@ -189,6 +189,7 @@ impl Generator<'_> {
             "crash -menu",
             "\"save menu\"",
         ]));
+        search.has_exclusions = true;
         (search.as_you_type, search.is_paged, search.snippet_words) =
             (self.chance(50), self.chance(50), self.pick(&[0, 3]));
         search

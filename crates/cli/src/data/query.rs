@@ -119,12 +119,15 @@ impl List {
 pub(super) struct Search {
     #[command(flatten)]
     list: List,
-    /// The words, such as 'crash* "saving a report" -title:draft'
+    /// The words, such as 'crash* "saving a report" title:draft'
     #[arg(allow_hyphen_values = true)]
     text: String,
     /// Treat the last word as a prefix
     #[arg(long)]
     as_you_type: bool,
+    /// Let `-` before a word or a phrase exclude it
+    #[arg(long)]
+    exclusions: bool,
     /// The length of snippets: by default 16 words, and none in JSON
     #[arg(long, value_name = "WORDS", conflicts_with_all = ["count", "reduce", "group"])]
     snippets: Option<u16>,
@@ -143,7 +146,13 @@ impl Search {
             ("snippets", words.map(|words| words.to_string())),
         ];
         let request = with_values(get(["db", database, "docs", &list.collection]), values);
-        let request = with_flags(request, [("as_you_type", self.as_you_type)]);
+        let request = with_flags(
+            request,
+            [
+                ("as_you_type", self.as_you_type),
+                ("exclusions", self.exclusions),
+            ],
+        );
         list.send(request, target, database, output).await
     }
 }

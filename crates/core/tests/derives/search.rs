@@ -317,8 +317,10 @@ fn a_hand_written_collection_is_searched() {
     impl DefaultSerialization for Manual {}
     impl HasSearchIndex for Manual {}
 
-    let (title, body) = ("a".to_owned(), "b".to_owned());
-    assert_eq!(count(Manual { title, body }, "text:b -a"), 1);
+    for (text, hits) in [("text:b", 1), ("a", 0)] {
+        let (title, body) = ("a".to_owned(), "b".to_owned());
+        assert_eq!(count(Manual { title, body }, text), hits);
+    }
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use std::sync::{Arc, mpsc};
 
 use bonsaidb_core::schema::Collection;
-use bonsaidb_search::TextQuery;
+use bonsaidb_search::{Syntax, TextQuery};
 use bonsaidb_store::{Options, Store};
 use bonsaidb_testkit::disk::FaultyFolder;
 use serde::{Deserialize, Serialize};
@@ -40,7 +40,7 @@ fn add(db: &TestDatabase, count: usize) {
 }
 
 fn count(db: &TestDatabase, index: &SearchIndex) -> u64 {
-    let query = TextQuery::parse("tree", &index.analyzer, &[], false);
+    let query = TextQuery::parse("tree", &index.analyzer, Syntax::default());
     let snapshot = index.refresh(db).unwrap();
     snapshot.searcher(&query, None, u64::MAX).count().unwrap()
 }

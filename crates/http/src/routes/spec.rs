@@ -179,6 +179,7 @@ pub const SEARCH: &[Parameter] = &parameters! {
     Optional "search" = r#""water tree""#,
         "The words to find in the full-text index. Without `order`, the best match comes first";
     Optional "as_you_type" = "true", "Treat an unfinished last word of `search` as a prefix";
+    Optional "exclusions" = "true", "Let `-` before a word of `search` exclude it";
     Optional "snippets" = "20",
         "Add an excerpt of each searched field, of at most so many words (up to 65535). Its \
          positions count UTF-16 code units";

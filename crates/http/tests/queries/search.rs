@@ -36,7 +36,7 @@ async fn a_search_combines_with_other_parameters() {
             ("search=crash; limit=2; order=-votes", &[7, 5, 2]),
             ("search=crash; where=status == 'done'", &[2, 5]),
             ("search=crash; from=3; fields=votes", &[7, 5]),
-            ("search=crash -saved; require_index", &[7, 5]),
+            ("search=crash -saved; exclusions; require_index", &[7, 5]),
             ("search=cra; as_you_type", &[7, 2, 5]),
             ("search=cra", &[]),
             ("search=", &[]),
@@ -93,7 +93,7 @@ async fn a_truncated_text_is_reported() {
     let fixture = crashes(1).await;
     let words = (0..99).map(|number| format!(" -w{number}"));
     let long = get(&format!(
-        "search=crash{}",
+        "exclusions; search=crash{}",
         words.collect::<Vec<_>>().concat()
     ));
     assert_eq!(fixture.ok(long.clone()).await["truncated"], true);

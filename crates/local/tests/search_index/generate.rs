@@ -36,6 +36,14 @@ const WORDS: &[&str] = &[
     "C++",
     "1.2",
     "🦀",
+    "email",
+    "re-saving",
+    "report's",
+    "cafés",
+    "savéd",
+    "v1.2",
+    "소나무",
+    "손",
 ];
 
 /// A search with its filter and its order.

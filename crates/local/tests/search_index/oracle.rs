@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, HashMap};
 use std::rc::Rc;
 
-use bonsaidb_search::{Analyzer, Phrase, Term, TextQuery, Word};
+use bonsaidb_search::{Analyzer, Phrase, Syntax, Term, TextQuery, Word};
 
 use super::generate::{Query, Teams};
 use super::schema::{Issue, Variant};
@@ -18,14 +18,17 @@ const B: f64 = 0.75;
 pub struct Oracle<C: Variant> {
     pub documents: BTreeMap<C::PrimaryKey, Rc<Document>>,
     analyzer: Analyzer,
-    words: HashMap<String, Rc<Word>>,
+    words: HashMap<String, Position>,
 }
+
+/// The words at one position.
+type Position = Rc<[(Word, usize)]>;
 
 /// An analyzed document.
 pub struct Document {
     pub issue: Issue,
     /// Each text, with the index of its field.
-    values: Vec<(usize, Vec<Rc<Word>>)>,
+    values: Vec<(usize, Vec<Position>)>,
 }
 
 impl<C: Variant> Oracle<C> {
@@ -55,7 +58,15 @@ impl<C: Variant> Oracle<C> {
     #[allow(clippy::cast_precision_loss)] // The counts are small.
     pub fn search(&self, query: &Query) -> BTreeMap<C::PrimaryKey, f64> {
         let fields = C::WEIGHTS.iter().map(|(name, _)| *name).collect::<Vec<_>>();
-        let parsed = TextQuery::parse(&query.text, &self.analyzer, &fields, query.as_you_type);
+        let parsed = TextQuery::parse(
+            &query.text,
+            &self.analyzer,
+            Syntax {
+                fields: &fields,
+                as_you_type: query.as_you_type,
+                has_exclusions: true,
+            },
+        );
         let searched = self
             .documents
             .values()
@@ -96,12 +107,12 @@ impl<C: Variant> Oracle<C> {
         scores
     }
 
-    fn analyze(&mut self, text: &str) -> Vec<Rc<Word>> {
+    fn analyze(&mut self, text: &str) -> Vec<Position> {
         let mut words = Vec::new();
         self.analyzer.split(text, |range| {
             let known = self.words.entry(text[range].to_owned());
             words.push(Rc::clone(
-                known.or_insert_with_key(|raw| Rc::new(self.analyzer.word(raw))),
+                known.or_insert_with_key(|raw| self.analyzer.words(raw).into()),
             ));
         });
         words
@@ -116,7 +127,7 @@ impl Document {
     fn contains(&self, term: &Term) -> bool {
         self.values
             .iter()
-            .any(|(_, words)| words.iter().any(|word| is_match(term, word)))
+            .any(|(_, words)| words.iter().any(|position| matches(term, position) > 0.0))
     }
 
     /// Returns the weighted number of occurrences.
@@ -128,25 +139,30 @@ impl Document {
             .filter(|(field, _)| phrase.field.is_none_or(|only| only == *field))
         {
             for window in words.windows(phrase.terms.len()) {
-                if phrase
-                    .terms
-                    .iter()
-                    .zip(window)
-                    .all(|(term, word)| is_match(term, word))
-                {
-                    sum += weights[*field].1;
-                }
+                let terms = phrase.terms.iter().zip(window);
+                sum += weights[*field].1
+                    * terms
+                        .map(|(term, position)| matches(term, position))
+                        .product::<f64>();
             }
         }
         sum
     }
 }
 
+/// Counts the matches at a position. A prefix may match a word and its compound.
+fn matches(term: &Term, position: &Position) -> f64 {
+    position
+        .iter()
+        .map(|(word, _)| f64::from(is_match(term, word)))
+        .sum()
+}
+
 fn is_match(term: &Term, word: &Word) -> bool {
     match term {
         Term::Stem(stem) => word.stem == *stem,
         Term::Prefix { prefix, stem } => {
-            word.stem == *stem || word.form.starts_with(prefix) || word.stem.starts_with(prefix)
+            word.stem == *stem || prefix.begins(&word.form) || prefix.begins(&word.stem)
         }
     }
 }

@@ -109,7 +109,7 @@ macro_rules! variant {
                 if query.as_you_type {
                     search = search.as_you_type();
                 }
-                search
+                search.with_exclusions()
             }
         }
     };

@@ -8,7 +8,7 @@ use super::phrase::PhraseCursor;
 use crate::error::Result;
 use crate::segment::{END, Partition, Postings, RowKind, SegmentReader, Steps};
 use crate::term_key::stem_of_form;
-use crate::text::{Term, TextQuery};
+use crate::text::{Prefix, Term, TextQuery};
 
 /// The occurrences of a phrase that are kept at once before a prefix, even in a small partition.
 const CHUNK_MIN: usize = if cfg!(test) { 1 } else { 1 << 18 };
@@ -144,7 +144,7 @@ impl<'a, 'q> PartitionReader<'a, 'q> {
     fn accumulate(
         &mut self,
         head: &mut PhraseCursor<'_>,
-        prefix: &str,
+        prefix: &Prefix,
         stem: &'q str,
     ) -> Result<Accumulator> {
         let (documents, mut list) = (
@@ -186,30 +186,28 @@ impl<'a, 'q> PartitionReader<'a, 'q> {
         Ok(union)
     }
 
-    /// Calls `each` with the dictionary entries of a prefix term. Every matching occurrence is in exactly one.
+    /// Calls `each` with the dictionary entries of a prefix term. Every matching word of a position is in exactly one.
     fn expand(
         &mut self,
-        prefix: &str,
+        prefix: &Prefix,
         stem: &'q str,
         mut each: impl FnMut(&[u8]) -> Result<()>,
     ) -> Result<()> {
-        if !stem.starts_with(prefix)
+        if !prefix.begins(stem)
             && let Some(entry) = self.entry(stem)?
         {
             each(&entry)?;
         }
-        let (prefix, mut terms) = (prefix.as_bytes(), self.segment.dictionary(RowKind::Terms));
+        let mut terms = self.segment.dictionary(RowKind::Terms);
         self.steps.take(0)?;
-        terms.seek(&self.partition.term_key(prefix))?;
+        terms.seek(&self.partition.term_key(prefix.first.as_bytes()))?;
         while let Some(term) = self
             .partition
             .term(terms.key())
-            .filter(|term| term.starts_with(prefix))
+            .filter(|term| prefix.begins(term))
         {
             self.steps.take(0)?;
-            if stem_of_form(term)
-                .is_none_or(|own| !own.starts_with(prefix) && own != stem.as_bytes())
-            {
+            if stem_of_form(term).is_none_or(|own| !prefix.begins(&own) && own != stem.as_bytes()) {
                 each(terms.value())?;
             }
             terms.advance()?;

@@ -1,17 +1,19 @@
 //! The analyzer, which turns text into the words that an index stores.
 //!
-//! A stem is a function of the folded form, so spellings that fold alike always find each other.
+//! A word has the stem of its spelling, so inflections find each other. It also has that of its folded form, so spellings that
+//! fold alike always do.
 
 use std::ops::Range;
 
 use twox_hash::XxHash3_128;
 
+use super::compound;
 use super::fold::fold;
 use super::language::{LANGUAGES, Language, UnknownLanguage};
 use super::split::split;
 
 /// Raise it when any text gets other words, forms or stems. Indexes are then rebuilt.
-const RULES_VERSION: u32 = 1;
+const RULES_VERSION: u32 = 2;
 /// The version that `Cargo.toml` pins: any release of frostem may change stems.
 const STEMMER_VERSION: &str = "3.20261223.1";
 
@@ -32,7 +34,7 @@ pub struct Analyzer {
 pub struct Word {
     /// The word without case and accents. A long word is shortened to a prefix and a hash.
     pub form: String,
-    /// The stem of the form. Without a language, it equals the form.
+    /// The folded stem. Without a language, it equals the form.
     pub stem: String,
 }
 
@@ -66,14 +68,48 @@ impl Analyzer {
         )
     }
 
-    /// Calls `each` with the byte range of each word, at consecutive positions. Pairs of CJK characters overlap.
+    /// Calls `each` with the byte range of each word, at consecutive positions. It includes the following parts of a compound,
+    /// and the next CJK character, so ranges overlap.
     #[inline]
     pub fn split(&self, text: &str, each: impl FnMut(Range<usize>)) {
-        split(text).for_each(each);
+        split(text)
+            .map(|word| compound::extend(text, word))
+            .for_each(each);
     }
 
-    /// Folds and stems a word that [`split`](Self::split) found.
-    pub fn word(&self, raw: &str) -> Word {
+    /// Returns what the index has at a position that [`split`](Self::split) found, each with the bytes of `raw` that it covers.
+    /// The first is the word as it is written. Their stems differ.
+    pub fn words(&self, raw: &str) -> Vec<(Word, usize)> {
+        let (mut all, mut part_stems) = (Vec::with_capacity(1), Vec::new());
+        let mut add = |word: Word, bytes, part_stems: &[String]| {
+            let is_known = |(known, _): &(Word, _)| known.stem == word.stem;
+            if !part_stems.contains(&word.stem) && !all.iter().any(is_known) {
+                all.push((word, bytes));
+            }
+        };
+        let alone = |stem: String| Word {
+            form: stem.clone(),
+            stem,
+        };
+        let first = 0..split(raw).next().map_or(raw.len(), |word| word.end);
+        for part in compound::parts(raw, first) {
+            let (mut word, mut plain) = self.readings(&raw[part.clone()]);
+            if part.start > 0 {
+                // The stem of "l'école" is at the next position already.
+                part_stems.push(word.stem);
+                (word, plain) = self.readings(&compound::join(&raw[..part.end]));
+            }
+            let version = version_number(&raw[..part.end]).map(str::to_owned);
+            add(word, part.end, &part_stems);
+            for stem in plain.into_iter().chain(version) {
+                add(alone(stem), part.end, &part_stems);
+            }
+        }
+        all
+    }
+
+    /// Folds and stems one word. It also returns the stem that the word has without its accents, if that may differ.
+    pub(super) fn readings(&self, raw: &str) -> (Word, Option<String>) {
         let mut form = fold(raw);
         if form.is_empty() {
             form.push(char::REPLACEMENT_CHARACTER);
@@ -81,15 +117,30 @@ impl Analyzer {
             let hash = XxHash3_128::oneshot(form.as_bytes());
             form = format!("{}#{hash:032x}", truncate(&form, PREFIX_BYTES_MAX));
         }
-        let stem = self
-            .language
-            .as_ref()
-            .filter(|_| form.len() <= STEMMED_BYTES_MAX)
-            .map(|language| language.stem(&form))
-            .filter(|stem| (1..=WORD_BYTES_MAX).contains(&stem.len()))
-            .unwrap_or_else(|| form.clone());
-        Word { form, stem }
+        let Some(language) = self.language.filter(|_| form.len() <= STEMMED_BYTES_MAX) else {
+            let stem = form.clone();
+            return (Word { form, stem }, None);
+        };
+        let stem_of = |word: &str| {
+            Some(language.stem(word))
+                .filter(|stem| (1..=WORD_BYTES_MAX).contains(&stem.len()))
+                .unwrap_or_else(|| form.clone())
+        };
+        let is_plain = raw.eq_ignore_ascii_case(&form) && !language.has_dotless_i();
+        let (stem, plain) = if is_plain || raw.len() > 4 * STEMMED_BYTES_MAX {
+            (stem_of(&form), None)
+        } else {
+            (stem_of(&language.lowercase(raw)), Some(stem_of(&form)))
+        };
+        (Word { form, stem }, plain)
     }
+}
+
+/// Returns the digits of a word such as `v1`, so that `1.2.3` finds "v1.2.3".
+pub(super) fn version_number(raw: &str) -> Option<&str> {
+    let digits = raw.strip_prefix(['v', 'V'])?;
+    ((1..=8).contains(&digits.len()) && digits.bytes().all(|byte| byte.is_ascii_digit()))
+        .then_some(digits)
 }
 
 /// The longest prefix of `text` within `bytes_max`.

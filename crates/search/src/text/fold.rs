@@ -3,14 +3,20 @@
 use unicode_normalization::UnicodeNormalization;
 use unicode_normalization::char::is_combining_mark;
 
-/// Returns the folded word in NFC. It may be empty.
+/// Returns the folded word in NFC, without the apostrophes of a compound. It may be empty.
 pub(super) fn fold(word: &str) -> String {
-    if word.bytes().all(|byte| byte.is_ascii_graphic()) {
+    if word
+        .bytes()
+        .all(|byte| byte.is_ascii_graphic() && byte != b'\'')
+    {
         return word.to_ascii_lowercase();
     }
     let mut folded = String::with_capacity(word.len());
     for code in word.nfkd() {
-        if is_ignorable(code) || code <= ' ' || is_accent(code, folded.chars().next_back()) {
+        if is_ignorable(code)
+            || matches!(code, '\0'..=' ' | '\'')
+            || is_accent(code, folded.chars().next_back())
+        {
             continue;
         }
         // The round trip is full case folding: ẞ, ß, SS, ss. It also joins ς with σ, and ı with i.

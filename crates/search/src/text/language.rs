@@ -1,11 +1,9 @@
 //! The languages: their Snowball stemmers, and the few rules that depend on them.
 
-use std::sync::Arc;
-
 use frostem::{Algorithm, Stemmer};
+use unicode_normalization::UnicodeNormalization;
 
-use super::endings::Endings;
-use super::fold::fold;
+use super::fold::{fold, is_ignorable};
 
 /// `Algorithm::all` would depend on the features that other crates turn on.
 pub(super) const LANGUAGES: [&str; 36] = [
@@ -58,36 +56,50 @@ pub struct UnknownLanguage {
     pub name: String,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Copy, Debug)]
 pub(super) struct Language {
     algorithm: Algorithm,
-    endings: Arc<Endings>,
 }
 
 impl Language {
     pub(super) fn new(name: &str) -> Result<Self, UnknownLanguage> {
         match Algorithm::from_name(name) {
-            Ok(algorithm) if LANGUAGES.contains(&name) => Ok(Self {
-                algorithm,
-                endings: Arc::new(Endings::new(algorithm)),
-            }),
+            Ok(algorithm) if LANGUAGES.contains(&name) => Ok(Self { algorithm }),
             _ => Err(UnknownLanguage {
                 name: name.to_owned(),
             }),
         }
     }
 
-    pub(super) fn name(&self) -> &'static str {
+    pub(super) fn name(self) -> &'static str {
         self.algorithm.name()
     }
 
-    /// Returns the folded stem of a folded word. It may be empty.
-    pub(super) fn stem(&self, form: &str) -> String {
-        fold(&Stemmer::new(self.algorithm).stem(&self.endings.restore(form)))
+    /// Returns a word as the stemmer expects it: in lowercase, with its accents.
+    pub(super) fn lowercase(self, raw: &str) -> String {
+        // Persian separates affixes by the zero-width non-joiner.
+        let codes = raw
+            .chars()
+            .filter(|&code| !is_ignorable(code) || code == '\u{200C}');
+        let dotted = codes.nfkc().map(|code| match code {
+            'İ' => 'i',
+            'I' if self.has_dotless_i() => 'ı',
+            _ => code,
+        });
+        dotted.collect::<String>().to_lowercase()
+    }
+
+    pub(super) const fn has_dotless_i(self) -> bool {
+        matches!(self.algorithm, Algorithm::Azerbaijani | Algorithm::Turkish)
+    }
+
+    /// Returns the folded stem of a word in lowercase. It may be empty.
+    pub(super) fn stem(self, word: &str) -> String {
+        fold(&Stemmer::new(self.algorithm).stem(word))
     }
 
     /// Whether a stem is known to start with the same ASCII letter as its word. Some stemmers remove prefixes.
-    pub(super) fn keeps_initial(&self) -> bool {
+    pub(super) fn keeps_initial(self) -> bool {
         use Algorithm::{English, French, German, Italian, Portuguese, Spanish};
         matches!(
             self.algorithm,
@@ -96,7 +108,7 @@ impl Language {
     }
 
     /// Whether `form` before an apostrophe is an elided article or pronoun, as in "l'école".
-    pub(super) fn is_elision(&self, form: &str) -> bool {
+    pub(super) fn is_elision(self, form: &str) -> bool {
         use Algorithm::{Catalan, French, Italian};
         matches!(
             (self.algorithm, form),
@@ -109,7 +121,7 @@ impl Language {
     }
 
     /// Whether `form` after an apostrophe is a possessive ending, as in "John's".
-    pub(super) fn is_possessive(&self, form: &str) -> bool {
+    pub(super) fn is_possessive(self, form: &str) -> bool {
         self.algorithm == Algorithm::English && form == "s"
     }
 }

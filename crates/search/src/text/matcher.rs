@@ -7,9 +7,11 @@ use std::ops::{ControlFlow, Range};
 
 use foldhash::HashMap;
 
-use super::analyzer::Analyzer;
+use super::analyzer::{Analyzer, version_number};
+use super::compound;
 use super::language::Language;
-use super::query::{Phrase, TERMS_MAX, Term, TextQuery};
+use super::phrase::{Phrase, Term};
+use super::query::{TERMS_MAX, TextQuery};
 use super::split::{paired_character_bytes, split};
 
 const CACHED_WORDS_MAX: usize = 4096;
@@ -23,7 +25,16 @@ pub(super) struct Matcher {
     /// A bit for each lowercase ASCII byte that a matching word can start with. Other words need no analysis.
     initials: u128,
     /// The terms that each raw word matches.
-    cache: HashMap<Box<str>, u64>,
+    cache: HashMap<Box<str>, Matches>,
+}
+
+/// The terms that match at a position.
+#[derive(Clone, Copy, Debug, Default)]
+struct Matches {
+    terms: u64,
+    /// Those that only a compound matches, and its length.
+    compound_terms: u64,
+    compound_bytes: usize,
 }
 
 /// Consecutive words of a text.
@@ -46,17 +57,15 @@ impl Matcher {
                 bits += terms;
             }
         }
-        let initials = if analyzer
-            .language
-            .as_ref()
-            .is_none_or(Language::keeps_initial)
-        {
+        let initials = if analyzer.language.is_none_or(Language::keeps_initial) {
             phrases
                 .iter()
                 .flat_map(|(phrase, ..)| &phrase.terms)
-                .filter_map(|(Term::Stem(stem) | Term::Prefix { stem, .. })| {
-                    stem.bytes().next().filter(u8::is_ascii)
+                .flat_map(|term| match term {
+                    Term::Stem(stem) => [stem, stem],
+                    Term::Prefix { prefix, stem } => [&prefix.first, stem],
                 })
+                .filter_map(|text| text.bytes().next().filter(u8::is_ascii))
                 .fold(0, |initials, byte| initials | 1 << byte)
         } else {
             u128::MAX
@@ -92,7 +101,8 @@ impl Matcher {
         for (position, word) in split(text).take(words).enumerate() {
             let raw = &text[word.clone()];
             starts[position % TERMS_MAX] = word.start;
-            state = ((state & !lasts) << 1 | firsts) & self.matching_terms(raw);
+            let matches = self.matches(&text[compound::extend(text, word.clone())], raw.len());
+            state = ((state & !lasts) << 1 | firsts) & matches.terms;
             if state & lasts == 0 {
                 continue;
             }
@@ -101,7 +111,10 @@ impl Matcher {
                     let first = position + 1 - phrase.terms.len();
                     let half =
                         paired_character_bytes(raw).filter(|_| phrase.ends_in_single_character());
-                    let bytes = starts[first % TERMS_MAX]..word.start + half.unwrap_or(raw.len());
+                    let whole =
+                        (matches.compound_terms & last != 0).then_some(matches.compound_bytes);
+                    let bytes =
+                        starts[first % TERMS_MAX]..word.start + half.or(whole).unwrap_or(raw.len());
                     each(
                         number,
                         Span {
@@ -115,23 +128,34 @@ impl Matcher {
         ControlFlow::Continue(())
     }
 
-    fn matching_terms(&mut self, raw: &str) -> u64 {
-        let initial = raw.as_bytes()[0].to_ascii_lowercase();
-        if initial.is_ascii() && self.initials & (1 << initial) == 0 {
-            return 0;
+    fn matches(&mut self, raw: &str, word_bytes: usize) -> Matches {
+        let (initial, mut matches) = (raw.as_bytes()[0].to_ascii_lowercase(), Matches::default());
+        if initial.is_ascii()
+            && self.initials & (1 << initial) == 0
+            && raw.len() == word_bytes
+            && version_number(raw).is_none()
+        {
+            return matches;
         }
-        if let Some(&bits) = self.cache.get(raw) {
-            return bits;
+        if let Some(&known) = self.cache.get(raw) {
+            return known;
         }
-        let word = self.analyzer.word(raw);
-        let terms = self.phrases.iter().flat_map(|(phrase, ..)| &phrase.terms);
-        let bits = terms.rfold(0, |bits, term| bits << 1 | u64::from(term.matches(&word)));
+        for (word, bytes) in self.analyzer.words(raw) {
+            let terms = self.phrases.iter().flat_map(|(phrase, ..)| &phrase.terms);
+            let bits = terms.rfold(0, |bits, term| bits << 1 | u64::from(term.matches(&word)));
+            let new = bits & !matches.terms;
+            matches.terms |= new;
+            if new != 0 && bytes > word_bytes {
+                matches.compound_terms |= new;
+                matches.compound_bytes = bytes;
+            }
+        }
         if self.cache.len() == CACHED_WORDS_MAX {
             self.cache.clear();
         }
         if raw.len() <= CACHED_WORD_BYTES_MAX {
-            self.cache.insert(raw.into(), bits);
+            self.cache.insert(raw.into(), matches);
         }
-        bits
+        matches
     }
 }

@@ -3,11 +3,13 @@
 //! `docs/design/search.md` has the rules and their reasons.
 
 mod analyzer;
-mod endings;
+mod compound;
 mod fold;
 mod highlighter;
+mod keyboard;
 mod language;
 mod matcher;
+mod phrase;
 mod query;
 mod split;
 mod syntax;
@@ -17,4 +19,6 @@ mod tests;
 pub use analyzer::{Analyzer, Word};
 pub use highlighter::{Excerpt, Highlighter};
 pub use language::UnknownLanguage;
-pub use query::{Phrase, Term, TextQuery};
+pub use phrase::{Phrase, Prefix, Term};
+pub use query::TextQuery;
+pub use syntax::Syntax;

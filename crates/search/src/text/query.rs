@@ -1,12 +1,10 @@
 //! Parsed queries, and their limits.
 
-use std::ops::Range;
+use unicode_segmentation::UnicodeSegmentation;
 
-use super::analyzer::{Analyzer, PREFIX_BYTES_MAX, Word, truncate};
-use super::fold::fold;
-use super::language::Language;
-use super::split::{paired_character_bytes, split};
-use super::syntax::{Ending, Token, tokens};
+use super::analyzer::{Analyzer, truncate};
+use super::phrase::{Phrase, Term};
+use super::syntax::{Ending, Syntax, tokens};
 
 const QUERY_BYTES_MAX: usize = 4096;
 pub(super) const TERMS_MAX: usize = 64;
@@ -25,48 +23,13 @@ pub struct TextQuery {
     pub is_truncated: bool,
 }
 
-/// Consecutive words of one value. A single word is a phrase too.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Phrase {
-    /// The index of the only field to search.
-    pub field: Option<usize>,
-    /// At least one term. Only the last may be a prefix.
-    pub terms: Vec<Term>,
-}
-
-/// A condition on one word.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub enum Term {
-    /// Words with this stem.
-    Stem(String),
-    /// Words whose form or stem starts with `prefix`, or whose stem is `stem`.
-    Prefix {
-        /// The folded text, which is not empty.
-        prefix: String,
-        /// The stem of the text as a whole word.
-        stem: String,
-    },
-}
-
-impl Term {
-    /// Returns whether `word` satisfies this term.
-    pub fn matches(&self, word: &Word) -> bool {
-        match self {
-            Self::Stem(stem) => word.stem == *stem,
-            Self::Prefix { prefix, stem } => {
-                word.form.starts_with(prefix) || word.stem.starts_with(prefix) || word.stem == *stem
-            }
-        }
-    }
-}
-
 impl TextQuery {
-    /// Parses any text. `fields` are the names that may precede a colon. With `as_you_type`, an unfinished last word is a prefix.
+    /// Parses any text.
     ///
     /// The result has at most 64 terms. Of these, at most 8 are prefixes, and 16 more are prefixes of one CJK character.
-    pub fn parse(text: &str, analyzer: &Analyzer, fields: &[&str], as_you_type: bool) -> Self {
-        let is_cut = text.len() > QUERY_BYTES_MAX;
-        let tokens = tokens(truncate(text, QUERY_BYTES_MAX), fields);
+    pub fn parse(text: &str, analyzer: &Analyzer, syntax: Syntax<'_>) -> Self {
+        let (is_cut, as_you_type) = (text.len() > QUERY_BYTES_MAX, syntax.as_you_type);
+        let tokens = tokens(if is_cut { cut(text) } else { text }, syntax);
         let mut clauses: Vec<Clause> = Vec::new();
         let mut is_alternative = false;
         for (index, token) in tokens.iter().enumerate() {
@@ -84,15 +47,17 @@ impl TextQuery {
                 Ending::Open if is_cut && token.is_excluded => break,
                 Ending::Open => is_cut || (as_you_type && !token.is_excluded),
             };
-            let phrase = Phrase::new(token, analyzer, is_prefix);
-            match clauses.last_mut() {
-                _ if token.is_excluded => clauses.push(Clause::Excluded(phrase)),
-                Some(Clause::Required(group)) if is_alternative => {
-                    if !group.contains(&phrase) {
-                        group.push(phrase);
+            for phrase in Phrase::alternatives(token, analyzer, is_prefix) {
+                match clauses.last_mut() {
+                    _ if token.is_excluded => clauses.push(Clause::Excluded(phrase)),
+                    Some(Clause::Required(group)) if is_alternative => {
+                        if !group.contains(&phrase) {
+                            group.push(phrase);
+                        }
                     }
+                    _ => clauses.push(Clause::Required(vec![phrase])),
                 }
-                _ => clauses.push(Clause::Required(vec![phrase])),
+                is_alternative = true;
             }
             is_alternative = false;
         }
@@ -139,66 +104,16 @@ impl TextQuery {
     }
 }
 
-impl Phrase {
-    fn new(token: &Token<'_>, analyzer: &Analyzer, mut is_prefix: bool) -> Self {
-        let text = token.text;
-        let mut words: Vec<_> = split(text).collect();
-        // A run of CJK characters may continue in the document, where its last character then starts a pair.
-        match &words[..] {
-            [.., pair, last] if last.start < pair.end => words.truncate(words.len() - 1),
-            [.., last] => is_prefix |= paired_character_bytes(&text[last.clone()]).is_some(),
-            [] => {}
-        }
-        if let Some(language) = &analyzer.language
-            && !token.is_quoted
-        {
-            remove_clitics(text, &mut words, language);
-        }
-        let terms = words.iter().enumerate().map(|(index, range)| {
-            let Word { form, stem } = analyzer.word(&text[range.clone()]);
-            if is_prefix && index + 1 == words.len() {
-                let prefix = if form.len() <= PREFIX_BYTES_MAX {
-                    form
-                } else {
-                    // A long form ends in a hash.
-                    truncate(&fold(&text[range.clone()]), PREFIX_BYTES_MAX).to_owned()
-                };
-                Term::Prefix { prefix, stem }
-            } else {
-                Term::Stem(stem)
-            }
-        });
-        Self {
-            field: token.field,
-            terms: terms.collect(),
-        }
-    }
-
-    /// Whether the last term is one CJK character, which matches the first half of a pair.
-    pub(super) fn ends_in_single_character(&self) -> bool {
-        matches!(
-            self.terms.last(),
-            Some(Term::Prefix { prefix, .. })
-                if paired_character_bytes(prefix) == Some(prefix.len())
-        )
-    }
-}
-
-/// Makes `l'école` find "une école", and `John's` find "John".
-fn remove_clitics(text: &str, words: &mut Vec<Range<usize>>, language: &Language) {
-    let is_apostrophe = |gap| matches!(text.get(gap), Some("'" | "’" | "ʼ"));
-    if let [first, next, ..] = &words[..]
-        && is_apostrophe(first.end..next.start)
-        && language.is_elision(&fold(&text[first.clone()]))
-    {
-        words.remove(0);
-    }
-    if let [.., previous, last] = &words[..]
-        && is_apostrophe(previous.end..last.start)
-        && language.is_possessive(&fold(&text[last.clone()]))
-    {
-        words.pop();
-    }
+/// Returns the whole characters within the limit, or else a part of the first.
+fn cut(text: &str) -> &str {
+    let starts = truncate(text, QUERY_BYTES_MAX + 4)
+        .grapheme_indices(true)
+        .map(|(at, _)| at);
+    let end = starts
+        .skip(1)
+        .take_while(|at| *at <= QUERY_BYTES_MAX)
+        .last();
+    truncate(text, end.unwrap_or(QUERY_BYTES_MAX))
 }
 
 enum Clause {

@@ -1,6 +1,7 @@
 //! The tokenizer: byte ranges of the words of a text.
 //!
-//! A *character* here is a grapheme cluster. A word is a run of letters and digits, or one emoji. In scripts that are written
+//! A *character* here is a grapheme cluster. A word is a run of letters and digits, a run of raised digits, one fraction or one emoji.
+//! In scripts that are written
 //! without spaces, each character starts a pair with the next one, and the last character of a run stands alone. So ranges
 //! can overlap, but their starts ascend and their ends never descend.
 
@@ -74,7 +75,14 @@ impl Words<'_> {
             match class {
                 Class::Letter => return Some(self.finish_word(start)),
                 Class::Paired => return Some(start..self.end_of_pair()),
-                Class::Emoji => return Some(start..self.at),
+                Class::Superscript => {
+                    self.at = self.text.len()
+                        - self.text[self.at..]
+                            .trim_start_matches(is_superscript)
+                            .len();
+                    return Some(start..self.at);
+                }
+                Class::Symbol => return Some(start..self.at),
                 Class::Ignorable | Class::Separator => {}
             }
         }
@@ -108,13 +116,10 @@ fn sign_bytes(word: &str, rest: &str) -> usize {
     else {
         return 0;
     };
-    let is_sign = |sign: &&str| {
-        rest.strip_prefix(sign)
-            .is_some_and(|after| !after.starts_with(|next| base(next).is_ascii_alphabetic()))
-    };
+
     ["++", "#", "＋＋", "＃"]
         .into_iter()
-        .find(is_sign)
+        .find(|sign| rest.starts_with(sign))
         .map_or(0, str::len)
 }
 
@@ -123,7 +128,10 @@ enum Class {
     /// A letter or a digit.
     Letter,
     Paired,
-    Emoji,
+    /// An emoji or a fraction, which is a word by itself.
+    Symbol,
+    /// A raised digit, as of a footnote.
+    Superscript,
     /// It neither starts nor ends a word.
     Ignorable,
     Separator,
@@ -160,6 +168,14 @@ fn first_character_by_tables(text: &str) -> Option<(Class, usize)> {
     let class = classify(first);
     let bytes = match class {
         Class::Ignorable | Class::Separator => first.len_utf8(),
+        // A few letters form a cluster with whatever follows, even with a space.
+        Class::Letter => {
+            let cluster = text.graphemes(true).next()?;
+            cluster
+                .split(|code| classify(code) == Class::Separator)
+                .next()?
+                .len()
+        }
         _ => text.graphemes(true).next()?.len(),
     };
     Some((class, bytes))
@@ -173,7 +189,10 @@ fn classify(code: char) -> Class {
         _ if is_ignorable(code) => Class::Ignorable,
         // Kangxi radicals, which text from PDF files has in place of ideographs.
         '\u{2F00}'..='\u{2FD5}' => Class::Paired,
-        '⌚'
+        _ if is_superscript(code) => Class::Superscript,
+        '¼'..='¾'
+        | '⅐'..='⅞'
+        | '⌚'
         | '⌛'
         | '⏩'..='⏺'
         | '☀'..='❧'
@@ -182,7 +201,7 @@ fn classify(code: char) -> Class {
         | '⭐'
         | '⭕'
         | '\u{1F1E6}'..='\u{1F1FF}'
-        | '\u{1F300}'..='\u{1FAFF}' => Class::Emoji,
+        | '\u{1F300}'..='\u{1FAFF}' => Class::Symbol,
         _ if is_combining_mark(code) && !is_myanmar(code) => Class::Ignorable,
         _ if !code.is_alphanumeric() => Class::Separator,
         _ if is_paired(base(code)) => Class::Paired,
@@ -195,6 +214,10 @@ fn base(code: char) -> char {
     let mut first = None;
     decompose_compatible(code, |part| first = first.or(Some(part)));
     first.unwrap_or(code)
+}
+
+pub(super) const fn is_superscript(code: char) -> bool {
+    matches!(code, '¹' | '²' | '³' | '⁰' | '⁴'..='⁹')
 }
 
 fn is_paired(letter: char) -> bool {

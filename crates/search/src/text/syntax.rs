@@ -1,13 +1,26 @@
 //! The lexer of queries. It accepts any text: what is not syntax is punctuation.
 
-use super::split::split;
+use super::split::{paired_character_bytes, split};
 
 const OPERATORS: [&str; 2] = ["AND", "OR"];
+
+/// The meaning of a query's punctuation, and of its end.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Syntax<'a> {
+    /// The names that may precede a colon.
+    pub fields: &'a [&'a str],
+    /// Whether an unfinished last word is a prefix.
+    pub as_you_type: bool,
+    /// Whether `-` before a word excludes it.
+    pub has_exclusions: bool,
+}
 
 /// Text between spaces or in quotes, with its modifiers. It has at least one word.
 pub(super) struct Token<'a> {
     pub(super) text: &'a str,
     pub(super) field: Option<usize>,
+    /// The text from the name of its field to the end of the first token after that, which a document may have as it is.
+    pub(super) with_field_name: Option<&'a str>,
     pub(super) is_excluded: bool,
     pub(super) is_quoted: bool,
     pub(super) ending: Ending,
@@ -32,23 +45,29 @@ impl Token<'_> {
     }
 }
 
-pub(super) fn tokens<'a>(mut rest: &'a str, fields: &[&str]) -> Vec<Token<'a>> {
-    let mut tokens = Vec::new();
+pub(super) fn tokens<'a>(query: &'a str, syntax: Syntax<'_>) -> Vec<Token<'a>> {
+    let (mut rest, fields, mut tokens) = (query, syntax.fields, Vec::new());
+    // The start of the last name of a field, and the text up to the end of its first token.
+    let (mut name_at, mut with_name) = (0, None);
     let mut is_first = true;
     // The modifiers before an open parenthesis.
     let mut group = None;
     while !rest.is_empty() {
         let is_after_space = std::mem::take(&mut is_first) || rest.starts_with(is_space);
         rest = rest.trim_start_matches(is_space);
-        let is_excluded = is_after_space && take_minus(&mut rest, fields);
-        let field = take_field(&mut rest, fields);
+        let is_excluded = syntax.has_exclusions && is_after_space && take_minus(&mut rest, fields);
+        let (start, field) = (query.len() - rest.len(), take_field(&mut rest, fields));
+        if field.is_some() {
+            (name_at, with_name) = (start, None);
+        }
         if (is_excluded || field.is_some()) && take(&mut rest, |next| next == '(') {
             group = Some((is_excluded, field));
         }
         let is_quoted = take(&mut rest, is_quote);
-        let end = rest.find(|next| is_quote(next) || (!is_quoted && is_space(next)));
+        let end = end_of_token(rest, is_quoted);
         let text;
         (text, rest) = rest.split_at(end.unwrap_or(rest.len()));
+        let from_name = &query[name_at..query.len() - rest.len()];
         let has_star =
             is_quoted && take(&mut rest, is_quote) && take(&mut rest, |next| next == '*');
         let inherited = group
@@ -70,12 +89,37 @@ pub(super) fn tokens<'a>(mut rest: &'a str, fields: &[&str]) -> Vec<Token<'a>> {
         tokens.push(Token {
             text,
             field,
+            with_field_name: field.map(|_| *with_name.get_or_insert(from_name)),
             is_excluded,
             is_quoted,
             ending,
         });
     }
+    if tokens.is_empty() && !fields.is_empty() {
+        return self::tokens(
+            query,
+            Syntax {
+                fields: &[],
+                ..syntax
+            },
+        );
+    }
     tokens
+}
+
+/// A quote after a digit or a letter opens no phrase, as in 27". One within a word closes none, as in Hebrew abbreviations.
+fn end_of_token(text: &str, is_quoted: bool) -> Option<usize> {
+    let is_letter = |code: char| {
+        code.is_alphanumeric() && paired_character_bytes(code.encode_utf8(&mut [0; 4])).is_none()
+    };
+    let mut marks = text.match_indices(|code| is_quote(code) || !is_quoted && is_space(code));
+    let end = marks.find(|&(at, mark)| {
+        let is_punctuation = matches!(mark, "\"" | "”")
+            && text[..at].ends_with(is_letter)
+            && (!is_quoted || text[at + mark.len()..].starts_with(is_letter));
+        !is_punctuation
+    });
+    end.map(|(at, _)| at)
 }
 
 fn take(rest: &mut &str, is_wanted: impl Fn(char) -> bool) -> bool {

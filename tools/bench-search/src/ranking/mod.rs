@@ -36,8 +36,12 @@ pub fn compare(instances: &[Instance], corpus: &Corpus) -> Result<String> {
         .map(String::as_str)
         .collect::<Vec<_>>();
     let analyzer = Analyzer::new(Some("english"))?;
-    let our_stems =
-        |words: &[&str]| Ok(words.iter().map(|word| analyzer.word(word).stem).collect());
+    let our_stems = |words: &[&str]| {
+        Ok(words
+            .iter()
+            .map(|word| analyzer.words(word).swap_remove(0).0.stem)
+            .collect())
+    };
     let our_tokens = Tokens::new(&corpus.entries, |text| {
         let mut words = Vec::new();
         analyzer.split(text, |range| words.push(&text[range]));

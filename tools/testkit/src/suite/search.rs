@@ -69,9 +69,12 @@ mod behaviours_async {
             ("-crash", &[]),
             ("\0)(\"*:", &[]),
         ] {
-            let hits = Issue::search_async(&db, text).hits().await.unwrap();
+            let search = Issue::search_async(&db, text).with_exclusions();
+            let hits = search.hits().await.unwrap();
             assert_eq!(numbers(&hits), expected, "{text}");
         }
+        let literal = Issue::search_async(&db, "report -crash");
+        assert_eq!(literal.count().await.unwrap(), 2);
         let typed = Issue::search_async(&db, "repos").as_you_type();
         assert_eq!(numbers(&typed.hits().await.unwrap()), [4]);
         let long = format!("typo{}absent", " ".repeat(5_000));

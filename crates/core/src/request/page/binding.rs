@@ -27,7 +27,7 @@ impl Binding {
         state.write(&query.prefix);
         state.add_order(&query.order);
         if let Some(search) = &query.search {
-            (&search.text, search.as_you_type).hash(&mut state);
+            (&search.text, search.as_you_type, search.has_exclusions).hash(&mut state);
         }
         state.add_set(query.filter.conjuncts(), |state, one| {
             if !is_id_bound(one) {

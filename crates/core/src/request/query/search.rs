@@ -13,6 +13,8 @@ pub struct SearchQuery {
     pub text: String,
     /// Whether an unfinished last word is a prefix.
     pub as_you_type: bool,
+    /// Whether `-` before a word or a phrase excludes it.
+    pub has_exclusions: bool,
     /// The greatest number of words in a snippet, or 0 for no snippets.
     pub snippet_words: u16,
     /// Whether the query reads one of several pages. The first pins its snapshot if it reaches its limit, and later ones read

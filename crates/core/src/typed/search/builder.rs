@@ -58,6 +58,11 @@ impl<'a, Cn, C: 'static> AsyncSearch<'a, Cn, C> {
         self.with(|search| search.as_you_type = true)
     }
 
+    /// Makes `-` before a word or a phrase exclude it. Otherwise it is punctuation, so that "at -18 degrees" finds itself.
+    pub fn with_exclusions(self) -> Self {
+        self.with(|search| search.has_exclusions = true)
+    }
+
     /// Gives each hit a [`Snippet`](super::Snippet) of each searched field, of up to `words` words. With 0 there are none.
     pub fn snippets(self, words: u16) -> Self {
         self.with(|search| search.snippet_words = words)

@@ -34,10 +34,11 @@
 //! | `"save a report"` | these words in a row |
 //! | `rep*`, `"save a rep"*` | a word that begins so |
 //! | `save report OR chart` | the first word, and one of the others |
-//! | `save -report`, `save -"a report"` | the first word, and without the rest |
+//! | `save -report`, `save -"a report"` | the first word, and without the rest, if the search is `with_exclusions` |
 //! | `title:save`, `title:"a report"` | the word or phrase in that field |
 //!
 //! Everything else is punctuation, so every text is valid. A text without a word to find has no hits.
+//! Any other finds itself, so `title:save` also finds "title" before "save" in any field.
 
 #[cfg(feature = "search")]
 mod builder;

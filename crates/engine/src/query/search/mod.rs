@@ -23,7 +23,7 @@ use bonsaidb_core::internal::request::query::{
     HitDetails, SearchContext, SearchResults, SearchStatistics,
 };
 use bonsaidb_core::internal::request::query::{Query, Yields};
-use bonsaidb_search::{PartitionRange, Searcher, Statistics, TextQuery};
+use bonsaidb_search::{PartitionRange, Searcher, Statistics, Syntax, TextQuery};
 use bonsaidb_store::environment::random;
 use bonsaidb_store::{Reservation, Usage};
 
@@ -168,7 +168,15 @@ impl Search {
             .map(|field| &*field.name)
             .collect::<Vec<_>>();
         Ok(Self {
-            text: TextQuery::parse(&search.text, &index.analyzer, &fields, search.as_you_type),
+            text: TextQuery::parse(
+                &search.text,
+                &index.analyzer,
+                Syntax {
+                    fields: &fields,
+                    as_you_type: search.as_you_type,
+                    has_exclusions: search.has_exclusions,
+                },
+            ),
             statistics: given.map_or_else(OnceLock::new, |given| imported(given.statistics).into()),
             index,
             snapshot,

@@ -31,6 +31,7 @@ const PLANNED: &[&str] = &[
     "where",
     "search",
     "as_you_type",
+    "exclusions",
     "snippets",
     "order",
     "fields",

@@ -13,9 +13,10 @@ use crate::handlers::{Problem, Query, Result};
 use crate::lookup::short_name;
 
 impl CollectionQuery {
-    /// Takes `search` and `as_you_type`.
+    /// Takes `search` and its flags.
     pub(super) fn take_search(&mut self, parameters: &mut Query) -> Result<()> {
         let as_you_type = parameters.take_flag("as_you_type")?;
+        let exclusions = parameters.take_flag("exclusions")?;
         let name = &self.collection.name;
         self.query.search = parameters.take_with("search", |text| {
             if self.database.schematic().search_definition(name).is_none() {
@@ -26,11 +27,14 @@ impl CollectionQuery {
             }
             let mut search = SearchQuery::new(text);
             search.as_you_type = as_you_type;
+            search.has_exclusions = exclusions;
             Ok(Box::new(search))
         })?;
-        if self.query.search.is_none() && (as_you_type || parameters.has_any(&["snippets"])) {
+        if self.query.search.is_none()
+            && (as_you_type || exclusions || parameters.has_any(&["snippets"]))
+        {
             return Err(Problem::invalid(
-                "`as_you_type` and `snippets` need `search`",
+                "`as_you_type`, `exclusions` and `snippets` need `search`",
             ));
         }
         Ok(())

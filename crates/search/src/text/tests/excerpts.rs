@@ -5,13 +5,13 @@ use std::ops::Range;
 
 use proptest::prelude::*;
 
-use super::{FIELDS, analyzer, any_analyzer, any_text, occurrences, split};
+use super::{Syntax, analyzer, any_analyzer, any_text, full, occurrences, split};
 use crate::text::{Highlighter, TextQuery};
 
 /// The excerpt of a title whose values are separated by `|`, with its matches in brackets.
 fn marked(language: &str, query: &str, values: &str, words: usize) -> String {
     let analyzer = analyzer(language);
-    let query = TextQuery::parse(query, &analyzer, &FIELDS, false);
+    let query = TextQuery::parse(query, &analyzer, full(false));
     let values: Vec<_> = values.split('|').map(str::to_owned).collect();
     let excerpt = Highlighter::new(&analyzer, &query).excerpt(0, &values, words);
     let mut text = excerpt.text;
@@ -49,6 +49,8 @@ fn real_matches_are_marked_in_the_best_window() {
         ("a", "?!", 2, "?!"),
         ("a", "", 2, ""),
         ("a", "a", 0, "…"),
+        ("wifi 1.2", "A Wi-Fi-v1.2 box", 9, "A [Wi-Fi]-[v1.2] box"),
+        ("wi*", "Wi-Fi", 9, "[Wi]-Fi"),
         ("京", "東京都", 9, "東[京]都"),
         ("京都に", "東京都に行く", 9, "東[京都に]行く"),
     ] {
@@ -88,7 +90,7 @@ proptest! {
         words in 1..9_usize,
     ) {
         let analyzer = analyzer("");
-        let query = TextQuery::parse(&query, &analyzer, &FIELDS, false);
+        let query = TextQuery::parse(&query, &analyzer, full(false));
         let phrases: HashSet<_> =
             query.required.iter().flatten().filter(|phrase| phrase.field.is_none()).collect();
         let found: Vec<_> =
@@ -121,7 +123,7 @@ proptest! {
         values in prop::collection::vec(any_text(), 1..3),
         words in 1..9_usize,
     ) {
-        let query = TextQuery::parse(&query, &analyzer, &[], true);
+        let query = TextQuery::parse(&query, &analyzer, Syntax { fields: &[], ..full(true) });
         let excerpt = Highlighter::new(&analyzer, &query).excerpt(0, &values, words);
         prop_assert!(values[excerpt.element][excerpt.offset..].starts_with(&excerpt.text));
         prop_assert!(excerpt.matches.is_sorted_by(|one, next| one.end < next.start));

@@ -1,6 +1,7 @@
 //! Tests of text analysis, and the generators and the plain scan that they share.
 
 mod excerpts;
+mod own_text;
 mod queries;
 mod version;
 mod words;
@@ -12,9 +13,18 @@ use proptest::sample::select;
 
 use super::language::LANGUAGES;
 use super::split::split;
-use super::{Analyzer, Phrase, TextQuery};
+use super::{Analyzer, Phrase, Syntax, TextQuery};
 
 const FIELDS: [&str; 2] = ["title", "body"];
+
+/// The syntax with all its options.
+const fn full(as_you_type: bool) -> Syntax<'static> {
+    Syntax {
+        fields: &FIELDS,
+        as_you_type,
+        has_exclusions: true,
+    }
+}
 
 /// The empty name means no language.
 fn analyzer(language: &str) -> Analyzer {
@@ -31,7 +41,7 @@ fn any_text() -> impl Strategy<Value = String> {
     let regex = |pattern| prop::string::string_regex(pattern).unwrap();
     let piece = prop_oneof![
         6 => regex("[a-cA-C1]{1,3}|saving|saved| | "),
-        3 => regex("[-\"*+#'’.:_\\x00\r\n]|\\+\\+| OR | AND | -|title:"),
+        3 => regex("[-\"*+#'’.:_()/²½v\\x00\r\n]|\\+\\+| OR | AND | -|title:"),
         3 => regex(
             "[東京がｶﾞ한กิำကာéßİςйאַ👍🏽🇩🇪ﬁＣ\u{301}\u{AD}\u{200B}\u{200D}\u{600}\u{D4E}\u{FE0F}]{1,3}"
         ),
@@ -42,7 +52,8 @@ fn any_text() -> impl Strategy<Value = String> {
 
 /// The positions of each occurrence of `phrase`.
 fn occurrences(analyzer: &Analyzer, phrase: &Phrase, text: &str) -> Vec<Range<usize>> {
-    let words: Vec<_> = split(text).map(|raw| analyzer.word(&text[raw])).collect();
+    let mut words = Vec::new();
+    analyzer.split(text, |raw| words.push(analyzer.words(&text[raw])));
     words
         .windows(phrase.terms.len())
         .enumerate()
@@ -51,7 +62,7 @@ fn occurrences(analyzer: &Analyzer, phrase: &Phrase, text: &str) -> Vec<Range<us
                 .terms
                 .iter()
                 .zip(*words)
-                .all(|(term, word)| term.matches(word))
+                .all(|(term, all)| all.iter().any(|(word, _)| term.matches(word)))
         })
         .map(|(start, words)| start..start + words.len())
         .collect()
@@ -68,7 +79,7 @@ fn finds(language: &str, query: &str, text: &str) -> bool {
     let analyzer = analyzer(language);
     is_hit(
         &analyzer,
-        &TextQuery::parse(query, &analyzer, &[], false),
+        &TextQuery::parse(query, &analyzer, Syntax::default()),
         text,
     )
 }

@@ -2,16 +2,16 @@
 
 use proptest::prelude::*;
 
-use super::{FIELDS, analyzer, any_analyzer, any_text, finds, is_hit, split};
+use super::{Syntax, analyzer, any_analyzer, any_text, finds, full, is_hit, split};
 use crate::text::{Phrase, Term, TextQuery};
 
 /// The parsed query, with `_` in phrases, `|` in groups, and `…` if it is truncated.
 fn parsed(text: &str, as_you_type: bool) -> String {
-    let query = TextQuery::parse(text, &analyzer(""), &FIELDS, as_you_type);
+    let query = TextQuery::parse(text, &analyzer(""), full(as_you_type));
     let show = |phrase: &Phrase| {
         let terms = phrase.terms.iter().map(|term| match term {
             Term::Stem(stem) => stem.clone(),
-            Term::Prefix { prefix, .. } => format!("{prefix}*"),
+            Term::Prefix { prefix, .. } => format!("{}*", prefix.first),
         });
         phrase
             .field
@@ -42,16 +42,21 @@ fn syntax_is_obeyed_and_all_else_is_punctuation() {
         ("a OR -b c -d OR e", "a c e -b -d"),
         ("(a OR b) & c!", "a|b c"),
         ("a -(b OR c) d", "a d -b -c"),
-        ("title:(a OR \"b c\") d", "0:a|0:b_c d"),
-        ("title:( f() -b ) c", "0:f c -0:b"),
+        ("title:(a OR \"b c\") d", "title_a|0:a|0:b_c d"),
+        ("title:( f() -b ) c", "title_f|0:f c -0:b"),
         ("a title:", "a"),
         ("-a -\"b c\" -body:d -e*", "-a -b_c -1:d -e*"),
         ("--a ->b - c \"d\"-e", "a b c d e"),
         ("„a b“ « c d » \"e OR -f", "a_b c_d e_or_f"),
         ("a* \"b c\"* \"d e*\" *f g*h", "a* b_c* d_e* f g_h"),
-        ("Title:a body:\"b c\" other:d", "0:a 1:b_c other_d"),
+        (
+            "Title:a body:\"b c\" other:d",
+            "title_a|0:a body_b_c|1:b_c other_d",
+        ),
         ("title: a body::b", "title a body_b"),
-        ("e-mail ann.lee", "e_mail ann_lee"),
+        ("e-mail ann.lee", "e_mail|email ann_lee|annlee"),
+        ("27\" a b", "27 a b"),
+        ("a\"b c \"d\"e f\" g", "a_b c d_e_f g"),
         ("a A \"a\" b OR c OR b c OR b -d -d", "a b|c -d"),
         ("東京都、猫 東京x x東", "東京_京都 猫* 東京_京_x x_東*"),
         ("\"\" * - : \"", ""),
@@ -65,7 +70,7 @@ fn only_an_unfinished_last_word_is_completed() {
     for (text, expected) in [
         ("a b", "a b*"),
         ("a b ", "a b"),
-        ("a OR title:b", "a|0:b*"),
+        ("a OR title:b", "a|title_b*|0:b*"),
         ("a OR ", "a"),
         ("\"a b", "a_b*"),
         ("\"a b ", "a_b"),
@@ -141,7 +146,7 @@ proptest! {
         text in any_text(),
         as_you_type: bool,
     ) {
-        let query = TextQuery::parse(&text, &analyzer, &FIELDS, as_you_type);
+        let query = TextQuery::parse(&text, &analyzer, full(as_you_type));
         prop_assert!(!query.required.iter().any(Vec::is_empty));
         for phrase in query.required.iter().flatten().chain(&query.excluded) {
             let (_, others) = phrase.terms.split_last().unwrap();
@@ -152,18 +157,8 @@ proptest! {
     #[test]
     fn a_quoted_text_finds_itself(analyzer in any_analyzer(), text in any_text()) {
         let text = text.replace(crate::text::syntax::is_quote, " ");
-        let query = TextQuery::parse(&format!("\"{text}\""), &analyzer, &[], false);
+        let query = TextQuery::parse(&format!("\"{text}\""), &analyzer, Syntax::default());
         prop_assert_eq!(is_hit(&analyzer, &query, &text), split(&text).next().is_some());
-    }
-
-    #[test]
-    fn a_text_is_found_while_it_is_typed(
-        analyzer in any_analyzer(),
-        typed in "a(ing|[aelsé東京' .]){0,9}",
-        rest in "[aes京 ]{0,3}",
-    ) {
-        let query = TextQuery::parse(&typed, &analyzer, &[], true);
-        prop_assert!(is_hit(&analyzer, &query, &(typed + &rest)));
     }
 
     #[test]

@@ -1,10 +1,8 @@
 //! Tests that no change of the analysis goes without a new version.
 
-use frostem::Algorithm;
 use twox_hash::XxHash3_128;
 
-use super::{LANGUAGES, analyzer, split};
-use crate::text::endings::accented;
+use super::{LANGUAGES, analyzer};
 
 #[test]
 fn the_version_names_the_pinned_stemmer_and_the_language() {
@@ -45,31 +43,29 @@ fn the_output_is_that_of_the_rules_version() {
         .flat_map(|code| ['a', code, code, '東', code, 'е', code, ' ']);
     let mut samples = vec![("", characters.collect::<String>())];
     for language in LANGUAGES {
-        let endings = accented(Algorithm::from_name(language).unwrap()).replace(' ', " kontrolat");
         let long = [125, 126, 252, 253]
             .map(|count| "a".repeat(count) + "ing")
             .join(" ");
         samples.push((
             language,
-            format!(
-                "added organic Häusern новыми ανθρώπων الكتاب लड़कियों {long} kontrolat{endings}"
-            ),
+            format!("added Häusern новыми ανθρώπων الكتاب लड़कियों {long} envoyé IRMAK'ta v1.2 1/2"),
         ));
     }
     let mut output = Vec::new();
     for (language, text) in samples {
         let analyzer = analyzer(language);
-        for range in split(&text) {
-            let word = analyzer.word(&text[range.clone()]);
-            output.push(format!("{range:?} {} {}", word.form, word.stem));
-        }
+        analyzer.split(&text, |range| {
+            for (word, _) in analyzer.words(&text[range.clone()]) {
+                output.push(format!("{range:?} {} {}", word.form, word.stem));
+            }
+        });
     }
     let hash = XxHash3_128::oneshot(output.join("\n").as_bytes());
     let version = analyzer("").version();
     let (rules, _) = version.split_once(';').unwrap();
     assert_eq!(
         format!("{rules}: {hash:032x}"),
-        "rules 1: 96218a952ef5e3061e3376a8032a9452",
+        "rules 2: 8a5c66345707ab3fe567cbf804b02ccf",
         "a new hash needs a new `RULES_VERSION`"
     );
 }

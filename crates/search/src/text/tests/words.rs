@@ -8,7 +8,7 @@ use crate::text::language::Language;
 
 fn forms(text: &str) -> String {
     let forms: Vec<_> = split(text)
-        .map(|raw| analyzer("").word(&text[raw]).form)
+        .map(|raw| analyzer("").readings(&text[raw]).0.form)
         .collect();
     forms.join(" ")
 }
@@ -19,7 +19,7 @@ fn text_is_split_at_punctuation_and_into_pairs() {
         ("ann.lee@x_y a::b 1.2.3 utf8", "ann lee x y a b 1 2 3 utf8"),
         ("John's l’école пʼять", "john s l ecole п ять"),
         ("C++, C#. c++11 Ｃ＋＋", "c++ c# c++ 11 c++"),
-        ("notepad++ a+b a#top bug#1", "notepad a b a top bug 1"),
+        ("notepad++ a+b a#top bug#1", "notepad a b a# top bug 1"),
         ("hy\u{AD}phen a\u{200B}b Acme™", "hyphen a b acme"),
         ("ok👍🏽❤\u{FE0F}🇩🇪🇫🇷", "ok 👍 ❤ 🇩🇪 🇫🇷"),
         ("東京都。猫", "東京 京都 都 猫"),
@@ -53,18 +53,26 @@ fn spellings_of_a_word_find_each_other_in_every_language() {
 fn marks_that_make_other_letters_are_kept() {
     for word in ["мой", "їх", "ѓ", "ў", "が", "パ", "कुल", "กิน", "ไม่"]
     {
-        assert_eq!(analyzer("").word(word).form, word);
+        assert_eq!(analyzer("").readings(word).0.form, word);
     }
 }
 
 #[test]
-fn inflections_share_a_stem_with_and_without_accents() {
+fn inflections_find_each_other() {
     for (language, one, other) in [
         ("english", "saving", "Saved"),
         ("french", "fermées", "fermer"),
-        ("french", "premiere", "premier"),
-        ("spanish", "comian", "comer"),
-        ("portuguese", "informação", "informacoes"),
+        ("french", "première", "premier"),
+        ("french", "envoyer", "envoyé"),
+        ("french", "différent", "différents"),
+        ("spanish", "comían", "comer"),
+        ("spanish", "sitio", "sitios"),
+        ("italian", "numero", "numeri"),
+        ("czech", "seznam", "seznamy"),
+        ("azerbaijani", "sayt", "SAYTI"),
+        ("turkish", "Ankara'da", "Ankara’ya"),
+        ("ukrainian", "м'яса", "мʼясо"),
+        ("portuguese", "informação", "informações"),
         ("german", "Häuser", "Haus"),
         ("czech", "velkých", "velký"),
         ("polish", "komputerów", "komputery"),
@@ -73,9 +81,34 @@ fn inflections_share_a_stem_with_and_without_accents() {
         ("arabic", "الكتاب", "كتاب"),
         ("persian", "کتاب\u{200C}ها", "کتاب"),
     ] {
-        assert!(finds(language, one, other), "{one}");
+        assert!(
+            finds(language, one, other) && finds(language, other, one),
+            "{one}"
+        );
         assert!(!finds("", one, other), "{one}");
     }
+}
+
+#[test]
+fn words_are_found_with_and_without_their_punctuation() {
+    let pairs = |text: &'static str| text.split(' ').map(|pair| pair.split_once('=').unwrap());
+    for language in ["", "english", "french"] {
+        for (one, other) in pairs("wifi=Wi-Fi dont=don’t nodejs=Node.js nato=N.A.T.O. m2=m² 1/2=½")
+        {
+            assert!(
+                finds(language, one, other) && finds(language, other, one),
+                "{one}"
+            );
+        }
+        for (query, text) in pairs("wifi=non-Wi-Fi-ready pruning=pruning¹² 1/2=1½ 1.2.3=v1.2.3")
+        {
+            assert!(finds(language, query, text), "{query}");
+        }
+        for (query, text) in pairs("12=1.2 12=1/2 102=10² andor=and/or wifi=wi--fi v1=1") {
+            assert!(!finds(language, query, text), "{query}");
+        }
+    }
+    assert!(finds("dutch", "auto's", "auto"));
 }
 
 #[test]
@@ -83,7 +116,7 @@ fn long_words_and_their_prefixes_are_found() {
     for (letter, count) in [("x", 254), ("x", 255), ("ж", 900), ("क", 300)] {
         let start = format!("a{}", letter.repeat(count - 1));
         let word = format!("{start}b");
-        assert!(analyzer("english").word(&word).form.len() <= 255);
+        assert!(analyzer("english").readings(&word).0.form.len() <= 255);
         assert!(finds("english", &word.to_uppercase(), &word));
         assert!(!finds("english", &format!("{start}c"), &word));
         for (end, _) in word.char_indices().skip(1).step_by(7) {
@@ -139,8 +172,8 @@ proptest! {
             ranges.is_sorted_by(|one, next| one.start < next.start && one.end <= next.end)
         );
         for raw in ranges.into_iter().map(|range| &text[range]).chain([&*text]) {
-            let word = analyzer.word(raw);
-            for part in [word.form, word.stem] {
+            let words = analyzer.words(raw).into_iter();
+            for part in words.flat_map(|(word, _)| [word.form, word.stem]) {
                 prop_assert!((1..=255).contains(&part.len()) && !part.contains('\0'));
             }
         }
@@ -151,7 +184,7 @@ proptest! {
         analyzer in any_analyzer(),
         raw in "(ge|di|bh)?[a-z]{1,8}",
     ) {
-        let is_kept = analyzer.word(&raw).stem.starts_with(&raw[..1]);
-        prop_assert!(is_kept || !analyzer.language.as_ref().is_none_or(Language::keeps_initial));
+        let is_kept = analyzer.readings(&raw).0.stem.starts_with(&raw[..1]);
+        prop_assert!(is_kept || !analyzer.language.is_none_or(Language::keeps_initial));
     }
 }
