@@ -12,11 +12,10 @@ pub(super) fn fold(word: &str) -> String {
         return word.to_ascii_lowercase();
     }
     let mut folded = String::with_capacity(word.len());
+    // Normalization may put other marks between a letter and its own.
+    let mut base = None;
     for code in word.nfkd() {
-        if is_ignorable(code)
-            || matches!(code, '\0'..=' ' | '\'')
-            || is_accent(code, folded.chars().next_back())
-        {
+        if is_ignorable(code) || matches!(code, '\0'..=' ' | '\'') || is_accent(code, base) {
             continue;
         }
         // The round trip is full case folding: ẞ, ß, SS, ss. It also joins ς with σ, and ı with i.
@@ -24,6 +23,9 @@ pub(super) fn fold(word: &str) -> String {
             upper
                 .to_lowercase()
                 .for_each(|lower| push_plain(&mut folded, lower));
+        }
+        if !is_combining_mark(code) {
+            base = folded.chars().next_back();
         }
     }
     if folded.is_ascii() {
