@@ -56,9 +56,7 @@ impl Vocabulary {
         };
         if number == self.count {
             self.count += 1;
-            // Each further part of a compound adds terms.
-            let marks = text.bytes().take(length).filter(u8::is_ascii_punctuation);
-            self.bytes += (ENTRY_BYTES + 2 * length) * (1 + marks.count());
+            self.bytes += memory_of(&text[..length]);
         }
         number
     }
@@ -127,6 +125,12 @@ impl Vocabulary {
         }
         terms
     }
+}
+
+/// Each part of a compound has its terms, and with accents up to twice as many.
+fn memory_of(spelling: &str) -> usize {
+    let parts = spelling.split(|code: char| !code.is_alphanumeric()).count();
+    (ENTRY_BYTES + 2 * spelling.len()) * parts * if spelling.is_ascii() { 1 } else { 2 }
 }
 
 #[inline]

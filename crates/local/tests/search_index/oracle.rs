@@ -97,10 +97,12 @@ impl<C: Variant> Oracle<C> {
                 && !parsed.excluded.iter().any(occurs)
             {
                 let norm = K1 * (1.0 - B + B * document.length() as f64 / average_length);
-                let parts = phrases.iter().map(|(phrase, idf)| {
+                let score = |(phrase, idf): &(&Phrase, f64)| {
                     let frequency = document.frequency(phrase, C::WEIGHTS);
                     idf * frequency * (K1 + 1.0) / (frequency + norm)
-                });
+                };
+                let tokens = phrases.chunk_by(|_, (next, _)| next.is_variant);
+                let parts = tokens.map(|variants| variants.iter().map(score).fold(0.0, f64::max));
                 scores.insert(id.clone(), parts.sum());
             }
         }

@@ -46,6 +46,8 @@ pub struct Alternative<'a> {
     pub cursor: Cursor<'a>,
     /// The limit of its score.
     pub weight: f64,
+    /// The number of its token in the clause.
+    pub token: usize,
     /// The current candidate.
     pub document: u32,
 }
@@ -150,15 +152,19 @@ impl Matcher<'_> {
     ) -> Result<Option<f64>> {
         let mut score = 0.0;
         for clause in &mut self.required {
-            let mut is_met = false;
+            let (mut is_met, mut token, mut best) = (false, 0, 0.0);
             for one in clause.iter_mut().filter(|one| one.document == document) {
                 let frequency = one.cursor.frequency(is_exact)?;
-                score += one.weight * saturate(frequency);
+                if std::mem::replace(&mut token, one.token) != one.token {
+                    score += std::mem::take(&mut best);
+                }
+                best = (one.weight * saturate(frequency)).max(best);
                 is_met |= frequency > 0;
             }
             if !is_met {
                 return Ok(None);
             }
+            score += best;
         }
         Ok(Some(score))
     }

@@ -76,12 +76,14 @@ impl<'a, 'q> PartitionReader<'a, 'q> {
     ) -> Result<Option<Matcher<'a>>> {
         let (mut required, mut costs, mut excluded) = (Vec::new(), Vec::new(), Vec::new());
         for phrases in &query.required {
-            let (mut clause, mut cost) = (Vec::new(), 0_usize);
+            let (mut clause, mut cost, mut token) = (Vec::new(), 0_usize, 0);
             for (phrase, weight) in phrases.iter().zip(&mut weights) {
+                token += usize::from(!phrase.is_variant);
                 if let Some((cursor, count)) = self.cursor(&phrase.terms, phrase.field)? {
                     clause.push(Alternative {
                         cursor,
                         weight,
+                        token,
                         document: END,
                     });
                     cost = cost.saturating_add(count);

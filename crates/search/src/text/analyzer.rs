@@ -81,9 +81,11 @@ impl Analyzer {
     /// The first is the word as it is written. Their stems differ.
     pub fn words(&self, raw: &str) -> Vec<(Word, usize)> {
         let (mut all, mut part_stems) = (Vec::with_capacity(1), Vec::new());
-        let mut add = |word: Word, bytes, part_stems: &[String]| {
-            let is_known = |(known, _): &(Word, _)| known.stem == word.stem;
-            if !part_stems.contains(&word.stem) && !all.iter().any(is_known) {
+        let mut add = |word: Word, bytes| {
+            if all
+                .iter()
+                .all(|(known, _): &(Word, _)| known.stem != word.stem)
+            {
                 all.push((word, bytes));
             }
         };
@@ -100,9 +102,16 @@ impl Analyzer {
                 (word, plain) = self.readings(&compound::join(&raw[..part.end]));
             }
             let version = version_number(&raw[..part.end]).map(str::to_owned);
-            add(word, part.end, &part_stems);
+            // A prefix needs the form of a compound, even if its stem is known.
+            let is_known = part.start > 0 && part_stems.contains(&word.stem);
+            if part.end < raw.len() {
+                part_stems.push(word.stem.clone());
+            }
+            add(if is_known { alone(word.form) } else { word }, part.end);
             for stem in plain.into_iter().chain(version) {
-                add(alone(stem), part.end, &part_stems);
+                if !part_stems.contains(&stem) {
+                    add(alone(stem), part.end);
+                }
             }
         }
         all

@@ -11,7 +11,7 @@ const PARTS_MAX: usize = 4;
 #[inline]
 pub(super) fn extend(text: &str, first: Range<usize>) -> Range<usize> {
     match text.as_bytes()[first.end..] {
-        [b'-' | b'.' | b'\'' | b'/' | 0x80..=0xFF, b'0'..=0xFF, ..] => {
+        [b'-' | b'.' | b'\'' | b'/' | 0x80..=0xFF, b'0'..=0xFF, ..] | [b'A'..=b'z', ..] => {
             first.start..parts(text, first.clone()).last().unwrap_or(first).end
         }
         _ => first,
@@ -26,7 +26,9 @@ pub(super) fn parts(text: &str, first: Range<usize>) -> impl Iterator<Item = Ran
 fn next_part(text: &str, word: &Range<usize>) -> Option<Range<usize>> {
     let (before, rest) = (&text[word.clone()], &text[word.end..]);
     let after = rest.strip_prefix(|mark| is_mark(mark) || mark == '/');
-    let after = after.or(rest.starts_with(is_superscript).then_some(rest))?;
+    let after = after.or(
+        (rest.starts_with(is_superscript) || before.ends_with(is_superscript)).then_some(rest),
+    )?;
     let is_spaced = |word: &str| {
         word.starts_with(char::is_alphanumeric) && paired_character_bytes(word).is_none()
     };

@@ -3,7 +3,7 @@
 use unicode_normalization::UnicodeNormalization;
 use unicode_normalization::char::is_combining_mark;
 
-/// Returns the folded word in NFC, without the apostrophes of a compound. It may be empty.
+/// Returns the folded word, without the apostrophes of a compound. It may be empty.
 pub(super) fn fold(word: &str) -> String {
     if word
         .bytes()
@@ -28,7 +28,8 @@ pub(super) fn fold(word: &str) -> String {
             base = folded.chars().next_back();
         }
     }
-    if folded.is_ascii() {
+    // In the scripts of India, some vowel signs are typed in two halves.
+    if folded.is_ascii() || folded.starts_with(|code| matches!(code, '\u{980}'..='\u{DFF}')) {
         folded
     } else {
         folded.nfc().collect()

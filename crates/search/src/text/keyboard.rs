@@ -18,6 +18,8 @@ pub(super) fn completions(text: &str) -> Vec<(String, char)> {
     };
     let all = match last {
         '가'..='힣' => of_syllable(head, last),
+        'う' => [Some((format!("{head}ゔ"), 'ゔ')), None],
+        'ウ' | 'ｳ' => [Some((format!("{head}ヴ"), 'ヴ')), None],
         'ぁ'..='ヺ' | 'ｦ'..='ﾝ' => {
             let last = last.nfkc().next().unwrap_or(last);
             let voiced = (last..)

@@ -95,7 +95,12 @@ impl Language {
 
     /// Returns the folded stem of a word in lowercase. It may be empty.
     pub(super) fn stem(self, word: &str) -> String {
-        fold(&Stemmer::new(self.algorithm).stem(word))
+        let stem = |word: &str| fold(&Stemmer::new(self.algorithm).stem(word));
+        if self.algorithm == Algorithm::Tamil {
+            stem(&word.nfc().collect::<String>())
+        } else {
+            stem(word)
+        }
     }
 
     /// Whether a stem is known to start with the same ASCII letter as its word. Some stemmers remove prefixes.

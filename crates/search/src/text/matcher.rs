@@ -132,8 +132,8 @@ impl Matcher {
         let (initial, mut matches) = (raw.as_bytes()[0].to_ascii_lowercase(), Matches::default());
         if initial.is_ascii()
             && self.initials & (1 << initial) == 0
-            && raw.len() == word_bytes
-            && version_number(raw).is_none()
+            && version_number(&raw[..word_bytes]).is_none()
+            && !raw[word_bytes..].contains(compound::is_apostrophe)
         {
             return matches;
         }

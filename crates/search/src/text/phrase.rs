@@ -1,4 +1,4 @@
-//! Phrases and their terms, and the alternative phrases that one token of a query stands for.
+//! Phrases and their terms, and the *variants* of one token of a query: its other spellings.
 
 use std::ops::Range;
 
@@ -17,6 +17,8 @@ pub struct Phrase {
     pub field: Option<usize>,
     /// At least one term. Only the last may be a prefix.
     pub terms: Vec<Term>,
+    /// Whether it stands for the same token as the phrase before it. Only the best of those counts in a score.
+    pub is_variant: bool,
 }
 
 /// A condition on one word.
@@ -87,26 +89,37 @@ impl Term {
 }
 
 impl Phrase {
-    /// Returns the phrases of which a hit needs one. They may repeat. The first finds the token's own text.
-    pub(super) fn alternatives(
+    /// Returns the phrases of which a hit needs one. `literal` is the token with the name of its field.
+    pub(super) fn variants(
         token: &Token<'_>,
+        literal: Option<&str>,
         analyzer: &Analyzer,
         is_prefix: bool,
     ) -> Vec<Self> {
-        let literal = token
-            .with_field_name
-            .filter(|_| !token.is_excluded)
-            .map(|text| (text, None));
-        let mut all = Vec::new();
+        let (mut all, literal) = (Vec::<Self>::new(), literal.map(|text| (text, None)));
         for (text, field) in literal.into_iter().chain([(token.text, token.field)]) {
-            let both = terms(text, token.is_quoted, analyzer, is_prefix);
-            all.extend(both.map(|terms| Self { field, terms }));
-            if let Some(joined) = only_compound(text).filter(|_| !token.is_quoted) {
-                let both = Term::both(&joined, analyzer, is_prefix);
-                all.extend(both.map(|term| Self {
-                    field,
-                    terms: vec![term],
-                }));
+            let mut add = |terms: Vec<Term>| {
+                if all
+                    .iter()
+                    .all(|known| (known.field, &known.terms) != (field, &terms))
+                {
+                    let is_variant = !all.is_empty();
+                    all.push(Self {
+                        field,
+                        terms,
+                        is_variant,
+                    });
+                }
+            };
+            terms(text, token.is_quoted, analyzer, is_prefix)
+                .into_iter()
+                .for_each(&mut add);
+            if let Some(joined) =
+                only_compound(text).filter(|_| !token.is_quoted && !token.is_excluded)
+            {
+                for term in Term::both(&joined, analyzer, is_prefix) {
+                    add(vec![term]);
+                }
             }
             if is_prefix && token.ending == Ending::Open {
                 for (text, greatest) in completions(text) {
@@ -115,7 +128,7 @@ impl Phrase {
                         prefix.last.pop();
                         prefix.last.push(greatest);
                     }
-                    all.push(Self { field, terms });
+                    add(terms);
                 }
             }
         }

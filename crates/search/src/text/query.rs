@@ -4,7 +4,7 @@ use unicode_segmentation::UnicodeSegmentation;
 
 use super::analyzer::{Analyzer, truncate};
 use super::phrase::{Phrase, Term};
-use super::syntax::{Ending, Syntax, tokens};
+use super::syntax::{Ending, Syntax, Token, tokens};
 
 const QUERY_BYTES_MAX: usize = 4096;
 pub(super) const TERMS_MAX: usize = 64;
@@ -26,11 +26,11 @@ pub struct TextQuery {
 impl TextQuery {
     /// Parses any text.
     ///
-    /// The result has at most 64 terms. Of these, at most 8 are prefixes, and 16 more are prefixes of one CJK character.
+    /// The result has at most 64 terms. At most 8 words of the text are prefixes, and 16 more are one CJK character.
     pub fn parse(text: &str, analyzer: &Analyzer, syntax: Syntax<'_>) -> Self {
         let (is_cut, as_you_type) = (text.len() > QUERY_BYTES_MAX, syntax.as_you_type);
         let tokens = tokens(if is_cut { cut(text) } else { text }, syntax);
-        let mut clauses: Vec<Clause> = Vec::new();
+        let mut clauses: Vec<Vec<(&Token<'_>, bool)>> = Vec::new();
         let mut is_alternative = false;
         for (index, token) in tokens.iter().enumerate() {
             if token.is_operator()
@@ -47,54 +47,61 @@ impl TextQuery {
                 Ending::Open if is_cut && token.is_excluded => break,
                 Ending::Open => is_cut || (as_you_type && !token.is_excluded),
             };
-            for phrase in Phrase::alternatives(token, analyzer, is_prefix) {
-                match clauses.last_mut() {
-                    _ if token.is_excluded => clauses.push(Clause::Excluded(phrase)),
-                    Some(Clause::Required(group)) if is_alternative => {
-                        if !group.contains(&phrase) {
-                            group.push(phrase);
-                        }
-                    }
-                    _ => clauses.push(Clause::Required(vec![phrase])),
+            match clauses.last_mut() {
+                Some(group) if is_alternative && !token.is_excluded && !group[0].0.is_excluded => {
+                    group.push((token, is_prefix));
                 }
-                is_alternative = true;
+                _ => clauses.push(vec![(token, is_prefix)]),
             }
             is_alternative = false;
         }
         let mut query = Self::default();
         let mut usage = Usage::default();
-        let is_complete = clauses
-            .into_iter()
-            .all(|clause| query.add(clause, &mut usage));
+        let is_complete = clauses.into_iter().all(|clause| {
+            let mut group = Vec::new();
+            for &(token, is_prefix) in &clause {
+                // One alternative is enough to find the query's own text.
+                let literal = token
+                    .with_field_name
+                    .filter(|_| group.is_empty() && !token.is_excluded);
+                let variants = Phrase::variants(token, literal, analyzer, is_prefix);
+                if !group.contains(&variants) {
+                    group.push(variants);
+                }
+            }
+            if clause[0].0.is_excluded {
+                query.exclude(group.concat(), &mut usage)
+            } else {
+                query.require(group, &mut usage)
+            }
+        });
         query.is_truncated = is_cut || !is_complete;
         query
     }
 
-    /// Adds as much of `clause` as the limits allow, unless it is a duplicate. Returns whether nothing was lost.
-    fn add(&mut self, clause: Clause, usage: &mut Usage) -> bool {
-        match clause {
-            Clause::Excluded(phrase) if self.excluded.contains(&phrase) => true,
-            Clause::Required(group) if self.requires(&group) => true,
-            Clause::Excluded(mut phrase) => {
-                let is_complete = usage.admit(&mut phrase);
-                self.excluded.extend(is_complete.then_some(phrase));
-                is_complete
-            }
-            Clause::Required(group) => {
-                let mut admitted = Vec::new();
-                let is_complete = group.into_iter().all(|mut phrase| {
-                    let is_complete = usage.admit(&mut phrase);
-                    if !phrase.terms.is_empty() && !admitted.contains(&phrase) {
-                        admitted.push(phrase);
-                    }
-                    is_complete
-                });
-                if !admitted.is_empty() && !self.requires(&admitted) {
-                    self.required.push(admitted);
-                }
-                is_complete
-            }
+    /// Adds an exclusion, if all of it is within the limits. Returns whether it is.
+    fn exclude(&mut self, mut variants: Vec<Phrase>, usage: &mut Usage) -> bool {
+        variants.retain(|phrase| !self.excluded.contains(phrase));
+        let is_complete = variants.is_empty() || usage.admit(&mut variants);
+        if is_complete {
+            self.excluded.extend(variants);
         }
+        is_complete
+    }
+
+    /// Adds as much of a group as the limits allow, unless it is a duplicate. Returns whether nothing was lost.
+    fn require(&mut self, group: Vec<Vec<Phrase>>, usage: &mut Usage) -> bool {
+        let mut admitted = Vec::new();
+        let is_complete = self.requires(&group.concat())
+            || group.into_iter().all(|mut variants| {
+                let is_complete = usage.admit(&mut variants);
+                admitted.extend(variants);
+                is_complete
+            });
+        if !admitted.is_empty() && !self.requires(&admitted) {
+            self.required.push(admitted);
+        }
+        is_complete
     }
 
     fn requires(&self, group: &[Phrase]) -> bool {
@@ -116,11 +123,6 @@ fn cut(text: &str) -> &str {
     truncate(text, end.unwrap_or(QUERY_BYTES_MAX))
 }
 
-enum Clause {
-    Required(Vec<Phrase>),
-    Excluded(Phrase),
-}
-
 /// How much of each limit a query has used.
 #[derive(Default)]
 struct Usage {
@@ -130,19 +132,30 @@ struct Usage {
 }
 
 impl Usage {
-    /// Counts the terms of `phrase`, and removes those beyond a limit. Returns whether all remain.
-    fn admit(&mut self, phrase: &mut Phrase) -> bool {
-        let wanted = phrase.terms.len();
-        if phrase.ends_in_single_character() {
+    /// Counts the variants of one token. Beyond a limit it shortens or removes them all. Returns whether they are whole.
+    fn admit(&mut self, variants: &mut Vec<Phrase>) -> bool {
+        let count = |all: &[Phrase]| all.iter().map(|phrase| phrase.terms.len()).sum::<usize>();
+        let (wanted, left) = (count(variants), TERMS_MAX - self.terms);
+        if variants[0].ends_in_single_character() {
             self.single_characters += 1;
-        } else if let Some(Term::Prefix { .. }) = phrase.terms.last() {
+        } else if let Some(Term::Prefix { .. }) = variants[0].terms.last() {
             self.prefixes += 1;
         }
-        if self.prefixes > PREFIXES_MAX || self.single_characters > SINGLE_CHARACTERS_MAX {
-            phrase.terms.pop();
+        let share = if wanted > left {
+            left / variants.len()
+        } else {
+            left
+        };
+        for phrase in &mut *variants {
+            if self.prefixes > PREFIXES_MAX || self.single_characters > SINGLE_CHARACTERS_MAX {
+                phrase.terms.pop();
+            }
+            phrase.terms.truncate(share);
         }
-        phrase.terms.truncate(TERMS_MAX - self.terms);
-        self.terms += phrase.terms.len();
-        phrase.terms.len() == wanted
+        if variants.iter().any(|phrase| phrase.terms.is_empty()) {
+            variants.clear();
+        }
+        self.terms += count(variants);
+        count(variants) == wanted
     }
 }

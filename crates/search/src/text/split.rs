@@ -15,6 +15,9 @@ use super::fold::is_ignorable;
 /// It separates words, but not pairs: Thai and Khmer texts contain it, and queries do not.
 const ZERO_WIDTH_SPACE: char = '\u{200B}';
 
+/// The most code points that are examined for one letter.
+const CLUSTER_CODES_MAX: usize = 32;
+
 /// Which bytes are ASCII letters or digits.
 const IS_ALPHANUMERIC: [bool; 256] = {
     let mut table = [false; 256];
@@ -170,7 +173,11 @@ fn first_character_by_tables(text: &str) -> Option<(Class, usize)> {
         Class::Ignorable | Class::Separator => first.len_utf8(),
         // A few letters form a cluster with whatever follows, even with a space.
         Class::Letter => {
-            let cluster = text.graphemes(true).next()?;
+            let end = text
+                .char_indices()
+                .nth(CLUSTER_CODES_MAX)
+                .map_or(text.len(), |(at, _)| at);
+            let cluster = text[..end].graphemes(true).next()?;
             cluster
                 .split(|code| classify(code) == Class::Separator)
                 .next()?

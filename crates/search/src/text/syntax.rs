@@ -19,7 +19,7 @@ pub struct Syntax<'a> {
 pub(super) struct Token<'a> {
     pub(super) text: &'a str,
     pub(super) field: Option<usize>,
-    /// The text from the name of its field to the end of the first token after that, which a document may have as it is.
+    /// The text from the name of its field on, which a document may have as it is.
     pub(super) with_field_name: Option<&'a str>,
     pub(super) is_excluded: bool,
     pub(super) is_quoted: bool,
@@ -47,8 +47,8 @@ impl Token<'_> {
 
 pub(super) fn tokens<'a>(query: &'a str, syntax: Syntax<'_>) -> Vec<Token<'a>> {
     let (mut rest, fields, mut tokens) = (query, syntax.fields, Vec::new());
-    // The start of the last name of a field, and the text up to the end of its first token.
-    let (mut name_at, mut with_name) = (0, None);
+    // The start of the last name of a field.
+    let mut name_at = 0;
     let mut is_first = true;
     // The modifiers before an open parenthesis.
     let mut group = None;
@@ -58,7 +58,7 @@ pub(super) fn tokens<'a>(query: &'a str, syntax: Syntax<'_>) -> Vec<Token<'a>> {
         let is_excluded = syntax.has_exclusions && is_after_space && take_minus(&mut rest, fields);
         let (start, field) = (query.len() - rest.len(), take_field(&mut rest, fields));
         if field.is_some() {
-            (name_at, with_name) = (start, None);
+            name_at = start;
         }
         if (is_excluded || field.is_some()) && take(&mut rest, |next| next == '(') {
             group = Some((is_excluded, field));
@@ -89,7 +89,7 @@ pub(super) fn tokens<'a>(query: &'a str, syntax: Syntax<'_>) -> Vec<Token<'a>> {
         tokens.push(Token {
             text,
             field,
-            with_field_name: field.map(|_| *with_name.get_or_insert(from_name)),
+            with_field_name: field.map(|_| from_name),
             is_excluded,
             is_quoted,
             ending,
@@ -107,16 +107,20 @@ pub(super) fn tokens<'a>(query: &'a str, syntax: Syntax<'_>) -> Vec<Token<'a>> {
     tokens
 }
 
-/// A quote after a digit or a letter opens no phrase, as in 27". One within a word closes none, as in Hebrew abbreviations.
+/// A quote after a digit or a word opens no phrase, as in 27". One within a Hebrew abbreviation closes none either.
 fn end_of_token(text: &str, is_quoted: bool) -> Option<usize> {
     let is_letter = |code: char| {
         code.is_alphanumeric() && paired_character_bytes(code.encode_utf8(&mut [0; 4])).is_none()
     };
     let mut marks = text.match_indices(|code| is_quote(code) || !is_quoted && is_space(code));
     let end = marks.find(|&(at, mark)| {
-        let is_punctuation = matches!(mark, "\"" | "”")
+        let is_punctuation = matches!(mark, "\"" | "”" | "“")
             && text[..at].ends_with(is_letter)
-            && (!is_quoted || text[at + mark.len()..].starts_with(is_letter));
+            && if is_quoted {
+                text[at + mark.len()..].starts_with(|code| matches!(code, 'א'..='ת'))
+            } else {
+                !OPERATORS.contains(&&text[..at])
+            };
         !is_punctuation
     });
     end.map(|(at, _)| at)

@@ -27,6 +27,8 @@ fn each_keystroke_finds_its_word_and_no_other() {
         "ㅊ 초 최 쵲 최적",
         "ㅂ 바 발 밟 밟ㅈ 밟지",
         "は ば ぱ ぱん ぱんた ぱんだ",
+        "ウ ヴ ヴァ",
+        "க கெ கொ கொண்டு",
     ];
     for (own, states) in words.iter().enumerate() {
         for typed in states.split(' ') {

@@ -56,7 +56,8 @@ fn syntax_is_obeyed_and_all_else_is_punctuation() {
         ("title: a body::b", "title a body_b"),
         ("e-mail ann.lee", "e_mail|email ann_lee|annlee"),
         ("27\" a b", "27 a b"),
-        ("a\"b c \"d\"e f\" g", "a_b c d_e_f g"),
+        ("a\"b c \"א\"ב d\"OR\"e f\"", "a_b c א_ב_d|e_f"),
+        ("title:(a b)", "title_a|0:a title_a_b|0:b"),
         ("a A \"a\" b OR c OR b c OR b -d -d", "a b|c -d"),
         ("東京都、猫 東京x x東", "東京_京都 猫* 東京_京_x x_東*"),
         ("\"\" * - : \"", ""),
@@ -70,7 +71,7 @@ fn only_an_unfinished_last_word_is_completed() {
     for (text, expected) in [
         ("a b", "a b*"),
         ("a b ", "a b"),
-        ("a OR title:b", "a|title_b*|0:b*"),
+        ("a OR title:b", "a|0:b*"),
         ("a OR ", "a"),
         ("\"a b", "a_b*"),
         ("\"a b ", "a_b"),
@@ -114,6 +115,17 @@ fn text_beyond_a_limit_is_ignored_and_reported() {
     ] {
         assert_eq!(parsed(&format!("{:4093}{end}", "a"), false), expected);
     }
+}
+
+#[test]
+fn a_limit_treats_the_variants_of_a_word_alike() {
+    assert!(parsed("body:(a* b* c* d* e*) a-b* b-c* c-d*", false).ends_with("c_d*|cd*"));
+    let long = parsed(&format!("body:({})", "a ".repeat(2_000)), false);
+    assert!(
+        long.split(' ')
+            .all(|group| group.ends_with("|1:a") || group == "…"),
+        "{long}"
+    );
 }
 
 #[test]

@@ -93,7 +93,8 @@ fn inflections_find_each_other() {
 fn words_are_found_with_and_without_their_punctuation() {
     let pairs = |text: &'static str| text.split(' ').map(|pair| pair.split_once('=').unwrap());
     for language in ["", "english", "french"] {
-        for (one, other) in pairs("wifi=Wi-Fi dont=don’t nodejs=Node.js nato=N.A.T.O. m2=m² 1/2=½")
+        for (one, other) in
+            pairs("wifi=Wi-Fi dont=don’t nodejs=Node.js nato=N.A.T.O. m2=m² 1/2=½ 14C=¹⁴C")
         {
             assert!(
                 finds(language, one, other) && finds(language, other, one),
@@ -109,6 +110,7 @@ fn words_are_found_with_and_without_their_punctuation() {
         }
     }
     assert!(finds("dutch", "auto's", "auto"));
+    assert!(finds("turkish", "Ankarad*", "Ankara'da"));
 }
 
 #[test]
