@@ -9,7 +9,7 @@ use crate::Finding;
 use crate::workspace::Package;
 
 /// (package, rank, forbidden dependencies of a lower rank)
-const RANKS: [(&str, u8, &[&str]); 29] = [
+const RANKS: [(&str, u8, &[&str]); 30] = [
     ("bonsaidb-macros", 0, &[]),
     ("bonsaidb-pot", 0, &[]),
     ("bonsaidb-store", 0, &[]),

@@ -11,7 +11,7 @@ use serde_json::Value;
 const CHECKED_FOLDERS: [&str; 3] = ["crates", "tools", "examples"];
 
 /// The folders that are separate workspaces, so that their dependencies are built only on demand.
-const SEPARATE_WORKSPACES: [&str; 7] = [
+const SEPARATE_WORKSPACES: [&str; 8] = [
     "tools/bench-peers",
     "tools/bench-processes",
     "tools/bench-search",
