@@ -16,7 +16,7 @@ use tempfile::tempdir;
 
 use super::{Result, Task, fails_with, open, shared, task};
 
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Returns an owner and two guests.
 fn three<S: Schema>(configuration: &StorageConfiguration) -> [Database; 3] {
@@ -75,14 +75,14 @@ fn shards_outlast_their_owners() -> Result {
     for _ in 0..30 {
         task(&"a".repeat(100_000)).push_into(&db)?;
     }
-    assert_eq!(count.next_timeout(PATIENCE)?, Some(30));
+    assert_eq!(count.next_timeout(TIMEOUT)?, Some(30));
     let mut stream = Task::find(&db).stream()?;
     stream.next().unwrap()?;
     drop(owner);
     next.storage().health()?;
     assert_eq!(stream.map(|row| row.unwrap()).count(), 29);
     task("prune").push_into(&db)?;
-    assert_eq!(count.next_timeout(PATIENCE)?, Some(31));
+    assert_eq!(count.next_timeout(TIMEOUT)?, Some(31));
     assert!(db.verify()?.is_empty());
     Ok(())
 }
@@ -151,11 +151,11 @@ fn references_expiry_search_and_files_outlast_the_owner() -> Result {
     let mut count = Note::find(&guest).watch_with(|q| q.count());
     drop(owner);
     next.storage().health()?;
-    while count.next_timeout(PATIENCE)?.unwrap() != 1 {}
+    while count.next_timeout(TIMEOUT)?.unwrap() != 1 {}
     assert_eq!(Note::search(&guest, "tree").hits()?.len(), 1);
     assert!(contents.into_vec()? == bytes && note(9, None).is_err());
     target.delete(&guest)?;
-    assert_eq!(count.next_timeout(PATIENCE)?, Some(0));
+    assert_eq!(count.next_timeout(TIMEOUT)?, Some(0));
     Ok(())
 }
 
@@ -201,7 +201,7 @@ fn a_subscriber_ends_with_its_database() -> Result {
     let ended = subscribers.map(|subscriber| {
         let (sender, ended) = std::sync::mpsc::channel();
         std::thread::spawn(move || sender.send(subscriber.receiver().receive().is_err()));
-        ended.recv_timeout(PATIENCE / 4)
+        ended.recv_timeout(TIMEOUT / 4)
     });
     assert_eq!(ended, [Ok(true); 2]);
     Ok(())
@@ -214,14 +214,14 @@ fn a_handle_and_its_live_query_follow_a_restore() -> Result {
     guest.storage().backup(backup.path())?;
     task("prune").push_into(&guest)?;
     let mut count = Task::find(&guest).watch_with(|q| q.count());
-    assert_eq!(count.next_timeout(PATIENCE)?, Some(1));
+    assert_eq!(count.next_timeout(TIMEOUT)?, Some(1));
     owner.storage().restore_with(
         backup.path(),
         &RestoreOptions::default().only("default").replace(),
     )?;
-    assert_eq!(count.next_timeout(PATIENCE)?, Some(0));
+    assert_eq!(count.next_timeout(TIMEOUT)?, Some(0));
     task("water").push_into(&guest)?;
-    assert_eq!(count.next_timeout(PATIENCE)?, Some(1));
+    assert_eq!(count.next_timeout(TIMEOUT)?, Some(1));
     drop(owner);
     assert_eq!(Task::find(&idle).count()?, 1);
     Ok(())
@@ -272,11 +272,11 @@ fn a_guest_has_more_live_queries_than_the_owner_has_connections() -> Result {
     let mut counts = Vec::new();
     counts.resize_with(530, || Task::find(&guest).watch_with(|q| q.count()));
     for count in &mut counts {
-        assert_eq!(count.next_timeout(PATIENCE)?, Some(0));
+        assert_eq!(count.next_timeout(TIMEOUT)?, Some(0));
     }
     std::thread::scope(|scope| {
         for mut count in counts {
-            scope.spawn(move || assert_eq!(count.next_timeout(6 * PATIENCE).unwrap(), Some(1)));
+            scope.spawn(move || assert_eq!(count.next_timeout(6 * TIMEOUT).unwrap(), Some(1)));
         }
         std::thread::sleep(Duration::from_secs(1)); // All are waiting then.
         Ok(task("prune").push_into(&open(&folder)?).map(drop)?)

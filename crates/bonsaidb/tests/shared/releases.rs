@@ -8,8 +8,8 @@ use tempfile::tempdir;
 use super::{Result, Task, fails_with, open, shared, task};
 
 #[derive(Debug, Serialize, Deserialize, Collection)]
-#[collection(name = "chores")]
-struct Chore {
+#[collection(name = "errands")]
+struct Errand {
     title: String,
     votes: u64,
 }
@@ -25,21 +25,21 @@ struct Colored {
 #[test]
 fn a_new_collection_is_refused_while_the_older_release_owns_the_folder() -> Result {
     #[derive(Schema)]
-    #[schema(name = "tasks", collections = [Task, Chore])]
+    #[schema(name = "tasks", collections = [Task, Errand])]
     struct Newer;
 
     let folder = tempdir()?;
     let newer = || Database::open::<Newer>(shared(&folder));
     let (owner, guest, older) = (newer()?, newer()?, open(&folder)?);
-    let mut count = Chore::find(&guest).watch_with(|q| q.count());
+    let mut count = Errand::find(&guest).watch_with(|q| q.count());
     assert_eq!(count.next().unwrap()?, 0);
     drop(owner);
     task("prune").push_into(&older)?;
     fails_with("lacks this program's collection", newer());
-    fails_with("restart that process", Chore::find(&guest).count());
+    fails_with("restart that process", Errand::find(&guest).count());
     fails_with("restart that process", count.next().unwrap());
     drop(older);
-    assert_eq!(Chore::find(&guest).count()?, 0);
+    assert_eq!(Errand::find(&guest).count()?, 0);
     assert_eq!(count.next().unwrap()?, 0);
     Ok(())
 }
@@ -66,16 +66,16 @@ fn a_new_step_is_refused_until_it_has_run() -> Result {
 #[test]
 fn an_older_guest_is_told_the_new_name_of_its_collection() -> Result {
     #[derive(Schema)]
-    #[schema(name = "tasks", collections = [Chore], steps = steps)]
+    #[schema(name = "tasks", collections = [Errand], steps = steps)]
     struct Newer;
     fn steps(steps: &mut Steps) {
-        steps.rename_collection("rename", "tasks", Chore::collection_name());
+        steps.rename_collection("rename", "tasks", Errand::collection_name());
     }
 
     let folder = tempdir()?;
     task("prune").push_into(&open(&folder)?)?;
     let _newer = Database::open::<Newer>(shared(&folder))?;
-    fails_with("chores", open(&folder));
+    fails_with("errands", open(&folder));
     Ok(())
 }
 

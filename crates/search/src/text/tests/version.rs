@@ -48,7 +48,10 @@ fn the_output_is_that_of_the_rules_version() {
             .join(" ");
         samples.push((
             language,
-            format!("added Häusern новыми ανθρώπων الكتاب लड़कियों {long} envoyé IRMAK'ta v1.2 1/2"),
+            format!(
+                "added Häusern новыми ανθρώπων الكتاب लड़कियों {long} \
+                 envoyé IRMAK'ta v1.2 1/2"
+            ),
         ));
     }
     let mut output = Vec::new();
