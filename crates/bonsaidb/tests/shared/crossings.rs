@@ -5,6 +5,7 @@ use std::time::{Duration, SystemTime};
 use bonsaidb::access::{self, Audience};
 use bonsaidb::core::connection::IdentityReference;
 use bonsaidb::core::document::KeyId;
+use bonsaidb::core::find::Find;
 use bonsaidb::core::keyvalue::KeyValue;
 use bonsaidb::core::pubsub::{PubSub, Subscriber};
 use bonsaidb::files::{BonsaiFiles, FileConfig, FilesSchema};
@@ -71,7 +72,7 @@ fn shards_outlast_their_owners() -> Result {
     let db = guest
         .storage()
         .create_sharded_database::<Task>("many", 3, false)?;
-    let mut count = Task::find(&db).watch_with(|q| q.count());
+    let mut count = Task::find(&db).watch_with(Find::count);
     for _ in 0..30 {
         task(&"a".repeat(100_000)).push_into(&db)?;
     }
@@ -80,7 +81,10 @@ fn shards_outlast_their_owners() -> Result {
     stream.next().unwrap()?;
     drop(owner);
     next.storage().health()?;
-    assert_eq!(stream.map(|row| row.unwrap()).count(), 29);
+    assert_eq!(
+        stream.collect::<std::result::Result<Vec<_>, _>>()?.len(),
+        29
+    );
     task("prune").push_into(&db)?;
     assert_eq!(count.next_timeout(TIMEOUT)?, Some(31));
     assert!(db.verify()?.is_empty());
@@ -142,13 +146,14 @@ fn references_expiry_search_and_files_outlast_the_owner() -> Result {
             until,
         }
         .push_into(&guest)
+        .map_err(|refused| refused.error)
     };
     let (target, bytes) = (task("prune").push_into(&guest)?, vec![7; 2 << 20]);
     let file = BonsaiFiles::build("/a").contents(&bytes).create(&guest)?;
     let contents = file.contents()?;
     note(1, None)?;
     note(1, Some(SystemTime::now() + Duration::from_millis(500)))?;
-    let mut count = Note::find(&guest).watch_with(|q| q.count());
+    let mut count = Note::find(&guest).watch_with(Find::count);
     drop(owner);
     next.storage().health()?;
     while count.next_timeout(TIMEOUT)?.unwrap() != 1 {}
@@ -213,7 +218,7 @@ fn a_handle_and_its_live_query_follow_a_restore() -> Result {
     let [owner, guest, idle] = three::<Task>(&shared(&folder));
     guest.storage().backup(backup.path())?;
     task("prune").push_into(&guest)?;
-    let mut count = Task::find(&guest).watch_with(|q| q.count());
+    let mut count = Task::find(&guest).watch_with(Find::count);
     assert_eq!(count.next_timeout(TIMEOUT)?, Some(1));
     owner.storage().restore_with(
         backup.path(),
@@ -270,7 +275,7 @@ fn a_guest_has_more_live_queries_than_the_owner_has_connections() -> Result {
     let folder = tempdir()?;
     let (_owner, guest) = (open(&folder)?, open(&folder)?);
     let mut counts = Vec::new();
-    counts.resize_with(530, || Task::find(&guest).watch_with(|q| q.count()));
+    counts.resize_with(530, || Task::find(&guest).watch_with(Find::count));
     for count in &mut counts {
         assert_eq!(count.next_timeout(TIMEOUT)?, Some(0));
     }

@@ -129,6 +129,7 @@ fn nothing_acknowledged_is_lost_or_doubled() -> Result {
 #[cfg(unix)]
 fn a_suspended_owner_is_named_and_stays_the_owner() -> Result {
     use bonsaidb::core::connection::IdentityReference;
+    use bonsaidb::core::find::Find;
     use bonsaidb::core::permissions::Permissions;
 
     use super::{fails_with, shared};
@@ -154,7 +155,7 @@ fn a_suspended_owner_is_named_and_stays_the_owner() -> Result {
     });
     let mut count = Task::find(&guest)
         .filter(|t| t.title.eq("none"))
-        .watch_with(|q| q.count());
+        .watch_with(Find::count);
     eventually(|| count.next()?.ok());
     owner.signal("STOP");
     let name = format!("process {}", owner.0.id());

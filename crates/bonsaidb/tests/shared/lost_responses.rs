@@ -36,7 +36,7 @@ fn guest_behind_proxy<S: Schema>(
             scope.spawn(|| {
                 copy_while(&guest, &owner, |bytes| {
                     !String::from_utf8_lossy(bytes).contains(MARK) || mark.send(()).is_ok()
-                })
+                });
             });
             copy_while(&owner, &guest, |_| marked.try_recv().is_err());
             instead();

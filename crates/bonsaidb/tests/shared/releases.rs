@@ -1,5 +1,6 @@
 //! Two releases of a program on one folder.
 
+use bonsaidb::core::find::Find;
 use bonsaidb::local::config::KeyValuePersistence;
 use bonsaidb::prelude::*;
 use serde::{Deserialize, Serialize};
@@ -31,7 +32,7 @@ fn a_new_collection_is_refused_while_the_older_release_owns_the_folder() -> Resu
     let folder = tempdir()?;
     let newer = || Database::open::<Newer>(shared(&folder));
     let (owner, guest, older) = (newer()?, newer()?, open(&folder)?);
-    let mut count = Errand::find(&guest).watch_with(|q| q.count());
+    let mut count = Errand::find(&guest).watch_with(Find::count);
     assert_eq!(count.next().unwrap()?, 0);
     drop(owner);
     task("prune").push_into(&older)?;

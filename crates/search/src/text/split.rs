@@ -1,9 +1,8 @@
 //! The tokenizer: byte ranges of the words of a text.
 //!
 //! A *character* here is a grapheme cluster. A word is a run of letters and digits, a run of raised digits, one fraction or one emoji.
-//! In scripts that are written
-//! without spaces, each character starts a pair with the next one, and the last character of a run stands alone. So ranges
-//! can overlap, but their starts ascend and their ends never descend.
+//! In scripts that are written without spaces, each character starts a pair with the next one, and the last character of a run
+//! stands alone. So ranges can overlap, but their starts ascend and their ends never descend.
 
 use std::ops::Range;
 
