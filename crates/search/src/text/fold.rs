@@ -28,12 +28,18 @@ pub(super) fn fold(word: &str) -> String {
             base = folded.chars().next_back();
         }
     }
-    // In the scripts of India, some vowel signs are typed in two halves.
-    if folded.is_ascii() || folded.starts_with(|code| matches!(code, '\u{980}'..='\u{DFF}')) {
-        folded
-    } else {
-        folded.nfc().collect()
+    if folded.is_ascii() {
+        return folded;
     }
+    let mut composed = String::with_capacity(folded.len());
+    for code in folded.nfc() {
+        match code {
+            // In the scripts of India, some vowel signs are typed in two halves.
+            '\u{980}'..='\u{DFF}' => composed.extend(code.nfd()),
+            _ => composed.push(code),
+        }
+    }
+    composed
 }
 
 /// Whether `code` affects only how a word is displayed.
