@@ -15,7 +15,13 @@ fn open_in_the_working_directory() {
     let named = Storage::open(StorageConfiguration::default()).unwrap();
     assert_eq!(named.path(), "db.bonsaidb");
     assert!(folder.path().join("db.bonsaidb/storage-id").is_file());
-    drop(named);
+    // An open storage stays where it is.
+    let elsewhere = tempfile::tempdir().unwrap();
+    std::env::set_current_dir(elsewhere.path()).unwrap();
+    named.create_user("ada").unwrap();
+    named.close().unwrap();
+    std::env::set_current_dir(folder.path()).unwrap();
+    assert_eq!(elsewhere.path().read_dir().unwrap().count(), 0);
 
     let here = Storage::open(StorageConfiguration::new("")).unwrap();
     here.create_user("ada").unwrap();

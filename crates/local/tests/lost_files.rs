@@ -323,3 +323,32 @@ fn a_lost_storage_id_is_reported_and_not_replaced() {
     fs::write(&file, id + "\n").unwrap();
     assert_eq!(count(&open(folder.path()).unwrap(), "notes"), 1);
 }
+
+#[test]
+#[cfg(unix)]
+fn no_write_succeeds_after_the_folder_has_left() {
+    let changes: [fn(&Path, &Path); 4] = [
+        |path, _| fs::remove_dir_all(path).unwrap(),
+        |path, _| fs::remove_file(path.join("storage-id")).unwrap(),
+        |path, aside| fs::rename(path, aside).unwrap(),
+        |path, aside| {
+            fs::rename(path, aside).unwrap();
+            drop(Database::open::<Note>(StorageConfiguration::new(path)).unwrap());
+        },
+    ];
+    for (index, change) in changes.into_iter().enumerate() {
+        let above = tempfile::tempdir().unwrap();
+        let (path, aside) = (above.path().join("notes"), above.path().join("aside"));
+        let open = |path| Database::open::<Note>(StorageConfiguration::new(path)).unwrap();
+        let db = open(&path);
+        Note.push_into(&db).unwrap();
+        change(&path, &aside);
+        let error = Note.push_into(&db).unwrap_err().to_string();
+        assert!(error.contains("moved or replaced while in use"), "{error}");
+        drop(db);
+        if index > 1 {
+            assert!(Note::get(&1, &open(&aside)).unwrap().is_some());
+            assert_eq!(Note::all(&open(&path)).count().unwrap(), 0);
+        }
+    }
+}

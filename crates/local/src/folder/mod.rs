@@ -44,7 +44,8 @@ impl LockedFolder {
         let encryption = encryption(configuration)?;
         let path = configuration.folder_path();
         let read_only = configuration.read_only;
-        let folder: Arc<dyn Folder> = match configuration.folder.take() {
+        let is_on_disk = configuration.folder.is_none();
+        let mut folder: Arc<dyn Folder> = match configuration.folder.take() {
             Some(folder) => folder,
             None if configuration.memory_only => Arc::new(MemoryFolder::new()),
             None => Arc::new(DiskFolder::new(&path)),
@@ -59,6 +60,10 @@ impl LockedFolder {
             )
         } else {
             let (lock, id) = lock_folder(&*folder, &path, configuration, guesses_id)?;
+            if is_on_disk {
+                let anchored = DiskFolder::anchored(&path, ID_FILE);
+                folder = Arc::new(anchored.map_err(|error| Error::io_at(&path, &error))?);
+            }
             (Some(lock), id)
         };
         let is_read_only = read_only && !configuration.memory_only;

@@ -13,12 +13,64 @@ use crate::process::Process;
 #[derive(Debug)]
 pub struct DiskFolder {
     root: PathBuf,
+    anchor: Option<Arc<Anchor>>,
+}
+
+/// An open file that proves the identity of its folder.
+#[derive(Debug)]
+struct Anchor {
+    /// The absolute paths of the folder and the file.
+    folder: PathBuf,
+    path: PathBuf,
+    identity: platform::FileIdentity,
+}
+
+impl Anchor {
+    fn check(&self) -> io::Result<()> {
+        if self.identity.has_left(&self.path) {
+            let path = self.path.display();
+            return Err(io::Error::other(format!(
+                "{path} or its folder was removed, moved or replaced while in use"
+            )));
+        }
+        Ok(())
+    }
 }
 
 impl DiskFolder {
     /// Names the folder at `root`. Nothing is touched until it is used.
     pub fn new(root: impl Into<PathBuf>) -> Self {
-        Self { root: root.into() }
+        Self {
+            root: root.into(),
+            anchor: None,
+        }
+    }
+
+    /// Names the folder that is at `root` now, by a file in it. Once another file or none has that path, all operations and
+    /// the syncs of open files fail. A change of the working directory has no effect.
+    ///
+    /// # Errors
+    ///
+    /// Those of opening the file.
+    pub fn anchored(root: &Path, file: &str) -> io::Result<Self> {
+        let folder = std::path::absolute(root)?;
+        let path = folder.join(file);
+        let identity = platform::FileIdentity::of(&path)?;
+        Ok(Self {
+            root: root.to_owned(),
+            anchor: Some(Arc::new(Anchor {
+                folder,
+                path,
+                identity,
+            })),
+        })
+    }
+
+    fn system_root(&self) -> io::Result<&Path> {
+        match &self.anchor {
+            Some(anchor) => anchor.check().map(|()| &*anchor.folder),
+            None => Ok(&self.root),
+        }
     }
 
     /// Returns the system's path of an entry.
@@ -29,12 +81,13 @@ impl DiskFolder {
                 return Err(io::Error::new(ErrorKind::InvalidFilename, text));
             }
         }
-        Ok(self.locate(path))
+        Ok(join(self.system_root()?, path))
     }
 
     fn find(&self, path: &str, follows_link: bool) -> io::Result<Option<EntryKind>> {
-        let Ok(path) = self.checked(path) else {
-            return Ok(None);
+        let path = match self.checked(path) {
+            Err(error) if error.kind() == ErrorKind::InvalidFilename => return Ok(None),
+            path => path?,
         };
         match retry_while_busy(|| {
             if follows_link {
@@ -64,7 +117,9 @@ impl DiskFolder {
 impl Folder for DiskFolder {
     fn open(&self, path: &str, mode: OpenMode) -> io::Result<Arc<dyn Backing>> {
         let path = self.checked(path)?;
-        Ok(Arc::new(retry_while_busy(|| DiskFile::open(&path, mode))?))
+        let mut file = retry_while_busy(|| DiskFile::open(&path, mode))?;
+        file.anchor.clone_from(&self.anchor);
+        Ok(Arc::new(file))
     }
 
     fn kind(&self, path: &str) -> io::Result<Option<EntryKind>> {
@@ -92,7 +147,7 @@ impl Folder for DiskFolder {
     }
 
     fn create_folder(&self, path: &str) -> io::Result<()> {
-        self.change(path, &|path| create_folder(path, &self.root))
+        self.change(path, &|path| create_folder(path, self.system_root()?))
     }
 
     fn remove(&self, path: &str) -> io::Result<()> {
@@ -142,16 +197,20 @@ impl Folder for DiskFolder {
     }
 
     fn free_bytes(&self) -> io::Result<Option<u64>> {
-        platform::free_bytes(&self.root).map(Some)
+        platform::free_bytes(self.system_root()?).map(Some)
     }
 
     fn locate(&self, path: &str) -> PathBuf {
-        let mut located = self.root.clone();
-        if !path.is_empty() {
-            located.extend(path.split('/'));
-        }
-        located
+        join(&self.root, path)
     }
+}
+
+fn join(root: &Path, path: &str) -> PathBuf {
+    let mut joined = root.to_owned();
+    if !path.is_empty() {
+        joined.extend(path.split('/'));
+    }
+    joined
 }
 
 /// Creates a folder and its parents durably. From `root` on they are private, to protect plaintext from other users.
@@ -201,6 +260,7 @@ struct DiskFile {
     reader: Option<File>,
     /// The process that has locked the file.
     locker: Option<Process>,
+    anchor: Option<Arc<Anchor>>,
 }
 
 impl DiskFile {
@@ -231,6 +291,7 @@ impl DiskFile {
                 None
             },
             locker: mode.locks().then(Process::current),
+            anchor: None,
         })
     }
 }
@@ -262,7 +323,8 @@ impl Backing for DiskFile {
     }
 
     fn sync(&self) -> io::Result<()> {
-        platform::sync_file(&self.file)
+        platform::sync_file(&self.file)?;
+        self.anchor.as_deref().map_or(Ok(()), Anchor::check)
     }
 
     fn is_unlinked(&self) -> bool {

@@ -88,6 +88,24 @@ pub(crate) fn is_unlinked(file: &File) -> bool {
     file.metadata().is_ok_and(|metadata| metadata.nlink() == 0)
 }
 
+/// A file's device and inode. It stays open, so that no other file gets them.
+#[derive(Debug)]
+pub(crate) struct FileIdentity(File);
+
+impl FileIdentity {
+    pub(crate) fn of(path: &Path) -> io::Result<Self> {
+        File::open(path).map(Self)
+    }
+
+    /// Returns whether the path is known to lead to another file, or to none.
+    pub(crate) fn has_left(&self, path: &Path) -> bool {
+        match (rustix::fs::stat(path), rustix::fs::fstat(&self.0)) {
+            (Ok(found), Ok(own)) => (found.st_dev, found.st_ino) != (own.st_dev, own.st_ino),
+            (found, _) => matches!(found, Err(Errno::NOENT | Errno::NOTDIR)),
+        }
+    }
+}
+
 pub(crate) fn free_bytes(folder: &Path) -> io::Result<u64> {
     let found = rustix::fs::statvfs(folder)?;
     Ok(found.f_bavail.saturating_mul(found.f_frsize))

@@ -194,6 +194,21 @@ pub(crate) fn is_unlinked(_: &File) -> bool {
     false
 }
 
+/// Nothing: Windows refuses to remove a locked file, and to move its folder.
+#[derive(Debug)]
+pub(crate) struct FileIdentity;
+
+#[allow(clippy::unnecessary_wraps, clippy::unused_self)] // the signatures of Unix
+impl FileIdentity {
+    pub(crate) fn of(_: &Path) -> io::Result<Self> {
+        Ok(Self)
+    }
+
+    pub(crate) fn has_left(&self, _: &Path) -> bool {
+        false
+    }
+}
+
 pub(crate) fn free_bytes(folder: &Path) -> io::Result<u64> {
     // The name of a network share must end in a separator.
     let (folder, mut free) = (folder.join(""), 0);
