@@ -78,12 +78,12 @@ impl JsonDocuments {
     ///
     /// [`Error::InvalidJson`](crate::Error::InvalidJson) if it is no value of the collection's type. It names the field at fault.
     pub fn read(self, json: &[u8]) -> Result<FromJson> {
-        self.read_parsed(json::Json::parse(json)?.into())
+        self.read_parsed(json::Json::parse(json)?)
     }
 
     /// Like [`read`](Self::read), without checking the syntax again.
     #[doc(hidden)]
-    pub fn read_parsed(self, json: json::Parsed<'_>) -> Result<FromJson> {
+    pub fn read_parsed(self, json: json::Json<'_>) -> Result<FromJson> {
         self.lend(|new| {
             Ok(FromJson {
                 ignored: json::read_erased(json, new.slot())?,
@@ -91,6 +91,12 @@ impl JsonDocuments {
                 id: new.natural_id()?,
             })
         })
+    }
+
+    /// Asks the type what it expects in the place of each [probe](json::Probe) in `json`.
+    #[doc(hidden)]
+    pub fn ask(self, json: json::Json<'_>) -> Result<Vec<json::Answer>> {
+        self.lend(|new| Ok(json::ask(json, new.slot())))
     }
 
     /// Returns stored contents after a [merge patch](crate::value::json::patch).

@@ -28,7 +28,9 @@ impl IdScan {
         let ids = range.ids_after(context.check_token(&query.after, binding)?)?;
         let snapshot = context.store.snapshot()?;
         let mut list = List::new(ids, range.order, query.limit);
-        list.hidden = Expired::hidden(collection, &snapshot)?;
+        if !query.lists_expired {
+            list.hidden = Expired::hidden(collection, &snapshot)?;
+        }
         Ok(Self {
             collection: query.collection.clone(),
             snapshot,

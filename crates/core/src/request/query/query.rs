@@ -48,6 +48,10 @@ pub struct Query {
     #[doc(hidden)]
     #[serde(skip)]
     pub joined_scopes: JoinedScopes,
+    /// Whether a list has the expired documents that await their deletion. Only an export in the same process sets it.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub lists_expired: bool,
 }
 
 /// The scopes of each joined collection that access rules confine.
@@ -86,6 +90,7 @@ impl Query {
             scan_budget: None,
             pauses_at_budget: false,
             is_list: false,
+            lists_expired: false,
             prefix: Bytes(Vec::new()),
             search: None,
             scopes: None,

@@ -14,6 +14,7 @@
 
 mod node;
 mod patch;
+mod probe;
 mod read;
 mod rounded;
 mod slot;
@@ -33,8 +34,8 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 pub use self::node::Json;
-use self::node::Node;
 use self::patch::Absent;
+pub use self::probe::{Answer, Probe};
 use self::read::{Mode, Reading, format_path};
 pub(crate) use self::slot::{Slot, Writable};
 use self::spans::Spans;
@@ -53,24 +54,6 @@ pub struct Read<T> {
     pub value: T,
     /// The paths of the fields that its type does not have, such as `address.zip`. Of very many nested ones, it has the first.
     pub ignored: Vec<String>,
-}
-
-/// Valid JSON, and its outermost level if that is parsed already.
-#[doc(hidden)]
-pub struct Parsed<'a>(Json<'a>, Option<Node<'a>>);
-
-impl<'a> Parsed<'a> {
-    /// Wraps an object that the caller has written, without white space. `marks` are the offsets of its own braces, colons and commas.
-    pub fn object(text: &'a str, marks: &[usize]) -> Self {
-        let (json, outermost) = Json::split(text, marks);
-        Self(json, Some(outermost))
-    }
-}
-
-impl<'a> From<Json<'a>> for Parsed<'a> {
-    fn from(json: Json<'a>) -> Self {
-        Self(json, None)
-    }
 }
 
 /// Appends the JSON of `value` to `json`.
@@ -93,9 +76,8 @@ pub(crate) fn write_erased(
     // Within an untagged enum or a flattened struct, serde does not read the key `"1"` as a number, nor a list as bytes.
     let ambiguous = writer.ambiguous;
     let mut comes_back = |json| {
-        let read = Json::parse(json).and_then(|json| {
-            read_in(json.with(&Spans::new(json.as_str())), None, scratch).map(drop)
-        });
+        let read = Json::parse(json)
+            .and_then(|json| read_in(json.with(&Spans::new(json.as_str())), scratch).map(drop));
         read.is_ok() && rewrite(scratch).is_some_and(|again| again.ambiguous == ambiguous)
     };
     if ambiguous > 0 && !comes_back(&json[start..]) {
@@ -113,25 +95,21 @@ pub(crate) fn write_erased(
 /// [`Error::InvalidJson`], which names the field at fault.
 pub fn read<T: Serialize + DeserializeOwned>(json: &[u8]) -> Result<Read<T>> {
     let mut slot = None;
-    let ignored = read_erased(Json::parse(json)?.into(), &mut slot)?;
+    let ignored = read_erased(Json::parse(json)?, &mut slot)?;
     let value = slot.expect("a successful read fills the slot");
     Ok(Read { value, ignored })
 }
 
-pub(crate) fn read_erased(
-    Parsed(json, outermost): Parsed<'_>,
-    slot: &mut dyn Slot,
-) -> Result<Vec<String>> {
-    let spans = Spans::new(json.as_str());
-    let (json, mut outermost) = (json.with(&spans), outermost);
-    if let Some(Node::Object(entries)) = &mut outermost {
-        for (_, value) in entries {
-            *value = value.with(&spans);
-        }
-    }
-    let reading = read_in(json, outermost, slot)?;
-    reading.find_dropped(json, slot)?;
-    Ok(reading.ignored())
+pub(crate) fn read_erased(json: Json<'_>, slot: &mut dyn Slot) -> Result<Vec<String>> {
+    json.indexed(|json| {
+        let reading = read_in(json, slot)?;
+        reading.find_dropped(json, slot)?;
+        Ok(reading.ignored())
+    })
+}
+
+pub(crate) fn ask(json: Json<'_>, slot: &mut dyn Slot) -> Vec<Answer> {
+    probe::answers(|| json.indexed(|json| slot.fill(Reading::new(Mode::Forms).root(json))))
 }
 
 /// Reads a value that has no forms, such as the body of a request.
@@ -196,13 +174,8 @@ pub(crate) fn patch_erased(value: &dyn Writable, patch: &[u8], slot: &mut dyn Sl
 }
 
 /// Interprets the forms in `json` if the type can hold their values, and otherwise reads them as plain objects.
-fn read_in<'de>(
-    json: Json<'de>,
-    outermost: Option<Node<'de>>,
-    slot: &mut dyn Slot,
-) -> Result<Reading<'de>> {
+fn read_in<'de>(json: Json<'de>, slot: &mut dyn Slot) -> Result<Reading<'de>> {
     let reading = Reading::new(Mode::Forms);
-    reading.outermost.set(outermost);
     let result = slot.read(&reading, json);
     if reading.has_forms.get() && !(result.is_ok() && holds_forms(slot, &reading)) {
         let literal = Reading::new(Mode::Literal);
@@ -217,14 +190,17 @@ fn read_in<'de>(
 /// Returns whether the value has the non-finite numbers and `Some`s that it was read from.
 fn holds_forms(slot: &dyn Slot, reading: &Reading<'_>) -> bool {
     !reading.has_forms.get()
-        || rewrite(slot).is_some_and(|again| again.value_forms >= reading.value_forms.get())
+        || rewrite(slot).is_some_and(|again| {
+            again.numbers >= reading.numbers.get() && again.somes >= reading.somes.get()
+        })
 }
 
 /// The JSON of a value that was read, and the counts of its [`Writer`].
 struct Rewritten {
     json: Vec<u8>,
     ambiguous: usize,
-    value_forms: usize,
+    numbers: usize,
+    somes: usize,
 }
 
 fn rewrite(slot: &dyn Slot) -> Option<Rewritten> {
@@ -233,7 +209,8 @@ fn rewrite(slot: &dyn Slot) -> Option<Rewritten> {
     slot.value()?.write(&mut writer).ok()?;
     Some(Rewritten {
         ambiguous: writer.ambiguous,
-        value_forms: writer.value_forms,
+        numbers: writer.numbers,
+        somes: writer.somes,
         json,
     })
 }

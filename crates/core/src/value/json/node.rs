@@ -9,7 +9,7 @@ use std::iter;
 use serde::de::IgnoredAny;
 use serde::ser::Error as _;
 use serde::{Serialize, Serializer};
-use serde_json::{Deserializer, Error, from_str};
+use serde_json::{Error, from_str};
 
 use super::spans::Spans;
 use crate::support::hex;
@@ -97,14 +97,21 @@ impl<'a> Json<'a> {
         }
     }
 
-    /// Returns an object that is known to be valid, and its outermost level. `marks` are the offsets of that level's braces, colons and commas.
-    pub(super) fn split(text: &'a str, marks: &[usize]) -> (Self, Node<'a>) {
-        let part = |from: usize, to| Self::new(text.get(from + 1..to).unwrap_or_default(), 1);
-        let entries = marks
-            .windows(3)
-            .step_by(2)
-            .map(|at| (part(at[0], at[1]), part(at[1], at[2])));
-        (Self::new(text, 0), Node::Object(entries.collect()))
+    /// Wraps valid JSON that the caller has written.
+    #[must_use]
+    pub const fn unchecked(text: &'a str) -> Self {
+        Self::new(text, 0)
+    }
+
+    /// Runs a recursive traversal, whose work is then linear at any depth.
+    pub fn indexed<T>(self, traverse: impl FnOnce(Json<'_>) -> T) -> T {
+        traverse(self.with(&Spans::new(self.text)))
+    }
+
+    /// Returns whether it is one of the [forms](super).
+    #[must_use]
+    pub fn is_form(self) -> bool {
+        self.interpret().is_ok_and(|(_, is_form)| is_form)
     }
 
     /// Returns the text.
@@ -193,7 +200,8 @@ impl<'a> Json<'a> {
     }
 
     /// Returns the contents of a string.
-    pub(crate) fn name(self) -> Option<Cow<'a, str>> {
+    #[must_use]
+    pub fn name(self) -> Option<Cow<'a, str>> {
         match self.unescaped() {
             None if self.text.starts_with('"') => from_str(self.text).ok().map(Cow::Owned),
             text => text.map(Cow::Borrowed),
@@ -259,11 +267,43 @@ impl<'a> Json<'a> {
 
 /// Returns the length of the value at the start of `text`, or `None` at a closing bracket.
 fn value_length(text: &str) -> Option<usize> {
-    let mut values = Deserializer::from_str(text).into_iter::<IgnoredAny>();
-    values.next()?.ok()?;
+    let (bytes, mut length, mut depth) = (text.as_bytes(), 0, 0_usize);
+    while length == 0 || depth > 0 {
+        match bytes.get(length)? {
+            b'"' => length = string_end(bytes, length + 1)?,
+            b'[' | b'{' => depth += 1,
+            b']' | b'}' => depth = depth.checked_sub(1)?,
+            _ if depth == 0 => {
+                let is_inside = |byte: &&u8| !matches!(byte, b',' | b']' | b'}' | ..=b' ');
+                length = bytes[1..].iter().take_while(is_inside).count();
+            }
+            _ => {}
+        }
+        length += 1;
+    }
     #[cfg(test)]
-    super::work_tests::SCANNED_BYTES.with(|bytes| bytes.update(|sum| sum + values.byte_offset()));
-    Some(values.byte_offset())
+    super::work_tests::SCANNED_BYTES.with(|bytes| bytes.update(|sum| sum + length));
+    Some(length)
+}
+
+/// Returns the offset of the quote that ends a string. It tests eight bytes at a time.
+#[inline]
+fn string_end(bytes: &[u8], mut at: usize) -> Option<usize> {
+    const ONES: u64 = u64::MAX / 255;
+    loop {
+        if let Some(chunk) = bytes.get(at..)?.first_chunk() {
+            let find = |byte: u8| {
+                let word = u64::from_le_bytes(*chunk) ^ (ONES * u64::from(byte));
+                word.wrapping_sub(ONES) & !word & (ONES << 7)
+            };
+            at += (find(b'"') | find(b'\\')).trailing_zeros() as usize / 8;
+        }
+        match bytes.get(at)? {
+            b'"' => return Some(at),
+            b'\\' => at += 2,
+            _ => at += 1,
+        }
+    }
 }
 
 impl<'a> Node<'a> {

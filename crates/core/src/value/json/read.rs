@@ -10,9 +10,9 @@ use std::{iter, slice};
 
 use serde::de::value::MapDeserializer;
 use serde::de::{self, DeserializeSeed, Deserializer, Error as _, Expected, Unexpected, Visitor};
-use serde_json::Error;
 
 use super::node::{Json, Node, Number, is_finite};
+use super::probe::{self, Error};
 use super::write::VERBATIM;
 
 type Result<T, E = Error> = std::result::Result<T, E>;
@@ -56,9 +56,9 @@ pub(super) struct Reading<'de> {
     /// These numbers, in the order of the input.
     pub long_numbers: RefCell<Vec<Json<'de>>>,
     pub has_forms: Cell<bool>,
-    pub value_forms: Cell<usize>,
-    /// The parsed outermost level, if the caller has it. A struct takes it.
-    pub outermost: Cell<Option<Node<'de>>>,
+    /// The number of forms that are a non-finite number, and of those that are `$some`.
+    pub numbers: Cell<usize>,
+    pub somes: Cell<usize>,
 }
 
 impl<'de> Reading<'de> {
@@ -145,21 +145,21 @@ impl<'r, 'de> Reader<'r, 'de> {
     fn peek(self) -> Result<(Node<'de>, bool)> {
         match self.reading.mode {
             Mode::Literal => Ok((self.json.literal()?, false)),
-            Mode::Forms | Mode::Patched => self.json.interpret(),
+            Mode::Forms | Mode::Patched => Ok(self.json.interpret()?),
         }
     }
 
     fn node(self) -> Result<Node<'de>> {
         let (node, is_form) = self.peek()?;
         if is_form {
-            let is_of_value = match &node {
-                Node::Number(text) => !is_finite(text),
-                node => matches!(node, Node::Some(_)),
-            };
             self.reading.has_forms.set(true);
-            self.reading
-                .value_forms
-                .update(|count| count + usize::from(is_of_value));
+            match &node {
+                Node::Number(text) if !is_finite(text) => {
+                    self.reading.numbers.update(|count| count + 1)
+                }
+                Node::Some(_) => self.reading.somes.update(|count| count + 1),
+                _ => {}
+            }
         }
         Ok(node)
     }
@@ -219,13 +219,6 @@ impl<'r, 'de> Reader<'r, 'de> {
 
     /// Returns the entries of a struct.
     fn struct_entries(self, expected: &dyn Expected) -> Result<Vec<Entry<'de>>> {
-        // An object with several fields is no form.
-        if self.depth == 0
-            && let Some(Node::Object(entries)) = self.reading.outermost.take()
-            && entries.len() > 1
-        {
-            return Ok(entries);
-        }
         match self.node()? {
             Node::Object(entries) => Ok(entries),
             Node::Array(_) => Err(Error::invalid_type(Unexpected::Other("a list"), expected)),
@@ -245,7 +238,15 @@ impl<'r, 'de> Reader<'r, 'de> {
     }
 
     fn variant(self) -> Result<Variant<'r, 'de>> {
-        let variant = match (self.node()?, self.reading.mode) {
+        const EXPECTED: &str = r#"a variant: "Name", or {"Name": fields}"#;
+        let refuse = |found| {
+            probe::record(found, &EXPECTED);
+            None
+        };
+        let node = self.node()?;
+        let variant = match (&node, self.reading.mode) {
+            (Node::Null, _) => refuse(Unexpected::Unit),
+            (Node::Bytes(bytes), _) => refuse(Unexpected::Bytes(bytes)),
             (Node::Text(_), _) => Some((self.json, None)),
             (Node::Object(entries), mode) => match (&entries[..], mode) {
                 (&[(name, fields)], _) | (&[_, (name, fields)], Mode::Patched) => {
@@ -255,7 +256,7 @@ impl<'r, 'de> Reader<'r, 'de> {
             },
             _ => None,
         };
-        let expected = || Error::custom(r#"expected a variant: "Name", or {"Name": fields}"#);
+        let expected = || Error::custom(format_args!("expected {EXPECTED}"));
         let (name, fields) = variant.ok_or_else(expected)?;
         Ok(Variant {
             reader: self,

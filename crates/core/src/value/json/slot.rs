@@ -5,6 +5,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::node::Json;
+use super::probe::Error;
 use super::read::{Reader, Reading};
 use super::write::Writer;
 use crate::Result;
@@ -23,7 +24,7 @@ impl<T: Serialize> Writable for T {
 /// An `Option<T>` that receives a deserialized value.
 pub(crate) trait Slot {
     /// Replaces the value. On an error, the previous one stays.
-    fn fill(&mut self, reader: Reader<'_, '_>) -> serde_json::Result<()>;
+    fn fill(&mut self, reader: Reader<'_, '_>) -> Result<(), Error>;
     fn value(&self) -> Option<&dyn Writable>;
     /// Returns an empty slot of the same type.
     fn scratch(&self) -> Box<dyn Slot + '_>;
@@ -37,7 +38,7 @@ impl dyn Slot + '_ {
 }
 
 impl<T: Serialize + DeserializeOwned> Slot for Option<T> {
-    fn fill(&mut self, reader: Reader<'_, '_>) -> serde_json::Result<()> {
+    fn fill(&mut self, reader: Reader<'_, '_>) -> Result<(), Error> {
         *self = Some(T::deserialize(reader)?);
         Ok(())
     }

@@ -30,7 +30,8 @@ pub(crate) struct Writer<'a> {
     /// The number of keys and byte strings written conventionally. Serde may read them back as another type.
     pub ambiguous: usize,
     /// The number of `$number` and `$some` forms written.
-    pub value_forms: usize,
+    pub numbers: usize,
+    pub somes: usize,
 }
 
 impl<'a> Writer<'a> {
@@ -39,7 +40,8 @@ impl<'a> Writer<'a> {
             json,
             style: Style::Conventional,
             ambiguous: 0,
-            value_forms: 0,
+            numbers: 0,
+            somes: 0,
         }
     }
 
@@ -53,7 +55,7 @@ impl<'a> Writer<'a> {
     }
 
     fn number_form(&mut self, number: &dyn Display) {
-        self.value_forms += 1;
+        self.numbers += 1;
         let form = format!(r#"{{"$number":"{number}"}}"#);
         self.json.extend_from_slice(form.as_bytes());
     }
@@ -237,7 +239,7 @@ impl<'w, 'a> Serializer for &'w mut Writer<'a> {
     fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Result<()> {
         let start = self.json.len();
         value.serialize(&mut *self)?;
-        self.value_forms += usize::from(wrap_null_in_some(self.json, start));
+        self.somes += usize::from(wrap_null_in_some(self.json, start));
         Ok(())
     }
 

@@ -4,7 +4,7 @@ use std::cell::Cell;
 
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::internal::catalog::{FromJson, JsonDocuments};
-use bonsaidb_core::internal::value::json::{Json, Parsed};
+use bonsaidb_core::internal::value::json::Json;
 use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::schema::{CollectionName, Schematic};
 
@@ -111,9 +111,7 @@ impl<'a> Codec<'a> {
     /// Reads a valid object, given the [offsets of its punctuation](Parsed::object).
     pub fn read_object(&self, json: &str, marks: &[usize]) -> Result<FromJson> {
         self.spend(json)?;
-        self.types
-            .documents()?
-            .read_parsed(Parsed::object(json, marks))
+        self.types.documents()?.read_parsed(Json::unchecked(json))
     }
 
     /// Returns the message with which the type refuses `json`, or nothing.

@@ -1,0 +1,129 @@
+//! Probes: values that a type refuses, so that it says what it expects in their place.
+//!
+//! Within `flatten`, `tag` and `untagged`, serde reads from its own buffer, and may discard an error. But it constructs each one by
+//! the deserializer's [`Error`], which records it.
+
+use std::cell::RefCell;
+use std::fmt::{self, Display};
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use serde::de::{self, Expected, Unexpected};
+
+const FRACTION: f64 = 0.731_933_593_75;
+const TEXT: &str = "(probe)";
+const ANSWERS_MAX: usize = 4_096;
+
+thread_local! {
+    /// The answers, while a type is being asked.
+    static ANSWERS: RefCell<Option<Vec<Answer>>> = const { RefCell::new(None) };
+}
+
+/// A value that is recognized in an error. It displays as JSON.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Probe {
+    /// Bytes that are no UTF-8, and hold this number.
+    Bytes(u32),
+    /// A fraction that holds this number.
+    Float(u32),
+    /// A text.
+    Text,
+    /// `null`.
+    Null,
+}
+
+/// The refusal of a [`Probe`].
+#[derive(Clone, Debug)]
+pub struct Answer {
+    /// The refused value.
+    pub probe: Probe,
+    /// The visitor's description of itself, such as `u8`.
+    pub expected: String,
+    /// Whether it has ended the read. An untagged enum and a flattened `Option` go on.
+    pub is_final: bool,
+}
+
+impl Display for Probe {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match *self {
+            Self::Bytes(number) => write!(f, r#"{{"$bytes":"fffefd{number:08x}"}}"#),
+            Self::Float(number) => write!(f, "{}", f64::from(number) + FRACTION),
+            Self::Text => write!(f, "\"{TEXT}\""),
+            Self::Null => f.write_str("null"),
+        }
+    }
+}
+
+/// Runs the read of a document that has probes, and returns their refusals in order.
+pub(super) fn answers(read: impl FnOnce() -> Result<(), Error>) -> Vec<Answer> {
+    ANSWERS.set(Some(Vec::new()));
+
+    let result = catch_unwind(AssertUnwindSafe(read));
+    let mut answers = ANSWERS.take().unwrap_or_default();
+    if let (Some(last), Ok(Err(error))) = (answers.last_mut(), result) {
+        last.is_final = error
+            .to_string()
+            .contains(&format!("expected {}", last.expected));
+    }
+    answers
+}
+
+/// Records a refusal, if it is that of a probe.
+#[allow(
+    clippy::cast_possible_truncation,
+    clippy::cast_sign_loss,
+    clippy::float_cmp
+)] // A probe is exact.
+pub(super) fn record(found: Unexpected<'_>, expected: &dyn Expected) {
+    let probe = match found {
+        Unexpected::Bytes(&[0xff, 0xfe, 0xfd, a, b, c, d]) => {
+            Probe::Bytes(u32::from_be_bytes([a, b, c, d]))
+        }
+        Unexpected::Float(number) if number.fract() == FRACTION => Probe::Float(number as u32),
+        Unexpected::Str(TEXT) => Probe::Text,
+        Unexpected::Unit => Probe::Null,
+        _ => return,
+    };
+    if let Some(mut answers) = ANSWERS.take() {
+        if answers.len() < ANSWERS_MAX {
+            answers.push(Answer {
+                probe,
+                expected: expected.to_string(),
+                is_final: false,
+            });
+        }
+        ANSWERS.set(Some(answers));
+    }
+}
+
+/// The error of the JSON deserializer.
+#[derive(Debug)]
+pub(crate) struct Error(serde_json::Error);
+
+impl From<serde_json::Error> for Error {
+    fn from(error: serde_json::Error) -> Self {
+        Self(error)
+    }
+}
+
+impl Display for Error {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+impl std::error::Error for Error {}
+
+impl de::Error for Error {
+    fn custom<T: Display>(message: T) -> Self {
+        Self(de::Error::custom(message))
+    }
+
+    fn invalid_type(found: Unexpected<'_>, expected: &dyn Expected) -> Self {
+        record(found, expected);
+        Self(de::Error::invalid_type(found, expected))
+    }
+
+    fn invalid_value(found: Unexpected<'_>, expected: &dyn Expected) -> Self {
+        Self(de::Error::invalid_value(found, expected))
+    }
+}
