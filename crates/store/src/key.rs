@@ -4,7 +4,8 @@
 use std::cmp::Ordering;
 use std::sync::Arc;
 
-pub(crate) const INLINE_BYTES: usize = 40;
+/// With its length and the variant, a key then has 48 bytes.
+pub(crate) const INLINE_BYTES: usize = 46;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Key {
@@ -65,12 +66,29 @@ impl Ord for Key {
                 return Ordering::Less;
             }
         }
-        length.cmp(other_length)
+        let last = |key: &[u8; INLINE_BYTES]| key.last_chunk().copied().map(u64::from_be_bytes);
+        (last(one), length).cmp(&(last(other), other_length))
     }
 }
 
 impl PartialOrd for Key {
     fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
         Some(self.cmp(other))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn keys_compare_as_their_bytes() {
+        let ends = (0..INLINE_BYTES + 2)
+            .flat_map(|zeros| [0, 1, 2].map(|last| [vec![0; zeros], vec![last]].concat()));
+        for one in ends.clone() {
+            for other in ends.clone() {
+                assert_eq!(Key::new(&one).cmp(&Key::new(&other)), one.cmp(&other));
+            }
+        }
     }
 }

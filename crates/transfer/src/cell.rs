@@ -17,13 +17,28 @@ pub enum Cell<'a> {
     Text(&'a str),
     /// Bytes.
     Blob(&'a [u8]),
-    /// A value in JSON, which is not converted.
+    /// A value in JSON.
     Json(&'a str),
+    /// A value in MongoDB's Extended JSON.
+    ExtendedJson(&'a str),
     /// A cell of a format without types, such as CSV. An empty one is null or empty text.
     Untyped(&'a str),
 }
 
 impl Cell<'_> {
+    /// Returns the size of the value.
+    pub(crate) const fn bytes(self) -> usize {
+        match self {
+            Self::Missing | Self::Null => 0,
+            Self::Integer(_) | Self::Real(_) => 8,
+            Self::Blob(bytes) => bytes.len(),
+            Self::Text(text)
+            | Self::Json(text)
+            | Self::ExtendedJson(text)
+            | Self::Untyped(text) => text.len(),
+        }
+    }
+
     /// Returns whether the cell holds no information.
     pub(crate) fn is_null(self) -> bool {
         matches!(self, Self::Missing | Self::Null | Self::Untyped(""))
@@ -40,12 +55,13 @@ impl Display for Cell<'_> {
             Self::Integer(number) => write!(f, "{number}"),
             Self::Real(number) => write!(f, "{number:?}"),
             Self::Blob(bytes) => write!(f, "a blob of {} bytes", bytes.len()),
-            Self::Text(text) | Self::Json(text) | Self::Untyped(text) => {
-                match text.char_indices().nth(CHARACTERS_MAX) {
-                    Some((end, _)) => write!(f, "{:?}…", &text[..end]),
-                    None => write!(f, "{text:?}"),
-                }
-            }
+            Self::Text(text)
+            | Self::Json(text)
+            | Self::ExtendedJson(text)
+            | Self::Untyped(text) => match text.char_indices().nth(CHARACTERS_MAX) {
+                Some((end, _)) => write!(f, "{:?}…", &text[..end]),
+                None => write!(f, "{text:?}"),
+            },
         }
     }
 }

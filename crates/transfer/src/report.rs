@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-/// The most unknown fields that are reported.
+/// The most unknown fields, and the most warnings, that are reported.
 const IGNORED_MAX: usize = 20;
 
 /// The durable work of an import so far.
@@ -19,8 +19,10 @@ pub struct Report {
     pub last_row: u64,
     /// The [progress](crate::import::Row::progress) of that row.
     pub progress: u64,
-    /// The paths of up to 20 fields in JSON values that the type does not have, and that were left out.
+    /// The paths of up to 20 fields in JSON values that the type does not have, and that are left out.
     pub ignored: BTreeSet<String>,
+    /// Up to 20 sentences about values that are not stored as they are, and rows that refer to expired documents.
+    pub warnings: BTreeSet<String>,
     /// Whether the database keeps a checkpoint. That needs the permission to use its key-value store.
     pub is_resumable: bool,
     /// Whether documents are stored before the targets of their references, and the check of those is still due.
@@ -29,11 +31,16 @@ pub struct Report {
     pub index_errors: Vec<String>,
 }
 
-/// Adds the paths of unknown fields, up to the limit.
-pub(crate) fn record_ignored(all: &mut BTreeSet<String>, paths: impl IntoIterator<Item = String>) {
+/// Adds warnings or the paths of unknown fields, up to the limit.
+pub(crate) fn record_some(all: &mut BTreeSet<String>, paths: impl IntoIterator<Item = String>) {
     for path in paths {
         if all.len() < IGNORED_MAX {
             all.insert(path);
         }
     }
+}
+
+/// Returns whether [`record_some`] would add anything.
+pub(crate) fn has_news(all: &BTreeSet<String>, new: &BTreeSet<String>) -> bool {
+    all.len() < IGNORED_MAX && !new.is_subset(all)
 }

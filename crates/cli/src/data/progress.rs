@@ -65,6 +65,13 @@ impl Progress {
         }
     }
 
+    pub fn warn(&self, text: &str) {
+        let print = || eprintln!("warning: {text}");
+        self.bar
+            .as_ref()
+            .map_or_else(print, |bar| bar.suspend(print));
+    }
+
     pub fn end(&self) {
         if let Some(bar) = &self.bar {
             bar.finish_and_clear();

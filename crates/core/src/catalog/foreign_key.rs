@@ -69,13 +69,25 @@ impl ForeignKey {
 
     /// Converts the ascending keys of a document in its index to the ascending keys of the field.
     pub fn field_keys(&self, keys: Vec<Vec<u8>>) -> Vec<Vec<u8>> {
-        let Some(shared) = &self.shared else {
+        if self.shared.is_none() {
             return keys;
+        }
+        let first = |key: &Vec<u8>| {
+            let mut field = Vec::new();
+            self.field_key(key, &mut field).map(|()| field)
         };
-        let first = |key: &Vec<u8>| shared.definition.split_key(key)?.into_iter().next();
         let mut fields = keys.iter().filter_map(first).collect::<Vec<_>>();
         fields.sort_unstable();
         fields
+    }
+
+    /// Replaces `field` by the key of the field in a key of its index. Returns `None` if that is malformed.
+    pub fn field_key(&self, key: &[u8], field: &mut Vec<u8>) -> Option<()> {
+        let Some(shared) = &self.shared else {
+            key.clone_into(field);
+            return Some(());
+        };
+        shared.definition.first_field_into(key, field)
     }
 
     /// Returns the key of the references to `id` in the [index of the field](Self::field_index).

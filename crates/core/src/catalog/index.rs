@@ -127,6 +127,16 @@ impl IndexDefinition {
         Some(fields)
     }
 
+    /// Replaces `field` by the first field key of an index key.
+    pub(super) fn first_field_into(&self, key: &[u8], field: &mut Vec<u8>) -> Option<()> {
+        let (first, others) = self.columns.split_first()?;
+        if others.is_empty() {
+            return first.field_key(key, field);
+        }
+        let mut decoder = CompositeKeyDecoder::default_for(ByteSource::Borrowed(key));
+        first.field_key(&decoder.field(first.length).ok()?, field)
+    }
+
     /// Like [`split_key`](Self::split_key), but reuses the buffers in `fields`. Returns the number of field keys.
     pub fn split_key_into(&self, key: &[u8], fields: &mut Vec<Vec<u8>>) -> Option<usize> {
         fields.resize_with(self.columns.len(), Vec::new);

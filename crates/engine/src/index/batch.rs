@@ -1,7 +1,6 @@
 //! The input of an index build or catch-up: it reads the next batch of unindexed or changed documents, bounded in count
 //! and in bytes.
 
-use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
 use bonsaidb_core::document::{DocumentId, Header, OwnedDocument};
@@ -121,7 +120,8 @@ impl<S: AsMut<IndexPosition>> Batch<S> {
         mut next: S,
         interest: &Interest<'_>,
     ) -> Result<Self> {
-        let (mut ids, mut replaced, mut inserted) = (BTreeSet::new(), Vec::new(), Vec::new());
+        let (mut ids, mut replaced, mut inserted) =
+            (foldhash::HashSet::default(), Vec::new(), Vec::new());
         let (mut rows, mut replaced_bytes) = (ReplacedRows::new(snapshot, collection.replaced), 0);
         let mut loader = DocumentLoader::default();
         let mut is_last = true;

@@ -33,11 +33,15 @@ pub struct EagerUpdates<'a> {
     unique: Vec<Vec<Replacement>>,
     /// For each unique view, those emissions by key. Only a search for a [holder](Self::holder) fills it.
     planned_keys: Vec<PlannedKeys>,
+    /// For each other view, its writer, once this attempt has needed it.
+    writers: Vec<Option<EntryWriter<'a>>>,
     /// Set if one of those replaces a stored document, whose fields may then be in its keys.
     has_updates: bool,
     /// Set if the writes change no value, so that they cannot take the key of an unreadable document.
     pub(crate) keeps_keys: bool,
 }
+
+type OnKey<'a> = &'a mut dyn FnMut(&Arc<ViewIndex>, &[u8], &[Vec<u8>]) -> Result<()>;
 
 /// One write of a document.
 pub struct DocumentWrite<'a> {
@@ -57,6 +61,7 @@ impl<'a> EagerUpdates<'a> {
             views,
             unique: Vec::new(),
             planned_keys: Vec::new(),
+            writers: Vec::new(),
             has_updates: false,
             keeps_keys: false,
         }
@@ -66,16 +71,19 @@ impl<'a> EagerUpdates<'a> {
     pub fn clear(&mut self) {
         self.unique.clear();
         self.planned_keys.clear();
+        self.writers.clear();
         self.has_updates = false;
     }
 
-    /// Plans the entries of a written document, or their removal.
+    /// Plans the entries of a written document, or their removal. `on_key` gets each key that it gains in a view that is not unique,
+    /// with its former keys there.
     pub fn plan(
         &mut self,
         plan: &mut Plan<'_>,
         context: &Context,
         collection: &Collection,
         write: &DocumentWrite<'_>,
+        on_key: OnKey<'_>,
     ) -> Result<()> {
         let (id, mut former) = (write.id, None);
         for (position, view) in self.views.iter().enumerate() {
@@ -110,11 +118,26 @@ impl<'a> EagerUpdates<'a> {
                 self.unique.resize_with(self.views.len(), Vec::new);
                 self.unique[position].push(replacement);
             } else {
-                EntryWriter::new(view, plan)?.replace_all(
-                    plan,
-                    &[replacement],
-                    view.is_complete(),
-                )?;
+                self.writers.resize_with(self.views.len(), || None);
+                let entries = match &mut self.writers[position] {
+                    Some(entries) => entries,
+                    none => none.insert(EntryWriter::new(view, plan)?),
+                };
+                let one = std::slice::from_ref(&replacement);
+                let before = if write.stored.is_none() && view.is_complete() {
+                    entries.add_all(plan, one)?;
+                    Vec::new()
+                } else {
+                    entries
+                        .replace_all(plan, one, view.is_complete())?
+                        .remove(0)
+                        .keys
+                };
+                for key in replacement.emissions.keys() {
+                    if before.binary_search_by(|old| old[..].cmp(key)).is_err() {
+                        on_key(view, key, &before)?;
+                    }
+                }
             }
         }
         Ok(())

@@ -49,7 +49,7 @@ pub enum Layout {
 }
 
 /// An entry as it is stored.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct StoredEntry {
     pub key: Vec<u8>,
     pub value: Vec<u8>,
@@ -261,13 +261,20 @@ fn escaped(key: &[u8], end: u8) -> Vec<u8> {
 
 /// Appends `key` escaped, and the byte that follows it.
 fn push_escaped(key: &[u8], end: u8, bytes: &mut Vec<u8>) {
-    for byte in key {
-        match *byte {
-            END | ESCAPE => bytes.extend([ESCAPE, byte + 1]),
-            other => bytes.push(other),
-        }
+    // Numbers have many zeros, at which a branch would be mispredicted.
+    let start = bytes.len();
+    bytes.resize(
+        start + key.len() + key.iter().filter(|byte| **byte <= ESCAPE).count() + 1,
+        ESCAPE,
+    );
+    let (escaped, mut at) = (&mut bytes[start..], 0);
+    for &byte in key {
+        let is_escaped = byte <= ESCAPE;
+        at += usize::from(is_escaped);
+        escaped[at] = byte + u8::from(is_escaped);
+        at += 1;
     }
-    bytes.push(end);
+    escaped[at] = end;
 }
 
 /// Returns the escaped view key with its terminator, the common prefix of that key's entries.

@@ -231,7 +231,9 @@ impl Indexer<'_> {
                     .map(Replacement::from)
                     .collect::<Vec<_>>();
                 let replace = |plan: &mut Plan<'_>| {
-                    EntryWriter::of_build(index, plan)?.replace_all(plan, &mapped, false)
+                    EntryWriter::of_build(index, plan)?
+                        .replace_all(plan, &mapped, false)
+                        .map(drop)
                 };
                 self.write_state(&state, replace)?;
                 context.count_changes(mapped.len() as u64);

@@ -11,7 +11,7 @@ use bonsaidb_store::{Plan, Read, TableId};
 use crate::Result;
 use crate::index::multi_get;
 use crate::tables::ABSENT;
-use crate::views::entry::Layout;
+use crate::views::entry::{Layout, StoredEntry};
 use crate::views::index::Tables;
 use crate::views::indexed::{Former, Indexed, Replacement};
 use crate::views::reduce_tree::{Counts, DirtyLog, Tracking};
@@ -28,6 +28,8 @@ pub(super) struct EntryWriter<'a> {
     counts: Counts,
     /// Whether a document with the unique key of another one becomes its [rival](rivals), instead of being refused.
     adds_rivals: bool,
+    /// A buffer for the row of each entry.
+    entry: StoredEntry,
 }
 
 impl<'a> EntryWriter<'a> {
@@ -39,6 +41,10 @@ impl<'a> EntryWriter<'a> {
             tables: view.tables()?,
             dirty_log,
             tracking: dirty_log.tracking(plan)?,
+            entry: StoredEntry {
+                key: Vec::with_capacity(64),
+                value: Vec::with_capacity(64),
+            },
             dirty_count: 0,
             counts: Counts::default(),
             adds_rivals: false,
@@ -53,7 +59,7 @@ impl<'a> EntryWriter<'a> {
     }
 
     /// Replaces the entries of documents, which are in id order. `is_exact` means that the index has [their former
-    /// revisions](Former::Indexed).
+    /// revisions](Former::Indexed). Returns their former state.
     ///
     /// The reverse index stays out of the read set: its row changes only with the document, which is in the read set,
     /// or within a flight.
@@ -62,7 +68,7 @@ impl<'a> EntryWriter<'a> {
         plan: &mut Plan<'_>,
         replacements: &[Replacement],
         is_exact: bool,
-    ) -> Result<()> {
+    ) -> Result<Vec<Indexed>> {
         let ids = replacements.iter().map(|one| one.id.clone());
         let rows = multi_get::values(plan, self.tables.emitted, &ids.collect::<Vec<_>>())?;
         let former = if is_exact {
@@ -74,7 +80,8 @@ impl<'a> EntryWriter<'a> {
         let indexed = self.view.read_indexed(plan, replacements, rows, former)?;
         self.replace_all_keys(plan, replacements, &indexed)?;
         // After all removals, so that a unique key can move between these documents.
-        self.put_all_entries(plan, replacements, &indexed)
+        self.put_all_entries(plan, replacements, &indexed)?;
+        Ok(indexed)
     }
 
     pub fn replace_all_keys(
@@ -106,8 +113,10 @@ impl<'a> EntryWriter<'a> {
     }
 
     fn apply_counts(&mut self, plan: &mut Plan<'_>) -> Result<()> {
-        self.dirty_count +=
-            std::mem::take(&mut self.counts).apply(plan, self.dirty_log, self.tracking)?;
+        if let Tracking::Counted(_) = self.tracking {
+            self.dirty_count +=
+                std::mem::take(&mut self.counts).apply(plan, self.dirty_log, self.tracking)?;
+        }
         Ok(())
     }
 
@@ -177,6 +186,7 @@ impl<'a> EntryWriter<'a> {
         gains_key: &dyn Fn(&DocumentId, &[u8]) -> bool,
     ) -> Result<()> {
         let (layout, kind) = (self.view.layout, self.view.kind);
+        let mut entry = std::mem::take(&mut self.entry);
         for mappings in emissions.entries() {
             let is_new = before
                 .keys
@@ -185,7 +195,10 @@ impl<'a> EntryWriter<'a> {
             if !is_new && kind == ViewKind::CountingIndex {
                 continue;
             }
-            let entry = layout.encode(mappings, self.view.compression);
+            entry.key.clear();
+            entry.value.clear();
+            layout.push_key(&mappings[0].key, id, &mut entry.key);
+            layout.push_value(mappings, self.view.compression, &mut entry.value);
             let is_compared =
                 !is_new && (kind != ViewKind::Custom || self.tracking != Tracking::Disabled);
             let stored = if is_compared {
@@ -228,8 +241,9 @@ impl<'a> EntryWriter<'a> {
                     self.record_dirty(plan, &entry.key, is_new.into());
                 }
             }
-            plan.put(self.tables.entries, entry.key, entry.value);
+            plan.put_slices(self.tables.entries, &entry.key, &entry.value);
         }
+        self.entry = entry;
         Ok(())
     }
 
@@ -246,9 +260,11 @@ impl<'a> EntryWriter<'a> {
 
 impl Drop for EntryWriter<'_> {
     fn drop(&mut self) {
-        self.view
-            .reduce_state
-            .dirty_count
-            .fetch_add(self.dirty_count, Ordering::Relaxed);
+        if self.dirty_count > 0 {
+            self.view
+                .reduce_state
+                .dirty_count
+                .fetch_add(self.dirty_count, Ordering::Relaxed);
+        }
     }
 }

@@ -287,7 +287,19 @@ impl<'a> CollectionPlanner<'a> {
             document: None,
             fields,
         };
-        self.eager.plan(plan, self.context, self.collection, &write)
+        self.index(plan, &write)
+    }
+
+    /// Updates the eager indexes.
+    #[inline]
+    fn index(&mut self, plan: &mut Plan<'_>, write: &DocumentWrite<'_>) -> Result<()> {
+        let (context, collection) = (self.context, self.collection);
+        match &mut self.deferred {
+            Some(deferred) => deferred.index(plan, &mut self.eager, context, collection, write),
+            None => self
+                .eager
+                .plan(plan, context, collection, write, &mut |_, _, _| Ok(())),
+        }
     }
 
     /// Reads a document row, and adds it to the read set.
@@ -493,14 +505,7 @@ impl<'a> CollectionPlanner<'a> {
                 document: Some(&document),
                 fields,
             };
-            let mut index =
-                |plan: &mut Plan<'_>| self.eager.plan(plan, self.context, self.collection, &write);
-            match &mut self.deferred {
-                Some(deferred) => {
-                    deferred.record_store(plan, self.collection, &header.id, index)?;
-                }
-                None => index(plan)?,
-            }
+            self.index(plan, &write)?;
         }
         Ok(self.updated(header))
     }

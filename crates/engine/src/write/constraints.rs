@@ -6,16 +6,17 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::document::{BorrowedDocument, DocumentId, OwnedDocument};
 use bonsaidb_core::internal::catalog::reference_field::{ForeignKey, OnDelete};
 use bonsaidb_core::schema::{CollectionName, Schematic, ViewName};
 use bonsaidb_core::transaction::Command;
 use bonsaidb_store::Plan;
 
 use super::expiry_fence;
-use crate::Result;
-use crate::documents::Collection;
-use crate::views::{EntryRange, Expired, ViewIndex};
+use crate::context::Context;
+use crate::documents::{Collection, Documents};
+use crate::views::{DocumentWrite, EagerUpdates, EntryRange, Expired, ViewIndex};
+use crate::{Result, user_code};
 
 /// A foreign key, and its open index.
 pub(super) struct Link {
@@ -52,13 +53,36 @@ impl Link {
     }
 
     /// Returns the keys of a document's field, ascending.
-    pub fn keys_of(&self, plan: &Plan<'_>, id: &[u8]) -> Result<Vec<Vec<u8>>> {
-        Ok(self.key.field_keys(self.index.keys_of(plan, id)?))
+    pub fn keys_of(
+        &self,
+        context: &Context,
+        plan: &Plan<'_>,
+        id: &DocumentId,
+    ) -> Result<Vec<Vec<u8>>> {
+        let (reader, collection) = (plan, context.collection(self.source())?);
+        let Some(OwnedDocument { header, contents }) =
+            (Documents { reader, collection }).get(id)?
+        else {
+            return Ok(Vec::new());
+        };
+        let document = BorrowedDocument {
+            header,
+            contents: contents[..].into(),
+        };
+        let index = self.key.field_index(&context.schematic)?;
+        let mappings = user_code::call(format_args!("the index `{}`", self.key.index), || {
+            index.map(&document)
+        })?;
+        Ok(mappings
+            .into_iter()
+            .map(|mapping| mapping.key.into_vec())
+            .collect())
     }
 
     /// Whether the document `id` refers to `target`. `keys` caches its keys, so that all tests of a long list read them once.
     pub fn refers(
         &self,
+        context: &Context,
         plan: &Plan<'_>,
         id: &DocumentId,
         target: &[u8],
@@ -70,7 +94,7 @@ impl Link {
         }
         let keys = match keys {
             Some(keys) => keys,
-            None => keys.insert(self.keys_of(plan, id)?),
+            None => keys.insert(self.keys_of(context, plan, id)?),
         };
         Ok(keys.binary_search(&key).is_ok())
     }
@@ -155,6 +179,10 @@ pub(super) struct Deferred<'a> {
     /// The deleted documents whose referential actions have not run, each with the number of its last deletion.
     pub deleted: BTreeMap<DocumentId, u64>,
     pub new_references: Vec<NewReference<'a>>,
+    /// Whether a document was updated or deleted after the first of these, which may have removed one.
+    pub has_replaced: bool,
+    /// A buffer for the key of a field.
+    key: Vec<u8>,
     pub overwrites: Vec<(DocumentId, Overwrite)>,
     pub checks_references: bool,
     /// The earliest expiry time of a stored document.
@@ -168,6 +196,8 @@ impl<'a> Deferred<'a> {
             expired: OnceCell::new(),
             deleted: BTreeMap::new(),
             new_references: Vec::new(),
+            has_replaced: false,
+            key: Vec::new(),
             overwrites: Vec::new(),
             checks_references: true,
             next_expiry: None,
@@ -206,36 +236,53 @@ impl<'a> Deferred<'a> {
         }
     }
 
-    /// Runs `index`, which updates the eager indexes for a stored document, and records what it has added to them.
-    pub fn record_store(
+    /// Updates the eager indexes for a write, and records the references and the expiry that it adds.
+    pub fn index(
         &mut self,
         plan: &mut Plan<'_>,
+        eager: &mut EagerUpdates<'_>,
+        context: &Context,
         collection: &Collection,
-        id: &DocumentId,
-        index: impl FnOnce(&mut Plan<'_>) -> Result<()>,
+        write: &DocumentWrite<'_>,
     ) -> Result<()> {
-        let links = &self.constraints.outgoing;
-        let before = links
-            .iter()
-            .map(|link| link.keys_of(plan, id))
-            .collect::<Result<Vec<_>>>()?;
-        index(plan)?;
-        for (link, before) in links.iter().zip(before) {
-            for key in link.keys_of(plan, id)? {
-                if let (Err(_), Some(target)) =
-                    (before.binary_search(&key), link.key.target_id(&key))
-                {
-                    self.new_references.push(NewReference {
-                        link,
-                        id: id.clone(),
-                        target: target.try_into()?,
-                        change: 0,
-                        is_trusted: false,
-                    });
+        let (links, id) = (&self.constraints.outgoing, write.id);
+        self.has_replaced |= write.stored.is_some() && !self.new_references.is_empty();
+        // In a shared index, a key is also new if only a later column has changed.
+        let mut former = BTreeMap::new();
+        eager.plan(
+            plan,
+            context,
+            collection,
+            write,
+            &mut |view, key, before| {
+                for (position, link) in links.iter().enumerate() {
+                    let fields = || link.key.field_keys(before.to_vec());
+                    if Arc::ptr_eq(&link.index, view)
+                        && link.key.field_key(key, &mut self.key).is_some()
+                        && (before.is_empty()
+                            || !link.key.shares_index()
+                            || former
+                                .entry(position)
+                                .or_insert_with(fields)
+                                .binary_search(&self.key)
+                                .is_err())
+                        && let Some(target) = link.key.target_id(&self.key)
+                    {
+                        self.new_references.push(NewReference {
+                            link,
+                            id: id.clone(),
+                            target: target.try_into()?,
+                            change: 0,
+                            is_trusted: false,
+                        });
+                    }
                 }
-            }
-        }
-        if let Some(expired) = self.expired(plan, collection)? {
+                Ok(())
+            },
+        )?;
+        if write.document.is_some()
+            && let Some(expired) = self.expired(plan, collection)?
+        {
             expiry_fence::guard(plan, collection);
             self.next_expiry = expired
                 .time_of(plan, id)?

@@ -25,6 +25,8 @@ use crate::{Result, user_code};
 
 /// The approximate memory that the write of a small document takes in a plan, with its index entries.
 const WRITE_BYTES: usize = 2 << 10;
+/// Up to this many new references, a repeated lookup is cheaper than a set of the targets.
+const FEW_REFERENCES: usize = 4;
 
 impl<'a> TransactionPlanner<'a> {
     /// Returns one more than the number of implied writes that the memory budget still allows.
@@ -67,27 +69,37 @@ impl<'a> TransactionPlanner<'a> {
         while self.free_unique_keys(plan)? {
             self.apply_referential_actions(plan)?;
         }
-        for new in new_references {
+        let mut checked = foldhash::HashSet::default();
+        for new in &new_references {
             if let Some(hook) = self.hook.as_ref().filter(|_| !new.is_trusted)
-                && !hook.may_refer(plan, &new)?
+                && !hook.may_refer(plan, new)?
             {
                 return Err(core::Error::ReferenceNotFound(
-                    new.link.key.broken(new.id, new.target),
+                    new.link.key.broken(new.id.clone(), new.target.clone()),
                 )
                 .into());
             }
             let NewReference {
                 link, id, target, ..
             } = new;
+            // The documents of a bulk write often share their targets.
+            if new_references.len() > FEW_REFERENCES
+                && !checked.insert((std::ptr::from_ref(*link), &target[..]))
+            {
+                continue;
+            }
             let collection = self.writer.context.collection(&link.key.target)?;
-            plan.guard(collection.documents, &target);
-            if !has_row(plan, collection.documents, &target)?
-                || Expired::is_expired(collection, plan, &target)?
+            plan.guard(collection.documents, target);
+            if !has_row(plan, collection.documents, target)?
+                || Expired::is_expired(collection, plan, target)?
             {
                 if let Some(validator) = &self.validator {
-                    validator.check_expiry(plan, collection, &target)?;
+                    validator.check_expiry(plan, collection, target)?;
                 }
-                return Err(core::Error::ReferenceNotFound(link.key.broken(id, target)).into());
+                return Err(core::Error::ReferenceNotFound(
+                    link.key.broken(id.clone(), target.clone()),
+                )
+                .into());
             }
         }
         Ok(())
@@ -101,11 +113,19 @@ impl<'a> TransactionPlanner<'a> {
             .iter_mut()
             .filter_map(|one| one.deferred.as_mut())
         {
+            remaining.reserve(deferred.new_references.len());
             let (mut all, mut keys) = (take(&mut deferred.new_references).into_iter(), None);
             while let Some(new) = all.next() {
                 let remains = deferred.checks_references
                     && self.restored.is_none()
-                    && new.link.refers(plan, &new.id, &new.target, &mut keys)?;
+                    && (!deferred.has_replaced
+                        || new.link.refers(
+                            &self.writer.context,
+                            plan,
+                            &new.id,
+                            &new.target,
+                            &mut keys,
+                        )?);
                 let next = all.as_slice().first();
                 if !next.is_some_and(|next| std::ptr::eq(next.link, new.link) && next.id == new.id)
                 {
@@ -243,7 +263,12 @@ impl<'a> TransactionPlanner<'a> {
             writes.replace(plan, id.clone(), &row, Revision::new(&contents), &contents)?;
         }
         // A serde default can bring the reference back.
-        if !keeps_id || link.keys_of(plan, id)?.iter().any(|key| is_selected(key)) {
+        if !keeps_id
+            || link
+                .keys_of(&self.writer.context, plan, id)?
+                .iter()
+                .any(|key| is_selected(key))
+        {
             return Err(core::Error::user_code(format!(
                 "field `{}` of `{}` cannot be cleared: it is part of the natural id, or does not \
                  read back as it was written",

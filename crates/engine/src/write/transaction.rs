@@ -50,6 +50,8 @@ pub(super) struct TransactionPlanner<'a> {
     pub found: Vec<(u32, DocumentId)>,
     /// Whether it also has key-value operations.
     pub has_keys: bool,
+    /// See [`Write::defers_indexes`].
+    defers_indexes: bool,
     /// Set if the transaction is part of a restore.
     pub restored: Option<&'a Restored>,
     /// Set if the transaction is part of a step.
@@ -84,6 +86,7 @@ impl<'a> TransactionPlanner<'a> {
             deleted: 0,
             found: Vec::new(),
             has_keys: false,
+            defers_indexes: false,
             implied_bytes: 0,
             modified_bytes: 0,
             work: Work::default(),
@@ -100,6 +103,7 @@ impl<'a> TransactionPlanner<'a> {
     pub fn prepare(&mut self, write: &'a Write, wait: WaitPolicy) -> Result<Vec<Step<'a>>> {
         check_query_count(write.count_queries())?;
         self.has_keys = write.keys.is_some();
+        self.defers_indexes = write.defers_indexes;
         if let Some(reads) = &write.reads {
             self.validator = Some(Box::new(Validator::new(self.writer, reads, wait)?));
         }
@@ -426,7 +430,7 @@ impl<'a> TransactionPlanner<'a> {
                     }
                 }
                 self.writer.context.count_writes(self.changed);
-                for one in &self.collections {
+                for one in self.collections.iter().filter(|_| !self.defers_indexes) {
                     // Keys stay locked until the commit.
                     one.add_to_backlog(may_lease && !self.has_keys);
                 }

@@ -45,7 +45,9 @@ pub async fn add(
         let mut problem = match refusal {
             Refusal::Row(line, error) => Problem::from(error).at_line(line),
             Refusal::Batch(error) => error.into(),
-            Refusal::Overtaken => Error::internal("lines have no checkpoint").into(),
+            Refusal::Overtaken | Refusal::Unannounced => {
+                Error::internal("lines have no checkpoint").into()
+            }
         };
         if outcome.stored > 0 {
             problem.detail +=
@@ -69,6 +71,9 @@ pub async fn add(
     }
     if !outcome.ignored.is_empty() {
         response["ignored"] = outcome.ignored.into_iter().collect();
+    }
+    if !outcome.warnings.is_empty() {
+        response["warnings"] = outcome.warnings.into_iter().collect();
     }
     Ok(Response::json(200, &response)?)
 }

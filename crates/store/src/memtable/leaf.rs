@@ -74,9 +74,18 @@ impl Leaf {
         first + slots[first..end].partition_point(is_before)
     }
 
-    /// Adds a row. If the leaf is then full, it gives up its first half, and returns that.
-    pub fn insert(&mut self, heap: &mut Heap, row: Row<'_>) -> Option<Self> {
-        let at = self.count_before(heap, (row.key, row.version));
+    /// Like [`count_before`](Self::count_before), where that is at least `least`, and often just that.
+    #[inline]
+    pub fn count_before_from(&self, heap: &Heap, position: Position<'_>, least: usize) -> usize {
+        let next = self.slots(heap).get(least);
+        if next.is_none_or(|next| position.0 < heap.arena.split_key(next.offset()).0) {
+            return least;
+        }
+        self.count_before(heap, position)
+    }
+
+    /// Adds a row after `at` others. If the leaf is then full, it gives up its first half, and returns that.
+    pub fn insert(&mut self, heap: &mut Heap, at: usize, row: Row<'_>) -> Option<Self> {
         if heap.blocks.is_empty() {
             heap.blocks = vec![[Slot(0); ROWS_MAX]];
         }

@@ -18,7 +18,7 @@ mod sorted;
 #[cfg(test)]
 mod tests;
 
-use std::ops::Bound;
+use std::ops::{Bound, Range};
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock, RwLock};
 
@@ -130,7 +130,9 @@ impl Memtable {
     ) {
         for (table, key, value) in rows {
             let effect = value.map_or(Effect::Delete, |value| Effect::Put(value.into()));
-            self.add_batch(&[(table, key, value_of(&effect))], version);
+            with_row_key(table, key, |key| {
+                self.add_batch(key, &[(0..key.len(), value_of(&effect))], version);
+            });
         }
     }
 
@@ -139,38 +141,43 @@ impl Memtable {
         mut rows: impl Iterator<Item = (TableId, &'w [u8], Value<'w>)>,
         version: u64,
     ) {
-        let mut batch = Vec::with_capacity(8);
+        let (mut keys, mut batch) = (Vec::with_capacity(256), Vec::with_capacity(8));
         loop {
-            batch.extend(rows.by_ref().take(BATCH_ROWS));
+            for (table, key, value) in rows.by_ref().take(BATCH_ROWS) {
+                let start = keys.len();
+                keys.extend_from_slice(&table.to_bytes());
+                keys.extend_from_slice(key);
+                batch.push((start..keys.len(), value));
+            }
             if batch.is_empty() {
                 return;
             }
-            self.add_batch(&batch, version);
+            self.add_batch(&keys, &batch, version);
+            keys.clear();
             batch.clear();
         }
     }
 
-    fn add_batch(&self, batch: &[(TableId, &[u8], Value<'_>)], version: u64) {
+    /// Adds ascending rows, each with the position of its row key in `keys`.
+    fn add_batch(&self, keys: &[u8], batch: &[(Range<usize>, Value<'_>)], version: u64) {
         debug_assert!(version > 0);
         let mut rows = write(&self.rows);
         // A separate loop lets the cache misses overlap.
         if let Some(filter) = self.filter(&rows) {
-            for (table, key, _) in batch {
-                with_row_key(*table, key, |key| filter.add(key));
+            for (key, _) in batch {
+                filter.add(&keys[key.clone()]);
             }
         }
-        for &(table, key, value) in batch {
+        rows.insert(batch.iter().map(|(key, value)| {
             if matches!(value, Value::Tombstone) {
                 self.tombstones.fetch_add(1, Relaxed);
             }
-            with_row_key(table, key, |key| {
-                rows.insert(Row {
-                    key,
-                    version,
-                    value,
-                });
-            });
-        }
+            Row {
+                key: &keys[key.clone()],
+                version,
+                value: *value,
+            }
+        }));
         self.bytes.store(rows.bytes(), Relaxed);
         drop(rows);
         self.reservation.resize(self.bytes());

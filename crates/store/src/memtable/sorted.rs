@@ -68,11 +68,30 @@ impl SortedRows {
         )
     }
 
-    pub fn insert(&mut self, row: Row<'_>) {
-        self.len += 1;
-        let (leaf, heap) = self.leaf_mut((row.key, row.version));
-        if let Some(first) = leaf.insert(heap, row) {
-            self.add_leaf(first);
+    /// Adds ascending rows. Those of one leaf need one search for it, and adjacent ones no search within it.
+    pub fn insert<'r>(&mut self, mut rows: impl Iterator<Item = Row<'r>>) {
+        let mut next = rows.next();
+        while let Some(mut row) = next {
+            let found = self
+                .leaves
+                .range_mut(Fence::new((row.key, row.version))..)
+                .next();
+            let (fence, leaf) =
+                found.map_or((None, &mut self.last), |(fence, leaf)| (Some(fence), leaf));
+            let mut at = leaf.count_before(&self.heap, (row.key, row.version));
+            loop {
+                (self.len, next) = (self.len + 1, rows.next());
+                debug_assert!(next.is_none_or(|next| row.key < next.key));
+                if let Some(first) = leaf.insert(&mut self.heap, at, row) {
+                    self.add_leaf(first);
+                    break;
+                }
+                match next {
+                    Some(next) if fence.is_none_or(|fence| next.key < &fence.0[..]) => row = next,
+                    _ => break,
+                }
+                at = leaf.count_before_from(&self.heap, (row.key, row.version), at + 1);
+            }
         }
     }
 

@@ -268,6 +268,13 @@ impl<'a> Plan<'a> {
         }
     }
 
+    /// Like [`put`](Self::put). A short row needs no allocation.
+    pub fn put_slices(&mut self, table: TableId, key: &[u8], value: &[u8]) {
+        if self.validate_size(table, key.len(), value.len()) {
+            self.draft.writes.set(table, key, Effect::Put(value.into()));
+        }
+    }
+
     /// Removes `key`, if it exists.
     pub fn delete(&mut self, table: TableId, key: Vec<u8>) {
         if self.validate_size(table, key.len(), 0) {

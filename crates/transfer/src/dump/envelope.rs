@@ -23,7 +23,7 @@ use bonsaidb_core::schema::{CollectionName, Schematic};
 use bonsaidb_core::serialization::{self, Value};
 use bonsaidb_core::{Error, Result};
 
-use crate::report::record_ignored;
+use crate::report::record_some;
 
 const DEFAULT_FORMAT: Option<&str> = Some("pot");
 
@@ -74,7 +74,7 @@ impl<'a> Envelope<'a> {
         self,
         schematic: &Schematic,
         collection: &CollectionName,
-        read: &dyn Fn(&str) -> Result<FromJson>,
+        read: &mut dyn FnMut(Json<'_>) -> Result<FromJson>,
     ) -> Result<FromJson> {
         let definition = schematic.collection(collection)?;
         let current = definition.version;
@@ -106,7 +106,7 @@ impl<'a> Envelope<'a> {
             (Some(stored), ..) => stored,
             (None, None, _) => return Err(Error::invalid_json("the document is missing")),
             (None, Some(doc), Some(_)) if version == current => {
-                return read(doc.as_str());
+                return read(doc);
             }
             (None, Some(doc), _) if definition.format == DEFAULT_FORMAT => {
                 versions::join(version, serialization::to_vec(&doc.to_value()?)?)
@@ -255,7 +255,7 @@ impl EnvelopeWriter {
             (_, object @ [b'{', ..]) => codec.read(object).map(|read| read.ignored),
             _ => return,
         };
-        record_ignored(&mut self.ignored, paths.unwrap_or_default());
+        record_some(&mut self.ignored, paths.unwrap_or_default());
     }
 
     /// Returns the JSON of an id.

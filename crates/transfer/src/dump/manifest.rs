@@ -59,6 +59,7 @@ pub enum Hint {
     Text,
     Bytes,
     SystemTime,
+    Instant,
     #[default]
     #[serde(other)]
     Other,
@@ -124,6 +125,7 @@ impl Hint {
             KeyLayout::Basic(kind) if *kind != KeyKind::Unit => Self::Integer,
             KeyLayout::F32 | KeyLayout::F64 => Self::Real,
             KeyLayout::SystemTime => Self::SystemTime,
+            KeyLayout::Instant => Self::Instant,
             _ => Self::Other,
         }
     }
@@ -143,4 +145,17 @@ pub fn referenced_collections(schematic: &Schematic, collection: &CollectionName
         .iter()
         .filter(|key| key.index.collection == *collection);
     keys.map(|key| short_name(&key.target)).collect()
+}
+
+/// Returns whether others can refer to a collection whose documents can expire, or be deleted by the cascade of an expiry.
+pub fn is_expiring_target(schematic: &Schematic, collection: &CollectionName) -> bool {
+    let mut expiring = schematic
+        .collections()
+        .filter(|name| schematic.expiry_index(name).is_some());
+    expiring.any(|name| {
+        schematic
+            .foreign_keys_reached_from(name)
+            .iter()
+            .any(|key| key.target == *collection)
+    })
 }

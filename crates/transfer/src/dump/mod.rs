@@ -18,14 +18,15 @@ use std::time::{Duration, Instant};
 
 use bonsaidb_core::connection::{HasSchema, Range, Sort};
 use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::internal::catalog::reference_field::ForeignKey;
 use bonsaidb_core::internal::request::change::{ChangeRequest, Subject};
 use bonsaidb_core::internal::request::page::{Page, Pages, Selection};
 use bonsaidb_core::internal::request::{Request, Response, Service};
-use bonsaidb_core::schema::CollectionName;
+use bonsaidb_core::schema::{CollectionName, Schematic};
 use bonsaidb_core::{Error, Result, StorageErrorKind};
 
 use self::envelope::EnvelopeWriter;
-use self::manifest::{Manifest, Outline, Trailer, short_name};
+use self::manifest::{Manifest, Outline, Trailer, is_expiring_target, short_name};
 
 /// Opening a cursor reads one page. Small pages let all cursors open between two commits.
 const PAGE_BYTES: usize = 4 << 10;
@@ -63,7 +64,7 @@ impl Dump {
         };
         names.sort();
         names.dedup();
-        let (cursors, one_snapshot) = open_cursors(database, &names)?;
+        let (cursors, one_snapshot) = open_cursors(database, schematic, &names)?;
         let (mut collections, mut scans) = (Vec::new(), VecDeque::new());
         for (name, pages) in names.iter().zip(cursors) {
             let envelopes = EnvelopeWriter::new(schematic, name)?;
@@ -170,6 +171,7 @@ fn all_collections(database: &impl HasSchema) -> Result<Vec<CollectionName>> {
 /// Opens a cursor on each collection. They share a snapshot if no transaction has committed meanwhile.
 fn open_cursors(
     database: &dyn Service,
+    schematic: &Schematic,
     names: &[CollectionName],
 ) -> Result<(Vec<Box<dyn Pages>>, bool)> {
     // Shards have no common transaction id, and a session may lack the permission to read it.
@@ -177,11 +179,16 @@ fn open_cursors(
         Ok(Response::Change(change)) => Some(change.position),
         _ => None,
     };
-    let open = |name| {
-        database.scan(
-            Selection::documents(name, Range::default(), Sort::Ascending, None, true),
-            PAGE_BYTES,
-        )
+    let open = |name: &CollectionName| {
+        let mut all = Selection::documents(name, Range::default(), Sort::Ascending, None, true);
+        if let Selection::Find { query, .. } = &mut all {
+            // Until an expired target is deleted, its referrers stay. Without it, they would be orphans.
+            let is_referenced =
+                |key: &ForeignKey| key.target == *name && names.contains(&key.index.collection);
+            query.lists_expired = is_expiring_target(schematic, name)
+                && schematic.foreign_keys().iter().any(is_referenced);
+        }
+        database.scan(all, PAGE_BYTES)
     };
     let is_single_scan =
         names.len() <= 1 && matches!(database.call(Request::CountShards)?, Response::Shards(1));

@@ -30,10 +30,11 @@ pub fn write_row(to: &mut dyn Write, table: &Table, row: Vec<Datum>) -> io::Resu
     )
 }
 
-/// In a column of mixed values or whole documents, text has JSON's quotes only if it could be taken for another value.
+/// In a column of mixed values or whole documents, text has JSON's quotes only if it could be taken for another value, or is
+/// among numbers.
 fn unambiguous(column: &Column, cell: Datum) -> Datum {
     let text = match (&cell, column.column_type) {
-        (Datum::Text(json), ColumnType::Json) if json.starts_with('"') => {
+        (Datum::Text(json), ColumnType::Json) if json.starts_with('"') && !column.has_scalars => {
             serde_json::from_str::<String>(json).ok()
         }
         (Datum::Text(text), ColumnType::Text) if column.role == Role::Document => {
@@ -67,7 +68,7 @@ fn write_record(to: &mut dyn Write, cells: impl IntoIterator<Item = Datum>) -> i
 }
 
 fn write_text(to: &mut dyn Write, text: &str) -> io::Result<()> {
-    if text.is_empty() || text.contains([',', '"', '\r', '\n']) {
+    if matches!(text, "" | r"\N" | "NULL") || text.contains([',', '"', '\r', '\n']) {
         write!(to, "\"{}\"", text.replace('"', "\"\""))
     } else {
         to.write_all(text.as_bytes())

@@ -165,7 +165,7 @@ const fn declared_type(column_type: ColumnType) -> &'static str {
         ColumnType::Number => "",
         ColumnType::Text => " TEXT",
         ColumnType::Bytes | ColumnType::ByteList => " BLOB",
-        ColumnType::SystemTime => " DATETIME",
+        ColumnType::SystemTime | ColumnType::Instant => " DATETIME",
         ColumnType::Json => " JSON TEXT",
     }
 }

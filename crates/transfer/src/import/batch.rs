@@ -12,7 +12,7 @@ pub(super) const BATCH_ROWS: usize = 1_000;
 pub(super) const BATCH_BYTES: usize = 2 << 20;
 
 /// Consecutive rows.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Batch {
     /// The number of each row, for errors.
     pub numbers: Vec<u64>,
@@ -39,6 +39,7 @@ impl Batch {
                 Cell::Text(text) => (5, append(text)),
                 Cell::Json(text) => (6, append(text)),
                 Cell::Untyped(text) => (7, append(text)),
+                Cell::ExtendedJson(text) => (8, append(text)),
             };
             self.cells.0.push(kind);
             self.cells.0.extend_from_slice(&number.to_le_bytes());
@@ -72,6 +73,7 @@ impl Batch {
                 5 => Cell::Text(take_text()?),
                 6 => Cell::Json(take_text()?),
                 7 => Cell::Untyped(take_text()?),
+                8 => Cell::ExtendedJson(take_text()?),
                 _ => return None,
             })
         })

@@ -91,6 +91,34 @@ impl Checkpoints {
         Ok(Some(this))
     }
 
+    /// Returns whether an import into a collection has finished. It is [recorded](Self::mark_imported) only for expiring targets.
+    pub fn is_imported(database: &dyn Service, collection: &CollectionName) -> core::Result<bool> {
+        let keys = KeyTransaction::new()
+            .in_namespace(checkpoint_namespace(1))
+            .get(imported_key(collection));
+        match database.call(Request::Write(Write::with_keys(Transaction::new(), keys))) {
+            Err(core::Error::PermissionDenied(_)) => Ok(false),
+            read => Ok(matches!(
+                read?.into_applied()?.keys.into_vec()[..],
+                [Output::Value(Some(_))]
+            )),
+        }
+    }
+
+    /// Adds to the transaction of a batch whether it ends the import. A database with references has one shard.
+    pub fn mark_imported(
+        keys: KeyTransaction,
+        collection: &CollectionName,
+        end: Checkpoint,
+    ) -> KeyTransaction {
+        let key = imported_key(collection);
+        if end.is_finished {
+            keys.set(key, end.rows)
+        } else {
+            keys.delete(key)
+        }
+    }
+
     /// Returns the position from which each shard continues.
     pub fn positions(&self, start: Start) -> Result<Vec<Checkpoint>> {
         let name = &self.name;
@@ -169,6 +197,10 @@ impl Checkpoints {
     fn key(&self, collection: &CollectionName) -> String {
         format!("{collection}/{}", self.name)
     }
+}
+
+fn imported_key(collection: &CollectionName) -> String {
+    format!("{collection} imported")
 }
 
 fn decode<T: DeserializeOwned>(output: Option<Output>) -> core::Result<Option<T>> {

@@ -9,14 +9,17 @@ use bonsaidb_core::internal::request::write::{
 };
 use bonsaidb_core::internal::request::{Request, Service};
 use bonsaidb_core::keyvalue::KeyTransaction;
-use bonsaidb_core::schema::CollectionName;
+use bonsaidb_core::schema::{CollectionName, Schematic};
 use bonsaidb_core::transaction::Operation;
-use bonsaidb_core::{Error, Result};
+use bonsaidb_core::{BrokenReference, Error, Result};
 use serde::{Deserialize, Serialize};
 
 use super::batch::BATCH_ROWS;
 use super::checkpoint::{Checkpoint, Checkpoints};
 use super::convert::{Converted, Document};
+use super::expired::{self, ExpiringTarget};
+use crate::dump::manifest::is_expiring_target;
+use crate::report::has_news;
 
 /// The most attempts while other writers insert the same ids.
 const ATTEMPTS_MAX: usize = 16;
@@ -47,6 +50,8 @@ pub(super) struct Commit {
     pub checkpoints: Option<Checkpoints>,
     /// The position after the batch.
     pub end: Checkpoint,
+    /// The ignored fields and the warnings that the user has seen. A batch with others is not stored yet.
+    pub announced: Option<[BTreeSet<String>; 2]>,
 }
 
 /// The result of storing a batch.
@@ -66,6 +71,8 @@ pub struct Outcome {
     pub last_numbered: Option<u64>,
     /// The paths of fields that the type does not have.
     pub ignored: BTreeSet<String>,
+    /// The [warnings](crate::import::Report::warnings).
+    pub warnings: BTreeSet<String>,
     /// The reason why the batch is not stored.
     pub refusal: Option<Refusal>,
     pub(super) checkpoints: Option<Checkpoints>,
@@ -82,6 +89,8 @@ pub enum Refusal {
     Batch(Error),
     /// Another run has moved the checkpoint.
     Overtaken,
+    /// The user must see its ignored fields and warnings first.
+    Unannounced,
 }
 
 impl From<Error> for Refusal {
@@ -93,19 +102,22 @@ impl From<Error> for Refusal {
 /// The writer of one batch.
 pub(super) struct Committer<'a> {
     pub database: &'a dyn Service,
+    pub schematic: &'a Schematic,
     pub collection: &'a CollectionName,
     pub commit: Commit,
+    pub defers_indexes: bool,
     /// The [contents](Converted::contents) of the batch.
-    pub contents: Vec<u8>,
+    pub contents: &'a [u8],
 }
 
 impl Committer<'_> {
-    pub fn store(mut self, converted: Converted) -> Outcome {
+    pub fn store(mut self, converted: &Converted) -> Outcome {
         let mut outcome = Outcome {
-            ignored: converted.ignored,
+            ignored: converted.ignored.clone(),
+            warnings: converted.warnings.clone(),
             ..Outcome::default()
         };
-        outcome.refusal = match converted.bad_row {
+        outcome.refusal = match converted.bad_row.clone() {
             Some((number, error)) => Some(Refusal::Row(number, error)),
             None => self
                 .store_or_defer(&converted.documents, &mut outcome)
@@ -133,9 +145,15 @@ impl Committer<'_> {
             return checked;
         };
         let may_be_later_row = broken.target == *self.collection && !self.commit.end.is_finished;
-        if !may_be_later_row && !self.commit.precedes_targets {
+        if !may_be_later_row
+            && !self.commit.precedes_targets
+            && !self.may_have_expired(broken, documents)?
+        {
             return checked;
         }
+        outcome
+            .warnings
+            .extend(expired::warnings(self.schematic, broken));
 
         self.commit.checkpoints = checkpoints;
         self.commit.skips_reference_checks = true;
@@ -146,7 +164,30 @@ impl Committer<'_> {
         }
     }
 
+    fn may_have_expired(&self, broken: &BrokenReference, documents: &[Document]) -> Result<bool> {
+        // Without checkpoints, no deferred check may follow.
+        let Some(id) = broken
+            .target_id
+            .as_ref()
+            .filter(|_| self.commit.checkpoints.is_some())
+        else {
+            return Ok(false);
+        };
+        if broken.target == *self.collection {
+            let may_be_imported = self.commit.end.rows > documents.len() as u64
+                || documents.iter().any(|one| one.id.as_ref() == Some(id));
+            return Ok(may_be_imported && is_expiring_target(self.schematic, self.collection));
+        }
+        let target = ExpiringTarget::find(self.database, self.schematic, &broken.target)?;
+        Ok(target.is_some_and(|target| target.may_have_had(id)))
+    }
+
     fn store_all(&mut self, documents: &[Document], outcome: &mut Outcome) -> Result<(), Refusal> {
+        if let Some([ignored, warnings]) = &self.commit.announced
+            && (has_news(ignored, &outcome.ignored) || has_news(warnings, &outcome.warnings))
+        {
+            return Err(Refusal::Unannounced);
+        }
         outcome.numbered = documents
             .iter()
             .filter(|document| document.id.is_none())
@@ -166,6 +207,9 @@ impl Committer<'_> {
                 Some(checkpoints) => {
                     match checkpoints.advance(self.collection, shard, self.commit.end)? {
                         None => continue,
+                        Some(keys) if is_expiring_target(self.schematic, self.collection) => Some(
+                            Checkpoints::mark_imported(keys, self.collection, self.commit.end),
+                        ),
                         keys => keys,
                     }
                 }
@@ -289,6 +333,7 @@ impl Committer<'_> {
             keys: keys.map(KeyWrite::from),
             unchecked_references: Vec::from_iter(unchecked),
             shard,
+            defers_indexes: self.defers_indexes,
             ..Write::default()
         }))?;
         Ok(Option::<Applied>::try_from(response)?.is_some())

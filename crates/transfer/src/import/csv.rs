@@ -7,6 +7,7 @@ use std::io::{BufRead, Read};
 
 use csv_core::{ReadRecordResult, Reader, ReaderBuilder};
 
+use super::escapes::{has_escape, unescape};
 use super::source::{
     COLUMNS_MAX, Column, Description, ROW_BYTES_MAX, Role, Row, Source, TextInput, text_input,
 };
@@ -90,6 +91,32 @@ impl<R: Read> Csv<R> {
             parser,
         })
     }
+
+    /// Sets the unquoted text that means NULL. An empty cell is then empty text, unless the marker is empty.
+    ///
+    /// Without a marker, an empty cell is NULL, and `\N` and `NULL` are errors.
+    #[must_use]
+    pub fn null(mut self, marker: impl Into<String>) -> Self {
+        self.parser.null = Some(marker.into());
+        self
+    }
+
+    /// Sets whether the rows are in the text format of PostgreSQL's `COPY`: with escapes such as `\n`, without quotes, and by
+    /// default with `\N` for NULL.
+    ///
+    /// Unless this is set, such an escape between tabs is an error.
+    #[must_use]
+    pub fn escapes(mut self, has_escapes: bool) -> Self {
+        let parser = &mut self.parser;
+        let line = parser.reader.line();
+        parser.reader = ReaderBuilder::new()
+            .delimiter(parser.delimiter)
+            .quoting(!has_escapes)
+            .build();
+        parser.reader.set_line(line);
+        parser.has_escapes = Some(has_escapes);
+        self
+    }
 }
 
 impl<R: Read> Source for Csv<R> {
@@ -112,6 +139,8 @@ impl<R: Read> Source for Csv<R> {
 struct Parser {
     reader: Reader,
     delimiter: u8,
+    null: Option<String>,
+    has_escapes: Option<bool>,
     /// The record as the input has it, with its line end.
     raw: Vec<u8>,
     /// The unquoted cells, and the end of each. Only `count` are of this record.
@@ -128,6 +157,8 @@ impl Parser {
         Self {
             reader: ReaderBuilder::new().delimiter(delimiter).build(),
             delimiter,
+            null: None,
+            has_escapes: None,
             raw: Vec::new(),
             text: vec![0; 1 << 10],
             ends: vec![0; COLUMNS_MAX],
@@ -145,10 +176,30 @@ impl Parser {
     ) -> Result<()> {
         let is_of_mongodb = columns.iter().any(|column| column.name == "_id");
         while self.advance(input)? {
-            let mut cells = self.cells(columns)?;
-            // With one column, a blank line is a row whose cell is null.
-            if columns.len() > 1 && cells == [Cell::Untyped("")] {
+            // With one column, a blank line is a row.
+            if columns.len() > 1 && matches!(self.raw[..], [b'\r' | b'\n']) {
                 continue;
+            }
+            let (mut unescaped, mut cells) = (Vec::new(), self.cells(columns)?);
+            for (index, cell) in cells
+                .iter()
+                .enumerate()
+                .filter(|_| self.has_escapes == Some(true))
+            {
+                if let Cell::Untyped(text) = cell
+                    && text.contains('\\')
+                {
+                    let unknown = || {
+                        self.malformed(&format!(
+                            "cell {} has {cell}: an escape is unknown",
+                            index + 1
+                        ))
+                    };
+                    unescaped.push((index, unescape(text).ok_or_else(unknown)?));
+                }
+            }
+            for (index, text) in &unescaped {
+                cells[*index] = Cell::Untyped(text);
             }
             if is_of_mongodb {
                 cells.iter_mut().for_each(unwrap_object_id);
@@ -235,7 +286,7 @@ impl Parser {
             let cell = valid
                 .get(start..end)
                 .ok_or_else(|| malformed("it is not UTF-8"))?;
-            let is_quoted = raw.first() == Some(&b'"');
+            let is_quoted = raw.first() == Some(&b'"') && self.has_escapes != Some(true);
             let length = if is_quoted {
                 self.quoted_length(raw).map_err(malformed)?
             } else {
@@ -243,12 +294,40 @@ impl Parser {
             };
             cells.push(if is_quoted && cell.is_empty() {
                 Cell::Text("")
-            } else {
+            } else if is_quoted || columns.is_empty() {
                 Cell::Untyped(cell)
+            } else {
+                self.unquoted(cell).map_err(malformed)?
             });
             (start, raw) = (end, raw.get(length + 1..).unwrap_or_default());
         }
         Ok(cells)
+    }
+
+    fn unquoted<'c>(&self, cell: &'c str) -> Result<Cell<'c>, &'static str> {
+        let may_have_escapes = self.delimiter == b'\t' && self.has_escapes.is_none();
+        match (
+            cell,
+            self.null
+                .as_deref()
+                .or((self.has_escapes == Some(true)).then_some(r"\N")),
+        ) {
+            ("", None | Some("")) => Ok(Cell::Untyped("")),
+            ("", _) => Ok(Cell::Text("")),
+            (_, Some(marker)) if cell == marker => Ok(Cell::Null),
+            (_, marker)
+                if may_have_escapes && (has_escape(cell) || (cell, marker) == (r"\N", None)) =>
+            {
+                Err(
+                    "this may be PostgreSQL's text format, where \\N is NULL and \\n a line break. Set \
+                 `escapes` to true or false",
+                )
+            }
+            (r"\N" | "NULL", None) => {
+                Err("if that means NULL, set `null` to it. If it is text, set `null` to ''")
+            }
+            _ => Ok(Cell::Untyped(cell)),
+        }
     }
 
     /// Returns the length of the quoted cell at the start of `raw`.

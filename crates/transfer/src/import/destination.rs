@@ -1,11 +1,12 @@
 //! [`Destination`]: the collection that an import writes to, and its implementation for a program that has the types.
 
 use bonsaidb_core as core;
-use bonsaidb_core::connection::{AccessPolicy, Sort};
+use bonsaidb_core::connection::{AccessPolicy, Range, Sort};
 use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::internal::request::page::Selection;
 use bonsaidb_core::internal::request::query::ViewQuery;
 use bonsaidb_core::internal::request::write::Write;
-use bonsaidb_core::internal::request::{Request, Service};
+use bonsaidb_core::internal::request::{PAGE_BYTES, Request, Service};
 use bonsaidb_core::internal::value::json::Json;
 use bonsaidb_core::schema::{CollectionName, Qualified, Schematic};
 
@@ -22,10 +23,13 @@ pub(super) trait Destination: Sync {
 
     fn checkpoints(&self, name: &str) -> Result<Option<Checkpoints>>;
 
+    /// Fails if the documents must keep their ids.
+    fn check_renumber(&self) -> Result<()>;
+
     /// Does the work that can overlap with the previous commit.
     fn prepare(&self, mapping: &Mapping, batch: Batch) -> Self::Prepared;
 
-    fn store(&self, prepared: Self::Prepared, commit: Commit) -> Result<Outcome>;
+    fn store(&self, prepared: &Self::Prepared, commit: Commit) -> Result<Outcome>;
 
     /// Makes new ids follow this one, which is JSON.
     fn raise_id_counter(&self, id: &str) -> Result<()>;
@@ -52,6 +56,7 @@ pub(super) struct Typed<'a> {
     schematic: &'a Schematic,
     name: &'a CollectionName,
     types: Types<'a>,
+    defers_indexes: bool,
 }
 
 impl<'a> Typed<'a> {
@@ -72,11 +77,21 @@ impl<'a> Typed<'a> {
             schematic,
             name,
             types,
+            defers_indexes: false,
         })
     }
 
-    /// Lifts the bound on the work of conversions, for rows of this program.
-    pub const fn trusting(mut self) -> Self {
+    /// Prepares for rows of this program, which ends with [`update_indexes`](Self::update_indexes). Their conversion needs no
+    /// bound. The indexes of an empty collection are built only then, by one sort, unless it also has a search index.
+    pub fn in_process(mut self) -> Self {
+        let first =
+            Selection::documents(self.name, Range::default(), Sort::Ascending, Some(1), false);
+        let first = self
+            .database
+            .scan(first, PAGE_BYTES)
+            .and_then(|mut pages| pages.next_page());
+        self.defers_indexes = self.schematic.search_definition(self.name).is_none()
+            && first.is_ok_and(|page| page.is_none_or(|page| page.documents.is_empty()));
         self.types.is_trusted = true;
         self
     }
@@ -111,15 +126,21 @@ impl Destination for Typed<'_> {
         Ok(Checkpoints::read(self.database, self.name, name)?)
     }
 
+    fn check_renumber(&self) -> Result<()> {
+        Ok(references::check_renumber(self.schematic, self.name)?)
+    }
+
     fn prepare(&self, mapping: &Mapping, batch: Batch) -> Converted {
         Converted::new(self.types, mapping, &batch)
     }
 
-    fn store(&self, mut converted: Converted, commit: Commit) -> Result<Outcome> {
+    fn store(&self, converted: &Converted, commit: Commit) -> Result<Outcome> {
         Ok(Committer {
             database: self.database,
             collection: self.name,
-            contents: std::mem::take(&mut converted.contents),
+            schematic: self.schematic,
+            contents: &converted.contents,
+            defers_indexes: self.defers_indexes,
             commit,
         }
         .store(converted))
@@ -141,7 +162,7 @@ impl Destination for Typed<'_> {
             self.database,
             self.schematic,
             self.name,
-            after,
+            after.as_ref(),
         )?)
     }
 }

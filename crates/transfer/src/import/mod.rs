@@ -12,6 +12,8 @@ mod commit;
 mod convert;
 mod csv;
 mod destination;
+mod escapes;
+mod expired;
 mod json_lines;
 mod mongodb;
 mod options;
@@ -24,6 +26,7 @@ mod source;
 pub(crate) mod sqlite;
 
 pub use self::commit::Existing;
+pub use self::convert::Unit;
 pub use self::csv::Csv;
 pub use self::json_lines::JsonLines;
 pub use self::mongodb::ExtendedJson;

@@ -7,7 +7,7 @@ use bonsaidb_core::internal::request::Service;
 
 use super::checkpoint::Start;
 use super::commit::Existing;
-use super::convert::Mapping;
+use super::convert::{Mapping, Unit};
 use super::destination::{Destination, Typed};
 use super::pipeline::{self, Observer, Settings};
 use super::remote::{Remote, Transport};
@@ -32,10 +32,13 @@ use crate::{Error, Result};
 #[derive(Clone, Debug, Default)]
 pub struct Import {
     settings: Settings,
-    renumbers: bool,
+    pub(super) renumbers: bool,
     ids: Vec<String>,
     renamed: Vec<(String, String)>,
     ignored: Vec<String>,
+    texts: Vec<String>,
+    units: Vec<(String, Unit)>,
+    zone: Option<String>,
 }
 
 impl Import {
@@ -47,7 +50,7 @@ impl Import {
     bonsaidb_core::internal::setters! {
         /// Sets the action for rows whose id exists.
         pub fn existing(action: Existing) { settings.existing = action }
-        /// Assigns new ids, except for natural ones. This breaks references to the old ids.
+        /// Assigns new ids, except for natural ones. It is refused for the target of a foreign key.
         pub fn renumber() { renumbers = true }
         /// Stores documents whose references have no target yet. It needs the permission to compact the database.
         pub fn skip_reference_checks() { settings.skips_reference_checks = true }
@@ -65,8 +68,20 @@ impl Import {
         pub fn rename(column: impl Into<String>, field: impl Into<String>) {
             renamed.push((column.into(), field.into()))
         }
-        /// Leaves a column out. Otherwise, a value that no field takes is an error.
+        /// Leaves out a column, or the field of JSON documents with a path such as `address.zip`. Otherwise, a column that no
+        /// field takes is an error.
         pub fn ignore(column: impl Into<String>) { ignored.push(column.into()) }
+
+        /// Keeps a column as text in a type that takes any value, even if it looks like numbers or JSON.
+        pub fn text(column: impl Into<String>) { texts.push(column.into()) }
+
+        /// Sets the unit of numbers that are times or durations. `path` is a column, a nested field without indexes such as
+        /// `events.at`, or `*` for all others. Without a unit, such a number is an error.
+        pub fn unit(path: impl Into<String>, unit: Unit) { units.push((path.into(), unit)) }
+
+        /// Sets the zone of times without an offset, such as `UTC`, `+01:00` or `Europe/Oslo`. Without one, such a time is an
+        /// error in the field of an instant. An instant in a field without an offset gets the time of day of this zone.
+        pub fn zone(zone: impl Into<String>) { zone = Some(zone.into()) }
     }
 
     /// Sets whether a later input has targets of the references. The caller then runs the [deferred checks](Report::has_deferred_checks).
@@ -81,6 +96,7 @@ impl Import {
     ///
     /// Each batch of rows is one durable transaction with a checkpoint. Memory does not grow with the input.
     /// If a row refers to one of a later batch, the references of the whole collection are checked at the end.
+    /// [Ignored fields](Report::ignored) and [warnings](Report::warnings) are logged before their rows are written.
     ///
     /// # Errors
     ///
@@ -91,10 +107,31 @@ impl Import {
         database: &(impl Service + HasSchema),
         collection: &str,
     ) -> Result<Report> {
-        self.run_with_progress(source, database, collection, |_| ControlFlow::Continue(()))
+        let mut logged = 0;
+        self.run_with_progress(
+            source,
+            database,
+            collection,
+            |Report {
+                 ignored, warnings, ..
+             }| {
+                if ignored.len() + warnings.len() > logged {
+                    logged = ignored.len() + warnings.len();
+                    tracing::warn!(
+                        db.collection.name = collection,
+                        ?ignored,
+                        ?warnings,
+                        "an import does not keep all values"
+                    );
+                }
+                ControlFlow::Continue(())
+            },
+        )
     }
 
     /// Like [`run`](Self::run), and calls `progress` on another thread after each batch.
+    ///
+    /// It is also called before a batch that has new ignored fields or warnings. If it breaks then, that batch is not stored.
     ///
     /// # Errors
     ///
@@ -108,7 +145,7 @@ impl Import {
     ) -> Result<Report> {
         self.run_typed(
             source,
-            &Typed::find(database, database.schematic(), collection)?.trusting(),
+            &Typed::find(database, database.schematic(), collection)?.in_process(),
             &mut progress,
         )
     }
@@ -168,8 +205,18 @@ impl Import {
                 "`renumber` assigns new ids, so it takes no id column".to_owned(),
             ));
         }
-        self.ignored
-            .iter()
+        // A path within a column of JSON is no column.
+        let is_nested = |path: &&String| {
+            let is_below = |name: &str| {
+                path.strip_prefix(name)
+                    .is_some_and(|rest| rest.starts_with('.'))
+            };
+            original.is_empty() || original.iter().any(|column| is_below(&column.name))
+        };
+        let (nested, whole): (Vec<_>, Vec<_>) = self.ignored.iter().partition(is_nested);
+        whole
+            .into_iter()
+            .chain(&self.texts)
             .try_for_each(|name| find(name).map(drop))?;
         let (mut columns, mut ids) = (
             original.clone(),
@@ -182,6 +229,9 @@ impl Import {
                 Role::Field | Role::JsonField if ids.contains(&index) => {
                     column.role = Role::IdAndField;
                 }
+                Role::Field | Role::JsonField if self.texts.contains(&column.name) => {
+                    column.role = Role::TextField;
+                }
                 Role::IdAndField if !ids.contains(&index) => column.role = Role::Field,
                 _ => {}
             }
@@ -189,7 +239,24 @@ impl Import {
         for (column, field) in &self.renamed {
             columns[find(column)?].name.clone_from(field);
         }
+        let renamed = |path: &String| {
+            let replaced = self.renamed.iter().find_map(|(column, field)| {
+                let rest = path
+                    .strip_prefix(column)
+                    .filter(|rest| rest.is_empty() || rest.starts_with('.'));
+                Some(format!("{field}{}", rest?))
+            });
+            replaced.unwrap_or_else(|| path.clone())
+        };
         let mapping = Mapping {
+            ignored: nested.into_iter().map(renamed).collect(),
+            units: self
+                .units
+                .iter()
+                .map(|(path, unit)| (renamed(path), *unit))
+                .collect(),
+            zone: self.zone.clone(),
+            has_json: Vec::new(),
             columns,
             ids,
             renumbers: self.renumbers,

@@ -13,7 +13,7 @@ use super::convert::Mapping;
 use super::destination::Destination;
 use super::source::{Row, Source};
 use crate::error::invalid;
-use crate::report::{Report, record_ignored};
+use crate::report::{Report, has_news, record_some};
 use crate::{Error, Result};
 
 /// The number of batches that wait for the writer.
@@ -49,6 +49,9 @@ pub(super) fn run<D: Destination>(
     destination: &D,
     observer: Observer<'_>,
 ) -> Result<Report> {
+    if mapping.renumbers {
+        destination.check_renumber()?;
+    }
     let description = source.describe();
     let checkpoints =
         destination.checkpoints(settings.name.as_ref().unwrap_or(&description.name))?;
@@ -83,12 +86,13 @@ pub(super) fn run<D: Destination>(
             precedes_targets: settings.precedes_targets,
             checkpoints,
             end: Checkpoint::default(),
+            announced: None,
         },
     };
     let (sender, jobs) = sync_channel(READ_AHEAD);
     let reader = Reader {
         destination,
-        mapping,
+        mapping: mapping.clone(),
         positions,
         sender,
         fingerprint: Fingerprint::new(&description.columns),
@@ -132,7 +136,7 @@ pub(super) fn run<D: Destination>(
 
 struct Reader<'a, D: Destination> {
     destination: &'a D,
-    mapping: &'a Mapping,
+    mapping: Mapping,
     /// The position at which each shard continues.
     positions: Vec<Checkpoint>,
     sender: SyncSender<Job<D::Prepared>>,
@@ -182,6 +186,7 @@ impl<D: Destination> Reader<'_, D> {
     fn send(&mut self) -> Result<()> {
         let batch = mem::take(&mut self.batch);
         self.end.hash = self.fingerprint.add(&batch);
+        self.mapping.infer_kinds(&batch);
         let end = self.end;
         let differs = |stored: &&Checkpoint| {
             (stored.rows == end.rows && stored.rows > 0 && stored.hash != end.hash)
@@ -196,7 +201,7 @@ impl<D: Destination> Reader<'_, D> {
         }
         let last_row = batch.numbers.last().copied().unwrap_or_default();
         let is_stored = end.rows > 0 && self.positions.iter().all(|stored| stored.rows >= end.rows);
-        let prepared = (!is_stored).then(|| self.destination.prepare(self.mapping, batch));
+        let prepared = (!is_stored).then(|| self.destination.prepare(&self.mapping, batch));
         // The input may now end at a checkpoint. Its rows must not be stored again, but the import must count as finished.
         let ends_at_checkpoint = end.is_finished
             && self
@@ -215,7 +220,7 @@ impl<D: Destination> Reader<'_, D> {
         send(prepared, end.is_finished && !ends_at_checkpoint)?;
         if ends_at_checkpoint {
             send(
-                Some(self.destination.prepare(self.mapping, Batch::default())),
+                Some(self.destination.prepare(&self.mapping, Batch::default())),
                 true,
             )?;
         }
@@ -240,7 +245,13 @@ impl Writer {
     ) -> Result<()> {
         for job in jobs {
             match job.prepared {
-                Some(prepared) => self.store(destination, prepared, job.end)?,
+                Some(prepared) => {
+                    while !self.store(destination, &prepared, job.end)? {
+                        if observer(&self.report).is_break() {
+                            return Err(Error::Cancelled);
+                        }
+                    }
+                }
                 None => self.report.resumed = job.end.rows,
             }
             (self.report.last_row, self.report.progress) = (job.last_row, job.progress);
@@ -251,12 +262,13 @@ impl Writer {
         Ok(())
     }
 
+    /// Returns false if nothing is stored, because the report has new warnings that the user must see first.
     fn store<D: Destination>(
         &mut self,
         destination: &D,
-        prepared: D::Prepared,
+        prepared: &D::Prepared,
         end: Checkpoint,
-    ) -> Result<()> {
+    ) -> Result<bool> {
         let commit = Commit {
             existing: if self.has_numbered {
                 Existing::Fail
@@ -268,20 +280,27 @@ impl Writer {
                 has_deferred: self.report.has_deferred_checks,
                 ..end
             },
-            checkpoints: self.commit.checkpoints.take(),
+            checkpoints: self.commit.checkpoints.clone(),
+            announced: Some([self.report.ignored.clone(), self.report.warnings.clone()]),
             ..self.commit
         };
         let outcome = destination.store(prepared, commit)?;
         self.report.stored += outcome.stored;
         self.report.skipped += outcome.skipped;
         self.report.has_deferred_checks |= outcome.is_deferred;
-        record_ignored(&mut self.report.ignored, outcome.ignored);
-        if let Some(refusal) = outcome.refusal {
+        if let Some(Refusal::Unannounced) = outcome.refusal
+            && (has_news(&self.report.ignored, &outcome.ignored)
+                || has_news(&self.report.warnings, &outcome.warnings))
+        {
+            record_some(&mut self.report.ignored, outcome.ignored);
+            record_some(&mut self.report.warnings, outcome.warnings);
+            return Ok(false);
+        } else if let Some(refusal) = outcome.refusal {
             return Err(self.explain(refusal));
         }
         self.commit.checkpoints = outcome.checkpoints;
         self.has_numbered |= outcome.numbered > 0;
-        Ok(())
+        Ok(true)
     }
 
     fn explain(&self, refusal: Refusal) -> Error {
@@ -300,6 +319,7 @@ impl Writer {
                 }
             }
             Refusal::Batch(error) => error.into(),
+            Refusal::Unannounced => core::Error::protocol("a batch has no new warning").into(),
             Refusal::Overtaken => Error::Checkpoint(
                 "another import of the same name is running: give each input its own `name`"
                     .to_owned(),

@@ -13,6 +13,12 @@ use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_core::{BrokenReference, Error, Result};
 use serde::{Deserialize, Serialize};
 
+use super::expired::ExpiringTarget;
+use crate::dump::manifest::short_name;
+
+/// The most times that a page is read again, after the actions for expired targets.
+const ATTEMPTS_MAX: usize = 64;
+
 /// The most documents of a step. It keeps a server from reading far ahead.
 const DOCUMENTS_MAX: u32 = 1_000;
 
@@ -24,15 +30,58 @@ pub(super) enum Checked {
     Dangling(Box<BrokenReference>),
 }
 
+/// Refuses new ids for a collection that others can refer to. Their references would lead to unrelated documents.
+pub(super) fn check_renumber(schematic: &Schematic, collection: &CollectionName) -> Result<()> {
+    match schematic
+        .foreign_keys()
+        .iter()
+        .find(|key| key.target == *collection)
+    {
+        Some(key) if schematic.collection(collection)?.natural_id.is_none() => {
+            Err(Error::invalid_request(format_args!(
+                "`renumber` is refused for `{}`: field `{}` of `{}` would refer to the wrong \
+             documents. Keep the ids. If nothing refers to these rows, leave their ids out with \
+             `ignore`",
+                short_name(collection),
+                key.field,
+                short_name(&key.index.collection)
+            )))
+        }
+        _ => Ok(()),
+    }
+}
+
 /// Checks one page of the documents after an id.
 pub(super) fn check_page(
     database: &dyn Service,
     schematic: &Schematic,
     collection: &CollectionName,
-    after: Option<DocumentId>,
+    after: Option<&DocumentId>,
 ) -> Result<Checked> {
+    let mut attempts = 0..ATTEMPTS_MAX;
+    loop {
+        if let Some(checked) = try_page(
+            database,
+            schematic,
+            collection,
+            after,
+            attempts.next().is_some(),
+        )? {
+            return Ok(checked);
+        }
+    }
+}
+
+/// Returns `None` if it has changed documents whose targets have expired, which it does if it `may_change`.
+fn try_page(
+    database: &dyn Service,
+    schematic: &Schematic,
+    collection: &CollectionName,
+    after: Option<&DocumentId>,
+    may_change: bool,
+) -> Result<Option<Checked>> {
     let ids = Range {
-        start: after.map_or(Bound::Unbounded, Bound::Excluded),
+        start: after.cloned().map_or(Bound::Unbounded, Bound::Excluded),
         end: Bound::Unbounded,
     };
     let mut pages = database.scan(
@@ -59,28 +108,51 @@ pub(super) fn check_page(
             .iter()
             .filter(|key| key.index.collection == *collection)
         {
-            if let Some(broken) = find_dangling(database, schematic, key, &documents)? {
-                return Ok(Checked::Dangling(broken));
+            let targets = targets(schematic, key, &documents)?;
+            if let Some(broken) = find_dangling(database, key, &documents, &targets)? {
+                let expiring =
+                    ExpiringTarget::find(database, schematic, &key.target)?.filter(|_| may_change);
+                let has_changed = expiring.map_or(Ok(false), |target| {
+                    target.apply(database, key, &documents, &targets)
+                })?;
+                return Ok((!has_changed).then_some(Checked::Dangling(broken)));
             }
         }
-        return Ok(Checked::UpTo(last.header.id.clone()));
+        return Ok(Some(Checked::UpTo(last.header.id.clone())));
     }
-    Ok(Checked::All)
+    Ok(Some(Checked::All))
+}
+
+/// Returns the ids that each document refers to.
+fn targets(
+    schematic: &Schematic,
+    key: &ForeignKey,
+    documents: &[BorrowedDocument<'_>],
+) -> Result<Vec<Vec<DocumentId>>> {
+    let index = key.field_index(schematic)?;
+    let of = |document| {
+        let entries = catch_unwind(AssertUnwindSafe(|| index.map(document)))
+            .map_err(|_| Error::UserCode("the type's `Deserialize` has panicked".to_owned()))??;
+        entries
+            .iter()
+            .filter_map(|entry| key.target_id(&entry.key))
+            .map(DocumentId::try_from)
+            .collect()
+    };
+    documents.iter().map(of).collect()
 }
 
 fn find_dangling(
     database: &dyn Service,
-    schematic: &Schematic,
     key: &ForeignKey,
     documents: &[BorrowedDocument<'_>],
+    targets: &[Vec<DocumentId>],
 ) -> Result<Option<Box<BrokenReference>>> {
-    let (index, mut referrers) = (key.field_index(schematic)?, BTreeMap::new());
-    for document in documents {
-        let entries = catch_unwind(AssertUnwindSafe(|| index.map(document)))
-            .map_err(|_| Error::UserCode("the type's `Deserialize` has panicked".to_owned()))??;
-        for target in entries.iter().filter_map(|entry| key.target_id(&entry.key)) {
+    let mut referrers = BTreeMap::new();
+    for (document, own) in documents.iter().zip(targets) {
+        for target in own {
             referrers
-                .entry(DocumentId::try_from(target)?)
+                .entry(target.clone())
                 .or_insert(&document.header.id);
         }
     }

@@ -40,6 +40,7 @@ enum Call {
     },
     CheckPage(Option<DocumentId>),
     RaiseIdCounter(String),
+    CheckRenumber,
 }
 
 /// A collection on a server.
@@ -58,13 +59,20 @@ impl Destination for Remote<'_> {
         self.call(&Call::Checkpoints(name.to_owned()))
     }
 
+    fn check_renumber(&self) -> Result<()> {
+        self.call(&Call::CheckRenumber)
+    }
+
     fn prepare(&self, mapping: &Mapping, batch: Batch) -> Self::Prepared {
         (mapping.clone(), batch)
     }
 
-    fn store(&self, (mapping, batch): Self::Prepared, commit: Commit) -> Result<Outcome> {
+    fn store(&self, (mapping, batch): &Self::Prepared, commit: Commit) -> Result<Outcome> {
         let settings = encode(&(mapping, commit))?.into();
-        self.call(&Call::Store { settings, batch })
+        self.call(&Call::Store {
+            settings,
+            batch: batch.clone(),
+        })
     }
 
     fn raise_id_counter(&self, id: &str) -> Result<()> {
@@ -91,6 +99,7 @@ pub fn serve(
     match from_slice(call).map_err(core::Error::invalid_request)? {
         Call::Checkpoints(name) => encode(&typed.checkpoints(&name)?),
         Call::RaiseIdCounter(id) => encode(&typed.raise_id_counter(&id)?),
+        Call::CheckRenumber => encode(&typed.check_renumber()?),
         Call::CheckPage(after) => encode(&typed.check_page(after)?),
         Call::Store { settings, batch } => {
             if batch.numbers.len() > BATCH_ROWS || settings.len() > SETTINGS_BYTES_MAX {
@@ -101,7 +110,7 @@ pub fn serve(
             let (mapping, commit): (Mapping, _) =
                 from_slice(&settings).map_err(core::Error::invalid_request)?;
             mapping.check()?;
-            encode(&typed.store(typed.prepare(&mapping, batch), commit)?)
+            encode(&typed.store(&typed.prepare(&mapping, batch), commit)?)
         }
     }
 }
@@ -132,6 +141,9 @@ pub fn store_lines(
         Typed::find(database, database.schematic(), collection)?,
         Batch::default(),
     );
+    if renumbers {
+        typed.check_renumber()?;
+    }
     Lines::new(&mut |row| {
         if batch.numbers.len() == LINES_MAX {
             return Err(
@@ -150,7 +162,7 @@ pub fn store_lines(
         batch,
     );
     typed.store(
-        converted,
+        &converted,
         Commit {
             existing,
             skips_reference_checks,

@@ -44,8 +44,7 @@ pub struct Description {
     pub unit: &'static str,
     /// The [progress](Row::progress) at the end, if it is known.
     pub size: Option<u64>,
-    /// The columns. Without any, each row is one JSON document. In a [`Cell::Json`] it must fit the type exactly. In a
-    /// [`Cell::Untyped`], its values are converted like cells, at any depth.
+    /// The columns. Without any, each row is one document, in a [`Cell::Json`] or a [`Cell::ExtendedJson`].
     pub columns: Vec<Column>,
 }
 
@@ -58,13 +57,15 @@ pub struct Column {
     pub role: Role,
 }
 
-/// The use of a column. Several id columns form a composite id, in their order.
+/// The use of a column. Several id columns form a composite id, by their names or else in their order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Role {
     /// A field of the document.
     Field,
     /// A field whose text is JSON, also if it is no list or object. A `String` takes the text as it is.
     JsonField,
+    /// A field whose text stays text, also in a type that takes any value.
+    TextField,
     /// The id, unless the document has a natural id. It is never a field.
     Id,
     /// The id, and also a field if the type has it.

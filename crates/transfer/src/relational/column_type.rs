@@ -35,8 +35,10 @@ pub enum ColumnType {
     Bytes,
     /// A `Vec<u8>`, which serde treats as a list of numbers.
     ByteList,
-    /// A `SystemTime`, as RFC 3339.
+    /// A `SystemTime`, as RFC 3339. It has nine digits of fraction, so that it sorts as text.
     SystemTime,
+    /// The same for a type that is stored as such text.
+    Instant,
     Json,
 }
 
@@ -46,9 +48,15 @@ impl ColumnType {
         let text = value.as_str();
         let native = match text.as_bytes().first() {
             Some(b't' | b'f') => Some((Self::Boolean, Datum::Boolean(text == "true"))),
-            Some(b'"') => serde_json::from_str(text)
-                .ok()
-                .map(|text| (Self::Text, Datum::Text(text))),
+            Some(b'"') => serde_json::from_str(text).ok().map(|text: String| {
+                match hint {
+                    Hint::Instant => padded(&text),
+                    _ => None,
+                }
+                .map_or((Self::Text, Datum::Text(text)), |time| {
+                    (Self::Instant, Datum::Text(time))
+                })
+            }),
             Some(b'-' | b'0'..=b'9') => number(text),
             Some(b'[') if hint == Hint::Bytes => serde_json::from_str(text)
                 .ok()
@@ -68,6 +76,7 @@ impl ColumnType {
             Hint::Text => Self::Text,
             Hint::Bytes => Self::ByteList,
             Hint::SystemTime => Self::SystemTime,
+            Hint::Instant => Self::Instant,
             Hint::Other => Self::Json,
         }
     }
@@ -76,6 +85,7 @@ impl ColumnType {
     pub fn union(self, other: Self) -> Self {
         match (self, other) {
             _ if self == other => self,
+            (Self::Text | Self::Instant, Self::Text | Self::Instant) => Self::Text,
             (
                 Self::Integer | Self::Real | Self::Number,
                 Self::Integer | Self::Real | Self::Number,
@@ -88,6 +98,7 @@ impl ColumnType {
     pub fn datum(self, value: Json<'_>) -> Datum {
         match self {
             Self::Json => Datum::Text(value.as_str().to_owned()),
+            Self::Instant => Self::classify(value, Hint::Instant).1,
             _ => Self::classify(value, Hint::Bytes).1,
         }
     }
@@ -135,5 +146,18 @@ fn system_time(json: &str) -> Option<String> {
     let time = KeyLayout::SystemTime
         .decode(&Duration::new(seconds, nanos).as_ord_bytes().ok()?)
         .ok()?;
-    Some(time.to_string())
+    padded(time.as_str()?)
+}
+
+/// Gives a time of RFC 3339 in UTC nine digits of fraction.
+fn padded(time: &str) -> Option<String> {
+    let (whole, fraction) = time
+        .strip_suffix('Z')?
+        .split_at_checked("2031-03-20T04:31:47".len())?;
+    let digits = fraction
+        .strip_prefix('.')
+        .or(fraction.is_empty().then_some(""))?;
+    time.parse::<jiff::Timestamp>()
+        .ok()
+        .map(|_| format!("{whole}.{digits:0<9}Z"))
 }

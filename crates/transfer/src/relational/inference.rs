@@ -37,6 +37,7 @@ struct Values {
     count: u64,
     equal_to_id: u64,
     has_null: bool,
+    has_scalars: bool,
 }
 
 impl Values {
@@ -49,6 +50,7 @@ impl Values {
 
     fn add(&mut self, value: Json<'_>) {
         self.count += 1;
+        self.has_scalars |= !value.as_str().starts_with(['"', '[', '{', 'n']);
         match value.as_str() {
             "null" => self.has_null = true,
             _ => widen(&mut self.column_type, value, self.hint),
@@ -133,6 +135,7 @@ impl<'a> Inference<'a> {
         let mut names = Names::default();
         let mut column = |name: &str, column_type, role| Column {
             name: names.take(name),
+            has_scalars: false,
             column_type,
             role,
         };
@@ -154,7 +157,10 @@ impl<'a> Inference<'a> {
             } else {
                 Role::Field
             };
-            columns.push(column(name, values.column_type(), role(name.clone())));
+            columns.push(Column {
+                has_scalars: values.has_scalars,
+                ..column(name, values.column_type(), role(name.clone()))
+            });
         }
         if id_field.is_none() {
             let ids = self.id_columns(stores_definition).into_iter();

@@ -29,6 +29,9 @@ pub struct Column {
     #[serde(rename = "type")]
     pub column_type: ColumnType,
     pub role: Role,
+    /// Whether a field has numbers or booleans.
+    #[serde(skip)]
+    pub has_scalars: bool,
 }
 
 /// The part of an envelope that a column holds.

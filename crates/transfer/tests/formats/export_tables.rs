@@ -195,8 +195,8 @@ fn csv_has_the_same_columns_and_comes_back() {
             .collect::<Vec<_>>(),
         [
             "id,title,writer,in_print,rating,added,cover,tags",
-            r#"1,"R.U.R., a play",Čapek,true,4.5,2023-11-14T22:13:20Z,00ff,"[""robots""]""#,
-            r#"2,"",,false,2.0,1970-01-01T00:00:00Z,"",[]"#,
+            r#"1,"R.U.R., a play",Čapek,true,4.5,2023-11-14T22:13:20.000000000Z,00ff,"[""robots""]""#,
+            r#"2,"",,false,2.0,1970-01-01T00:00:00.000000000Z,"",[]"#,
             "",
         ]
     );
@@ -217,7 +217,7 @@ fn csv_has_the_same_columns_and_comes_back() {
 }
 
 #[test]
-fn csv_quotes_only_ambiguous_text_in_a_mixed_column() {
+fn csv_quotes_the_text_among_numbers() {
     #[derive(Debug, PartialEq, Serialize, Deserialize, Collection)]
     #[collection(name = "settings")]
     struct Setting {
@@ -234,7 +234,10 @@ fn csv_quotes_only_ambiguous_text_in_a_mixed_column() {
         .unwrap()
         .write_stream(TextFormat::Csv, &mut csv)
         .unwrap();
-    assert_eq!(csv, b"id,value\r\n1,dark\r\n2,\"\"\"42\"\"\"\r\n3,42\r\n");
+    assert_eq!(
+        csv,
+        b"id,value\r\n1,\"\"\"dark\"\"\"\r\n2,\"\"\"42\"\"\"\r\n3,42\r\n"
+    );
     Import::new()
         .run(&mut Csv::new("input", &csv[..]).unwrap(), &copy, "settings")
         .unwrap();
@@ -258,4 +261,32 @@ fn an_edit_may_use_the_times_of_sqlite() {
     let file = File::export(&loans);
     file.execute("UPDATE loans SET due = datetime(due, '+1 minute')");
     assert_eq!(all::<Loan>(&file.import::<Loan>())[0].1.due.as_second(), 60);
+}
+
+#[test]
+fn times_sort_in_sqlite() {
+    #[derive(Debug, PartialEq, Serialize, Deserialize, Collection)]
+    #[collection(name = "events")]
+    struct Event {
+        system: SystemTime,
+        jiff: jiff::Timestamp,
+    }
+
+    let event = |millis| {
+        let system = SystemTime::UNIX_EPOCH + Duration::from_millis(millis);
+        Event {
+            system,
+            jiff: system.try_into().unwrap(),
+        }
+    };
+    let events = database::<Event>();
+    Event::push_all([5_000, 5_500, 5_550].map(event), &events).unwrap();
+    let file = File::export(&events);
+    for column in ["system", "jiff"] {
+        assert_eq!(
+            file.query(&format!("SELECT id FROM events ORDER BY {column}")),
+            ["1", "2", "3"]
+        );
+    }
+    assert_eq!(all::<Event>(&file.import::<Event>()), all::<Event>(&events));
 }

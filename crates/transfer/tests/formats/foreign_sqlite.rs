@@ -1,7 +1,7 @@
 //! Imports of SQLite files that other programs have written.
 
 use bonsaidb_core::schema::{Collection, Schema, SerializedCollection};
-use bonsaidb_transfer::import::{Import, SqliteFile};
+use bonsaidb_transfer::import::{Import, SqliteFile, Unit};
 use rust_decimal::Decimal;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
@@ -52,6 +52,10 @@ struct Visit {
 #[schema(name = "library", collections = [Book, Writer, Stock, Card, Visit])]
 struct Library;
 
+fn in_utc() -> Import {
+    Import::new().zone("UTC").unit("Added", Unit::JulianDays)
+}
+
 #[test]
 fn tables_of_sqlite3_keep_their_ids_and_values() {
     let (file, library) = (
@@ -59,7 +63,7 @@ fn tables_of_sqlite3_keep_their_ids_and_values() {
         database::<Library>(),
     );
     assert_eq!(
-        file.import(&Import::new(), &library).unwrap().left_out,
+        file.import(&in_utc(), &library).unwrap().left_out,
         ["search"]
     );
     let books = all::<Book>(&library).into_iter().map(
@@ -133,13 +137,13 @@ fn an_import_continues_after_a_bad_row_is_mended() {
             .import(&options, &library)
     };
     file.execute("UPDATE Books SET Added = 'soon' WHERE BookId = 7");
-    let error = run(Import::new()).unwrap_err().to_string();
+    let error = run(in_utc()).unwrap_err().to_string();
     assert!(
         error.starts_with("table `Books`: rowid 7: column `Added`") && error.contains("3 tables"),
         "{error}"
     );
-    file.execute("UPDATE Books SET Added = 0 WHERE BookId = 7");
-    let stored = run(Import::new().resume())
+    file.execute("UPDATE Books SET Added = date() WHERE BookId = 7");
+    let stored = run(in_utc().resume())
         .unwrap()
         .imported
         .into_iter()
@@ -294,4 +298,68 @@ fn a_column_of_json_has_scalars_too() {
             r#"1.5 1.50 "" "4""#
         ]
     );
+}
+
+#[test]
+fn jsonb_is_decoded_and_other_blobs_are_not() {
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "notes")]
+    struct Note {
+        any: serde_json::Value,
+        text: String,
+        list: Vec<String>,
+        bytes: Vec<u8>,
+    }
+
+    let file = File::new();
+    file.execute(
+        r#"CREATE TABLE notes (any JSONB, text JSONB, list BLOB, bytes BLOB);
+        INSERT INTO notes VALUES (jsonb('"a"'), jsonb('{"a":1}'), jsonb('["b"]'), x'00')"#,
+    );
+    assert_eq!(
+        serde_json::json!(all::<Note>(&file.import::<Note>())[0].1),
+        serde_json::json!({"any": "a", "text": r#"{"a":1}"#, "list": ["b"], "bytes": [0]})
+    );
+}
+
+#[test]
+fn the_parts_of_an_id_go_by_name() {
+    #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, bonsaidb_core::key::Key)]
+    struct MemberId {
+        user_id: u8,
+        group_id: u8,
+    }
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "members", primary_key = MemberId)]
+    struct Member {}
+
+    let user = |columns, values| {
+        let file = File::new();
+        file.execute(&format!(
+            "CREATE TABLE members ({columns}, PRIMARY KEY ({columns}));
+            INSERT INTO members VALUES ({values})"
+        ));
+        import::<Member>(&file.path).map(|members| all::<Member>(&members)[0].0.user_id)
+    };
+    for columns in ["group_id, user_id", "GroupID, person", "team, user"] {
+        assert_eq!(user(columns, "1, 200"), Ok(200), "{columns}");
+    }
+    assert_eq!(user("a, b", "1, 200"), Ok(1));
+    assert!(
+        user("a, b", "NULL, NULL")
+            .unwrap_err()
+            .contains("`a` is NULL")
+    );
+}
+
+#[test]
+fn a_missing_collation_is_named() {
+    let file = File::new();
+    file.execute(
+        "CREATE TABLE visits (id TEXT COLLATE nocase PRIMARY KEY) WITHOUT ROWID;
+        PRAGMA writable_schema = ON;
+        UPDATE sqlite_schema SET sql = replace(sql, 'nocase', 'unicase')",
+    );
+    let error = import::<Visit>(&file.path).unwrap_err();
+    assert!(error.contains("the collation `unicase`"), "{error}");
 }

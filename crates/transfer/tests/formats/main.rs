@@ -3,8 +3,11 @@
 mod export_files;
 mod export_tables;
 mod foreign_sqlite;
+mod forms;
 mod id_counters;
 mod mongodb;
+mod moved_references;
+mod other_tools;
 mod references;
 mod round_trip;
 mod search_index;

@@ -111,11 +111,11 @@ fn rare_types_are_converted_or_refused_by_name() {
     for (line, expected) in [
         (
             line("$minKey"),
-            "line 1: range[0].from: `$minKey` has no equivalent",
+            r#"line 1: field `range[0].from` has {"$minKey":1}: `$minKey` has no equivalent"#,
         ),
         (
             r#"{"a": {"$binary": "AA==", "$type": "06"}}"#,
-            "a: the value is encrypted",
+            "the value is encrypted",
         ),
         (
             r#"{"a": {"$binary": {"base64": "AA==", "subType": "04"}}}"#,
@@ -129,5 +129,60 @@ fn rare_types_are_converted_or_refused_by_name() {
     ] {
         let error = import::<Anything>(line).unwrap_err();
         assert!(error.contains(expected), "{error}");
+    }
+}
+
+#[test]
+fn an_id_and_a_field_take_the_same_values() {
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "pages", primary_key = [u8; 12])]
+    struct Page {
+        #[references]
+        same: bonsaidb_core::schema::Ref<Self>,
+    }
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "devices", primary_key = Uuid)]
+    struct Device {
+        same: Uuid,
+    }
+
+    let twice = |value| format!(r#"{{"_id": {value}, "same": {value}}}"#);
+    let (id, page) = import::<Page>(&twice(r#"{"$oid": "070707070707070707070707"}"#))
+        .unwrap()
+        .remove(0);
+    assert_eq!([id, *page.same.id()], [[7; 12]; 2]);
+    let legacy = r#"{"$binary": {"base64": "/////////////////////w==", "subType": "03"}}"#;
+    let (id, device) = import::<Device>(&twice(legacy)).unwrap().remove(0);
+    assert_eq!([id, device.same], [Uuid::max(); 2]);
+}
+
+#[test]
+fn untyped_dates_sort_and_infinity_is_kept() {
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "readings")]
+    struct Reading {
+        value: Option<Value>,
+    }
+
+    for (value, expected) in [
+        (
+            r#"{"$date": "2024-01-01T00:00:00Z"}"#,
+            json!("2024-01-01T00:00:00.000Z"),
+        ),
+        (
+            r#"{"$date": "2024-01-01T00:00:00.5Z"}"#,
+            json!("2024-01-01T00:00:00.500Z"),
+        ),
+        (
+            r#"{"$date": {"$numberLong": "-500"}}"#,
+            json!("1969-12-31T23:59:59.500Z"),
+        ),
+        (
+            r#"{"$numberDouble": "Infinity"}"#,
+            json!({"$number": "inf"}),
+        ),
+    ] {
+        let rows = import::<Reading>(&format!(r#"{{"value": {value}}}"#)).unwrap();
+        assert_eq!(rows[0].1.value, Some(expected));
     }
 }

@@ -173,7 +173,7 @@ fn a_cell_takes_the_type_of_its_field_in_any_order_of_rows() {
                 Text("5"),
                 Text("[1]"),
             ],
-            json!(["007", "1.10", 1.5, "[x", "5", [1]]),
+            json!(["007", "1.10", "1.5", "[x", "5", [1]]),
         ),
     ];
     for (name, cells, mut expected) in cases {
@@ -194,6 +194,7 @@ fn a_cell_that_does_not_fit_is_named() {
         ("byte", "1", "256", "expected u8"),
         ("byte", "1", "1.5", "expected u8"),
         ("byte", "1", "2024-01-02", "expected u8"),
+        ("wide", "1", "1.23457E+11", "expected u64"),
         ("option", "1", "x", "expected i32"),
         ("flag", "1", "2", "expected a boolean"),
         ("float", "1", "1e999", ""),
@@ -305,12 +306,10 @@ fn a_padded_decimal_keeps_its_digits() {
 
 #[test]
 fn a_json_number_keeps_its_digits_in_a_decimal() {
-    let [direct, flattened] = convert("decimal", &[Cell::Json("12345678901234567.89")]);
-    assert_eq!(direct.unwrap(), json!(["12345678901234567.89"]));
-    // Serde buffers a flattened number as an `f64`.
-    let error = flattened.unwrap_err().to_string();
-    assert!(error.contains("write it as a string"), "{error}");
+    for found in convert("decimal", &[Cell::Json("12345678901234567.89")]) {
+        assert_eq!(found.unwrap(), json!(["12345678901234567.89"]));
+    }
     for found in convert("decimal", &[Cell::Json("-0.10"), Cell::Json("25e2")]) {
-        assert_eq!(found.unwrap(), json!(["-0.1", "2500"]));
+        assert_eq!(found.unwrap(), json!(["-0.10", "2500"]));
     }
 }

@@ -54,8 +54,15 @@ pub fn all<C: SerializedCollection<Contents = C> + 'static>(db: &Database) -> Ve
 pub fn from_source<C: SerializedCollection<Contents = C> + 'static>(
     source: &mut dyn Source,
 ) -> Result<Vec<C>> {
+    with(&Import::new(), source)
+}
+
+pub fn with<C: SerializedCollection<Contents = C> + 'static>(
+    import: &Import,
+    source: &mut dyn Source,
+) -> Result<Vec<C>> {
     let db = open::<C>();
-    assert!(Import::new().run(source, &db, "rows")?.ignored.is_empty());
+    assert!(import.run(source, &db, "rows")?.ignored.is_empty());
     Ok(all(&db))
 }
 

@@ -2,9 +2,10 @@
 
 use std::time::{Duration, SystemTime};
 
-use bonsaidb_transfer::Cell::{Integer, Real, Text, Untyped};
+use bonsaidb_transfer::Cell::{Integer, Json, Real, Text, Untyped};
+use bonsaidb_transfer::import::{Import, Unit};
 
-use crate::support::{Cells, collection, fails, from_source};
+use crate::support::{Cells, collection, fails, from_source, with};
 
 collection!({
     struct Times {
@@ -21,10 +22,19 @@ collection!({
         time_date: Option<time::Date>,
         time_of_day: Option<time::Time>,
         list: Option<Vec<SystemTime>>,
+        zoned: Option<jiff::ZonedDateTime>,
+        jiff_duration: Option<jiff::SignedDuration>,
+        time_duration: Option<time::Duration>,
+        #[serde(default, with = "chrono::serde::ts_milliseconds_option")]
+        millis: Option<chrono::DateTime<chrono::Utc>>,
     }
 });
 
 const SECONDS: i64 = 1_700_000_040;
+
+fn in_utc(unit: Unit) -> Import {
+    Import::new().zone("UTC").unit("*", unit)
+}
 
 fn system_time() -> SystemTime {
     SystemTime::UNIX_EPOCH + Duration::from_secs(SECONDS.unsigned_abs())
@@ -40,13 +50,15 @@ fn each_representation_gives_the_same_instant_in_each_type() {
         Integer(SECONDS),
         Untyped("1700000040"),
         Real(1_700_000_040.),
-        Real(2_460_263.426_388_889),
     ];
     let cells = forms.map(|cell| [cell; 7]).concat();
-    let rows = from_source::<Times>(&mut Cells(
-        "system jiff jiff_civil chrono chrono_civil time time_civil",
-        &cells,
-    ))
+    let rows = with::<Times>(
+        &in_utc(Unit::Seconds),
+        &mut Cells(
+            "system jiff jiff_civil chrono chrono_civil time time_civil",
+            &cells,
+        ),
+    )
     .unwrap();
     let first = &rows[0];
     assert_eq!(first.system, Some(system_time()));
@@ -65,9 +77,12 @@ fn each_representation_gives_the_same_instant_in_each_type() {
 #[test]
 fn an_offset_is_kept() {
     let cells = [[Text("2023-11-14"); 3], [Text("2023-11-14 18:44-03:30"); 3]].concat();
-    let row = from_source::<Times>(&mut Cells("system chrono time", &cells))
-        .unwrap()
-        .remove(1);
+    let row = with::<Times>(
+        &in_utc(Unit::Seconds),
+        &mut Cells("system chrono time", &cells),
+    )
+    .unwrap()
+    .remove(1);
     let (chrono, time) = (row.chrono.unwrap(), row.time.unwrap());
     assert_eq!(row.system, Some(system_time()));
     assert_eq!(
@@ -87,10 +102,13 @@ fn a_date_takes_midnight() {
         Text("2024-03-01 00:00:00"),
         Real(2_460_370.5),
     ] {
-        let row = from_source::<Times>(&mut Cells(
-            "jiff_date chrono_date time_date time_of_day",
-            &[cell, cell, cell, Text("04:05")],
-        ))
+        let row = with::<Times>(
+            &in_utc(Unit::JulianDays),
+            &mut Cells(
+                "jiff_date chrono_date time_date time_of_day",
+                &[cell, cell, cell, Text("04:05")],
+            ),
+        )
         .unwrap()
         .remove(0);
         assert_eq!(
@@ -119,7 +137,10 @@ fn no_conversion_changes_a_time() {
         ("chrono_civil", Text("2023-11-14 22:14:00+01:00")),
     ] {
         fails(
-            from_source::<Times>(&mut Cells(name, &[cell])),
+            with::<Times>(
+                &Import::new().unit(name, Unit::Seconds),
+                &mut Cells(name, &[cell]),
+            ),
             &format!("row 1: column `{name}` has {cell}"),
         );
     }
@@ -127,39 +148,73 @@ fn no_conversion_changes_a_time() {
 
 #[test]
 fn foreign_json_is_converted_at_any_depth() {
-    let import = |json| from_source::<Times>(&mut Cells("", &[Untyped(json)]));
+    let options = Import::new().unit("list", Unit::Seconds);
+    let import = |json| with::<Times>(&options, &mut Cells("", &[Json(json)]));
     assert_eq!(
         import(r#"{"list": ["2023-11-14T22:14:00Z", 1700000040]}"#).unwrap()[0].list,
         Some(vec![system_time(); 2])
     );
     fails(
         import(r#"{"list": [0, "soon"]}"#),
-        "row 1: list[1]: invalid type: string \"soon\"",
+        "row 1: field `list[1]` has \"soon\": expected a time",
     );
 }
 
 #[test]
-fn a_number_that_may_be_another_time_is_refused() {
-    let cells = [
-        Untyped("2024"),
-        Untyped("45306.5"), // A spreadsheet's day.
-        Untyped("20240115"),
-        Untyped("202401151230"),
-        Integer(2_460_263), // A column of the type DATETIME stores the Julian day of a noon so.
-        Integer(157_766_400_000), // 1975, in milliseconds.
-        Integer(-31_536_000_000),
-    ];
-    let results = cells
-        .map(|cell| from_source::<Times>(&mut Cells("jiff", &[cell])).map(|rows| rows[0].jiff));
-    assert!(results.iter().all(Result::is_err), "{results:?}");
-    for result in results {
-        fails(result, "may not be Unix seconds");
+fn neither_a_unit_nor_a_zone_is_guessed() {
+    for (name, cell, option) in [
+        ("system", Integer(SECONDS), "`unit`"),
+        ("jiff_date", Untyped("20240115"), "`unit`"),
+        ("jiff_duration", Real(1.5), "`unit`"),
+        ("chrono", Text("2023-11-14 22:14:00"), "`zone`"),
+        ("millis", Text("2023-11-14"), "`zone`"),
+    ] {
+        for part in [&format!("row 1: column `{name}` has {cell}"), option] {
+            fails(from_source::<Times>(&mut Cells(name, &[cell])), part);
+        }
     }
+    let zoned = |zone, text| {
+        with::<Times>(
+            &Import::new().zone(zone),
+            &mut Cells("zoned", &[Text(text)]),
+        )
+    };
+    fails(zoned("Europe/Olso", ""), "Europe/Olso is unknown");
+    fails(zoned("Europe/Oslo", "2024-10-27 02:30"), "skip or repeat");
+    let summer = zoned("Europe/Oslo", "2024-07-01")
+        .unwrap()
+        .remove(0)
+        .zoned
+        .unwrap();
+    assert_eq!(summer.to_string(), "2024-07-01T00:00:00+02:00[Europe/Oslo]");
+}
 
-    for seconds in [0, 1, -86_400, 31_536_000, 4_102_444_800, 253_402_300_799] {
-        let rows = from_source::<Times>(&mut Cells("chrono", &[Integer(seconds)])).unwrap();
-        assert_eq!(rows[0].chrono.unwrap().timestamp(), seconds);
+#[test]
+fn a_type_that_stores_a_number_knows_its_unit() {
+    let cells = [Integer(1_000 * SECONDS), Text("2023-11-14T22:14Z")];
+    for row in from_source::<Times>(&mut Cells("millis", &cells)).unwrap() {
+        assert_eq!(row.millis.unwrap().timestamp(), SECONDS);
     }
+}
+
+#[test]
+fn the_days_of_a_duration_have_their_own_sign() {
+    let import =
+        |text| from_source::<Times>(&mut Cells("jiff_duration time_duration", &[Text(text); 2]));
+    for text in [
+        "-00:00:01.5",
+        "-1 days +23:59:58.5",
+        "-1 day, 23:59:58.500000",
+        "-1 23:59:58.5",
+    ] {
+        let row = import(text).unwrap().remove(0);
+        let millis = [
+            row.jiff_duration.unwrap().as_millis(),
+            row.time_duration.unwrap().whole_milliseconds(),
+        ];
+        assert_eq!(millis, [-1_500; 2], "{text}");
+    }
+    fails(import("1 mon 00:00:01"), "without months");
 }
 
 #[test]

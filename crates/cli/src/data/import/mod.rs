@@ -36,7 +36,8 @@ pub(super) struct Import {
     #[arg(
         long,
         value_name = "FILE",
-        conflicts_with_all = ["collection", "mongodb", "csv", "delimiter", "columns", "from_line"]
+        conflicts_with_all = ["collection", "mongodb", "csv", "delimiter", "columns", "from_line"],
+        conflicts_with_all = ["null", "escapes"]
     )]
     sqlite: Option<PathBuf>,
     /// A table or view of the SQLite file; defaults to all tables
@@ -54,6 +55,21 @@ pub(super) struct Import {
     /// The columns of CSV that has no header
     #[arg(long, value_delimiter = ',', value_name = "NAMES")]
     columns: Vec<String>,
+    /// The unquoted cell of CSV that means NULL, such as \N or NA; defaults to an empty one
+    #[arg(long, value_name = "MARKER", allow_hyphen_values = true)]
+    null: Option<String>,
+    /// Whether tab-separated rows are in PostgreSQL's text format, with \N for NULL and \n for a line break
+    #[arg(long, value_name = "BOOL")]
+    escapes: Option<bool>,
+    /// The unit of numbers that are times or durations: s, ms, us, ns or julian
+    #[arg(long, value_parser = parse_unit, value_name = "[COLUMN=]UNIT")]
+    unit: Vec<(String, import::Unit)>,
+    /// The time zone of times without an offset, such as UTC, +01:00 or Europe/Oslo
+    #[arg(long, allow_hyphen_values = true)]
+    zone: Option<String>,
+    /// Keep a column of free-form documents as text, even if it looks like numbers
+    #[arg(long, value_name = "COLUMN")]
+    text: Vec<String>,
     /// The column with the ids, or several for a composite id
     #[arg(
         long,
@@ -65,13 +81,13 @@ pub(super) struct Import {
     /// Store a column in a field of another name
     #[arg(long, value_parser = parse_rename, value_name = "COLUMN=FIELD")]
     rename: Vec<(String, String)>,
-    /// Leave a column out
+    /// Leave out a column, or a field of JSON documents
     #[arg(long, value_name = "COLUMN")]
     ignore: Vec<String>,
     /// The action for documents that already exist
     #[arg(long, value_enum, default_value_t)]
     existing: Existing,
-    /// Assign new ids. This breaks references to the old ones
+    /// Assign new ids. This is refused for a collection that others refer to
     #[arg(long)]
     renumber: bool,
     /// Store documents whose references have no target yet. Run `verify` after the last import
@@ -118,6 +134,11 @@ fn parse_rename(text: &str) -> Result<(String, String), &'static str> {
     Ok((column.to_owned(), field.to_owned()))
 }
 
+fn parse_unit(text: &str) -> transfer::Result<(String, import::Unit)> {
+    let (column, unit) = text.rsplit_once('=').unwrap_or(("*", text));
+    Ok((column.to_owned(), unit.parse()?))
+}
+
 impl Import {
     pub async fn execute(self, target: &Target, database: &str) -> Result<()> {
         let collection = match &self.sqlite {
@@ -132,23 +153,33 @@ impl Import {
             path.and_then(Path::extension)
                 .is_some_and(|found| found.eq_ignore_ascii_case(wanted))
         };
-        let is_csv = self.csv || ends_in("csv") || ends_in("tsv");
-        if !is_csv && (self.delimiter.is_some() || !self.columns.is_empty()) {
-            return Err(failure(USAGE, "`--delimiter` and `--columns` need `--csv`"));
+        let has_tabs = ends_in("tsv") || self.escapes == Some(true);
+        let is_csv = self.csv || ends_in("csv") || has_tabs;
+        if !is_csv && (self.delimiter.is_some() || !self.columns.is_empty() || self.null.is_some())
+        {
+            return Err(failure(
+                USAGE,
+                "`--null`, `--delimiter` and `--columns` need `--csv`",
+            ));
         }
         let delimiter = self
             .delimiter
-            .unwrap_or(if ends_in("tsv") { b'\t' } else { b',' });
+            .unwrap_or(if has_tabs { b'\t' } else { b',' });
         let name = path
             .and_then(Path::file_name)
             .map_or("stdin".into(), |name| name.to_string_lossy().into_owned());
         let ((input, length), columns) = (open(path)?, self.columns.clone());
+        let null = self.null.clone();
         self.run(target, database, collection, length, move || {
             let columns = columns.iter().map(String::as_str).collect::<Vec<_>>();
             Ok(if self.mongodb {
                 Box::new(ExtendedJson::new(name, input))
             } else if is_csv {
-                Box::new(Csv::with_format(name, input, delimiter, &columns)?)
+                let csv = Csv::with_format(name, input, delimiter, &columns)?;
+                Box::new(
+                    null.iter()
+                        .fold(self.escapes.into_iter().fold(csv, Csv::escapes), Csv::null),
+                )
             } else {
                 Box::new(JsonLines::new(name, input))
             })
@@ -182,6 +213,12 @@ impl Import {
         options = self.name.iter().fold(options, import::Import::name);
         options = self.id.iter().fold(options, import::Import::id);
         options = self.ignore.iter().fold(options, import::Import::ignore);
+        options = self.text.iter().fold(options, import::Import::text);
+        options = self.zone.iter().fold(options, import::Import::zone);
+        options = self
+            .unit
+            .iter()
+            .fold(options, |options, (path, unit)| options.unit(path, *unit));
         self.rename
             .iter()
             .fold(options, |options, (column, field)| {
@@ -216,7 +253,12 @@ impl Import {
         let importing = tokio::task::spawn_blocking(move || {
             let mut source = open()?;
             let mut progress = Progress::new(&collection, source.describe().size.or(length));
+            let mut seen = Report::default();
             let mut observe = |report: &Report| {
+                for warning in new_warnings(&seen, report) {
+                    progress.warn(&warning);
+                }
+                seen = report.clone();
                 progress.report(
                     report.stored + report.skipped + report.resumed,
                     report.progress,
@@ -290,19 +332,25 @@ fn print(report: &Report) {
     print_warnings(report);
 }
 
+fn new_warnings(seen: &Report, report: &Report) -> Vec<String> {
+    let names: Vec<_> = report
+        .ignored
+        .difference(&seen.ignored)
+        .map(|name| format!("{name:?}"))
+        .collect();
+    let ignored = (!names.is_empty()).then(|| {
+        let names = names.join(", ");
+        format!("these fields are left out, since the type of the collection does not have them: {names}")
+    });
+    report
+        .warnings
+        .difference(&seen.warnings)
+        .cloned()
+        .chain(ignored)
+        .collect()
+}
+
 fn print_warnings(report: &Report) {
-    if !report.ignored.is_empty() {
-        let names = report
-            .ignored
-            .iter()
-            .map(|name| format!("{name:?}"))
-            .collect::<Vec<_>>()
-            .join(", ");
-        eprintln!(
-            "warning: these fields were left out, since the type of the collection does not have \
-             them: {names}"
-        );
-    }
     if report.has_deferred_checks {
         eprintln!("note: some references have no target yet. The end of the import checks them");
     }
@@ -333,6 +381,17 @@ fn explain(error: Error, failed_request: Option<anyhow::Error>) -> anyhow::Error
     }
     for (api, command) in [
         ("`rename` or `ignore`", "`--rename` or `--ignore`"),
+        ("a `unit`", "a `--unit`"),
+        ("another `unit`", "another `--unit`"),
+        ("a `zone`", "a `--zone`"),
+        ("the `zone`", "the `--zone`"),
+        ("this `zone`", "this `--zone`"),
+        ("set `null`", "set `--null`"),
+        ("with `null`", "with `--null`"),
+        ("Set `escapes`", "Set `--escapes`"),
+        ("as `text`", "as `--text`"),
+        ("with `ignore`", "with `--ignore`"),
+        ("use `ignore`", "use `--ignore`"),
         ("its `name`", "its `--name`"),
         ("own `name`", "own `--name`"),
     ] {

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use anyhow::{Context, Result};
-use bonsaidb_http::internal::gateway::{Method, Request};
+use bonsaidb_http::internal::gateway::{Method, NDJSON, Request};
 use bonsaidb_transfer::import::{Source, SqliteFile, SqliteTable};
 use bonsaidb_transfer::internal::{SqlitePlan, remote};
 use serde_json::Value;
@@ -24,6 +24,7 @@ impl Import {
             .id
             .iter()
             .chain(&self.ignore)
+            .chain(&self.text)
             .chain(self.rename.iter().map(|(column, _)| column));
         if let Some(name) = columns.find(|name| {
             steps
@@ -40,6 +41,12 @@ impl Import {
         }
         if self.name.is_some() && steps.len() > 1 {
             return Err(failure(USAGE, "`--name` needs a single `--table`"));
+        }
+        for (_, collection, _) in steps.iter().filter(|_| self.renumber) {
+            // An import of no lines is refused for the same reason, and no table is stored by then.
+            let empty = Request::new(Method::Post, ["db", database, "docs", collection])
+                .with_header("content-type", NDJSON);
+            target.request(empty.with_query("renumber", "true")).await?;
         }
         if !left_out.is_empty() {
             eprintln!(
@@ -105,6 +112,12 @@ impl Import {
         Self {
             id: own(&self.id),
             ignore: own(&self.ignore),
+            text: own(&self.text),
+            unit: self
+                .unit
+                .iter()
+                .map(|(name, unit)| (column_of(table, name).unwrap_or(name.clone()), *unit))
+                .collect(),
             rename: rename.collect(),
             precedes_targets,
             ..self.clone()

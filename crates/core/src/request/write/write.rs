@@ -35,6 +35,9 @@ pub struct Write {
     pub dry_run: bool,
     /// Whether a write of keys alone may be acknowledged from the write-back cache, without a commit.
     pub may_buffer: bool,
+    /// Whether lazy indexes need not follow this write in the background. An import in the same process builds them at its end.
+    #[serde(skip)]
+    pub defers_indexes: bool,
 }
 
 /// The part of a [`Write`] on key-value entries.

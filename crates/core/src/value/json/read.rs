@@ -155,7 +155,7 @@ impl<'r, 'de> Reader<'r, 'de> {
             self.reading.has_forms.set(true);
             match &node {
                 Node::Number(text) if !is_finite(text) => {
-                    self.reading.numbers.update(|count| count + 1)
+                    self.reading.numbers.update(|count| count + 1);
                 }
                 Node::Some(_) => self.reading.somes.update(|count| count + 1),
                 _ => {}

@@ -3,8 +3,9 @@
 
 use bonsaidb_core::internal::value::json::Json;
 
-use super::form::Form;
-use super::time::TimeForm;
+use super::input::Input;
+use super::scalar::Scalar;
+use super::time::{Hints, TimeForm};
 use crate::Cell;
 use crate::relational::column_type::ColumnType;
 use crate::relational::table::{Column, Role, Table, object};
@@ -20,6 +21,7 @@ pub(in crate::import) fn envelope(table: &Table, cells: &[Cell<'_>]) -> Result<S
             name,
             column_type,
             role,
+            ..
         },
         &cell,
     ) in table.columns.iter().zip(cells)
@@ -100,18 +102,33 @@ fn composite_id(parts: Vec<(Option<&str>, String)>) -> Option<String> {
 
 /// Converts a cell. One that an edit has given another type stays as it is, for the document's type to judge.
 fn to_json(column_type: ColumnType, cell: Cell<'_>) -> Option<String> {
-    let forms: &[Form] = match (column_type, cell) {
-        (ColumnType::Boolean, _) => &[Form::Bool, Form::Plain],
+    let (input, mut json) = (Input::of_cell(cell).ok()?, String::new());
+    let scalars: &[Scalar] = match (column_type, cell) {
+        (ColumnType::Boolean, _) => &[Scalar::Bool],
         (ColumnType::Integer | ColumnType::Real | ColumnType::Number, Cell::Text(_)) => {
-            &[Form::Number, Form::Plain]
+            &[Scalar::Signed(128), Scalar::Unsigned(128), Scalar::Float]
         }
-        (ColumnType::ByteList, _) => &[Form::Bytes, Form::Plain],
-        (ColumnType::SystemTime, _) => &[Form::Time(TimeForm::SystemTime), Form::Plain],
-        (ColumnType::Json, Cell::Text(text)) if text.starts_with(['[', '{', '"']) => &[Form::Json],
-        (ColumnType::Json, _) => &[Form::Json, Form::Plain],
-        _ => &[Form::Plain],
+        (ColumnType::ByteList, _) => &[Scalar::ByteList],
+        (ColumnType::SystemTime, _) => &[Scalar::Time(TimeForm::SYSTEM_TIME)],
+        (ColumnType::Instant, _) => &[Scalar::Time(TimeForm::Rfc3339)],
+        (ColumnType::Json, Cell::Text(text)) => match Json::parse(text.as_bytes()) {
+            Ok(json) => return Some(json.as_str().to_owned()),
+            Err(_) if text.starts_with(['[', '{', '"']) => return None,
+            Err(_) => &[],
+        },
+        _ => &[],
     };
-    let mut json = String::new();
-    forms.iter().find_map(|form| form.write(cell, &mut json))?;
+    // The times of an export are in UTC, as are those of SQLite's functions.
+    let utc = jiff::tz::TimeZone::UTC;
+    let hints = Hints {
+        unit: None,
+        zone: Some(&utc),
+    };
+    if !scalars
+        .iter()
+        .any(|scalar| scalar.write(&input, hints, &mut json).is_ok())
+    {
+        input.write(&mut json);
+    }
     Some(json)
 }

@@ -5,61 +5,128 @@
 
 use std::borrow::Cow;
 
-use bonsaidb_core::Result;
 use bonsaidb_core::internal::catalog::FromJson;
 use bonsaidb_core::internal::value::json::Json;
+use bonsaidb_core::{Error, Result};
 
-use super::types::Types;
+use super::converter::Converter;
+use super::id;
+use super::input::Input;
+use super::row::Item;
+use crate::Cell;
 use crate::dump::envelope::Envelope;
 use crate::error::invalid;
 
+const PLACEHOLDER: &str = "an export's placeholder for an unreadable document";
+
 type Fields<'a> = [(Cow<'a, str>, Json<'a>)];
-type ReadDocument<'a> = &'a dyn Fn(&str) -> Result<FromJson>;
 
-/// The fields in which `mongoexport` wraps ids.
-const WRAPPERS: [&str; 4] = ["$oid", "$uuid", "$numberInt", "$numberLong"];
-
-/// Reads a line. With `renumber`, only natural ids are kept.
-pub(super) fn read(
-    types: Types<'_>,
-    read: ReadDocument<'_>,
-    line: &str,
-    renumber: bool,
-) -> Result<FromJson> {
-    let fields = Json::parse(line.as_bytes())?.fields().unwrap_or_default();
-    if has_only(&fields, &["id", "error"]) && fields.len() == 2 && !renumber {
-        return Err(invalid(
-            "this line is an export's placeholder for an unreadable document",
-        ));
-    }
-    let id = ["_id", "id"]
+/// Reads the only cell of a row. With `renumber`, only natural ids are kept.
+pub(super) fn read(converter: &mut Converter<'_>, cell: Cell<'_>, line: &str) -> Result<FromJson> {
+    let (types, mapping, line) = (
+        converter.types,
+        converter.mapping,
+        Json::parse(line.as_bytes())?,
+    );
+    let fields = line.fields().unwrap_or_default();
+    let mut names = ["_id", "id"]
         .into_iter()
-        .find_map(|name| Some((name, field(&fields, name)?)));
+        .filter(|name| !mapping.ignored.contains(*name));
+    let id = names.find_map(|name| Some((name, field(&fields, name)?)));
+    let mut read =
+        |json: Json<'_>| convert(converter, cell, json, false).map(|(document, _)| document);
     let envelope = Envelope::from_fields(&fields)
-        .filter(|envelope| envelope.is_complete() || is_partial_envelope(read, line, &fields));
+        .filter(|envelope| envelope.is_complete() || is_partial_envelope(&mut read, line, &fields));
     let mut document = if let Some(envelope) = envelope {
-        envelope.restore(types.schematic, types.name, read)?
+        // An export needs no conversion, unless it was edited or the type has changed.
+        let is_export = envelope.is_complete()
+            && mapping.ignored.is_empty()
+            && !matches!(cell, Cell::ExtendedJson(_));
+        envelope.restore(types.schematic, types.name, &mut |json| match is_export
+            .then(|| types.documents()?.read_parsed(json))
+        {
+            Some(Ok(exact)) if exact.ignored.is_empty() => Ok(exact),
+            _ => read(json),
+        })?
     } else {
-        let mut document = read(line)?;
+        let outcome = convert(converter, cell, line, true);
+        let has_error_field = || types.declares("error") && outcome.is_ok();
+        if fields.len() == 2 && has_only(&fields, &["id", "error"]) && !has_error_field() {
+            match &outcome {
+                Ok((document, _)) if document.ignored.iter().all(|path| path != "error") => {
+                    converter.warnings.insert(format!(
+                        "a line with only `id` and `error` may be {PLACEHOLDER}"
+                    ));
+                }
+                _ => return Err(invalid(format_args!("this line is {PLACEHOLDER}"))),
+            }
+        }
+        let (mut document, omits_id) = outcome?;
         let is_id = |path: &mut String| id.is_some_and(|(name, _)| path == name);
-        let is_dropped = document.ignored.extract_if(.., is_id).count() > 0;
+        let is_dropped = document.ignored.extract_if(.., is_id).count() > 0 || omits_id;
         if document.id.is_some() && !is_dropped {
             return Ok(document);
         }
         document
     };
-    if let Some((name, id)) = id.filter(|(_, id)| !renumber && id.as_str() != "null") {
-        let id = match id.fields().as_deref() {
-            Some([(name, inner)]) if WRAPPERS.contains(&&**name) => *inner,
-            _ => id,
-        };
-        types.keep_id(&mut document, name, types.encode_id(id))?;
+    if let Some((name, id)) = id.filter(|(_, id)| !mapping.renumbers && id.as_str() != "null") {
+        let exact = envelope.and_then(|_| types.encode_id(id).ok());
+        let id = exact.map_or_else(|| id::encode(converter, &[(name, Input::of_json(id))]), Ok);
+        types.keep_id(&mut document, name, id)?;
     }
     Ok(document)
 }
 
+/// Converts a document. Also returns whether its id is none of its fields.
+fn convert(
+    converter: &mut Converter<'_>,
+    cell: Cell<'_>,
+    json: Json<'_>,
+    has_id_field: bool,
+) -> Result<(FromJson, bool)> {
+    let read = json
+        .indexed(|json| converter.read(&Item::Value(Input::of_json(json)), &[cell], has_id_field));
+    let error = match read {
+        Ok(read) => return Ok((read.document, read.omits_id)),
+        Err(error) => error,
+    };
+    // A type may take more forms than it describes. But it does not decide about a unit, a zone or a loss.
+    let Error::InvalidJson { message, field } = &error else {
+        return Err(error);
+    };
+    let is_mismatch = !converter.has_refused
+        || message
+            .rsplit(": ")
+            .next()
+            .is_some_and(|reason| reason.starts_with("expected"));
+    if !is_mismatch
+        || matches!(cell, Cell::ExtendedJson(_))
+        || !converter.mapping.ignored.is_empty()
+    {
+        return Err(error);
+    }
+    match converter.types.documents()?.read_parsed(json) {
+        Ok(exact)
+            if exact
+                .ignored
+                .iter()
+                .all(|path| ["id", "_id"].contains(&&**path)) =>
+        {
+            Ok((exact, false))
+        }
+        Err(own) if matches!(&own, Error::InvalidJson { field: same, message } if same == field && message.contains("invalid ")) => {
+            Err(own)
+        }
+        _ => Err(error),
+    }
+}
+
 /// Returns whether a line is an envelope that lacks `id` or `rev`. It may also be a document with a field `doc`.
-fn is_partial_envelope(read: ReadDocument<'_>, line: &str, fields: &Fields<'_>) -> bool {
+fn is_partial_envelope(
+    read: &mut dyn FnMut(Json<'_>) -> Result<FromJson>,
+    line: Json<'_>,
+    fields: &Fields<'_>,
+) -> bool {
     let Some(doc) =
         field(fields, "doc").filter(|_| has_only(fields, &["id", "rev", "doc", "version"]))
     else {
@@ -67,10 +134,8 @@ fn is_partial_envelope(read: ReadDocument<'_>, line: &str, fields: &Fields<'_>) 
     };
     let has_id = field(fields, "id").is_some();
 
-    let is_likely = || has_id && doc.as_str().starts_with('{') && read(doc.as_str()).is_ok();
-    let is_document =
-        || read(line).is_ok_and(|whole| whole.ignored.iter().all(|path| path != "doc"));
-    is_likely() || !is_document()
+    let is_likely = has_id && doc.as_str().starts_with('{') && read(doc).is_ok();
+    is_likely || !read(line).is_ok_and(|whole| whole.ignored.iter().all(|path| path != "doc"))
 }
 
 fn field<'a>(fields: &Fields<'a>, name: &str) -> Option<Json<'a>> {

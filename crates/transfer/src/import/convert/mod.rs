@@ -1,18 +1,27 @@
 //! The conversion of rows to documents of a collection's type.
 //!
-//! A type is known only by its `Deserialize`. A row is therefore written as JSON and offered to it. If it refuses a cell, that cell is
-//! offered in its next [form]. Each column remembers its form, so most rows take one attempt.
+//! Each source yields [inputs](input). A [plan] says what the type expects at each position, and the [writer] converts each value
+//! to that. The type then reads the result by the one JSON deserializer that it is compiled for.
 
+mod converter;
 #[cfg(feature = "sqlite")]
 pub(super) mod exported_row;
-mod fields;
-mod form;
+mod extended;
+mod id;
+mod input;
 mod line;
-mod nested;
-mod search;
+mod list;
+mod mapping;
+pub(super) mod names;
+mod number;
+mod plan;
+mod row;
+mod scalar;
 mod table;
+mod target;
 mod time;
 mod types;
+mod writer;
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -21,14 +30,15 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::{Error, Result};
 
-pub(super) use self::fields::Mapping;
+use self::converter::Converter;
+pub(super) use self::mapping::Mapping;
 use self::table::Table;
-use self::types::Codec;
+pub use self::time::Unit;
 pub(super) use self::types::Types;
 use super::batch::Batch;
 use crate::Cell;
 use crate::error::invalid;
-use crate::report::record_ignored;
+use crate::report::record_some;
 
 /// The most bytes that the column names of a table may add to a batch.
 const GROWTH_BYTES_MAX: usize = 64 << 20;
@@ -48,6 +58,7 @@ pub(super) struct Converted {
     /// The contents of all documents. Separate buffers would be slow to free on the committing thread.
     pub contents: Vec<u8>,
     pub ignored: BTreeSet<String>,
+    pub warnings: BTreeSet<String>,
     /// The number and the error of the row at which the conversion has stopped.
     pub bad_row: Option<(u64, Error)>,
 }
@@ -59,8 +70,7 @@ impl Converted {
             contents: Vec::with_capacity(batch.bytes()),
             ..Self::default()
         };
-        let codec = Codec::new(types, batch.bytes());
-        let result = catch_unwind(AssertUnwindSafe(|| this.fill(&codec, mapping, batch)));
+        let result = catch_unwind(AssertUnwindSafe(|| this.fill(types, mapping, batch)));
         let result = result.unwrap_or_else(|_| {
             Err(Error::UserCode(
                 "the type's `Deserialize` or `Serialize` has panicked".to_owned(),
@@ -74,9 +84,10 @@ impl Converted {
         this
     }
 
-    fn fill(&mut self, codec: &Codec<'_>, mapping: &Mapping, batch: &Batch) -> Result<()> {
-        let mut table = (!mapping.columns.is_empty())
-            .then(|| Table::new(codec, mapping))
+    fn fill(&mut self, types: Types<'_>, mapping: &Mapping, batch: &Batch) -> Result<()> {
+        let mut converter = Converter::new(types, mapping, batch.bytes())?;
+        let table = (!mapping.columns.is_empty())
+            .then(|| Table::new(mapping))
             .transpose()?;
         if batch.numbers.len().saturating_mul(mapping.name_bytes()) > GROWTH_BYTES_MAX {
             return Err(Error::limit_exceeded("the batch is too large"));
@@ -85,26 +96,17 @@ impl Converted {
         for &number in &batch.numbers {
             cells.clear();
             cells.extend(all.by_ref().take(mapping.width()));
-            let document = match (&mut table, &cells[..]) {
-                (Some(table), cells) if cells.len() == mapping.width() => table.convert(cells),
-                (None, [Cell::Json(text)]) => line::read(
-                    codec.types,
-                    &|json| codec.read(json),
-                    text,
-                    mapping.renumbers,
-                ),
-                (None, [Cell::Untyped(text)]) => line::read(
-                    codec.types,
-                    &|json| nested::read(codec, json),
-                    text,
-                    mapping.renumbers,
-                ),
+            let document = match (&table, &cells[..]) {
+                (Some(table), cells) if cells.len() == mapping.width() => {
+                    table.convert(&mut converter, cells)
+                }
+                (None, &[cell @ (Cell::Json(text) | Cell::ExtendedJson(text))]) => {
+                    line::read(&mut converter, cell, text)
+                }
                 _ => Err(Error::invalid_request(
                     "the row does not have the cells of its source",
                 )),
-            };
-            codec.check_budget()?;
-            let document = document?;
+            }?;
             if let Some(name) = document
                 .ignored
                 .iter()
@@ -114,7 +116,7 @@ impl Converted {
                     "the type has no field for the new column `{name}`: rename it or drop it"
                 )));
             }
-            record_ignored(&mut self.ignored, document.ignored);
+            record_some(&mut self.ignored, document.ignored);
             let start = self.contents.len();
             self.contents.extend_from_slice(&document.contents);
             self.documents.push(Document {
@@ -123,6 +125,7 @@ impl Converted {
                 contents: start..self.contents.len(),
             });
         }
+        self.warnings = converter.warnings;
         Ok(())
     }
 }

@@ -1,236 +1,433 @@
-//! The conversion of SQLite's three representations of time (<https://sqlite.org/lang_datefunc.html>) to those of Rust's time types.
+//! The conversion of text and numbers to the JSON of Rust's types for times and durations.
 
-use std::ops::Range;
+use std::str::FromStr;
 
-use bonsaidb_core::internal::value::time_text::{
-    NANOS_PER_SECOND, date_time_text, parse_date_time, parse_instant, parse_time,
-};
+use jiff::civil::{DateTime, Time};
+use jiff::fmt::temporal::{DateTimeParser, DateTimePrinter, Pieces};
+use jiff::tz::{AmbiguousOffset, Offset, TimeZone};
+use jiff::{SignedDuration, Span, SpanRelativeTo, Timestamp};
+use serde::{Deserialize, Serialize};
 
-use crate::Cell;
+use super::input::{Input, push, push_integer};
+use super::number::Exact;
 
-const SECONDS_PER_DAY: i128 = 86_400;
-/// The years 0 to 9999 in Unix seconds, and in Julian days. Recent times in milliseconds lie outside of both.
-const SECONDS: Range<i128> = -62_167_219_200..253_402_300_800;
-const JULIAN_DAYS: Range<f64> = 1_721_059.5..5_373_484.5;
-const JULIAN_DAY_OF_1970: f64 = 2_440_587.5;
+const EPOCH: DateTime = DateTime::constant(1970, 1, 1, 0, 0, 0, 0);
+const JULIAN_MILLIS_OF_EPOCH: i128 = 210_866_760_000_000;
+const SECOND: i128 = 1_000_000_000;
 
-/// The Unix seconds that more often are another kind of time.
-const AMBIGUOUS_SECONDS: [Range<i128>; 5] = [
-    1_000..100_000,         // A year, or a spreadsheet's count of days.
-    2_378_497..2_524_594,   // A whole Julian day of the years 1800 to 2199.
-    18_000_101..22_000_101, // YYYYMMDD.
-    // Milliseconds and the like, or else times before 1653 and after 2286. The last day of 9999 is a usual sentinel.
-    i128::MIN..-10_000_000_000,
-    10_000_000_000..SECONDS.end - SECONDS_PER_DAY,
-];
-pub(super) const AMBIGUOUS: &str =
-    "the number may not be Unix seconds: write the time as text, such as `2031-03-20 04:31:47`";
+const NEEDS_UNIT: &str = "the number needs a `unit`: s, ms, us, ns or julian";
+const NEEDS_ZONE: &str = "the time has no offset, so it needs a `zone`, such as UTC or Europe/Oslo";
+const TRUNCATED: &str = "the field cannot hold all parts of this time";
+const OUT_OF_RANGE: &str = "it is out of the range of the field, or has another `unit`";
 
-/// Returns whether the cell is a number that is not taken for a time.
-pub(super) fn is_ambiguous(cell: Cell<'_>) -> bool {
-    number(cell).is_some() && TimeForm::Rfc3339.json(cell).is_none()
+/// The unit of a number that is a duration, or a time since 1970. It parses from `s`, `ms`, `us`, `ns` and `julian`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Unit {
+    /// Seconds, as of SQLite's `unixepoch`.
+    Seconds,
+    /// Milliseconds, as of JavaScript's `Date.now`.
+    Milliseconds,
+    /// Microseconds, as in Django's `DurationField`.
+    Microseconds,
+    /// Nanoseconds.
+    Nanoseconds,
+    /// The days of SQLite's `julianday`, which begin in 4714 BC. They are rounded to milliseconds.
+    JulianDays,
 }
 
-fn number(cell: Cell<'_>) -> Option<Cell<'_>> {
-    match cell {
-        Cell::Integer(_) | Cell::Real(_) => Some(cell),
-        Cell::Text(text) | Cell::Untyped(text) => text
-            .parse()
-            .map(Cell::Integer)
-            .or_else(|_| text.parse().map(Cell::Real))
-            .ok(),
-        _ => None,
+impl FromStr for Unit {
+    type Err = crate::Error;
+
+    fn from_str(text: &str) -> crate::Result<Self> {
+        Ok(match text {
+            "s" | "seconds" => Self::Seconds,
+            "ms" | "milliseconds" => Self::Milliseconds,
+            "us" | "microseconds" => Self::Microseconds,
+            "ns" | "nanoseconds" => Self::Nanoseconds,
+            "julian" => Self::JulianDays,
+            _ => {
+                return Err(crate::Error::Input(format!(
+                    "`{text}` is none of the units s, ms, us, ns and julian"
+                )));
+            }
+        })
     }
 }
 
-/// The JSON of a family of time types.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum TimeForm {
-    SystemTime,
-    /// The key-value store's `Timestamp`.
-    Timestamp,
-    /// A type of the crate `time`, by its name, as a tuple. It reads these with any features.
-    Tuple(TupleOf),
-    Rfc3339,
-    /// A date and time without a zone.
-    Civil,
-    /// RFC 9557, with the zone in brackets.
-    Zoned,
-    Date,
+impl Unit {
+    const fn nanos(self) -> u64 {
+        match self {
+            Self::Seconds => 1_000_000_000,
+            Self::Milliseconds => 1_000_000,
+            Self::Microseconds => 1_000,
+            Self::Nanoseconds => 1,
+            Self::JulianDays => 86_400_000_000_000,
+        }
+    }
+
+    fn duration(self, number: Exact, is_since_epoch: bool) -> Option<SignedDuration> {
+        SignedDuration::try_from_nanos_i128(match self {
+            Self::JulianDays => {
+                let start = i128::from(is_since_epoch) * JULIAN_MILLIS_OF_EPOCH;
+                number
+                    .times(86_400_000)?
+                    .checked_sub(start)?
+                    .checked_mul(1_000_000)?
+            }
+            _ => number.times(self.nanos())?,
+        })
+    }
 }
 
+/// What the user has said about a value.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Hints<'a> {
+    pub unit: Option<Unit>,
+    pub zone: Option<&'a TimeZone>,
+}
+
+pub(super) fn parse_zone(name: &str) -> Result<TimeZone, String> {
+    DateTimeParser::new().parse_time_zone(name).map_err(|_| {
+        format!("the `zone` {name:.100} is unknown: name one such as UTC, +01:00 or Europe/Oslo")
+    })
+}
+
+/// The JSON of a family of time types. The crate `time` reads tuples with any of its features.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum TupleOf {
-    OffsetDateTime,
-    DateTime,
-    Date,
-    Time,
+pub(super) enum TimeForm {
+    /// The names of the seconds since 1970, and of the nanoseconds.
+    Struct(&'static [&'static str; 2]),
+    Number(Unit),
+    Rfc3339,
+    /// RFC 9557, with the zone in brackets.
+    Zoned,
+    OffsetTuple,
+    UtcTuple,
+    Civil {
+        is_tuple: bool,
+    },
+    Date {
+        is_tuple: bool,
+    },
+    Time {
+        is_tuple: bool,
+    },
 }
 
 impl TimeForm {
-    pub const ALL: [Self; 10] = [
-        Self::SystemTime,
-        Self::Timestamp,
-        Self::Tuple(TupleOf::OffsetDateTime),
-        Self::Tuple(TupleOf::DateTime),
-        Self::Tuple(TupleOf::Date),
-        Self::Tuple(TupleOf::Time),
-        Self::Rfc3339,
-        Self::Civil,
-        Self::Zoned,
-        Self::Date,
-    ];
+    pub const SYSTEM_TIME: Self = Self::Struct(&["secs_since_epoch", "nanos_since_epoch"]);
 
-    /// Returns whether to offer this form to a type that refuses `true` with this message.
-    pub fn is_wanted(self, message: &str) -> bool {
-        let names: &[&str] = match self {
-            Self::SystemTime => &["struct SystemTime"],
-            Self::Timestamp => &["struct Timestamp"],
-            Self::Tuple(TupleOf::OffsetDateTime) => &["`OffsetDateTime`"],
-            Self::Tuple(TupleOf::DateTime) => &["DateTime`"],
-            Self::Tuple(TupleOf::Date) => &["`Date`"],
-            Self::Tuple(TupleOf::Time) => &["`Time`"],
-            // The parser of a date or of a time of day may accept these, and drop the other half.
-            Self::Rfc3339 | Self::Civil | Self::Zoned => {
-                &["timestamp", "datetime", "date and time", "DateTime`"]
+    /// Appends the JSON of a time. Returns false if the value is none.
+    pub fn write(
+        self,
+        input: &Input<'_>,
+        hints: Hints<'_>,
+        json: &mut String,
+    ) -> Result<bool, &'static str> {
+        let Some(text) = input.digits() else {
+            return Ok(false);
+        };
+        let (local, offset) = match (self, Exact::parse(&text)) {
+            (Self::Time { .. }, Some(_)) => return Ok(false),
+            (_, Some(number)) => {
+                let own = if let Self::Number(unit) = self {
+                    Some(unit)
+                } else {
+                    None
+                };
+                let since = hints.unit.or(own).ok_or(NEEDS_UNIT)?.duration(number, true);
+                let time = since.and_then(|since| EPOCH.checked_add(since).ok());
+                (time.ok_or(OUT_OF_RANGE)?, Some(Offset::UTC))
             }
-            Self::Date => &["date"],
+            (Self::Time { is_tuple }, None) => return write_time(&text, is_tuple, json),
+            (_, None) => match parse(&text) {
+                Some(time) if !(self == Self::Zoned && text.ends_with(']')) => time,
+                // The parser of the type may know it, such as a leap second or a year after 9999.
+                _ if (self == Self::Rfc3339 || self == Self::Zoned || !text.ends_with(']'))
+                    && self.may_read(&text) =>
+                {
+                    input.write(json);
+                    return Ok(true);
+                }
+                _ => return Ok(false),
+            },
         };
-        names.iter().any(|name| message.contains(name))
-    }
-
-    /// Returns whether the cell is the text of a time, of which this form would lose a part.
-    pub fn truncates(self, cell: Cell<'_>) -> bool {
-        let (Cell::Text(text) | Cell::Untyped(text)) = cell else {
-            return false;
-        };
-        // The name of a zone follows its offset (RFC 9557).
-        let cell = Cell::Text(text.split('[').next().unwrap_or(text));
-        text.contains(':') && self.json(cell).is_none() && Self::Rfc3339.json(cell).is_some()
-    }
-
-    /// Returns the JSON, unless the cell is no time, or the form would lose a part of it.
-    pub fn json(self, cell: Cell<'_>) -> Option<String> {
-        if let (Self::Tuple(TupleOf::Time), Cell::Text(text) | Cell::Untyped(text)) = (self, cell) {
-            let (seconds, nanos) =
-                parse_time(text).or_else(|| parse_time(&format!("{text}:00")))?;
-            return Some(format!("[{},{nanos}]", clock(seconds)));
+        match (self, offset) {
+            (Self::Civil { .. } | Self::Date { .. }, _) => {
+                self.write_civil(local, offset, hints, json)
+            }
+            (_, Some(offset)) => self.write_instant(local, offset, None, json),
+            (_, None) => match hints
+                .zone
+                .ok_or(NEEDS_ZONE)?
+                .to_ambiguous_timestamp(local)
+                .offset()
+            {
+                AmbiguousOffset::Unambiguous { offset } => {
+                    self.write_instant(local, offset, hints.zone, json)
+                }
+                _ => Err("the clocks of this `zone` skip or repeat that time: add its offset"),
+            },
         }
-        let Time {
-            seconds,
-            nanos,
-            offset,
-        } = Time::of(cell)?;
-        let local = seconds + offset;
-        let text = SECONDS
-            .contains(&local)
-            .then(|| date_time_text(local, nanos))?;
-        let of_day = local.rem_euclid(SECONDS_PER_DAY);
-        let is_date = (of_day, nanos, offset) == (0, 0, 0);
-        let ordinal_date = || {
-            let (new_year, _) = parse_date_time(&format!("{}-01-01", &text[..4]))?;
-            Some(format!(
-                "{},{}",
-                text[..4].parse::<u16>().ok()?,
-                1 + (local - new_year) / SECONDS_PER_DAY
-            ))
-        };
-        let zone = || {
+        .map(|()| true)
+    }
+
+    fn may_read(self, text: &str) -> bool {
+        let is_far = text.starts_with(['+', '-']) && text.len() > "2031-03-20".len();
+        match self {
+            Self::Struct(_) | Self::Number(_) => false,
+            Self::Date { .. } => is_far && !text.contains(':'),
+            _ => is_far || text.contains(":60") || text.ends_with(']'),
+        }
+    }
+
+    fn write_instant(
+        self,
+        local: DateTime,
+        offset: Offset,
+        zone: Option<&TimeZone>,
+        json: &mut String,
+    ) -> Result<(), &'static str> {
+        let since =
+            || local.duration_since(EPOCH) - SignedDuration::from_secs(offset.seconds().into());
+        let utc = || EPOCH.checked_add(since()).or(Err(OUT_OF_RANGE));
+        let (hours, minutes, seconds) = (
+            offset.seconds() / 3600,
+            offset.seconds() / 60 % 60,
+            offset.seconds() % 60,
+        );
+        let suffix = || {
             format!(
                 "{}{:02}:{:02}",
-                if offset < 0 { '-' } else { '+' },
-                offset.abs() / 3600,
-                offset.abs() / 60 % 60
+                if offset.is_negative() { '-' } else { '+' },
+                hours.abs(),
+                minutes.abs()
             )
         };
-        Some(match self {
-            Self::SystemTime => {
-                format!(r#"{{"secs_since_epoch":{seconds},"nanos_since_epoch":{nanos}}}"#)
-            }
-            Self::Timestamp => format!(r#"{{"seconds":{seconds},"nanos":{nanos}}}"#),
-            Self::Tuple(TupleOf::OffsetDateTime) => format!(
-                "[{},{},{nanos},{}]",
-                ordinal_date()?,
-                clock(of_day),
-                clock(offset)
+        match self {
+            Self::Struct(names) => write_struct(names, since(), json)
+                .ok_or("the field cannot hold a time before 1970")?,
+            Self::Number(unit) => match (since().as_nanos(), i128::from(unit.nanos())) {
+                (nanos, unit) if nanos % unit == 0 => push(nanos / unit, json),
+                _ => return Err(TRUNCATED),
+            },
+            Self::OffsetTuple => push(
+                format_args!("[{},{hours},{minutes},{seconds}]", tuple(local)),
+                json,
             ),
-            Self::Tuple(TupleOf::DateTime) if offset == 0 => {
-                format!("[{},{},{nanos}]", ordinal_date()?, clock(of_day))
+            Self::UtcTuple => push(format_args!("[{}]", tuple(utc()?)), json),
+            Self::Zoned => {
+                let name = zone
+                    .and_then(TimeZone::iana_name)
+                    .or((offset.is_zero() || seconds != 0).then_some("UTC"));
+                push(
+                    format_args!(
+                        "\"{}Z[{}]\"",
+                        utc()?,
+                        name.map_or_else(suffix, str::to_owned)
+                    ),
+                    json,
+                );
             }
-            Self::Tuple(TupleOf::Date) if is_date => format!("[{}]", ordinal_date()?),
-            Self::Rfc3339 if offset == 0 => format!("\"{text}Z\""),
-            Self::Rfc3339 => format!("\"{text}{}\"", zone()),
-            Self::Civil if offset == 0 => format!("\"{text}\""),
-            Self::Zoned if offset == 0 => format!("\"{text}+00:00[UTC]\""),
-            Self::Zoned => format!("\"{text}{0}[{0}]\"", zone()),
-            Self::Date if is_date => format!("\"{}\"", &text[..10]),
-            _ => return None,
-        })
+            _ if offset.is_zero() => push_civil(local, "Z\"", json),
+            // RFC 3339 has no offsets with seconds, which are those of old local times.
+            _ if seconds != 0 => push(format_args!("\"{}Z\"", utc()?), json),
+            _ => push(format_args!("\"{local}{}\"", suffix()), json),
+        }
+        Ok(())
+    }
+
+    fn write_civil(
+        self,
+        local: DateTime,
+        offset: Option<Offset>,
+        hints: Hints<'_>,
+        json: &mut String,
+    ) -> Result<(), &'static str> {
+        let is_date = matches!(self, Self::Date { .. }) && local.time() == Time::MIN;
+        let local = match (offset, hints.zone) {
+            (Some(offset), zone)
+                if offset.is_zero()
+                    && (is_date || zone.is_none_or(|zone| *zone == TimeZone::UTC)) =>
+            {
+                local
+            }
+            (Some(offset), zone) => {
+                let instant: Timestamp = offset.to_timestamp(local).or(Err(OUT_OF_RANGE))?;
+                zone.ok_or("the field has no offset, so it needs the `zone` of its times")?
+                    .to_datetime(instant)
+            }
+            (None, _) => local,
+        };
+        match self {
+            Self::Date { .. } if local.time() != Time::MIN => return Err(TRUNCATED),
+            Self::Date { is_tuple: true } => push(
+                format_args!("[{},{}]", local.year(), local.day_of_year()),
+                json,
+            ),
+            Self::Date { .. } => push(format_args!("\"{}\"", local.date()), json),
+            Self::Civil { is_tuple: true } => push(format_args!("[{}]", tuple(local)), json),
+            _ => push_civil(local, "\"", json),
+        }
+        Ok(())
     }
 }
 
-/// Formats seconds as hours, minutes and seconds, with commas.
-fn clock(seconds: i128) -> String {
-    format!("{},{},{}", seconds / 3600, seconds / 60 % 60, seconds % 60)
+/// Parses ISO 8601. A space may precede the offset, as in Ruby and in the crates `chrono` and `time`.
+fn parse(text: &str) -> Option<(DateTime, Option<Offset>)> {
+    let strict = |text: &str| {
+        let pieces = Pieces::parse(text).ok()?;
+        let (time, offset) = (
+            pieces.time().unwrap_or(Time::MIN),
+            pieces.to_numeric_offset(),
+        );
+        let is_leap_second = time.second() == 59 && text.contains(":60");
+        let has_only_zone = offset.is_none() && pieces.time_zone_annotation().is_some();
+        (!is_leap_second && !has_only_zone).then(|| (pieces.date().to_datetime(time), offset))
+    };
+    strict(text).or_else(|| {
+        let (local, offset) = text
+            .rsplit_once(' ')
+            .filter(|(local, _)| local.contains(':'))?;
+        let offset = if offset == "UTC" { "+00" } else { offset };
+        strict(&[local, offset].concat()).filter(|_| offset.starts_with(['+', '-']))
+    })
 }
 
-/// An instant since 1970, and its offset from UTC in seconds.
-struct Time {
-    seconds: i128,
-    nanos: i128,
-    offset: i128,
-}
-
-impl Time {
-    #[allow(clippy::cast_possible_truncation)] // Rounded, and the caller checks the range.
-    fn of(cell: Cell<'_>) -> Option<Self> {
-        let unambiguous = |micros: i128| {
-            AMBIGUOUS_SECONDS
-                .iter()
-                .all(|range| !range.contains(&(micros / 1_000_000)))
-                .then_some(micros)
-        };
-        let micros = match number(cell).unwrap_or(cell) {
-            Cell::Integer(seconds) => unambiguous(i128::from(seconds) * 1_000_000)?,
-            // SQLite keeps milliseconds.
-            Cell::Real(day) if JULIAN_DAYS.contains(&day) => {
-                ((day - JULIAN_DAY_OF_1970) * 86_400e3).round() as i128 * 1_000
-            }
-            Cell::Real(seconds) if seconds.is_finite() => {
-                unambiguous((seconds * 1e6).round() as i128)?
-            }
-            Cell::Text(text) | Cell::Untyped(text) => return Self::parse(text),
-            _ => return None,
-        };
-        Some(Self {
-            seconds: micros.div_euclid(1_000_000),
-            nanos: micros.rem_euclid(1_000_000) * 1_000,
-            offset: 0,
-        })
+fn write_time(text: &str, is_tuple: bool, json: &mut String) -> Result<bool, &'static str> {
+    let Ok(time) = text.parse::<Time>().or_else(|_| format!("0{text}").parse()) else {
+        return Ok(false);
+    };
+    match is_tuple {
+        _ if text.contains(['+', '-', '[', 'T', 't', ' ']) => return Err(TRUNCATED),
+        _ if text.contains(":60") => push(format_args!("\"{text}\""), json),
+        true => push(format_args!("[{}]", clock(time)), json),
+        false => push(format_args!("\"{time}\""), json),
     }
+    Ok(true)
+}
 
-    /// Parses ISO 8601. Seconds, the time of day and the offset are optional.
-    fn parse(text: &str) -> Option<Self> {
-        const DATE: usize = "2031-03-20".len();
-        let end = text
-            .get(DATE..)?
-            .find(['Z', '+', '-'])
-            .map_or(text.len(), |at| DATE + at);
-        let (local, zone) = (text[..end].trim_end(), &text[end..]);
-        let (local, nanos) =
-            parse_date_time(local).or_else(|| parse_date_time(&format!("{local}:00")))?;
-        let zone = match zone.len() {
-            0 => "Z".to_owned(),
-            3 => format!("{zone}:00"),
-            5 => format!("{}:{}", zone.get(..3)?, zone.get(3..)?),
-            1 | 6 => zone.to_owned(),
-            _ => return None,
+fn push_civil(time: DateTime, end: &str, json: &mut String) {
+    json.push('"');
+    let _ = DateTimePrinter::new().print_datetime(&time, &mut *json); // Writing to a string cannot fail.
+    json.push_str(end);
+}
+
+fn clock(time: Time) -> String {
+    format!(
+        "{},{},{},{}",
+        time.hour(),
+        time.minute(),
+        time.second(),
+        time.subsec_nanosecond()
+    )
+}
+
+fn tuple(time: DateTime) -> String {
+    format!(
+        "{},{},{}",
+        time.year(),
+        time.day_of_year(),
+        clock(time.time())
+    )
+}
+
+/// Returns `None` for a negative duration.
+fn write_struct(
+    [seconds, nanos]: &[&str; 2],
+    duration: SignedDuration,
+    json: &mut String,
+) -> Option<()> {
+    (!duration.is_negative()).then(|| {
+        json.extend(["{\"", seconds, "\":"]);
+        push_integer(duration.as_secs(), json);
+        json.extend([",\"", nanos, "\":"]);
+        push_integer(duration.subsec_nanos(), json);
+        json.push('}');
+    })
+}
+
+/// The JSON of a family of duration types.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum DurationForm {
+    Struct,
+    Tuple,
+    Iso8601,
+    /// The text of a key, such as `1.5s`.
+    Seconds,
+}
+
+impl DurationForm {
+    /// Appends the JSON of a duration. Returns false if the value is none.
+    pub fn write(
+        self,
+        input: &Input<'_>,
+        hints: Hints<'_>,
+        json: &mut String,
+    ) -> Result<bool, &'static str> {
+        let Some(text) = input.digits() else {
+            return Ok(false);
         };
-        let offset = -parse_instant(&format!("1970-01-01T00:00:00{zone}"))?.0;
-        (nanos < NANOS_PER_SECOND).then_some(Self {
-            seconds: local - offset,
-            nanos,
-            offset,
-        })
+        let duration = if let Some(number) = Exact::parse(&text) {
+            // This is how the crate `time` writes its own, with the feature `serde-human-readable`.
+            let is_own = self == Self::Tuple
+                && text
+                    .split_once('.')
+                    .is_some_and(|(_, nanos)| nanos.len() == 9);
+            let unit = hints.unit.or(is_own.then_some(Unit::Seconds));
+            unit.ok_or(NEEDS_UNIT)?
+                .duration(number, false)
+                .ok_or(OUT_OF_RANGE)?
+        } else if let Some(duration) = parse_duration(&text) {
+            duration
+        } else {
+            return Ok(false);
+        };
+        let nanos = duration.as_nanos();
+        match self {
+            Self::Struct => write_struct(&["secs", "nanos"], duration, json)
+                .ok_or("the field cannot hold a negative duration")?,
+            Self::Tuple => push(
+                format_args!(
+                    "[{},{}]",
+                    nanos.div_euclid(SECOND),
+                    nanos.rem_euclid(SECOND)
+                ),
+                json,
+            ),
+            Self::Iso8601 => push(format_args!("\"{duration}\""), json),
+            Self::Seconds => {
+                let (sign, nanos) = (if nanos < 0 { "-" } else { "" }, nanos.abs());
+                push(
+                    format_args!("\"{sign}{}.{:09}s\"", nanos / SECOND, nanos % SECOND),
+                    json,
+                );
+            }
+        }
+        Ok(true)
+    }
+}
+
+/// Parses `PT1H30M`, `1h 30m` and `2 days 01:30:00`. In PostgreSQL, DuckDB, Python and Django, the days have their own sign.
+fn parse_duration(text: &str) -> Option<SignedDuration> {
+    let part = |text: &str| {
+        let with_days = || {
+            text.parse::<Span>()
+                .ok()?
+                .to_duration(SpanRelativeTo::days_are_24_hours())
+                .ok()
+        };
+        text.parse().ok().or_else(with_days)
+    };
+    match text
+        .rsplit_once(' ')
+        .filter(|(_, clock)| clock.contains(':'))
+    {
+        Some((days, clock)) => {
+            let days = part(days.trim_end_matches(',')).or_else(|| part(&format!("{days}d")));
+            days?.checked_add(part(clock)?)
+        }
+        None => part(text),
     }
 }

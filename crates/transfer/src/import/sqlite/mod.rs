@@ -107,6 +107,9 @@ impl SqliteFile {
         let SqlitePlan {
             steps, left_out, ..
         } = self.plan(&collections.collect(), &[])?;
+        for (_, collection, _) in steps.iter().filter(|_| options.renumbers) {
+            Typed::find(database, schematic, collection)?.check_renumber()?;
+        }
         let (mut imported, mut unchecked) = (Vec::new(), Vec::new());
         for (mut table, collection, precedes_targets) in steps {
             let options = options.clone().precedes_targets(precedes_targets);

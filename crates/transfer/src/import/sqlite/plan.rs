@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{SqliteFile, SqliteTable};
 use crate::Result;
+use crate::import::convert::names::folded;
 
 /// The name of each collection, with the names of those that it refers to.
 type References = BTreeMap<String, Vec<String>>;
@@ -80,7 +81,7 @@ impl SqliteFile {
                 .map_or(collection, |(_, name)| name);
             [collection, unqualified]
                 .into_iter()
-                .any(|name| folded(name).eq(folded(table)))
+                .any(|name| folded(name) == folded(table))
         };
         let mut found = collections
             .keys()
@@ -94,12 +95,6 @@ impl SqliteFile {
             .all(|other| !is_similar(other, collection))
             .then_some(collection)
     }
-}
-
-fn folded(name: &str) -> impl Iterator<Item = char> {
-    name.chars()
-        .filter(|c| c.is_alphanumeric())
-        .flat_map(char::to_lowercase)
 }
 
 fn count_reachable(start: &str, collections: &References) -> usize {

@@ -66,6 +66,40 @@ pub(super) fn with_json_roles(
     Ok(columns)
 }
 
+/// Returns whether the blobs of a column are all [JSONB](https://sqlite.org/jsonb.html). Short ones can be that by chance, so one
+/// must be a list or an object, unless the declared type says JSON.
+pub(super) fn has_jsonb(
+    snapshot: &Snapshot,
+    table: &str,
+    (name, declared_type, is_key): &Declared,
+) -> Result<bool> {
+    let (table, name, declared_type) = (
+        quoted(table),
+        quoted(name),
+        declared_type.to_ascii_uppercase(),
+    );
+    let is_json = declared_type.contains("JSON");
+    if *is_key || !(is_json || ["", "ANY", "BLOB"].contains(&&*declared_type)) {
+        return Ok(false);
+    }
+    let blobs = format!("SELECT 1 FROM {table} WHERE typeof({name}) = 'blob'");
+    let all = format!(
+        "SELECT CASE WHEN EXISTS ({blobs} AND NOT json_valid({name}, 8)) THEN 0 ELSE EXISTS \
+         ({blobs} AND (? OR length({name}) > 2 AND json_type({name}) IN ('array', 'object'))) END"
+    );
+    Ok(snapshot.query::<(bool,)>(&all, [is_json])? == [(true,)])
+}
+
+/// Returns the name of a collation in the primary key that only the file's own program has.
+pub(super) fn missing_collation(snapshot: &Snapshot, table: &str) -> Result<Option<String>> {
+    let collations = "SELECT coll FROM pragma_index_list(?) AS list, pragma_index_xinfo(list.name) \
+                      WHERE origin = 'pk' AND upper(coll) NOT IN ('BINARY', 'NOCASE', 'RTRIM')";
+    Ok(snapshot
+        .query::<(String,)>(collations, [table])?
+        .pop()
+        .map(|(name,)| name))
+}
+
 /// Returns the counter of a table with `AUTOINCREMENT`.
 pub(super) fn autoincrement(snapshot: &Snapshot, table: &str) -> Result<Option<String>> {
     if snapshot
@@ -106,12 +140,12 @@ pub(super) fn after_alterations(
             column_type: match &*declared_type.to_ascii_uppercase() {
                 "BOOL" | "BOOLEAN" => ColumnType::Boolean,
                 "BLOB" => ColumnType::ByteList,
-                "DATETIME" => ColumnType::SystemTime,
                 "JSON" | "JSON TEXT" => ColumnType::Json,
                 "" | "REAL" => ColumnType::Number,
                 _ => ColumnType::Text,
             },
             role: exported::Role::SparseField(name.clone()),
+            has_scalars: false,
         }));
     Ok(table)
 }

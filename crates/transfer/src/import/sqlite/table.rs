@@ -6,8 +6,8 @@ use rusqlite::types::ValueRef;
 
 use super::connection::Snapshot;
 use super::schema::{
-    Declared, added_columns, after_alterations, autoincrement, foreign_columns, is_declared,
-    with_json_roles,
+    Declared, added_columns, after_alterations, autoincrement, foreign_columns, has_jsonb,
+    is_declared, missing_collation, with_json_roles,
 };
 use crate::import::convert::exported_row;
 use crate::import::source::{Column, Description, Role, Row, Source};
@@ -49,6 +49,12 @@ impl SqliteTable {
             .pop();
         let (name, has_rowid) =
             found.ok_or_else(|| snapshot.error(format_args!("there is no table `{name}`")))?;
+        if !has_rowid && let Some(collation) = missing_collation(snapshot, &name)? {
+            return Err(snapshot.error(format_args!(
+                "table `{name}` is `WITHOUT ROWID`, and needs the collation `{collation}` of the \
+                 program that wrote it: let that copy the rows into a plain table"
+            )));
+        }
         let declared = snapshot.query::<Declared>(
             "SELECT name, type, pk FROM pragma_table_xinfo(?) WHERE hidden != 1 ORDER BY pk = 0, \
              pk, cid",
@@ -73,7 +79,7 @@ impl SqliteTable {
             Some(table) => table.id_counter.clone(),
             None => autoincrement(snapshot, &name)?,
         };
-        let columns = match &definition {
+        let mut columns: Vec<_> = match &definition {
             Some(table) => table
                 .columns
                 .iter()
@@ -90,22 +96,14 @@ impl SqliteTable {
             )?,
         };
 
-        let order = rowid.map_or_else(
-            || {
-                quoted_list(
-                    declared
-                        .iter()
-                        .filter(|(.., is_key)| *is_key)
-                        .map(|(name, ..)| name),
-                )
-            },
-            str::to_owned,
-        );
-        let order = if order.is_empty() {
-            order
-        } else {
-            format!("ORDER BY {order}")
-        };
+        let values = select_list(
+            snapshot,
+            &name,
+            &declared,
+            &mut columns,
+            definition.as_ref(),
+        )?;
+        let order = order_by(&declared, rowid);
         let (from, rowid) = (quoted(&name), rowid.unwrap_or("0"));
         let statistics = format!(
             "SELECT count(*), (SELECT ifnull(min({rowid}), 0) > 0 FROM {from}) FROM {from}"
@@ -114,10 +112,7 @@ impl SqliteTable {
             .query::<(i64, bool)>(&statistics, [])?
             .pop()
             .unwrap_or_default();
-        let select = format!(
-            "SELECT {}, {rowid} FROM {from} {order}",
-            quoted_list(columns.iter().map(|column| &column.name))
-        );
+        let select = format!("SELECT {values}, {rowid} FROM {from} {order}");
         Ok(Self {
             snapshot: snapshot.clone(),
             name,
@@ -170,6 +165,45 @@ impl SqliteTable {
     }
 }
 
+/// Returns the expressions for the columns, which decode JSONB.
+fn select_list(
+    snapshot: &Snapshot,
+    table: &str,
+    declared: &[Declared],
+    columns: &mut [Column],
+    definition: Option<&Table>,
+) -> Result<String> {
+    let mut values = Vec::new();
+    for column in columns {
+        let name = quoted(&column.name);
+        // The blobs of an export are bytes, unless an edit has put one into a column of JSON.
+        let own = declared.iter().find(|(name, kind, _)| {
+            *name == column.name && (definition.is_none() || kind.contains("JSON"))
+        });
+        values.push(match own {
+            Some(own) if column.role != Role::IdAndField && has_jsonb(snapshot, table, own)? => {
+                column.role = Role::JsonField;
+                format!("iif(typeof({name}) = 'blob', json({name}), {name})")
+            }
+            _ => name,
+        });
+    }
+    Ok(values.join(", "))
+}
+
+fn order_by(declared: &[Declared], rowid: Option<&str>) -> String {
+    let key = declared
+        .iter()
+        .filter(|(.., is_key)| *is_key)
+        .map(|(name, ..)| name);
+    let order = rowid.map_or_else(|| quoted_list(key), str::to_owned);
+    if order.is_empty() {
+        order
+    } else {
+        format!("ORDER BY {order}")
+    }
+}
+
 impl Source for SqliteTable {
     fn describe(&self) -> Description {
         Description {
@@ -217,7 +251,7 @@ impl Source for SqliteTable {
             };
             match &self.definition {
                 Some(table) => push(Row {
-                    cells: &[Cell::Untyped(
+                    cells: &[Cell::Json(
                         &exported_row::envelope(table, row.cells).map_err(bad_row)?,
                     )],
                     ..row
