@@ -119,7 +119,7 @@ fn edits_come_back() {
          UPDATE books SET title = 1984, in_print = TRUE, rating = 0.1, added = datetime(added, '+1 \
          day'), tags = json_insert(tags, '$[#]', 'new');
          INSERT INTO writers VALUES ('Homer');
-         INSERT INTO books VALUES (NULL, '', 'Homer', 0, 2, 60, x'01', '[\n]');
+         INSERT INTO books VALUES (NULL, '', 'Homer', 0, 2, datetime(60, 'unixepoch'), x'01', '[\n]');
          ALTER TABLE stock_levels DROP copies;
          ALTER TABLE stock_levels ADD copies INTEGER DEFAULT 9",
     );

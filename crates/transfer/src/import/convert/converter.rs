@@ -9,7 +9,7 @@ use jiff::tz::TimeZone;
 
 use super::mapping::Mapping;
 use super::names::{SPELLINGS, spelling};
-use super::plan::{Plan, ROOT};
+use super::plan::{Id, Plan, ROOT};
 use super::row::Item;
 use super::target::Target;
 use super::time::{Hints, parse_zone};
@@ -199,7 +199,8 @@ impl<'a> Converter<'a> {
                     &mut node.takes_text
                 } = takes;
                 (round, probes_doubt) = (0, false);
-            } else if learn(plan, &out.unknown, &answers, context.spelling) {
+            } else if let Some((id, own)) = first_answers(types, out, answers.clone())? {
+                plan.learn(id, &own, |name| spelling(name, context.spelling));
                 round = 0;
             } else if !out.unknown.is_empty() && round + 1 < 2 * SPELLINGS {
                 round += 1;
@@ -220,18 +221,35 @@ impl<'a> Converter<'a> {
     }
 }
 
-/// Records the answers about the first position that has any. Returns false if there is none.
-fn learn(plan: &mut Plan, unknown: &[u32], answers: &[Answer], spelled: usize) -> bool {
-    let first = answers.iter().find_map(|answer| match answer.probe {
-        Probe::Bytes(id) | Probe::Float(id) if unknown.contains(&id) => Some((id, answer.probe)),
+/// Returns the first position that has answers, with all of them.
+fn first_answers(
+    types: Types<'_>,
+    out: &Output,
+    mut answers: Vec<Answer>,
+) -> Result<Option<(Id, Vec<Answer>)>> {
+    let position = |answer: &Answer| match answer.probe {
+        Probe::Bytes(id) | Probe::Float(id) => Some(id),
         _ => None,
-    });
-    if let Some((id, probe)) = first {
-        let own: Vec<_> = answers
-            .iter()
-            .filter(|answer| answer.probe == probe)
-            .collect();
-        plan.learn(id, &own, |name| spelling(name, spelled));
+    };
+    let Some(id) = answers
+        .iter()
+        .filter_map(position)
+        .find(|id| out.unknown.contains(id))
+    else {
+        return Ok(None);
+    };
+    answers.retain(|answer| position(answer) == Some(id));
+    if !answers[0].is_final && answers[0].probe == Probe::Bytes(id) {
+        // Some variants refuse bytes without saying what they expect.
+        let json = out
+            .json
+            .replace(&Probe::Bytes(id).to_string(), &Probe::Float(id).to_string());
+        let more = types.documents()?.ask(Json::unchecked(&json))?;
+        answers.splice(
+            ..0,
+            more.into_iter()
+                .filter(|answer| position(answer) == Some(id)),
+        );
     }
-    first.is_some()
+    Ok(Some((id, answers)))
 }

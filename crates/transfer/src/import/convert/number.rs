@@ -47,6 +47,22 @@ impl Exact {
         self.digits.checked_mul(power(self.exponent)?)
     }
 
+    pub fn without_exponent(self) -> Option<String> {
+        let sign = if self.is_negative { "-" } else { "" };
+        if self.exponent >= 0 {
+            return Some(format!("{sign}{}", self.magnitude()?));
+        }
+        let (one, width) = (
+            power(-self.exponent)?,
+            self.exponent.unsigned_abs() as usize,
+        );
+        Some(format!(
+            "{sign}{}.{:0width$}",
+            self.digits / one,
+            self.digits % one
+        ))
+    }
+
     /// Returns the integer that is nearest to the product.
     pub fn times(self, factor: u64) -> Option<i128> {
         let product = self.digits.checked_mul(factor.into())?;

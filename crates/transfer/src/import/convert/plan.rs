@@ -243,18 +243,18 @@ impl Plan {
     }
 
     /// Records the refusals of the probe at a position. `spell` gives the name under which a hidden field was offered.
-    pub fn learn(&mut self, id: Id, answers: &[&Answer], spell: impl Fn(&str) -> String) {
-        let (parent, first) = (self[id].parent, answers[0]);
+    pub fn learn(&mut self, id: Id, answers: &[Answer], spell: impl Fn(&str) -> String) {
+        let (parent, first) = (self[id].parent, &answers[0]);
         self[id].target = match Target::of(&first.expected) {
             Target::Enum if self[parent].expected.starts_with("adjacently") => Target::Tag,
             target => target,
         };
         if !first.is_final {
-            self[id].choices = answers
-                .iter()
-                .map(|answer| Target::of(&answer.expected))
-                .collect();
-            self[id].choices.dedup();
+            for target in answers.iter().map(|answer| Target::of(&answer.expected)) {
+                if !self[id].choices.contains(&target) {
+                    self[id].choices.push(target);
+                }
+            }
         } else if self[id].target == Target::Struct {
             self[id].expected.clone_from(&first.expected);
             // Instances of a generic type have one name, so only the third of them is taken for a recursion.

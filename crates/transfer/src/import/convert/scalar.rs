@@ -92,7 +92,12 @@ impl Scalar {
             }
             (Self::Decimal, _) => {
                 let is_finite = |digits: &str| digits.parse().is_ok_and(f64::is_finite);
-                push_quoted(&input.digits().filter(|digits| is_finite(digits))?, json);
+                let digits = input.digits().filter(|digits| is_finite(digits))?;
+                let plain = digits
+                    .contains(['e', 'E'])
+                    .then(|| Exact::parse(&digits)?.without_exponent())
+                    .flatten();
+                push_quoted(plain.as_deref().unwrap_or(&digits), json);
             }
             (Self::Text, Input::Bytes(bytes)) => push_quoted(str::from_utf8(bytes).ok()?, json),
             (Self::Text, _) => push_quoted(

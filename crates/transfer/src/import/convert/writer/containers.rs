@@ -186,7 +186,7 @@ impl Writer<'_> {
     /// Returns the struct that the tags of an object select. For an untagged enum, its names do.
     fn variant(&mut self, mut id: Id, entries: &[Entry<'_>]) -> Id {
         let cells = self.context.cells;
-        if self.plan[id].choices.len() > 1 {
+        if !self.plan[id].choices.is_empty() {
             let present = entries.iter().filter(|(_, item)| !item.is_null(cells));
             id = self.plan.variant(
                 id,

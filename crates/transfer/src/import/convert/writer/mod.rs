@@ -177,7 +177,7 @@ impl<'a> Writer<'a> {
         }
     }
 
-    /// Returns the target of a position. Among choices, it is the first that takes the value, and text is the last resort.
+    /// Returns the target of a position. Among choices, it is the first that takes the value with the least conversion.
     fn target(&mut self, id: Id, input: &Input<'_>) -> Target {
         let node = &self.plan[id];
         if node.choices.is_empty() {
@@ -203,13 +203,26 @@ impl<'a> Writer<'a> {
             [only] if only.is_temporal() || only == Target::Tag => only,
             _ if !self.context.converts_choices => Target::Unread,
             _ => {
-                let is_text = |target: &&Target| **target == Target::Scalar(Scalar::Text);
-                let is_typed_text = matches!(input, Input::Text(_));
+                let rank = |target: &&Target| match (target, input) {
+                    (Target::Scalar(Scalar::Text), Input::Text(_))
+                    | (Target::Scalar(Scalar::Float), Input::Real(_)) => 0,
+                    (Target::Scalar(Scalar::Float), Input::Number(digits))
+                        if digits.contains('.') =>
+                    {
+                        0
+                    }
+                    (Target::Scalar(Scalar::Text), _) | (_, Input::Text(_)) => 3,
+                    (
+                        Target::Scalar(Scalar::Signed(_) | Scalar::Unsigned(_) | Scalar::Float),
+                        _,
+                    ) => 1,
+                    _ => 2,
+                };
                 *node
                     .choices
                     .iter()
                     .filter(takes)
-                    .min_by_key(|one| is_text(one) != is_typed_text)
+                    .min_by_key(rank)
                     .unwrap_or(&node.target)
             }
         }
