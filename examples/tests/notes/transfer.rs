@@ -7,13 +7,13 @@ fn an_import_names_the_first_bad_line_and_continues_from_there() {
     let folder = Folder::new();
     let line = |number: usize| json!({"text": number.to_string(), "color": "red"}).to_string();
     let mut lines = (1..=2_500).map(line).collect::<Vec<_>>();
-    lines[1_203] = r#"{"text": "a", "color": 5}"#.to_owned();
+    lines[1_203] = r#"{"text": "a", "color": true}"#.to_owned();
     let file = folder.path().join("notes.jsonl");
     fs::write(&file, lines.join("\n")).unwrap();
     let (status, error) = folder.error(&["import", "notes", "notes.jsonl"], "");
     assert_eq!(status, 1);
-    let expected = "error: line 1204: color: invalid type: integer `5`, expected a string\n1,000 \
-                    documents are stored. Continue with --resume\n";
+    let expected = "error: line 1204: color: invalid type: boolean `true`, expected a string\n\
+                    1,000 documents are stored. Continue with --resume\n";
     assert_eq!(error, expected);
 
     lines[1_203] = line(1_204);
@@ -58,7 +58,7 @@ fn an_import_reads_arrays_and_byte_order_marks_and_keeps_ids() {
                  \"colour\": \"red\"}\n]\n";
     let message = String::from_utf8(folder.run(&["import", "notes"], array).stderr).unwrap();
     assert!(
-        message.starts_with("2 documents are stored") && message.contains("colour"),
+        message.ends_with("\"colour\"\n2 documents are stored\n"),
         "{message}"
     );
     assert_eq!(folder.json(&["get", "notes", "7"])[0]["text"], "b");
@@ -137,7 +137,7 @@ fn notes_go_from_mongodb_through_sqlite_and_csv() {
     let note =
         r#"{"_id": {"$numberLong": "7"}, "text": {"$date": {"$numberLong": "0"}}, "color": "red"}"#;
     folder.text_of(&["import", "notes", "--mongodb"], note);
-    let csv = "id,text,color\r\n7,1970-01-01T00:00:00Z,red\r\n";
+    let csv = "id,text,color\r\n7,1970-01-01T00:00:00.000Z,red\r\n";
     let file = folder.path().join("notes.db");
     let file = file.to_str().unwrap();
     for is_served in [false, true] {

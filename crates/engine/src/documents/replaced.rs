@@ -22,11 +22,13 @@ pub fn table_name(collection: &CollectionName) -> String {
     format!("replaced/{}", collection.encoded())
 }
 
-/// Returns whether an index derives the former keys of short documents. Expiry looks keys up by id, and the map
+/// Returns whether an index derives the former keys of short documents. Expiry and foreign keys look keys up by id, and the map
 /// function of a hand-written view may not repeat its results.
 pub fn derives_keys(view: &dyn view::Serialized, schematic: &Schematic) -> bool {
     let name = view.view_name();
-    view.kind() != ViewKind::Custom && schematic.expiry_index(&name.collection).is_none()
+    view.kind() != ViewKind::Custom
+        && schematic.expiry_index(&name.collection).is_none()
+        && !schematic.foreign_keys().iter().any(|key| key.index == name)
 }
 
 /// Returns the indexes that read the table of a collection.

@@ -1,13 +1,20 @@
-//! The index lookups of foreign keys: whether a document refers to an id, and the documents that refer to an id.
+//! The index lookups of foreign keys: the ids that a document refers to, and the documents that refer to an id.
 
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_store::{Direction, Plan, Read};
 
 use crate::Result;
 use crate::views::entry::EntryRange;
-use crate::views::{ViewIndex, key_part};
+use crate::views::{ViewIndex, emitted, key_part};
 
 impl ViewIndex {
+    /// Returns the keys of a document in this eager index, ascending.
+    pub(crate) fn keys_of(&self, plan: &Plan<'_>, id: &[u8]) -> Result<Vec<Vec<u8>>> {
+        let row = plan.get(self.tables()?.emitted, id)?.unwrap_or_default();
+        let keys = emitted::decode(&row).ok_or_else(|| self.damaged_entry())?;
+        Ok(keys.into_iter().map(<[u8]>::to_vec).collect())
+    }
+
     /// Returns whether a document has this key.
     pub(crate) fn has_entry(&self, plan: &Plan<'_>, key: &[u8], id: &DocumentId) -> Result<bool> {
         crate::tables::has_row(

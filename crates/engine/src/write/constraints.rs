@@ -6,17 +6,17 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bonsaidb_core::document::{BorrowedDocument, DocumentId, OwnedDocument};
+use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::internal::catalog::reference_field::{ForeignKey, OnDelete};
 use bonsaidb_core::schema::{CollectionName, Schematic, ViewName};
 use bonsaidb_core::transaction::Command;
 use bonsaidb_store::Plan;
 
 use super::expiry_fence;
+use crate::Result;
 use crate::context::Context;
-use crate::documents::{Collection, Documents};
+use crate::documents::Collection;
 use crate::views::{DocumentWrite, EagerUpdates, EntryRange, Expired, ViewIndex};
-use crate::{Result, user_code};
 
 /// A foreign key, and its open index.
 pub(super) struct Link {
@@ -53,36 +53,13 @@ impl Link {
     }
 
     /// Returns the keys of a document's field, ascending.
-    pub fn keys_of(
-        &self,
-        context: &Context,
-        plan: &Plan<'_>,
-        id: &DocumentId,
-    ) -> Result<Vec<Vec<u8>>> {
-        let (reader, collection) = (plan, context.collection(self.source())?);
-        let Some(OwnedDocument { header, contents }) =
-            (Documents { reader, collection }).get(id)?
-        else {
-            return Ok(Vec::new());
-        };
-        let document = BorrowedDocument {
-            header,
-            contents: contents[..].into(),
-        };
-        let index = self.key.field_index(&context.schematic)?;
-        let mappings = user_code::call(format_args!("the index `{}`", self.key.index), || {
-            index.map(&document)
-        })?;
-        Ok(mappings
-            .into_iter()
-            .map(|mapping| mapping.key.into_vec())
-            .collect())
+    pub fn keys_of(&self, plan: &Plan<'_>, id: &[u8]) -> Result<Vec<Vec<u8>>> {
+        Ok(self.key.field_keys(self.index.keys_of(plan, id)?))
     }
 
     /// Whether the document `id` refers to `target`. `keys` caches its keys, so that all tests of a long list read them once.
     pub fn refers(
         &self,
-        context: &Context,
         plan: &Plan<'_>,
         id: &DocumentId,
         target: &[u8],
@@ -94,7 +71,7 @@ impl Link {
         }
         let keys = match keys {
             Some(keys) => keys,
-            None => keys.insert(self.keys_of(context, plan, id)?),
+            None => keys.insert(self.keys_of(plan, id)?),
         };
         Ok(keys.binary_search(&key).is_ok())
     }

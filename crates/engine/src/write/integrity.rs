@@ -119,13 +119,7 @@ impl<'a> TransactionPlanner<'a> {
                 let remains = deferred.checks_references
                     && self.restored.is_none()
                     && (!deferred.has_replaced
-                        || new.link.refers(
-                            &self.writer.context,
-                            plan,
-                            &new.id,
-                            &new.target,
-                            &mut keys,
-                        )?);
+                        || new.link.refers(plan, &new.id, &new.target, &mut keys)?);
                 let next = all.as_slice().first();
                 if !next.is_some_and(|next| std::ptr::eq(next.link, new.link) && next.id == new.id)
                 {
@@ -263,12 +257,7 @@ impl<'a> TransactionPlanner<'a> {
             writes.replace(plan, id.clone(), &row, Revision::new(&contents), &contents)?;
         }
         // A serde default can bring the reference back.
-        if !keeps_id
-            || link
-                .keys_of(&self.writer.context, plan, id)?
-                .iter()
-                .any(|key| is_selected(key))
-        {
+        if !keeps_id || link.keys_of(plan, id)?.iter().any(|key| is_selected(key)) {
             return Err(core::Error::user_code(format!(
                 "field `{}` of `{}` cannot be cleared: it is part of the natural id, or does not \
                  read back as it was written",

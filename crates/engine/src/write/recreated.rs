@@ -44,7 +44,7 @@ impl<'a> TransactionPlanner<'a> {
     ) -> Result<()> {
         for StaleReference { link, id, target } in stale {
             if let OnDelete::Clear(clear) = link.key.on_delete
-                && link.refers(&self.writer.context, plan, &id, &target, &mut None)?
+                && link.refers(plan, &id, &target, &mut None)?
             {
                 self.clear(plan, link, clear, &id, &BTreeSet::from([target]))?;
             }

@@ -242,10 +242,8 @@ struct Text {
 
 #[test]
 fn a_key_that_is_too_long_hides_no_other_document() {
-    let db = Database::open::<Text>(StorageConfiguration::new(
-        tempfile::tempdir().unwrap().path(),
-    ));
-    let db = db.unwrap();
+    let folder = tempfile::tempdir().unwrap();
+    let db = Database::open::<Text>(StorageConfiguration::new(folder.path())).unwrap();
     // Zeros take more room in a key than other bytes.
     for text in [
         "short".to_owned(),

@@ -30,6 +30,9 @@ pub(super) struct Checkpoint {
     /// Whether one of them was stored before the target of a reference.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_deferred: bool,
+    /// A Bloom filter of the zone and the units that they were given. A later run may add to these.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hints: Option<u128>,
 }
 
 impl Checkpoint {
@@ -89,34 +92,6 @@ impl Checkpoints {
             this.unfinished = this.unfinished.or(decode(outputs.next())?);
         }
         Ok(Some(this))
-    }
-
-    /// Returns whether an import into a collection has finished. It is [recorded](Self::mark_imported) only for expiring targets.
-    pub fn is_imported(database: &dyn Service, collection: &CollectionName) -> core::Result<bool> {
-        let keys = KeyTransaction::new()
-            .in_namespace(checkpoint_namespace(1))
-            .get(imported_key(collection));
-        match database.call(Request::Write(Write::with_keys(Transaction::new(), keys))) {
-            Err(core::Error::PermissionDenied(_)) => Ok(false),
-            read => Ok(matches!(
-                read?.into_applied()?.keys.into_vec()[..],
-                [Output::Value(Some(_))]
-            )),
-        }
-    }
-
-    /// Adds to the transaction of a batch whether it ends the import. A database with references has one shard.
-    pub fn mark_imported(
-        keys: KeyTransaction,
-        collection: &CollectionName,
-        end: Checkpoint,
-    ) -> KeyTransaction {
-        let key = imported_key(collection);
-        if end.is_finished {
-            keys.set(key, end.rows)
-        } else {
-            keys.delete(key)
-        }
     }
 
     /// Returns the position from which each shard continues.
@@ -197,10 +172,6 @@ impl Checkpoints {
     fn key(&self, collection: &CollectionName) -> String {
         format!("{collection}/{}", self.name)
     }
-}
-
-fn imported_key(collection: &CollectionName) -> String {
-    format!("{collection} imported")
 }
 
 fn decode<T: DeserializeOwned>(output: Option<Output>) -> core::Result<Option<T>> {

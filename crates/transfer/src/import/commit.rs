@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use super::batch::BATCH_ROWS;
 use super::checkpoint::{Checkpoint, Checkpoints};
 use super::convert::{Converted, Document};
-use super::expired::{self, ExpiringTarget};
+use super::expired;
 use crate::dump::manifest::is_expiring_target;
 use crate::report::has_news;
 
@@ -173,13 +173,11 @@ impl Committer<'_> {
         else {
             return Ok(false);
         };
-        if broken.target == *self.collection {
-            let may_be_imported = self.commit.end.rows > documents.len() as u64
-                || documents.iter().any(|one| one.id.as_ref() == Some(id));
-            return Ok(may_be_imported && is_expiring_target(self.schematic, self.collection));
-        }
-        let target = ExpiringTarget::find(self.database, self.schematic, &broken.target)?;
-        Ok(target.is_some_and(|target| target.may_have_had(id)))
+        let is_in_batch = broken.target == *self.collection
+            && documents.iter().any(|one| one.id.as_ref() == Some(id));
+        Ok(is_expiring_target(self.schematic, &broken.target)
+            && (is_in_batch
+                || !expired::imported(self.database, &broken.target, [id].into_iter())?.is_empty()))
     }
 
     fn store_all(&mut self, documents: &[Document], outcome: &mut Outcome) -> Result<(), Refusal> {
@@ -208,7 +206,11 @@ impl Committer<'_> {
                     match checkpoints.advance(self.collection, shard, self.commit.end)? {
                         None => continue,
                         Some(keys) if is_expiring_target(self.schematic, self.collection) => Some(
-                            Checkpoints::mark_imported(keys, self.collection, self.commit.end),
+                            part.iter()
+                                .filter_map(|one| one.id.as_ref())
+                                .fold(keys, |keys, id| {
+                                    expired::remember(keys, self.collection, id)
+                                }),
                         ),
                         keys => keys,
                     }

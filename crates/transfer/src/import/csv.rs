@@ -13,6 +13,9 @@ use super::source::{
 };
 use crate::{Cell, Error, Result};
 
+const NEEDS_ESCAPES: &str = "this may be PostgreSQL's text format, where \\N is NULL, \\n a line \
+                             break, and a quote is text. Set `escapes` to true or false";
+
 /// A CSV file in UTF-8. The ids are in a first column `id`, or else in `_id`, or else in any column `id`.
 #[derive(Debug)]
 pub struct Csv<R> {
@@ -80,14 +83,17 @@ impl<R: Read> Csv<R> {
             name: (*name).to_owned(),
             role: match *name {
                 "_doc" => Role::Document,
+                "_absent" => Role::Ignored,
                 _ if Some(name) == id => Role::IdAndField,
                 _ => Role::Field,
             },
         };
+        let columns = names.iter().map(column).collect();
+        parser.quotes_all = parser.raw.starts_with(b"\"");
         Ok(Self {
             name: name.into(),
             input,
-            columns: names.iter().map(column).collect(),
+            columns,
             parser,
         })
     }
@@ -141,6 +147,8 @@ struct Parser {
     delimiter: u8,
     null: Option<String>,
     has_escapes: Option<bool>,
+    /// Whether even the header has quotes.
+    quotes_all: bool,
     /// The record as the input has it, with its line end.
     raw: Vec<u8>,
     /// The unquoted cells, and the end of each. Only `count` are of this record.
@@ -159,6 +167,7 @@ impl Parser {
             delimiter,
             null: None,
             has_escapes: None,
+            quotes_all: false,
             raw: Vec::new(),
             text: vec![0; 1 << 10],
             ends: vec![0; COLUMNS_MAX],
@@ -292,6 +301,20 @@ impl Parser {
             } else {
                 cell.len()
             };
+            // In that format, quotes are text. Two of them could merge the rows between them.
+            let is_doubtful = || {
+                !cell.is_empty()
+                    && (!cell.contains(['\t', '\r', '\n', '"', ','])
+                        || (cell.contains('\t') && cell.contains('\n')))
+            };
+            if is_quoted
+                && self.may_have_escapes()
+                && !self.quotes_all
+                && !columns.is_empty()
+                && is_doubtful()
+            {
+                return Err(malformed(NEEDS_ESCAPES));
+            }
             cells.push(if is_quoted && cell.is_empty() {
                 Cell::Text("")
             } else if is_quoted || columns.is_empty() {
@@ -304,8 +327,11 @@ impl Parser {
         Ok(cells)
     }
 
+    const fn may_have_escapes(&self) -> bool {
+        self.delimiter == b'\t' && self.has_escapes.is_none()
+    }
+
     fn unquoted<'c>(&self, cell: &'c str) -> Result<Cell<'c>, &'static str> {
-        let may_have_escapes = self.delimiter == b'\t' && self.has_escapes.is_none();
         match (
             cell,
             self.null
@@ -316,12 +342,10 @@ impl Parser {
             ("", _) => Ok(Cell::Text("")),
             (_, Some(marker)) if cell == marker => Ok(Cell::Null),
             (_, marker)
-                if may_have_escapes && (has_escape(cell) || (cell, marker) == (r"\N", None)) =>
+                if self.may_have_escapes()
+                    && (has_escape(cell) || (cell, marker) == (r"\N", None)) =>
             {
-                Err(
-                    "this may be PostgreSQL's text format, where \\N is NULL and \\n a line break. Set \
-                 `escapes` to true or false",
-                )
+                Err(NEEDS_ESCAPES)
             }
             (r"\N" | "NULL", None) => {
                 Err("if that means NULL, set `null` to it. If it is text, set `null` to ''")

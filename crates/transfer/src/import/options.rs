@@ -76,7 +76,7 @@ impl Import {
         pub fn text(column: impl Into<String>) { texts.push(column.into()) }
 
         /// Sets the unit of numbers that are times or durations. `path` is a column, a nested field without indexes such as
-        /// `events.at`, or `*` for all others. Without a unit, such a number is an error.
+        /// `events.at`, or else `*` for all. Without a unit, such a number is an error.
         pub fn unit(path: impl Into<String>, unit: Unit) { units.push((path.into(), unit)) }
 
         /// Sets the zone of times without an offset, such as `UTC`, `+01:00` or `Europe/Oslo`. Without one, such a time is an

@@ -66,6 +66,14 @@ pub(super) fn run<D: Destination>(
         }
         None => vec![Checkpoint::default()],
     };
+    let hints = mapping.hint_filter();
+    if positions
+        .iter()
+        .any(|position| position.hints.unwrap_or(0) & !hints.unwrap_or(0) != 0)
+    {
+        let text = "the imported rows had another zone or unit: pass the same, or `restart`";
+        return Err(Error::Checkpoint(text.to_owned()));
+    }
     let generation = positions
         .first()
         .ok_or_else(|| core::Error::protocol("the database has no shard"))?
@@ -99,6 +107,7 @@ pub(super) fn run<D: Destination>(
         batch: Batch::default(),
         end: Checkpoint {
             generation,
+            hints,
             ..Checkpoint::default()
         },
         progress: 0,

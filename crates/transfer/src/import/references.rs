@@ -13,7 +13,7 @@ use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_core::{BrokenReference, Error, Result};
 use serde::{Deserialize, Serialize};
 
-use super::expired::ExpiringTarget;
+use super::expired;
 use crate::dump::manifest::short_name;
 
 /// The most times that a page is read again, after the actions for expired targets.
@@ -110,11 +110,8 @@ fn try_page(
         {
             let targets = targets(schematic, key, &documents)?;
             if let Some(broken) = find_dangling(database, key, &documents, &targets)? {
-                let expiring =
-                    ExpiringTarget::find(database, schematic, &key.target)?.filter(|_| may_change);
-                let has_changed = expiring.map_or(Ok(false), |target| {
-                    target.apply(database, key, &documents, &targets)
-                })?;
+                let has_changed =
+                    may_change && expired::apply(database, key, &documents, &targets)?;
                 return Ok((!has_changed).then_some(Checked::Dangling(broken)));
             }
         }

@@ -119,7 +119,8 @@ fn edits_come_back() {
          UPDATE books SET title = 1984, in_print = TRUE, rating = 0.1, added = datetime(added, '+1 \
          day'), tags = json_insert(tags, '$[#]', 'new');
          INSERT INTO writers VALUES ('Homer');
-         INSERT INTO books VALUES (NULL, '', 'Homer', 0, 2, datetime(60, 'unixepoch'), x'01', '[\n]');
+         INSERT INTO books VALUES (NULL, '', 'Homer', 0, 2,
+             datetime(60, 'unixepoch'), x'01', '[\n]');
          ALTER TABLE stock_levels DROP copies;
          ALTER TABLE stock_levels ADD copies INTEGER DEFAULT 9",
     );
@@ -195,7 +196,10 @@ fn csv_has_the_same_columns_and_comes_back() {
             .collect::<Vec<_>>(),
         [
             "id,title,writer,in_print,rating,added,cover,tags",
-            r#"1,"R.U.R., a play",Čapek,true,4.5,2023-11-14T22:13:20.000000000Z,00ff,"[""robots""]""#,
+            concat!(
+                r#"1,"R.U.R., a play",Čapek,true,4.5,"#,
+                r#"2023-11-14T22:13:20.000000000Z,00ff,"[""robots""]""#
+            ),
             r#"2,"",,false,2.0,1970-01-01T00:00:00.000000000Z,"",[]"#,
             "",
         ]

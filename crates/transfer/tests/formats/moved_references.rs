@@ -25,21 +25,21 @@ struct Item {
 }
 
 #[derive(Debug, Serialize, Deserialize, Collection)]
-#[collection(name = "wishes")]
-struct Wish {
+#[collection(name = "bookmarks")]
+struct Bookmark {
     #[references(on_delete = clear)]
     items: Vec<Ref<Item>>,
 }
 
 #[derive(Debug, Schema)]
-#[schema(name = "shop", collections = [Cart, Item, Wish])]
+#[schema(name = "shop", collections = [Cart, Item, Bookmark])]
 struct Shop;
 
-/// Stores two carts with an item each, and a wish for both items.
+/// Stores two carts with an item each, and a bookmark for both items.
 fn filled(shop: Database) -> Database {
     Cart::push_all([None; 2].map(|until| Cart { until }), &shop).unwrap();
     Item::push_all([1, 2].map(Ref::new).map(|cart| Item { cart }), &shop).unwrap();
-    Wish {
+    Bookmark {
         items: [1, 2].map(Ref::new).into(),
     }
     .push_into(&shop)
@@ -55,7 +55,7 @@ fn has_only_the_second(shop: &Database) {
             .collect::<Vec<_>>(),
         [2]
     );
-    assert_eq!(all::<Wish>(shop)[0].1.items, [Ref::new(2)]);
+    assert_eq!(all::<Bookmark>(shop)[0].1.items, [Ref::new(2)]);
 }
 
 #[test]
@@ -71,7 +71,7 @@ fn a_target_is_not_renumbered() {
     let run = |import: &Import, name| import.run(&mut file.table(name).unwrap(), &shop, name);
     run(&renumbering, "items").unwrap_err();
     assert_eq!((all::<Cart>(&shop).len(), all::<Item>(&shop).len()), (2, 2));
-    run(&renumbering, "wishes").unwrap();
+    run(&renumbering, "bookmarks").unwrap();
     run(&Import::new().ignore("id"), "carts").unwrap();
     assert_eq!(all::<Cart>(&shop).len(), 4);
 }
@@ -88,12 +88,13 @@ fn an_expiry_after_the_export_cascades_and_clears() {
         .import(&Import::new(), &copy)
         .unwrap();
     has_only_the_second(&copy);
+    assert!(!report.imported[0].1.warnings.is_empty());
     let warning = report.imported[1].1.warnings.first().unwrap();
     assert!(warning.contains("expired, the row is deleted"), "{warning}");
 
-    file.execute("PRAGMA foreign_keys = OFF; UPDATE items SET cart = 99 WHERE id = 2");
+    file.execute("PRAGMA foreign_keys = OFF; UPDATE carts SET id = 9 WHERE id = 2");
     let error = import::<Shop>(&file.path).unwrap_err();
-    assert!(error.contains("99"), "{error}");
+    assert!(error.contains("does not exist"), "{error}");
 }
 
 #[test]

@@ -2,11 +2,11 @@
 
 use std::ops::ControlFlow;
 
-use bonsaidb_transfer::import::{Csv, ExtendedJson, Import, JsonLines, Report};
+use bonsaidb_transfer::import::{Csv, ExtendedJson, Import, JsonLines, Report, Unit};
 use bonsaidb_transfer::internal::remote;
 use serde_json::{Value, json};
 
-use crate::support::{Note, all, collection, fails, from_csv, from_source, open, with};
+use crate::support::{Note, all, collection, fails, from_csv, from_source, open, run, with};
 
 collection!({
     struct Free(Value);
@@ -34,6 +34,8 @@ fn a_marker_of_null_is_asked_for() {
 
     let tsv = || Csv::with_format("", &b"text\tnumber\na\\nb\t1\n\\N\t2"[..], b'\t', &[]).unwrap();
     fails(texts(tsv().null(r"\N")), "`escapes`");
+    let merging = Csv::with_format("", &b"id\ttext\n1\t\"a\n2\t27\""[..], b'\t', &[]);
+    fails(texts(merging.unwrap()), "`escapes`");
     fails(texts(tsv().escapes(false)), "line 3: column `text`");
     assert_eq!(texts(tsv().escapes(true)).unwrap(), json!(["a\nb", null]));
 }
@@ -102,4 +104,21 @@ fn a_field_called_error_is_no_placeholder() {
     let line = || JsonLines::new("", &br#"{"id": 1, "error": "full"}"#[..]);
     assert_eq!(from_source::<Job>(&mut line()).unwrap()[0].error, "full");
     fails(from_source::<Note>(&mut line()), "placeholder");
+}
+
+#[test]
+fn one_import_has_one_meaning_of_its_times() {
+    let (db, csv) = (open::<Note>(), "number\n1");
+    let utc = Import::new().resume().zone("UTC");
+    run(&utc, &db, csv).unwrap();
+    fails(
+        run(&utc.clone().zone("Asia/Tokyo"), &db, csv),
+        "another zone",
+    );
+    let all = utc.unit("*", Unit::Seconds);
+    run(&all, &db, csv).unwrap();
+    fails(
+        run(&all.unit("typo", Unit::Nanoseconds), &db, csv),
+        "either for all",
+    );
 }

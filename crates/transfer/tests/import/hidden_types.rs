@@ -27,6 +27,7 @@ fn a_flattened_option_is_never_cleared() {
         at: SystemTime,
         parts: u8,
         bank: String,
+        note: Option<String>,
     }
     collection!({
         struct Order {
@@ -34,11 +35,13 @@ fn a_flattened_option_is_never_cleared() {
             payment: Option<Payment>,
         }
     });
-    let rows = from_csv::<Order>("at,parts,bank\n,,\n1970-01-01T00:00Z,5.0,12\n,,").unwrap();
+    let rows =
+        from_csv::<Order>("at,parts,bank,note\n,,,\n1970-01-01T00:00Z,5.0,12,\n,,,").unwrap();
     let paid = Payment {
         at: SystemTime::UNIX_EPOCH,
         parts: 5,
         bank: "12".into(),
+        note: None,
     };
     assert_eq!(
         rows,
@@ -137,4 +140,41 @@ fn the_work_is_linear() {
     };
     let (few, many) = (reads(6), reads(8));
     assert!(many <= 5 * few, "{few} and {many}");
+}
+
+#[test]
+fn text_stays_as_it_is_where_it_can() {
+    #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+    #[serde(untagged)]
+    enum Loose {
+        Number(u8),
+        Text(String),
+    }
+    #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+    enum Grade {
+        #[serde(rename = "")]
+        Blank,
+    }
+    #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+    struct Label {
+        code: String,
+        size: Option<u8>,
+    }
+    collection!({
+        struct Row {
+            a: Option<Loose>,
+            b: Option<Loose>,
+            grade: Option<Grade>,
+            map: Option<BTreeMap<String, u8>>,
+            #[serde(flatten)]
+            label: Option<Label>,
+        }
+    });
+    let row = |csv| from_csv::<Row>(csv).unwrap().remove(0);
+    assert_eq!(row("a,b\n007,1.5").a, Some(Loose::Text("007".into())));
+    assert_eq!(row("grade\n\"\"").grade, Some(Grade::Blank));
+    assert_eq!(row("code,size\n,").label, None);
+    assert_eq!(row("code\n\"\"\"x\"\"\"").label.unwrap().code, "\"x\"");
+    fails(import::<Row>(&json!([{"map": {"a": null}}])), "map.a");
+    fails(from_csv::<Row>("a++\n1"), "no such field");
 }

@@ -164,7 +164,7 @@ fn foreign_json_is_converted_at_any_depth() {
 fn neither_a_unit_nor_a_zone_is_guessed() {
     for (name, cell, option) in [
         ("system", Integer(SECONDS), "`unit`"),
-        ("jiff_date", Untyped("20240115"), "`unit`"),
+        ("jiff_date", Integer(20_240_115), "`unit`"),
         ("jiff_duration", Real(1.5), "`unit`"),
         ("chrono", Text("2023-11-14 22:14:00"), "`zone`"),
         ("millis", Text("2023-11-14"), "`zone`"),
@@ -205,7 +205,6 @@ fn the_days_of_a_duration_have_their_own_sign() {
         "-00:00:01.5",
         "-1 days +23:59:58.5",
         "-1 day, 23:59:58.500000",
-        "-1 23:59:58.5",
     ] {
         let row = import(text).unwrap().remove(0);
         let millis = [
@@ -214,6 +213,7 @@ fn the_days_of_a_duration_have_their_own_sign() {
         ];
         assert_eq!(millis, [-1_500; 2], "{text}");
     }
+    import("-1 2:00:00").unwrap_err();
     fails(import("1 mon 00:00:01"), "without months");
 }
 

@@ -340,7 +340,10 @@ fn new_warnings(seen: &Report, report: &Report) -> Vec<String> {
         .collect();
     let ignored = (!names.is_empty()).then(|| {
         let names = names.join(", ");
-        format!("these fields are left out, since the type of the collection does not have them: {names}")
+        format!(
+            "these fields are left out, since the type of the collection does not have \
+             them: {names}"
+        )
     });
     report
         .warnings

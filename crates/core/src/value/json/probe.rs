@@ -60,20 +60,18 @@ pub(super) fn answers(read: impl FnOnce() -> Result<(), Error>) -> Vec<Answer> {
     let result = catch_unwind(AssertUnwindSafe(read));
     let mut answers = ANSWERS.take().unwrap_or_default();
     if let (Some(last), Ok(Err(error))) = (answers.last_mut(), result) {
-        last.is_final = error
-            .to_string()
-            .contains(&format!("expected {}", last.expected));
+        last.is_final = error.is_answer;
     }
     answers
 }
 
-/// Records a refusal, if it is that of a probe.
+/// Records the refusal of a probe. Returns false for another value.
 #[allow(
     clippy::cast_possible_truncation,
     clippy::cast_sign_loss,
     clippy::float_cmp
 )] // A probe is exact.
-pub(super) fn record(found: Unexpected<'_>, expected: &dyn Expected) {
+fn record(found: Unexpected<'_>, expected: &dyn Expected) -> bool {
     let probe = match found {
         Unexpected::Bytes(&[0xff, 0xfe, 0xfd, a, b, c, d]) => {
             Probe::Bytes(u32::from_be_bytes([a, b, c, d]))
@@ -81,7 +79,7 @@ pub(super) fn record(found: Unexpected<'_>, expected: &dyn Expected) {
         Unexpected::Float(number) if number.fract() == FRACTION => Probe::Float(number as u32),
         Unexpected::Str(TEXT) => Probe::Text,
         Unexpected::Unit => Probe::Null,
-        _ => return,
+        _ => return false,
     };
     if let Some(mut answers) = ANSWERS.take() {
         if answers.len() < ANSWERS_MAX {
@@ -93,21 +91,43 @@ pub(super) fn record(found: Unexpected<'_>, expected: &dyn Expected) {
         }
         ANSWERS.set(Some(answers));
     }
+    true
 }
 
 /// The error of the JSON deserializer.
 #[derive(Debug)]
-pub(crate) struct Error(serde_json::Error);
+pub(crate) struct Error {
+    cause: serde_json::Error,
+    /// Whether it is the refusal of a probe.
+    is_answer: bool,
+}
+
+impl Error {
+    /// Returns the error for an unexpected value, which it records if that is a probe.
+    pub(super) fn mismatch(
+        cause: serde_json::Error,
+        found: Unexpected<'_>,
+        expected: &dyn Expected,
+    ) -> Self {
+        Self {
+            cause,
+            is_answer: record(found, expected),
+        }
+    }
+}
 
 impl From<serde_json::Error> for Error {
     fn from(error: serde_json::Error) -> Self {
-        Self(error)
+        Self {
+            cause: error,
+            is_answer: false,
+        }
     }
 }
 
 impl Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
+        self.cause.fmt(f)
     }
 }
 
@@ -115,15 +135,14 @@ impl std::error::Error for Error {}
 
 impl de::Error for Error {
     fn custom<T: Display>(message: T) -> Self {
-        Self(de::Error::custom(message))
+        serde_json::Error::custom(message).into()
     }
 
     fn invalid_type(found: Unexpected<'_>, expected: &dyn Expected) -> Self {
-        record(found, expected);
-        Self(de::Error::invalid_type(found, expected))
+        Self::mismatch(de::Error::invalid_type(found, expected), found, expected)
     }
 
     fn invalid_value(found: Unexpected<'_>, expected: &dyn Expected) -> Self {
-        Self(de::Error::invalid_value(found, expected))
+        serde_json::Error::invalid_value(found, expected).into()
     }
 }

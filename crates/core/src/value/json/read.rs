@@ -12,7 +12,7 @@ use serde::de::value::MapDeserializer;
 use serde::de::{self, DeserializeSeed, Deserializer, Error as _, Expected, Unexpected, Visitor};
 
 use super::node::{Json, Node, Number, is_finite};
-use super::probe::{self, Error};
+use super::probe::Error;
 use super::write::VERBATIM;
 
 type Result<T, E = Error> = std::result::Result<T, E>;
@@ -239,14 +239,12 @@ impl<'r, 'de> Reader<'r, 'de> {
 
     fn variant(self) -> Result<Variant<'r, 'de>> {
         const EXPECTED: &str = r#"a variant: "Name", or {"Name": fields}"#;
-        let refuse = |found| {
-            probe::record(found, &EXPECTED);
-            None
-        };
+        let expected = || serde_json::Error::custom(format_args!("expected {EXPECTED}"));
+        let refuse = |found| Err(Error::mismatch(expected(), found, &EXPECTED));
         let node = self.node()?;
         let variant = match (&node, self.reading.mode) {
-            (Node::Null, _) => refuse(Unexpected::Unit),
-            (Node::Bytes(bytes), _) => refuse(Unexpected::Bytes(bytes)),
+            (Node::Null, _) => return refuse(Unexpected::Unit),
+            (Node::Bytes(bytes), _) => return refuse(Unexpected::Bytes(bytes)),
             (Node::Text(_), _) => Some((self.json, None)),
             (Node::Object(entries), mode) => match (&entries[..], mode) {
                 (&[(name, fields)], _) | (&[_, (name, fields)], Mode::Patched) => {
@@ -256,7 +254,6 @@ impl<'r, 'de> Reader<'r, 'de> {
             },
             _ => None,
         };
-        let expected = || Error::custom(format_args!("expected {EXPECTED}"));
         let (name, fields) = variant.ok_or_else(expected)?;
         Ok(Variant {
             reader: self,

@@ -20,7 +20,7 @@ use crate::error::invalid;
 use crate::report::record_some;
 
 /// The bytes that the probes for a client's batch may take: a constant, and a multiple of the batch.
-const BUDGET_BYTES: usize = 256 << 20;
+const BUDGET_BYTES: usize = 64 << 20;
 const BUDGET_FACTOR: usize = 64;
 
 /// A converted document.
@@ -70,6 +70,10 @@ impl<'a> Converter<'a> {
             unit: self.mapping.unit(path),
             zone: self.zone.as_ref(),
         }
+    }
+
+    pub const fn is_mismatch(&self) -> bool {
+        self.output.is_mismatch
     }
 
     /// Converts an item of a row.

@@ -91,15 +91,10 @@ fn convert(
         Err(error) => error,
     };
     // A type may take more forms than it describes. But it does not decide about a unit, a zone or a loss.
-    let Error::InvalidJson { message, field } = &error else {
+    let Error::InvalidJson { field, .. } = &error else {
         return Err(error);
     };
-    let is_mismatch = !converter.has_refused
-        || message
-            .rsplit(": ")
-            .next()
-            .is_some_and(|reason| reason.starts_with("expected"));
-    if !is_mismatch
+    if (converter.has_refused && !converter.is_mismatch())
         || matches!(cell, Cell::ExtendedJson(_))
         || !converter.mapping.ignored.is_empty()
     {
@@ -114,7 +109,7 @@ fn convert(
         {
             Ok((exact, false))
         }
-        Err(own) if matches!(&own, Error::InvalidJson { field: same, message } if same == field && message.contains("invalid ")) => {
+        Err(own) if matches!(&own, Error::InvalidJson { field: same, .. } if same == field) => {
             Err(own)
         }
         _ => Err(error),

@@ -33,11 +33,16 @@ pub(super) fn parse(text: &str) -> Option<Vec<Input<'_>>> {
 }
 
 fn element(text: &str, open: char, quote: char) -> Option<Input<'_>> {
+    if open == '{' && text.starts_with(" '") {
+        return None; // It is a set of Python.
+    }
     let text = text.trim_ascii();
     let Some(quoted) = text.strip_prefix(quote) else {
         // Broken JSON must not pass for a list of other texts.
-        let is_bare =
-            text.starts_with(open) || !(text.is_empty() || text.contains([quote, '"', '{', '}']));
+        let is_bare = text.starts_with(open)
+            || !(text.is_empty()
+                || (open, text) == ('[', "None")
+                || text.contains([quote, '"', '{', '}']));
         return is_bare.then(|| {
             if text == "NULL" {
                 Input::Null

@@ -29,7 +29,7 @@ pub(in crate::import) struct Mapping {
     pub strict_fields: HashSet<String>,
     /// The paths of those that are left out on purpose.
     pub ignored: BTreeSet<String>,
-    /// The unit for each path, and under `*` for all others.
+    /// The unit for each path, or one under `*` for all.
     pub units: BTreeMap<String, Unit>,
     pub zone: Option<String>,
     /// For each column that has had text: whether all of that was JSON in the first such batch.
@@ -64,6 +64,20 @@ impl Mapping {
         self.units.contains_key(path)
     }
 
+    /// Returns a Bloom filter of the zone and the units, if there are any.
+    pub fn hint_filter(&self) -> Option<u128> {
+        let units = self
+            .units
+            .iter()
+            .map(|(path, unit)| format!("{path}={unit:?}"));
+        let hashes = units
+            .chain(self.zone.clone())
+            .map(|hint| twox_hash::XxHash3_128::oneshot(hint.as_bytes()));
+        hashes
+            .flat_map(|hash| [0, 8, 16, 24].map(|shift| 1 << ((hash >> shift) % 128)))
+            .reduce(|all, bit| all | bit)
+    }
+
     /// Decides the kind of each column that has its first text in this batch.
     pub fn infer_kinds(&mut self, batch: &Batch) {
         self.has_json.resize(self.columns.len(), None);
@@ -77,8 +91,11 @@ impl Mapping {
                 && !text.is_empty()
                 && self.has_json[column] != Some(false)
             {
-                self.has_json[column] =
-                    Some(is_json_scalar(text) || Input::Untyped(text.into()).embedded().is_some());
+                self.has_json[column] = Some(
+                    text == "null"
+                        || is_json_scalar(text)
+                        || Input::Untyped(text.into()).embedded().is_some(),
+                );
             }
         }
     }
@@ -98,6 +115,9 @@ impl Mapping {
             .all(|index| *index < self.columns.len() && ids.insert(index))
         {
             "the columns of the id must be distinct"
+        } else if self.units.len() > 1 && self.units.contains_key("*") {
+            // A misspelt name would get the other unit.
+            "give a `unit` either for all columns, or for each"
         } else if self
             .columns
             .iter()
@@ -121,11 +141,10 @@ pub(super) fn bad_cell(
     reason: &str,
 ) -> core::Error {
     let (name, cell) = (&mapping.columns[column].name, cells[column]);
-    let may_be_null = reason.starts_with("expected")
-        && matches!(
-            cell,
-            Cell::Untyped("NA" | "N/A" | "None" | "null" | "nil" | "-")
-        );
+    let may_be_null = matches!(
+        cell,
+        Cell::Untyped("NA" | "N/A" | "None" | "null" | "nil" | "-")
+    );
     let advice = if may_be_null {
         ". If that means NULL, say so with `null`"
     } else {

@@ -117,6 +117,11 @@ impl Converted {
                 )));
             }
             record_some(&mut self.ignored, document.ignored);
+            if types.has_expired(&document.contents) {
+                converter
+                    .warnings
+                    .insert("some rows have expired already, and are deleted".to_owned());
+            }
             let start = self.contents.len();
             self.contents.extend_from_slice(&document.contents);
             self.documents.push(Document {

@@ -11,9 +11,16 @@ pub(in crate::import) fn folded(name: &str) -> String {
         .collect()
 }
 
+/// Returns whether a name is made of words. `__v` and `c++` are not `v` and `c`.
+pub(super) fn has_spellings(name: &str) -> bool {
+    let is_plain = |letter: char| letter.is_alphanumeric() || " _-.".contains(letter);
+    name == "_id"
+        || (name.trim_start().starts_with(char::is_alphanumeric) && name.chars().all(is_plain))
+}
+
 /// Returns a name as it is, or in one of the usual cases. Its words end at spaces, `_`, `-`, and before a capital that begins a word.
 pub(super) fn spelling(name: &str, index: usize) -> String {
-    if index == 0 {
+    if index == 0 || !has_spellings(name) {
         return name.to_owned();
     }
     let (letters, mut spaced) = (name.chars().collect::<Vec<_>>(), String::new());

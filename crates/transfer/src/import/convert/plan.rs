@@ -6,13 +6,16 @@ use bonsaidb_core::internal::value::json::Answer;
 use bonsaidb_core::internal::value::types::{Enum, Known, Others, Primitive, Tagging, Type};
 use foldhash::HashMap;
 
-use super::names::folded;
+use super::names::{folded, has_spellings};
 use super::scalar::Scalar;
 use super::target::Target;
 use super::time::{DurationForm, TimeForm};
 
 /// The bound on memory. Values at further positions are not converted.
 const NODES_MAX: usize = 100_000;
+
+/// The most sets of names that an untagged enum is asked about separately.
+const SHAPES_MAX: usize = 16;
 
 /// The index of a node.
 pub(super) type Id = u32;
@@ -187,7 +190,7 @@ impl Plan {
             });
         }
         let name = Some(folded(name))
-            .filter(|name| !name.is_empty() && self[id].target == Target::Struct)?;
+            .filter(|_| has_spellings(name) && self[id].target == Target::Struct)?;
         let mut similar = all.iter().filter(|(other, _)| folded(other) == name);
         let (found, node) = similar.next()?;
         similar.all(|(_, other)| other == node).then(|| Field {
@@ -223,6 +226,9 @@ impl Plan {
         if let Some(variant) = self[id].variants.get(value) {
             return *variant;
         }
+        if self[id].tag.is_none() && self[id].variants.len() >= SHAPES_MAX {
+            return id;
+        }
         let tags = self[id]
             .fields
             .iter()
@@ -255,7 +261,11 @@ impl Plan {
                     self[id].choices.push(target);
                 }
             }
-        } else if self[id].target == Target::Struct {
+        }
+        if let Some(first) = answers
+            .iter()
+            .find(|one| Target::of(&one.expected) == Target::Struct)
+        {
             self[id].expected.clone_from(&first.expected);
             // Instances of a generic type have one name, so only the third of them is taken for a recursion.
             let above =
@@ -272,6 +282,11 @@ impl Plan {
                 *tag = Some(folded(name));
             }
         }
+    }
+
+    /// Returns whether an enum may have a variant without a name.
+    pub fn may_be_unnamed(&self, id: Id) -> bool {
+        self[id].declared.is_empty() || self.declared(id, "").is_some()
     }
 
     /// Returns whether the name of a field is still to be found.

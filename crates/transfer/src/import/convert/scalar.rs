@@ -133,9 +133,15 @@ fn integer(input: &Input<'_>) -> Option<(bool, u128)> {
     }
     let digits = input.digits()?;
     let number = Exact::parse(&digits)?;
+    if matches!(input, Input::Number(_))
+        && digits.contains(['e', 'E'])
+        && (1 << 53..1 << 64).contains(&number.magnitude()?)
+    {
+        return integer(&Input::Real(digits.parse().ok()?)); // It has the shortest digits of a double.
+    }
     // A spreadsheet saves the digits that it shows: 123456789012 becomes `1.23457E+11`.
     let is_rounded =
-        matches!(input, Input::Untyped(_)) && number.exponent > 5 && digits.contains("E+");
+        matches!(input, Input::Untyped(_)) && number.exponent > 0 && digits.contains("E+");
     Some((
         number.is_negative,
         number.magnitude().filter(|_| !is_rounded)?,

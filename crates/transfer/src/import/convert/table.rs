@@ -167,7 +167,12 @@ impl<'a> Table<'a> {
         let missing = reason
             .strip_prefix("missing field `")
             .map(|name| format!("{path}.{name}"));
-        let is_quoted = |cell: &Cell<'_>| matches!(cell, Cell::Text(text) | Cell::Untyped(text) if reason.contains(&format!(" `{text}`, ")) || reason.contains(&format!("\"{text}\"")));
+        let is_quoted = |cell: &Cell<'_>| {
+            let (Cell::Text(text) | Cell::Untyped(text)) = cell else {
+                return false;
+            };
+            reason.contains(&format!(" `{text}`, "))
+        };
         let above = || {
             path.rmatch_indices(['.', '['])
                 .find_map(|(end, _)| self.column(&path[..end]))

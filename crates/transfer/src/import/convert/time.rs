@@ -128,7 +128,13 @@ impl TimeForm {
         let Some(text) = input.digits() else {
             return Ok(false);
         };
-        let (local, offset) = match (self, Exact::parse(&text)) {
+        // ISO 8601 also has `20310320`.
+        let is_basic_date = matches!(self, Self::Date { .. })
+            && hints.unit.is_none()
+            && input
+                .text()
+                .is_some_and(|text| text.len() == 8 && parse(text).is_some());
+        let (local, offset) = match (self, Exact::parse(&text).filter(|_| !is_basic_date)) {
             (Self::Time { .. }, Some(_)) => return Ok(false),
             (_, Some(number)) => {
                 let own = if let Self::Number(unit) = self {
@@ -174,11 +180,14 @@ impl TimeForm {
     }
 
     fn may_read(self, text: &str) -> bool {
-        let is_far = text.starts_with(['+', '-']) && text.len() > "2031-03-20".len();
+        let has_year = text
+            .trim_start_matches(['+', '-'])
+            .split_once('-')
+            .is_some_and(|(year, _)| year.len() >= 4 && year.parse::<u32>().is_ok());
         match self {
             Self::Struct(_) | Self::Number(_) => false,
-            Self::Date { .. } => is_far && !text.contains(':'),
-            _ => is_far || text.contains(":60") || text.ends_with(']'),
+            Self::Date { .. } => has_year && !text.contains(':'),
+            _ => has_year,
         }
     }
 
@@ -409,7 +418,7 @@ impl DurationForm {
     }
 }
 
-/// Parses `PT1H30M`, `1h 30m` and `2 days 01:30:00`. In PostgreSQL, DuckDB, Python and Django, the days have their own sign.
+/// Parses `PT1H30M`, `1h 30m` and `2 days 01:30:00`. In PostgreSQL, DuckDB and Python, the days have their own sign.
 fn parse_duration(text: &str) -> Option<SignedDuration> {
     let part = |text: &str| {
         let with_days = || {
@@ -425,7 +434,9 @@ fn parse_duration(text: &str) -> Option<SignedDuration> {
         .filter(|(_, clock)| clock.contains(':'))
     {
         Some((days, clock)) => {
-            let days = part(days.trim_end_matches(',')).or_else(|| part(&format!("{days}d")));
+            // Django and the SQL standard disagree about `-1 2:00:00`.
+            let days = part(days.trim_end_matches(','))
+                .or_else(|| part(&format!("{}d", days.parse::<u32>().ok()?)));
             days?.checked_add(part(clock)?)
         }
         None => part(text),

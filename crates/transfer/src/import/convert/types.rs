@@ -1,10 +1,11 @@
 //! The types of a collection's documents and ids.
 
-use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::document::{BorrowedDocument, DocumentId};
 use bonsaidb_core::internal::catalog::{FromJson, JsonDocuments};
 use bonsaidb_core::internal::value::json::Json;
 use bonsaidb_core::internal::value::types::Type;
-use bonsaidb_core::key::KeyLayout;
+use bonsaidb_core::key::{ByteSource, Key, KeyLayout};
+use bonsaidb_core::keyvalue::Timestamp;
 use bonsaidb_core::schema::{CollectionName, Schematic};
 
 use bonsaidb_core::{Error, Result};
@@ -52,6 +53,19 @@ impl<'a> Types<'a> {
     /// Returns whether the documents are known to have a field.
     pub(super) fn declares(self, name: &str) -> bool {
         matches!(self.contents, Type::Struct(one) if one.field(name).is_some())
+    }
+
+    pub(super) fn has_expired(self, contents: &[u8]) -> bool {
+        let Some(index) = self.schematic.expiry_index(self.name) else {
+            return false;
+        };
+        let entries = index
+            .map(&BorrowedDocument::new(DocumentId::default(), contents))
+            .unwrap_or_default();
+        entries.iter().any(|entry| {
+            Timestamp::from_ord_bytes(ByteSource::Borrowed(&entry.key))
+                .is_ok_and(|time| time <= Timestamp::now())
+        })
     }
 
     /// Encodes an id from JSON.

@@ -16,7 +16,7 @@ use crate::import::convert::scalar::Scalar;
 use crate::import::convert::target::Target;
 use crate::import::source::Role;
 
-/// The number of names after which a struct that flattens a map is not asked about each new one.
+/// The number of names after which a struct that flattens a map is not asked about each new one of a large object.
 const HIDDEN_FIELDS_MAX: usize = 64;
 /// The most entries of an object that are compared with one another.
 const COMPARED_ENTRIES_MAX: usize = 256;
@@ -59,6 +59,14 @@ impl Writer<'_> {
     /// Writes bytes, or the text of a list.
     pub(super) fn list_text(&mut self, id: Id, target: Target, input: &Input<'_>) -> Result<()> {
         if let Some(elements) = input.text().and_then(list::parse) {
+            let is_nested =
+                |one: &Input<'_>| matches!(one, Input::Untyped(text) if text.starts_with('{'));
+            let element = self.plan.element(id);
+            if self.plan[element].target == Target::Scalar(Scalar::Text)
+                && elements.iter().any(is_nested)
+            {
+                return Err(self.refusal(input, "expected a list of one dimension"));
+            }
             return self.list(id, target, &mut elements.into_iter());
         }
         let element = self.plan.element(id);
@@ -228,7 +236,9 @@ impl Writer<'_> {
             self.key(name);
             let value = self.out.json.len();
             self.write(field.node, item)?;
-            if self.out.json.len() == value {
+            if object.is_map && matches!(item, Item::Value(_)) {
+                self.null_unless_written(value); // An entry has no default.
+            } else if self.out.json.len() == value {
                 self.out.json.truncate(start);
             } else if !self.plan[field.node].choices.is_empty() && !item.is_null(self.context.cells)
             {
@@ -256,7 +266,9 @@ impl Writer<'_> {
         let is_in_map =
             object.is_map || (object.map.is_some() && self.plan.declared(id, name).is_none());
         let known = &self.plan[id].fields;
-        let is_own = is_in_map && (known.len() < HIDDEN_FIELDS_MAX || known.contains_key(name));
+        let is_own = is_in_map
+            && (known.len().min(object.entries.len()) < HIDDEN_FIELDS_MAX
+                || known.contains_key(name));
         let mut field = match object.map {
             Some(node) if object.is_map || (is_in_map && !is_own) => Field {
                 node,

@@ -38,6 +38,8 @@ pub(super) struct Output {
     /// Whether a column of the id is no field.
     pub omits_id: bool,
     pub warnings: Vec<String>,
+    /// Whether the pass has failed at a value of the wrong kind, which the type itself would refuse too.
+    pub is_mismatch: bool,
     /// The names on the way to the current value, each after a dot. And the indexes of lists, with their offsets in that text.
     path: String,
     indexes: Vec<(usize, usize)>,
@@ -173,7 +175,10 @@ impl<'a> Writer<'a> {
             (_, Target::Scalar(scalar)) => self.scalar(scalar, input),
             (_, Target::Enum) => self.scalar(Scalar::Text, input),
             _ if is_list => self.list_text(id, target, input),
-            _ => Err(self.refusal(input, "expected a JSON object")),
+            _ => {
+                self.out.is_mismatch = true;
+                Err(self.refusal(input, "expected a JSON object"))
+            }
         }
     }
 
@@ -201,6 +206,11 @@ impl<'a> Writer<'a> {
         match node.choices[..] {
             // The parser of a time may drop a part of it.
             [only] if only.is_temporal() || only == Target::Tag => only,
+            [only @ Target::Scalar(Scalar::Text)]
+                if input.text().is_some_and(|text| !text.is_empty()) =>
+            {
+                only
+            }
             _ if !self.context.converts_choices => Target::Unread,
             _ => {
                 let rank = |target: &&Target| match (target, input) {
@@ -208,6 +218,11 @@ impl<'a> Writer<'a> {
                     | (Target::Scalar(Scalar::Float), Input::Real(_)) => 0,
                     (Target::Scalar(Scalar::Float), Input::Number(digits))
                         if digits.contains('.') =>
+                    {
+                        0
+                    }
+                    (Target::Scalar(Scalar::Text), Input::Untyped(text))
+                        if json.is_none() && !is_json_scalar(text) =>
                     {
                         0
                     }
@@ -259,6 +274,7 @@ impl<'a> Writer<'a> {
                 true
             }
             Target::List(None) => is_bytes,
+            Target::Enum => matches!(input, Input::Text(_)) && self.plan.may_be_unnamed(id),
             Target::Any | Target::Unread | Target::Option => matches!(input, Input::Text(_)),
             Target::Custom => {
                 matches!(input, Input::Text(_)) && self.plan[id].takes_text != Some(false)
@@ -268,7 +284,10 @@ impl<'a> Writer<'a> {
         let takes_null = self.plan[id].takes_null;
         match takes_null {
             _ if can_be_empty && matches!(input, Input::Text(_)) => return false,
-            _ if self.plan[id].target == Target::Unread && self.column.is_some() => {}
+            // In a flattened `Option` that is `None`, it would count as dropped.
+            _ if self.column.is_some()
+                && (self.plan[id].target == Target::Unread
+                    || (target == Target::Unread && self.plan[id].choices.len() == 1)) => {}
             _ if matches!(target, Target::Option | Target::Any) => self.out.json.push_str("null"),
             Some(true) => self.out.json.push_str("null"),
             None if self.doubt(id, Probe::Null) => {}
@@ -288,9 +307,9 @@ impl<'a> Writer<'a> {
                 "it has a `unit`, but its field is not known to be a time or a duration",
             ));
         }
-        scalar
-            .write(input, hints, &mut self.out.json)
-            .map_err(|reason| self.refusal(input, &reason))?;
+        let written = scalar.write(input, hints, &mut self.out.json);
+        self.out.is_mismatch = written.is_err() && !Target::Scalar(scalar).is_temporal();
+        written.map_err(|reason| self.refusal(input, &reason))?;
         let fits = |exact: Exact| exact.digits < 1 << 96 && exact.exponent >= -28;
         if scalar == Scalar::Decimal
             && !input
@@ -316,7 +335,7 @@ impl<'a> Writer<'a> {
             .and_then(|(column, _)| *self.context.mapping.has_json.get(column)?);
         if let Some(json) = embedded {
             if is_json == Some(false) && target == Target::Any {
-                self.warn("has both text and JSON: `text` keeps all of it as text");
+                self.warn("has both text and JSON, and is stored as both");
             }
             return self.json(ANY, json);
         }
@@ -325,11 +344,15 @@ impl<'a> Writer<'a> {
             Input::Untyped(text)
                 if is_json == Some(true) || matches!(role, None | Some(Role::Document)) =>
             {
-                if is_json_scalar(text) {
+                if is_json_scalar(text) || (text == "null" && role == Some(Role::Field)) {
                     self.out.json.push_str(text);
                     return Ok(());
                 } else if role == Some(Role::Field) && target == Target::Any {
-                    return Err(self.refusal(input, "earlier rows have numbers or JSON there. Mend it, or import the whole column as `text`"));
+                    return Err(self.refusal(
+                        input,
+                        "earlier rows have numbers or JSON there. Mend it, or import the \
+                         whole column as `text`",
+                    ));
                 }
             }
             _ if target != Target::Any => {}
