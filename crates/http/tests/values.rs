@@ -274,13 +274,9 @@ async fn an_import_keeps_ids_or_refuses() {
             "renumber",
         )
         .await;
-    fixture
-        .refuses(
-            import("docs/things", r#"{"id": 7, "error": "it is damaged"}"#),
-            422,
-            "unreadable document",
-        )
-        .await;
+    let doubtful = import("docs/things", r#"{"id": 7, "error": "it is damaged"}"#);
+    let warnings = fixture.json(doubtful).await["warnings"].to_string();
+    assert!(warnings.contains("unreadable document"), "{warnings}");
 
     let manual = json!({"id": 50, "doc": "manual.pdf"});
     fixture
