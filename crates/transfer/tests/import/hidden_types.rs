@@ -178,3 +178,22 @@ fn text_stays_as_it_is_where_it_can() {
     fails(import::<Row>(&json!([{"map": {"a": null}}])), "map.a");
     fails(from_csv::<Row>("a++\n1"), "no such field");
 }
+
+#[test]
+fn an_untagged_date_drops_no_time_of_day() {
+    #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+    #[serde(untagged)]
+    enum When {
+        Day(jiff::civil::Date),
+        Year(u16),
+    }
+    collection!({
+        struct Row {
+            when: When,
+        }
+    });
+    fails(
+        from_csv::<Row>("when\n2020\n2020-01-01\n2020-01-01 12:00"),
+        "line 4: column `when`",
+    );
+}

@@ -203,6 +203,21 @@ impl<'a> Writer<'a> {
             Target::Struct | Target::Map | Target::Enum => first == Some(b'{'),
             _ => false,
         };
+        let is_lossy = |target: &&Target| match target {
+            Target::Scalar(Scalar::Time(form)) => {
+                input.text().is_some()
+                    && form.write(input, self.hints(), &mut String::new()).is_err()
+            }
+            _ => false,
+        };
+        if let Some(time) = node.choices.iter().find(is_lossy)
+            && !node
+                .choices
+                .iter()
+                .any(|other| takes(&other) || matches!(other, Target::Custom | Target::Any))
+        {
+            return *time;
+        }
         match node.choices[..] {
             // The parser of a time may drop a part of it.
             [only] if only.is_temporal() || only == Target::Tag => only,
