@@ -20,8 +20,8 @@ use super::json_lines::Lines;
 use super::references::Checked;
 use crate::Result;
 
-/// The media type of a call and of its response.
-pub const MEDIA_TYPE: &str = "application/vnd.bonsaidb.import";
+/// The media type of a call and of its response. Its number changes with their fields, since a server would ignore a new option.
+pub const MEDIA_TYPE: &str = "application/vnd.bonsaidb.import.2";
 
 /// The limits of a request. Decoded settings and short lines take many times their size, before any permission is checked.
 const SETTINGS_BYTES_MAX: usize = 1 << 20;
