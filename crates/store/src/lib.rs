@@ -56,6 +56,7 @@ mod instance;
 mod journal;
 mod journal_files;
 mod key;
+mod key_map;
 mod lock;
 mod maintenance;
 mod make_room;

@@ -5,13 +5,9 @@
 //! 2. After admission every effect is a put or a delete: max merges are resolved, and appended keys are numbered.
 //! 3. `bytes` is the sum of the lengths of all keys and values.
 
-use std::collections::{BTreeMap, btree_map};
-use std::iter::Chain;
-use std::ops::{Bound, RangeBounds};
-use std::option;
-
 use crate::ids::TableId;
-use crate::key::{INLINE_BYTES, Key};
+use crate::key::Key;
+use crate::key_map::KeyMap;
 use crate::value::WriteValue;
 
 /// The number of tables that a small transaction writes.
@@ -41,54 +37,7 @@ impl Effect {
 }
 
 /// The effects of one transaction on one table, in key order.
-///
-/// A small transaction writes one row to each of several tables. That row is inline, which saves allocating a B-tree node.
-#[derive(Debug, Default)]
-pub(crate) struct TableWrites {
-    /// Set only while `many` is empty.
-    only: Option<(Key, Effect)>,
-    many: BTreeMap<Key, Effect>,
-}
-
-/// A key range of [`TableWrites`].
-pub(crate) type WritesRange<'a> =
-    Chain<option::IntoIter<(&'a Key, &'a Effect)>, btree_map::Range<'a, Key, Effect>>;
-
-impl TableWrites {
-    pub(crate) fn len(&self) -> usize {
-        usize::from(self.only.is_some()) + self.many.len()
-    }
-
-    pub(crate) fn get(&self, key: &[u8]) -> Option<&Effect> {
-        match &self.only {
-            Some((only, effect)) => (**only == *key).then_some(effect),
-            // Inline keys compare faster than slices.
-            None if key.len() <= INLINE_BYTES => self.many.get(&Key::new(key)),
-            None => self.many.get(key),
-        }
-    }
-
-    pub(crate) fn iter(&self) -> impl DoubleEndedIterator<Item = (&Key, &Effect)> {
-        let only = self.only.iter().map(|(key, effect)| (key, effect));
-        only.chain(&self.many)
-    }
-
-    /// The range must not be inverted.
-    pub(crate) fn range(&self, range: (Bound<&[u8]>, Bound<&[u8]>)) -> WritesRange<'_> {
-        let only = self.only.as_ref().map(|(key, effect)| (key, effect));
-        let only = only.filter(|(key, _)| RangeBounds::<[u8]>::contains(&range, &key[..]));
-        only.into_iter().chain(self.many.range::<[u8], _>(range))
-    }
-
-    fn insert(&mut self, key: Key, effect: Effect) -> Option<Effect> {
-        if self.len() == 0 {
-            self.only = Some((key, effect));
-            return None;
-        }
-        self.many.extend(self.only.take());
-        self.many.insert(key, effect)
-    }
-}
+pub(crate) type TableWrites = KeyMap<Effect>;
 
 #[derive(Debug, Default)]
 pub(crate) struct Writes {
@@ -102,13 +51,17 @@ impl Writes {
         let key = Key::new(key.as_ref());
         let key_bytes = key.len();
         let effect_bytes = effect.length();
-        let at = self.position(table).unwrap_or_else(|at| {
-            self.tables
-                .reserve(USUAL_TABLES.saturating_sub(self.tables.len()));
-            self.tables.insert(at, (table, TableWrites::default()));
-            at
-        });
-        match self.tables[at].1.insert(key, effect) {
+        let replaced = match self.position(table) {
+            Ok(at) => self.tables[at].1.insert(key, effect),
+            Err(at) => {
+                self.tables
+                    .reserve(USUAL_TABLES.saturating_sub(self.tables.len()));
+                self.tables
+                    .insert(at, (table, TableWrites::new(key, effect)));
+                None
+            }
+        };
+        match replaced {
             Some(old) => self.bytes -= old.length(),
             None => self.bytes += key_bytes,
         }
@@ -132,8 +85,7 @@ impl Writes {
             return;
         };
         let writes = &mut self.tables[at].1;
-        let only = writes.only.take_if(|(only, _)| **only == *key);
-        if let Some(old) = only.map(|(_, old)| old).or_else(|| writes.many.remove(key)) {
+        if let Some(old) = writes.remove(key) {
             self.bytes -= key.len() + old.length();
         }
         if writes.len() == 0 {
@@ -148,11 +100,7 @@ impl Writes {
     /// Returns the effect on a key, to be turned into another one with the same value.
     pub(crate) fn get_mut(&mut self, table: TableId, key: &[u8]) -> Option<&mut Effect> {
         let at = self.position(table).ok()?;
-        let writes = &mut self.tables[at].1;
-        match &mut writes.only {
-            Some((only, effect)) => (**only == *key).then_some(effect),
-            None => writes.many.get_mut(key),
-        }
+        self.tables[at].1.get_mut(key)
     }
 
     pub(crate) fn table(&self, table: TableId) -> Option<&TableWrites> {
@@ -172,7 +120,7 @@ impl Writes {
         self,
     ) -> impl Iterator<Item = (TableId, impl Iterator<Item = (Key, Effect)>)> {
         let tables = self.tables.into_iter();
-        tables.map(|(table, rows)| (table, rows.only.into_iter().chain(rows.many)))
+        tables.map(|(table, rows)| (table, rows.into_rows()))
     }
 
     pub(crate) fn is_empty(&self) -> bool {

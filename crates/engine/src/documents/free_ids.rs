@@ -144,7 +144,12 @@ fn damaged(collection: &Collection) -> Error {
 /// Returns `high - low`, with both read as base-256 fractions: exact for integers of equal length, and a heuristic
 /// otherwise. Returns `None` if `high` is not greater, or is adjacent.
 fn distance(low: &[u8], high: &[u8]) -> Option<Vec<u8>> {
-    if low.cmp(high) != Ordering::Less {
+    let last_bytes = low.split_last().zip(high.split_last());
+    // Most ids of an import follow one another, which needs no allocation.
+    if last_bytes
+        .is_some_and(|(low, high)| low.0.checked_add(1) == Some(*high.0) && low.1 == high.1)
+        || low.cmp(high) != Ordering::Less
+    {
         return None;
     }
     let digit = |digits: &[u8], position: usize| digits.get(position).copied().unwrap_or(0);

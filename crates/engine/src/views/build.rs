@@ -15,7 +15,7 @@ use bonsaidb_store::{Import, Plan, Snapshot, TableId, Usage};
 use crate::index::Batch;
 use crate::sort::{Records, Sorted, Sorter};
 use crate::tables::{ABSENT, has_rows, scan};
-use crate::views::entry::{Layout, key_part};
+use crate::views::entry::{Layout, StoredEntry, key_part};
 use crate::views::index::Tables;
 use crate::views::indexed::Replacement;
 use crate::views::mapping::{Emissions, map_all, map_chunks};
@@ -27,7 +27,7 @@ use crate::{Error, Result, parallel};
 /// The fewest documents that justify the syncs of a bulk load.
 pub(super) const BULK_LOAD_MIN: usize = 1_024;
 /// The size of one commit of a bulk load, in batches of documents.
-const COMMIT_BATCHES: usize = 4;
+const COMMIT_BATCHES: usize = 3;
 /// The rows that one write discards.
 const DISCARDED_ROWS_MAX: usize = 4_096;
 
@@ -35,6 +35,9 @@ const DISCARDED_ROWS_MAX: usize = 4_096;
 const ENTRY: u8 = 0;
 const EMITTED: u8 = 1;
 const SKIPPED: u8 = 2;
+
+/// The rows that one thread has mapped, and its buffer for the next.
+type Chunk = (Records, StoredEntry);
 
 /// The rows of the documents that a scan has reached.
 pub(super) struct ScannedRows<'a> {
@@ -127,23 +130,40 @@ impl<'a> Indexer<'a> {
     pub fn sort_rows(&mut self, mut snapshot: Snapshot, batch: Batch<State>) -> ScannedRows<'a> {
         let (context, mut next) = (self.context, Some(batch));
         let (mut sorter, mut state) = (Sorter::new(context, None), None);
+        let mut sort = |mapped: Option<(Vec<Chunk>, Batch<State>)>| {
+            if let Some((chunks, batch)) = mapped {
+                state = None; // The sorter may fail with a part of the batch.
+                let mut rows = chunks.iter().flat_map(|(rows, _)| rows.iter());
+                rows.try_for_each(|(key, value)| sorter.push(key, value))?;
+                state = Some(batch.next);
+            }
+            Ok::<_, Error>(())
+        };
+        let (view, index, threads) = (self.view, self.index, context.options.parallelization);
+        let (collection, mut mapped) = (self.collection, None);
         let mut scan_all = || {
             while let Some(batch) = next.take() {
                 // An old snapshot pins memtables. Writers wait for an eager view, and a lazy one follows their changes afterwards.
                 snapshot = context.store.snapshot()?;
-                let (chunks, later) = self.map_batch(&snapshot, &batch)?;
-                state = None; // The sorter may fail with a part of the batch.
-                let mut rows = chunks.iter().flat_map(Records::iter);
-                rows.try_for_each(|(key, value)| sorter.push(key, value))?;
-                (state, next) = (Some(batch.next), later);
+                let mut advance = || {
+                    sort(mapped.take())?;
+                    if batch.next.cursor.scan_from.is_some() {
+                        next = Some(Batch::read(&snapshot, collection, batch.next.clone())?);
+                    }
+                    Ok(())
+                };
+                let add = |rows: &mut _, id, emissions| push_rows(rows, index, &id, &emissions);
+                let mut map = || map_chunks(view, index, &batch.documents, threads, add);
+                let chunks = self.overlap(&mut advance, &mut map)?;
                 self.record_progress(batch.documents.len() as u64);
+                mapped = Some((chunks, batch));
                 if next.is_some() {
                     context.check_open()?;
                 }
             }
             Ok(())
         };
-        let outcome = scan_all();
+        let outcome = scan_all().and(sort(mapped));
         ScannedRows {
             sorter,
             state,
@@ -151,52 +171,39 @@ impl<'a> Indexer<'a> {
         }
     }
 
-    /// Maps a batch while it reads the next one.
-    fn map_batch(
+    /// Runs `compute` on another thread during `io`. Cached pages outlive that thread, and should not be in its allocator arena.
+    fn overlap<T: Send>(
         &self,
-        snapshot: &Snapshot,
-        Batch {
-            documents, next, ..
-        }: &Batch<State>,
-    ) -> Result<(Vec<Records>, Option<Batch<State>>)> {
-        let (view, index) = (self.view, self.index);
-        let (collection, threads) = (self.collection, self.context.options.parallelization);
-        let read = || {
-            let has_more = next.cursor.scan_from.is_some();
-            has_more.then(|| Batch::read(snapshot, collection, next.clone()))
-        };
-        let map = || {
-            map_chunks(view, index, documents, threads, |rows, id, emissions| {
-                push_rows(rows, index, &id, &emissions);
-            })
-        };
-        if threads == 1 {
-            return Ok((map()?, read().transpose()?));
+        io: &mut (dyn FnMut() -> Result<()> + Send),
+        compute: &mut (dyn FnMut() -> Result<T> + Send),
+    ) -> Result<T> {
+        if self.context.options.parallelization == 1 {
+            return io().and_then(|()| compute());
         }
-        // This thread reads, because cached pages outlive the map threads and should not be in their allocator arenas.
-        let (mut chunks, mut next_batch) = (Ok(Vec::new()), None);
+        let (mut done, mut output) = (Ok(()), Err(Error::InternalCommunication));
         let steps: [&mut (dyn FnMut() + Send); 2] =
-            [&mut || next_batch = read(), &mut || chunks = map()];
+            [&mut || done = io(), &mut || output = compute()];
         parallel::map(steps, |step| step());
-        Ok((chunks?, next_batch.transpose()?))
+        done.and(output)
     }
 
     /// Writes sorted rows to their tables, in commits between which checkpoints get their turn.
     pub fn load(&self, tables: Tables, rows: &mut Sorted) -> Result<()> {
         let (store, is_long) = (&self.context.store, rows.method == SortMethod::External);
         let (mut import, reservation) = (Import::default(), store.memory().reserve(Usage::Imports));
-        let commit = |mut import: Import| {
-            reservation.resize(import.bytes());
-            match store.import(&mut import)? {
-                Some(_) => Err(self.index.damaged_entry()),
-                None if is_long => self.context.check_open(),
+        let (context, index, layout) = (self.context, self.index, self.index.layout);
+        let commit = |import: &mut Import| {
+            reservation.resize(2 * import.bytes()); // The next one is filled meanwhile.
+            match store.import(import)? {
+                Some(_) => Err(index.damaged_entry()),
+                None if is_long => context.check_open(),
                 None => Ok(()),
             }
         };
         let mut held = Vec::new();
-        rows.visit(|key, value| {
+        let mut add = |import: &mut Import, (key, value): (&[u8], &[u8])| {
             let (table, key) = key.split_first().ok_or(Error::InternalCommunication)?;
-            let is_unique = *table == ENTRY && self.index.layout == Layout::Unique;
+            let is_unique = *table == ENTRY && layout == Layout::Unique;
             match is_unique.then(|| key_part(key)).flatten() {
                 Some(entry) if entry == held => import.put_slices(
                     tables.rivals,
@@ -209,12 +216,32 @@ impl<'a> Indexer<'a> {
                 }
                 None => import.put_slices(tables.built()[usize::from(*table)], key, value),
             }
-            if import.bytes() >= COMMIT_BATCHES * self.collection.batch_bytes {
-                commit(std::mem::take(&mut import))?;
+            Ok::<_, Error>(())
+        };
+        let (mut batch, bytes_max) = (
+            Records::default(),
+            COMMIT_BATCHES * self.collection.batch_bytes,
+        );
+        // Returns whether more rows may follow.
+        let mut fill = |import: &mut Import| {
+            while import.bytes() < bytes_max {
+                if batch.is_empty() {
+                    rows.next_batch(&mut batch)?;
+                }
+                if batch.is_empty() {
+                    return Ok(false);
+                }
+                add(import, batch.at(0))?;
+                batch.advance(1);
             }
-            Ok(())
-        })?;
-        commit(import)
+            Ok(true)
+        };
+        let mut has_more = fill(&mut import)?;
+        while has_more {
+            let mut ready = std::mem::take(&mut import);
+            has_more = self.overlap(&mut || commit(&mut ready), &mut || fill(&mut import))?;
+        }
+        commit(&mut import)
     }
 
     pub fn write_state(
@@ -238,24 +265,26 @@ impl<'a> Indexer<'a> {
 }
 
 /// Adds the rows of one document. An entry sorts by its id even in a unique view, since the sort drops equal keys.
-fn push_rows(rows: &mut Records, index: &ViewIndex, id: &DocumentId, emissions: &Emissions) {
-    let (mut key, mut value) = (Vec::with_capacity(64), Vec::with_capacity(64));
+fn push_rows(
+    (rows, StoredEntry { key, value }): &mut Chunk,
+    index: &ViewIndex,
+    id: &DocumentId,
+    emissions: &Emissions,
+) {
     for mappings in emissions.entries() {
         key.clear();
         value.clear();
         key.push(ENTRY);
-        Layout::NonUnique.push_key(&mappings[0].key, id, &mut key);
-        index
-            .layout
-            .push_value(mappings, index.compression, &mut value);
-        rows.push(&key, &value);
+        Layout::NonUnique.push_key(&mappings[0].key, id, key);
+        index.layout.push_value(mappings, index.compression, value);
+        rows.push(key, value);
     }
     if let Some(row) = emitted::row(emissions, index.derives_keys) {
         rows.push(&[&[EMITTED], &id[..]].concat(), &row);
     }
     if let Some(unreadable) = emissions.unreadable() {
         value.clear();
-        skipped::push(unreadable, &mut value);
-        rows.push(&[&[SKIPPED], &id[..]].concat(), &value);
+        skipped::push(unreadable, value);
+        rows.push(&[&[SKIPPED], &id[..]].concat(), value);
     }
 }

@@ -65,7 +65,7 @@ impl Layout {
 
     /// Returns the row key for a view key and a document.
     pub fn entry_key(self, key: &[u8], document: &DocumentId) -> Vec<u8> {
-        let mut bytes = Vec::with_capacity(key.len() + 32);
+        let mut bytes = Vec::with_capacity(2 * key.len() + 32);
         self.push_key(key, document, &mut bytes);
         bytes
     }
@@ -254,7 +254,7 @@ impl<'b> Parts<'b> {
 
 /// `key` escaped, and the byte that follows it.
 fn escaped(key: &[u8], end: u8) -> Vec<u8> {
-    let mut bytes = Vec::with_capacity(key.len() + 32);
+    let mut bytes = Vec::with_capacity(2 * key.len() + 32);
     push_escaped(key, end, &mut bytes);
     bytes
 }
@@ -263,10 +263,7 @@ fn escaped(key: &[u8], end: u8) -> Vec<u8> {
 fn push_escaped(key: &[u8], end: u8, bytes: &mut Vec<u8>) {
     // Numbers have many zeros, at which a branch would be mispredicted.
     let start = bytes.len();
-    bytes.resize(
-        start + key.len() + key.iter().filter(|byte| **byte <= ESCAPE).count() + 1,
-        ESCAPE,
-    );
+    bytes.resize(start + 2 * key.len() + 1, ESCAPE);
     let (escaped, mut at) = (&mut bytes[start..], 0);
     for &byte in key {
         let is_escaped = byte <= ESCAPE;
@@ -275,6 +272,7 @@ fn push_escaped(key: &[u8], end: u8, bytes: &mut Vec<u8>) {
         at += 1;
     }
     escaped[at] = end;
+    bytes.truncate(start + at + 1);
 }
 
 /// Returns the escaped view key with its terminator, the common prefix of that key's entries.

@@ -42,8 +42,8 @@ impl<'a> EntryWriter<'a> {
             dirty_log,
             tracking: dirty_log.tracking(plan)?,
             entry: StoredEntry {
-                key: Vec::with_capacity(64),
-                value: Vec::with_capacity(64),
+                key: Vec::with_capacity(128),
+                value: Vec::with_capacity(128),
             },
             dirty_count: 0,
             counts: Counts::default(),
@@ -164,7 +164,7 @@ impl<'a> EntryWriter<'a> {
         }
         match emitted::row(emissions, self.view.derives_keys) {
             row if row == before.row => {}
-            Some(row) => plan.put(self.tables.emitted, id.to_vec(), row),
+            Some(row) => plan.put_value(self.tables.emitted, id, row),
             None => plan.delete(self.tables.emitted, id.to_vec()),
         }
         if let Some(unreadable) = emissions.unreadable() {

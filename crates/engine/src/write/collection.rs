@@ -490,7 +490,7 @@ impl<'a> CollectionPlanner<'a> {
             .map_or(ChangedFields::ALL, |stored| {
                 self.collection.changed_fields(stored, &inline)
             });
-        plan.put(self.collection.documents, id.to_vec(), inline);
+        plan.put_value(self.collection.documents, &id, inline);
         overflow::replace(plan, packing.overflow, &id, before, pieces);
         self.record_change(&id, stored, fields);
         let header = Header { id, revision };

@@ -113,13 +113,16 @@ impl<'a> TransactionPlanner<'a> {
             .iter_mut()
             .filter_map(|one| one.deferred.as_mut())
         {
+            if !deferred.checks_references || self.restored.is_some() {
+                deferred.new_references.clear();
+            } else if !deferred.has_replaced && remaining.is_empty() {
+                remaining = take(&mut deferred.new_references);
+            }
             remaining.reserve(deferred.new_references.len());
             let (mut all, mut keys) = (take(&mut deferred.new_references).into_iter(), None);
             while let Some(new) = all.next() {
-                let remains = deferred.checks_references
-                    && self.restored.is_none()
-                    && (!deferred.has_replaced
-                        || new.link.refers(plan, &new.id, &new.target, &mut keys)?);
+                let remains = !deferred.has_replaced
+                    || new.link.refers(plan, &new.id, &new.target, &mut keys)?;
                 let next = all.as_slice().first();
                 if !next.is_some_and(|next| std::ptr::eq(next.link, new.link) && next.id == new.id)
                 {

@@ -1,7 +1,7 @@
 //! The steps that plan one write, and the loop that takes it to the commit queue.
 
 use bonsaidb_core as core;
-use bonsaidb_core::internal::request::write::Applied;
+use bonsaidb_core::internal::request::write::{Applied, Write};
 use bonsaidb_core::internal::support::one_or_many::OneOrMany;
 use bonsaidb_core::keyvalue::Output;
 use bonsaidb_core::transaction::OperationResult;
@@ -84,7 +84,7 @@ impl Writer {
                     restarts += 1;
                 }
                 Some(Error::KeyLocked) => return Err(Error::KeyLocked),
-                _ => return unlock_at_commit(pending, wait),
+                _ => return unlock_at_commit(pending, write, wait),
             }
         }
     }
@@ -222,9 +222,13 @@ impl PreparedWrite<'_, '_> {
     }
 }
 
-/// Arranges that the commit releases the locked keys. A blocking caller that has any leads the commit.
+/// Arranges that the commit releases the locked keys. A blocking caller that has any leads the commit, unless it is [pipelined](Write::pending).
 #[inline]
-fn unlock_at_commit(pending: Pending<Planned<'_>, Error>, wait: WaitPolicy) -> Result<Submitted> {
+fn unlock_at_commit(
+    pending: Pending<Planned<'_>, Error>,
+    write: &Write,
+    wait: WaitPolicy,
+) -> Result<Submitted> {
     let mut locks = None;
     let mut pending = pending.map(|planned| match planned? {
         Planned::Applied(applied, held) => {
@@ -236,6 +240,12 @@ fn unlock_at_commit(pending: Pending<Planned<'_>, Error>, wait: WaitPolicy) -> R
     match locks.map(|locks| locks.admitted()) {
         None => {}
         Some(complete) if wait == WaitPolicy::Block => {
+            if let Some(commits) = &write.pending {
+                pending.on_completion(complete);
+                let (applied, commit) = submitted(pending).split();
+                commits.push(Box::new(|| Ok(commit.wait()?)));
+                return Ok(PendingWrite::Done(Some(applied?)));
+            }
             let applied = pending.wait();
             complete(applied.is_ok());
             return Ok(PendingWrite::Done(Some(Some(applied?))));

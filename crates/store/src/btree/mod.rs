@@ -258,7 +258,11 @@ impl BTreeFile {
         let mut rows = rows.map(Edit::Memtable).peekable();
         let mut more = edits(more).peekable();
         let edits = &mut iter::from_fn(|| match more.peek() {
-            Some(next) if rows.peek().is_none_or(|row| next.key() <= row.key()) => {
+            Some(next)
+                if rows
+                    .peek()
+                    .is_none_or(|row| !crate::rows::is_less(row.key(), next.key())) =>
+            {
                 rows.next_if(|row| row.key() == next.key());
                 more.next()
             }

@@ -40,6 +40,7 @@ impl Arena {
 
     /// Appends a row, and returns its offset. Its tag is 0 for a tombstone, twice the length plus 1 for a short value, and
     /// otherwise twice the count of long ones.
+    #[inline]
     pub fn push(&mut self, row: Row<'_>) -> usize {
         let (tag, short) = match row.value {
             Value::Tombstone => (0, &[][..]),

@@ -32,6 +32,7 @@ impl BloomFilter {
     }
 
     /// Adds a row, before a reader can see it. The caller keeps other writers out.
+    #[inline]
     pub(crate) fn add(&self, row_key: &[u8]) {
         let (word, bits) = self.probe(row_key);
         word.store(word.load(Ordering::Relaxed) | bits, Ordering::Relaxed);

@@ -7,8 +7,10 @@ use std::cmp::Ordering;
 
 use super::arena::{Arena, Row};
 use crate::memory::reserve_mapped;
+use crate::rows::is_less;
 
 const ROWS_MAX: usize = 64;
+const RUN_ROWS_MIN: usize = ROWS_MAX / 2;
 
 /// A key and a version. The rows *before* it have a smaller key, or that key and a later version.
 pub(super) type Position<'k> = (&'k [u8], u64);
@@ -46,6 +48,8 @@ pub(super) struct Leaf {
     len: usize,
     /// The length of a prefix that all keys between its fences have.
     shared: usize,
+    /// The position after the last insertion, and the number of adjacent insertions up to it.
+    run: (usize, usize),
 }
 
 impl Leaf {
@@ -74,35 +78,45 @@ impl Leaf {
         first + slots[first..end].partition_point(is_before)
     }
 
-    /// Like [`count_before`](Self::count_before), where that is at least `least`, and often just that.
+    /// Returns whether a row follows `at` others, and has a key after `key`.
     #[inline]
-    pub fn count_before_from(&self, heap: &Heap, position: Position<'_>, least: usize) -> usize {
-        let next = self.slots(heap).get(least);
-        if next.is_none_or(|next| position.0 < heap.arena.split_key(next.offset()).0) {
-            return least;
-        }
-        self.count_before(heap, position)
+    pub fn has_greater_key_at(&self, heap: &Heap, at: usize, key: &[u8]) -> bool {
+        let slot = self.slots(heap).get(at);
+        slot.is_some_and(|slot| is_less(key, heap.arena.split_key(slot.offset()).0))
     }
 
-    /// Adds a row after `at` others. If the leaf is then full, it gives up its first half, and returns that.
+    /// Adds a row after `at` others. If the leaf is then full, it gives up its first rows, and returns them.
     pub fn insert(&mut self, heap: &mut Heap, at: usize, row: Row<'_>) -> Option<Self> {
         if heap.blocks.is_empty() {
             heap.blocks = vec![[Slot(0); ROWS_MAX]];
         }
         let block = &mut heap.blocks[self.block];
-        block.copy_within(at..self.len, at + 1);
+        if at < self.len {
+            block.copy_within(at..self.len, at + 1);
+        }
         block[at] = Slot::new(heap.arena.push(row), self.head(row.key));
         self.len += 1;
+        self.run = if at == self.run.0 {
+            (at + 1, self.run.1 + 1)
+        } else {
+            (at + 1, 1)
+        };
         (self.len == ROWS_MAX).then(|| self.split(heap))
     }
 
     fn split(&mut self, heap: &mut Heap) -> Self {
         let first = heap.blocks[self.block];
-        self.len = ROWS_MAX / 2;
-        heap.blocks[self.block].copy_within(self.len.., 0);
+        // A run of ascending keys will not come back to the first rows.
+        let len = match self.run {
+            (end, RUN_ROWS_MIN..) => end.min(ROWS_MAX - 1),
+            _ => ROWS_MAX / 2,
+        };
+        (self.len, self.run) = (ROWS_MAX - len, (0, 0));
+        heap.blocks[self.block].copy_within(len.., 0);
         reserve_mapped(&mut heap.blocks).push(first);
         Self {
             block: heap.blocks.len() - 1,
+            len,
             ..*self
         }
     }

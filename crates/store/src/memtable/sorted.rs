@@ -86,11 +86,16 @@ impl SortedRows {
                     self.add_leaf(first);
                     break;
                 }
-                match next {
-                    Some(next) if fence.is_none_or(|fence| next.key < &fence.0[..]) => row = next,
-                    _ => break,
+                let Some(next) = next else { break };
+                (row, at) = (next, at + 1);
+                if !leaf.has_greater_key_at(&self.heap, at, row.key) {
+                    if fence.is_some_and(|fence| row.key >= &fence.0[..]) {
+                        break;
+                    }
+                    if at < leaf.slots(&self.heap).len() {
+                        at = leaf.count_before(&self.heap, (row.key, row.version));
+                    }
                 }
-                at = leaf.count_before_from(&self.heap, (row.key, row.version), at + 1);
             }
         }
     }

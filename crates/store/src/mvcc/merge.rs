@@ -16,14 +16,14 @@ use super::spill_tree::SpillRange;
 use crate::btree::Cursor;
 use crate::error::Result;
 use crate::memtable::MemtableRange;
-use crate::rows::{Direction, KeyRange, is_empty_range};
-use crate::write_set::{Effect, TableWrites, WritesRange};
+use crate::rows::{Direction, KeyRange};
+use crate::write_set::{Effect, TableWrites};
 
 /// One source above the stored rows, at its next entry.
 #[allow(clippy::large_enum_variant)] // Most layers are the large variant.
 pub(crate) enum Layer<'a> {
     Writes {
-        range: WritesRange<'a>,
+        range: crate::key_map::Range<'a, Effect>,
         head: Option<(&'a crate::key::Key, &'a Effect)>,
     },
     /// A memtable, and the number of bytes to strip from the start of its row keys.
@@ -34,12 +34,7 @@ pub(crate) enum Layer<'a> {
 
 impl<'a> Layer<'a> {
     pub(crate) fn of_writes(writes: &'a TableWrites, range: KeyRange<'_>) -> Self {
-        let range = if is_empty_range(range) {
-            None.into_iter()
-                .chain(std::collections::btree_map::Range::default())
-        } else {
-            writes.range(range)
-        };
+        let range = writes.range(range);
         Self::Writes { range, head: None }
     }
 

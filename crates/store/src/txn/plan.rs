@@ -262,7 +262,13 @@ impl<'a> Plan<'a> {
     }
 
     /// Inserts or replaces the value under `key`.
+    #[allow(clippy::needless_pass_by_value)] // Most callers have just built the key.
     pub fn put(&mut self, table: TableId, key: Vec<u8>, value: Vec<u8>) {
+        self.put_value(table, &key, value);
+    }
+
+    /// Like [`put`](Self::put), with a borrowed key.
+    pub fn put_value(&mut self, table: TableId, key: &[u8], value: Vec<u8>) {
         if self.validate_size(table, key.len(), value.len()) {
             self.draft.writes.set(table, key, Effect::Put(value.into()));
         }

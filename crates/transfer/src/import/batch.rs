@@ -10,6 +10,9 @@ use crate::Cell;
 /// The limits of one transaction.
 pub(super) const BATCH_ROWS: usize = 1_000;
 pub(super) const BATCH_BYTES: usize = 2 << 20;
+/// The number of rows after which an import is a bulk load, with larger batches and pipelined commits.
+pub(super) const BULK_ROWS_MIN: u64 = 20_000;
+pub(super) const BULK_BATCH_ROWS: usize = 4_000;
 
 /// Consecutive rows.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

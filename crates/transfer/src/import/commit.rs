@@ -5,7 +5,7 @@ use std::mem::discriminant;
 
 use bonsaidb_core::document::OwnedDocument;
 use bonsaidb_core::internal::request::write::{
-    Applied, KeyWrite, Write, checkpoint_namespace, shard_of_push,
+    Applied, KeyWrite, PendingCommits, Write, checkpoint_namespace, shard_of_push,
 };
 use bonsaidb_core::internal::request::{Request, Service};
 use bonsaidb_core::keyvalue::KeyTransaction;
@@ -44,6 +44,9 @@ pub(super) struct Commit {
     /// Whether the batch must be one transaction.
     #[serde(skip)]
     pub is_atomic: bool,
+    /// Set if the batch need not be durable yet.
+    #[serde(skip)]
+    pub pending: Option<PendingCommits>,
     /// Whether a later input has targets of the references.
     pub precedes_targets: bool,
     /// The checkpoints before the batch, if there are any.
@@ -336,6 +339,7 @@ impl Committer<'_> {
             unchecked_references: Vec::from_iter(unchecked),
             shard,
             defers_indexes: self.defers_indexes,
+            pending: self.commit.pending.clone(),
             ..Write::default()
         }))?;
         Ok(Option::<Applied>::try_from(response)?.is_some())

@@ -129,7 +129,7 @@ impl Import {
         )
     }
 
-    /// Like [`run`](Self::run), and calls `progress` on another thread after each batch.
+    /// Like [`run`](Self::run), and calls `progress` on another thread: after each of the first batches, then four times a second, and at the end.
     ///
     /// It is also called before a batch that has new ignored fields or warnings. If it breaks then, that batch is not stored.
     ///

@@ -2,11 +2,13 @@
 
 use std::ops::ControlFlow;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+use std::time::{Duration, Instant};
 use std::{mem, panic, thread};
 
 use bonsaidb_core as core;
+use bonsaidb_core::internal::request::write::PendingCommits;
 
-use super::batch::{BATCH_BYTES, BATCH_ROWS, Batch, Fingerprint};
+use super::batch::{BATCH_BYTES, BATCH_ROWS, BULK_BATCH_ROWS, BULK_ROWS_MIN, Batch, Fingerprint};
 use super::checkpoint::{Checkpoint, Start};
 use super::commit::{Commit, Existing, Refusal};
 use super::convert::Mapping;
@@ -18,6 +20,8 @@ use crate::{Error, Result};
 
 /// The number of batches that wait for the writer.
 const READ_AHEAD: usize = 2;
+/// The time between the progress reports of a bulk load. Each waits for a sync.
+const REPORT_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The progress callback.
 pub(super) type Observer<'a> = &'a mut (dyn FnMut(&Report) -> ControlFlow<()> + Send);
@@ -80,6 +84,7 @@ pub(super) fn run<D: Destination>(
         .generation;
     let mut writer = Writer {
         unit: description.unit,
+        in_flight: None,
         report: Report {
             is_resumable: checkpoints.is_some(),
             has_deferred_checks: !settings.skips_reference_checks
@@ -89,6 +94,7 @@ pub(super) fn run<D: Destination>(
         has_numbered: positions.iter().any(|position| position.has_numbered),
         commit: Commit {
             is_atomic: false,
+            pending: None,
             existing: settings.existing,
             skips_reference_checks: settings.skips_reference_checks,
             precedes_targets: settings.precedes_targets,
@@ -165,8 +171,12 @@ impl<D: Destination> Reader<'_, D> {
             }
             // A batch is sent when the next row arrives, so that the last one is known to be the last.
             let rows = self.batch.numbers.len();
-            let is_full =
-                rows == BATCH_ROWS || self.batch.bytes() + rows * name_bytes >= BATCH_BYTES;
+            let rows_max = if self.end.rows > BULK_ROWS_MIN {
+                BULK_BATCH_ROWS
+            } else {
+                BATCH_ROWS
+            };
+            let is_full = rows == rows_max || self.batch.bytes() + rows * name_bytes >= BATCH_BYTES;
             if is_full
                 || (rows > 0
                     && self
@@ -243,6 +253,8 @@ struct Writer {
     /// Whether an earlier row was given a new id. A later row with that id must not skip or replace it.
     has_numbered: bool,
     report: Report,
+    /// The commit of the last batch, with the report before it.
+    in_flight: Option<(PendingCommits, Report)>,
 }
 
 impl Writer {
@@ -252,10 +264,33 @@ impl Writer {
         jobs: Receiver<Job<D::Prepared>>,
         observer: Observer<'_>,
     ) -> Result<()> {
+        let written = self.write_all(destination, jobs, observer);
+        self.wait_for_commit().and(written)
+    }
+
+    /// Waits until the report is durable. If a commit has failed, it takes that batch out of the report.
+    fn wait_for_commit(&mut self) -> Result<()> {
+        if let Some((commits, before)) = self.in_flight.take() {
+            commits.wait().inspect_err(|_| self.report = before)?;
+        }
+        Ok(())
+    }
+
+    fn write_all<D: Destination>(
+        &mut self,
+        destination: &D,
+        jobs: Receiver<Job<D::Prepared>>,
+        observer: Observer<'_>,
+    ) -> Result<()> {
+        let mut reported = Instant::now();
         for job in jobs {
+            let is_pipelined = self.report.stored >= BULK_ROWS_MIN
+                && reported.elapsed() < REPORT_INTERVAL
+                && !job.end.is_finished;
+
             match job.prepared {
                 Some(prepared) => {
-                    while !self.store(destination, &prepared, job.end)? {
+                    while !self.store(destination, &prepared, job.end, is_pipelined)? {
                         if observer(&self.report).is_break() {
                             return Err(Error::Cancelled);
                         }
@@ -264,6 +299,11 @@ impl Writer {
                 None => self.report.resumed = job.end.rows,
             }
             (self.report.last_row, self.report.progress) = (job.last_row, job.progress);
+            if is_pipelined {
+                continue;
+            }
+            self.wait_for_commit()?;
+            reported = Instant::now();
             if observer(&self.report).is_break() && !job.end.is_finished {
                 return Err(Error::Cancelled);
             }
@@ -277,8 +317,11 @@ impl Writer {
         destination: &D,
         prepared: &D::Prepared,
         end: Checkpoint,
+        is_pipelined: bool,
     ) -> Result<bool> {
+        let pending = is_pipelined.then(PendingCommits::default);
         let commit = Commit {
+            pending: pending.clone(),
             existing: if self.has_numbered {
                 Existing::Fail
             } else {
@@ -294,6 +337,8 @@ impl Writer {
             ..self.commit
         };
         let outcome = destination.store(prepared, commit)?;
+        self.wait_for_commit()?;
+        self.in_flight = pending.map(|commits| (commits, self.report.clone()));
         self.report.stored += outcome.stored;
         self.report.skipped += outcome.skipped;
         self.report.has_deferred_checks |= outcome.is_deferred;

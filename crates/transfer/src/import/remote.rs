@@ -10,7 +10,7 @@ use bonsaidb_core::serialization::{from_slice, to_vec};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::batch::{BATCH_ROWS, Batch};
+use super::batch::{BULK_BATCH_ROWS, Batch};
 use super::checkpoint::{Checkpoint, Checkpoints};
 use super::commit::{Commit, Existing};
 pub use super::commit::{Outcome, Refusal};
@@ -21,7 +21,7 @@ use super::references::Checked;
 use crate::Result;
 
 /// The media type of a call and of its response. Its number changes with their fields, since a server would ignore a new option.
-pub const MEDIA_TYPE: &str = "application/vnd.bonsaidb.import.2";
+pub const MEDIA_TYPE: &str = "application/vnd.bonsaidb.import.3";
 
 /// The limits of a request. Decoded settings and short lines take many times their size, before any permission is checked.
 const SETTINGS_BYTES_MAX: usize = 1 << 20;
@@ -102,7 +102,7 @@ pub fn serve(
         Call::CheckRenumber => encode(&typed.check_renumber()?),
         Call::CheckPage(after) => encode(&typed.check_page(after)?),
         Call::Store { settings, batch } => {
-            if batch.numbers.len() > BATCH_ROWS || settings.len() > SETTINGS_BYTES_MAX {
+            if batch.numbers.len() > BULK_BATCH_ROWS || settings.len() > SETTINGS_BYTES_MAX {
                 return Err(
                     core::Error::limit_exceeded("the batch has too many rows or settings").into(),
                 );

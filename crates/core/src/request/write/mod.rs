@@ -2,6 +2,7 @@
 
 mod modification;
 mod operation;
+mod pending_commits;
 #[doc(hidden)]
 pub mod reads;
 mod shards;
@@ -13,6 +14,7 @@ mod write;
 
 pub use modification::{Modification, Modified, Mutation, Target};
 pub use operation::{Command, Operation, OperationResult};
+pub use pending_commits::PendingCommits;
 pub use shards::{checkpoint_namespace, shard_of_push};
 pub use token::WriteToken;
 pub use transaction::Transaction;

@@ -38,6 +38,10 @@ pub struct Write {
     /// Whether lazy indexes need not follow this write in the background. An import in the same process builds them at its end.
     #[serde(skip)]
     pub defers_indexes: bool,
+    /// If set, a blocking write with keys may return before its commit, which it adds here. Its keys stay locked until then, so a
+    /// later write with a condition on them commits only after it.
+    #[serde(skip)]
+    pub pending: Option<super::PendingCommits>,
 }
 
 /// The part of a [`Write`] on key-value entries.

@@ -141,27 +141,24 @@ impl SqliteTable {
 
     fn cells<'r>(&self, row: &'r rusqlite::Row<'_>) -> Result<Vec<Cell<'r>>, String> {
         let mut bytes_left = self.snapshot.row_bytes_max;
-        let cells = self
-            .columns
-            .iter()
-            .enumerate()
-            .map(|(index, Column { name, .. })| {
-                let value = row.get_ref(index).map_err(|error| error.to_string())?;
-                bytes_left = bytes_left
-                    .checked_sub(value.as_bytes().map_or(0, <[u8]>::len))
-                    .ok_or("the row is too big for a file of this size")?;
-                Ok(match value {
-                    ValueRef::Null => Cell::Null,
-                    ValueRef::Integer(number) => Cell::Integer(number),
-                    ValueRef::Real(number) => Cell::Real(number),
-                    ValueRef::Text(text) => Cell::Text(
-                        str::from_utf8(text)
-                            .map_err(|_| format!("column `{name}` has text that is not UTF-8"))?,
-                    ),
-                    ValueRef::Blob(bytes) => Cell::Blob(bytes),
-                })
+        let mut cells = Vec::with_capacity(self.columns.len());
+        for (index, Column { name, .. }) in self.columns.iter().enumerate() {
+            let value = row.get_ref(index).map_err(|error| error.to_string())?;
+            bytes_left = bytes_left
+                .checked_sub(value.as_bytes().map_or(0, <[u8]>::len))
+                .ok_or("the row is too big for a file of this size")?;
+            cells.push(match value {
+                ValueRef::Null => Cell::Null,
+                ValueRef::Integer(number) => Cell::Integer(number),
+                ValueRef::Real(number) => Cell::Real(number),
+                ValueRef::Text(text) => Cell::Text(
+                    str::from_utf8(text)
+                        .map_err(|_| format!("column `{name}` has text that is not UTF-8"))?,
+                ),
+                ValueRef::Blob(bytes) => Cell::Blob(bytes),
             });
-        cells.collect()
+        }
+        Ok(cells)
     }
 }
 
